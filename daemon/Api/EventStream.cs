@@ -58,13 +58,16 @@ internal static class EventStream
     {
         if (text.Length < 2 || !double.TryParse(text[..^1], NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var count))
             return null;
-        return text[^1] switch
+        // Nothing is older than a century, and a span of time has its limits.
+        const double century = 100 * 365 * 86400.0;
+        int? unit = text[^1] switch
         {
-            's' => TimeSpan.FromSeconds(count),
-            'm' => TimeSpan.FromMinutes(count),
-            'h' => TimeSpan.FromHours(count),
-            'd' => TimeSpan.FromDays(count),
+            's' => 1,
+            'm' => 60,
+            'h' => 3600,
+            'd' => 86400,
             _ => null,
         };
+        return unit is { } seconds && count >= 0 ? TimeSpan.FromSeconds(Math.Min(count * seconds, century)) : null;
     }
 }

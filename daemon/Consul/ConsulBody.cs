@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using OverlayNet.Daemon.Http;
 
 namespace OverlayNet.Daemon.Consul;
 
@@ -10,8 +11,9 @@ internal static class ConsulBody
 {
     public static async Task<JsonObject> BodyAsync(HttpContext context)
     {
+        using var body = new MemoryStream(await RequestBody.BytesAsync(context.Request, context.RequestAborted));
         // Consul reads names without regard to their letter case.
-        var node = await JsonNode.ParseAsync(context.Request.Body, new JsonNodeOptions { PropertyNameCaseInsensitive = true },
+        var node = await JsonNode.ParseAsync(body, new JsonNodeOptions { PropertyNameCaseInsensitive = true },
             cancellationToken: context.RequestAborted);
         return node as JsonObject ?? throw Bad("Request decode failed: the body is not a JSON object");
     }

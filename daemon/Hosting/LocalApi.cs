@@ -72,12 +72,11 @@ internal static class LocalApi
 
     private static async Task PassOnAsync(HttpContext context, Member member)
     {
-        using var body = new MemoryStream();
-        await context.Request.Body.CopyToAsync(body, context.RequestAborted);
+        var body = await RequestBody.BytesAsync(context.Request, context.RequestAborted);
         using var response = await member.Agent.Registry.ForwardAsync(
             () => new HttpRequestMessage(new HttpMethod(context.Request.Method), context.Request.Path + context.Request.QueryString)
             {
-                Content = body.Length > 0 ? new ByteArrayContent(body.ToArray()) : null,
+                Content = body.Length > 0 ? new ByteArrayContent(body) : null,
             },
             context.RequestAborted);
         context.Response.StatusCode = (int)response.StatusCode;

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text;
+using System.Text.Unicode;
 
 namespace OverlayNet.Daemon.Http;
 
@@ -9,6 +10,8 @@ internal static class JsonText
     /// <summary>The first byte that is not UTF-8, as of a file that was saved in Latin-1; -1: there is none.</summary>
     public static int Foreign(ReadOnlySpan<byte> body)
     {
+        if (Utf8.IsValid(body))
+            return -1;
         var at = 0;
         while (at < body.Length)
         {

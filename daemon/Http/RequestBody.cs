@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using Microsoft.AspNetCore.Http.Features;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 
@@ -17,8 +18,17 @@ public static class RequestBody
     /// <param name="most">The largest body in bytes.</param>
     /// <exception cref="RegistryException">400, or 413 for a larger body.</exception>
     public static async Task<T> ReadAsync<T>(HttpRequest request, JsonTypeInfo<T> type, bool strict, CancellationToken cancel,
-        int most = MaxBytes)
+        int most = MaxBytes) => Parse(SavedText.ToUtf8(await BytesAsync(request, cancel, most)), type, strict);
+
+    /// <summary>The body, read once: a request that is answered a second time, by a newer registry, finds it again.</summary>
+    /// <inheritdoc cref="ReadAsync"/>
+    public static async Task<byte[]> BytesAsync(HttpRequest request, CancellationToken cancel, int most = MaxBytes)
     {
+        if (request.HttpContext.Features.Get<KeptBody>() is { } kept)
+            return kept.Bytes;
+        // Kestrel's own limit would be told in its words; a client that is still sending what is below that gets to hear ours.
+        if (request.ContentLength > request.HttpContext.Features.Get<IHttpMaxRequestBodySizeFeature>()?.MaxRequestBodySize)
+            throw TooLarge();
         using var body = new MemoryStream();
         var buffer = new byte[8192];
         int read;
@@ -26,16 +36,19 @@ public static class RequestBody
         {
             body.Write(buffer, 0, read);
             if (body.Length > most)
-                throw new RegistryException(StatusCodes.Status413PayloadTooLarge, Error(
-                    "body-too-large", "body", $"it has more than {most} bytes", "send a smaller request"));
+                throw TooLarge();
         }
-        return Parse(SavedText.ToUtf8(body.ToArray()), type, strict);
+        request.HttpContext.Features.Set(kept = new KeptBody(body.ToArray()));
+        return kept.Bytes;
+
+        RegistryException TooLarge() => new(StatusCodes.Status413PayloadTooLarge,
+            Error("body-too-large", "body", $"it has more than {most} bytes", "send a smaller request"));
     }
 
     /// <exception cref="RegistryException">400: malformed, unknown, missing or mistyped; the message names line and position.</exception>
     public static T Parse<T>(ReadOnlySpan<byte> body, JsonTypeInfo<T> type, bool strict)
     {
-        var fields = Fields(body);
+        var fields = Fields(body, limited: strict);
         var known = type.Properties.Select(p => p.Name).ToList();
         if (strict && fields.FirstOrDefault(f => !known.Contains(f.Name)) is { Name: not null } unknown)
             throw Bad("unknown-field", unknown.Name, $"line {unknown.Line}, position {unknown.Position}: there is no such field",
@@ -60,9 +73,10 @@ public static class RequestBody
         }
     }
 
-    private static List<(string Name, long Line, long Position)> Fields(ReadOnlySpan<byte> body)
+    /// <param name="limited">Lists and texts are held to <see cref="Limits"/>.</param>
+    private static List<(string Name, long Line, long Position)> Fields(ReadOnlySpan<byte> body, bool limited)
     {
-        var fields = new List<(string, long, long)>();
+        var fields = new List<(string Name, long, long)>();
         if (body.Trim(" \t\r\n"u8).IsEmpty)
             throw Bad("malformed-json", "body", "it is empty", "send an object: {\"field\": \"value\", ...}");
         if (JsonText.Foreign(body) is >= 0 and var foreign)
@@ -72,16 +86,25 @@ public static class RequestBody
                 $"0x{body[foreign]:X2} is not UTF-8"), "save the text as UTF-8");
         }
         var reader = new Utf8JsonReader(body);
+        var entries = 0;
         try
         {
             if (!reader.Read() || reader.TokenType != JsonTokenType.StartObject)
                 throw Bad("malformed-json", "body", "line 1: it is not a JSON object", "send an object: {\"field\": \"value\", ...}");
             while (reader.Read())
             {
+                if (limited && fields is [.., var field])
+                {
+                    // Of plain values: a list of objects, as in a cluster's file, is as long as the body allows.
+                    entries = reader.TokenType is JsonTokenType.String or JsonTokenType.Number ? entries + 1 : 0;
+                    Limits.Check(field.Name, entries, Limits.ListEntries, "entries in a list");
+                    Limits.Check(field.Name, reader.ValueSpan.Length, Limits.TextBytes, "bytes in a text");
+                }
                 if (reader.TokenType != JsonTokenType.PropertyName || reader.CurrentDepth != 1)
                     continue;
                 var (line, position) = Place(body, reader.TokenStartIndex);
-                fields.Add((reader.GetString()!, line, position));
+                fields.Add((Limits.Shown(reader.GetString()!), line, position));
+                Limits.Check("body", fields.Count, Limits.Fields, "fields");
             }
         }
         catch (JsonException e)
@@ -122,7 +145,7 @@ public static class RequestBody
         if (field.EndsWith(']') && wanted is { IsGenericType: true })
             wanted = wanted.GetGenericArguments()[^1];
         var expected = wanted is null ? "another kind of value" : Expected(wanted);
-        var value = given?.ToString() ?? "";
+        var value = Limits.Shown(given?.ToString() ?? "");
         return new RegistryException(StatusCodes.Status400BadRequest, new ErrorBody
         {
             Code = "invalid-field",
@@ -199,4 +222,6 @@ public static class RequestBody
         Field = field,
         Remedy = remedy,
     };
+
+    private sealed record KeptBody(byte[] Bytes);
 }

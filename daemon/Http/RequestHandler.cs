@@ -31,8 +31,6 @@ internal static partial class RequestHandler
             // Who is a member cannot be said before the registry is up; the caller has other managers to ask.
             if (services is { Registry: null, Starting: { } starting } && context.Features.Get<LocalCallerFeature>() is null)
                 throw Refuse.Unavailable($"this manager's registry is not up: {starting()}");
-            if (route.Request is not null)
-                context.Request.EnableBuffering(RequestBody.MaxBytes);
             var known = services.Registry?.KnownRevision ?? 0;
             try
             {
@@ -54,8 +52,6 @@ internal static partial class RequestHandler
                 }
                 if (registry.KnownRevision == known)
                     throw;
-                if (context.Request.Body.CanSeek)
-                    context.Request.Body.Position = 0;
                 await AnswerAsync(context, route, services);
             }
             Audit(context, route, services, context.Response.StatusCode, "");

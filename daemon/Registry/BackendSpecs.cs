@@ -15,6 +15,7 @@ internal static class BackendSpecs
     /// <exception cref="RegistryException">One is malformed, or named twice.</exception>
     public static IReadOnlyList<ExternalBackend> Parse(IReadOnlyList<string>? specs)
     {
+        Limits.Check("backends", specs?.Count ?? 0, Limits.Backends, "backends");
         var backends = new List<ExternalBackend>();
         foreach (var spec in specs ?? [])
         {

@@ -30,6 +30,7 @@ public static class HealthSpecs
     {
         if (words is null || words.Count == 0)
             return before;
+        Limits.Check("health", words.Sum(word => (long)(word?.Length ?? 0)), Limits.CheckCharacters, "characters");
         var check = before;
         var first = 0;
         if (!IsSetting(words[0]))

@@ -40,6 +40,7 @@ internal static class Names
     /// <inheritdoc cref="Served"/>
     public static IReadOnlyList<string> HostNames(string field, IReadOnlyList<string>? values)
     {
+        Limits.Check(field, values?.Count ?? 0, Limits.Aliases, "names");
         foreach (var value in values ?? [])
         {
             if (value.Length > MaxHostName)
@@ -70,13 +71,8 @@ internal static class Names
     /// <inheritdoc cref="Served"/>
     public static IReadOnlyList<string> Labels(string field, IReadOnlyList<string>? values)
     {
-        var labels = new List<string>();
-        foreach (var value in values ?? [])
-        {
-            if (!labels.Contains(Served(field, value)))
-                labels.Add(value);
-        }
-        return labels;
+        Limits.Check(field, values?.Count ?? 0, Limits.Aliases, "names");
+        return [.. (values ?? []).Select(value => Served(field, value)).Distinct()];
     }
 
     /// <summary>An id that the caller chose: part of keys and paths.</summary>
@@ -136,6 +132,7 @@ internal static class Names
     {
         if (labels is null || labels.Count == 0)
             return NoLabels.Instance;
+        Limits.Check("labels", labels.Count, Limits.Labels, "labels");
         foreach (var (key, value) in labels)
         {
             if (key.Length is 0 or > 128 || value.Length > 4096)

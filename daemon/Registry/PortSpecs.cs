@@ -15,21 +15,22 @@ public static class PortSpecs
     /// <exception cref="RegistryException">A port is malformed, or two collide.</exception>
     public static IReadOnlyList<ServicePort> Parse(IReadOnlyList<string>? specs, PublishMode mode)
     {
+        Limits.Check("ports", specs?.Count ?? 0, Limits.Ports, "ports");
         var ports = new List<ServicePort>();
+        var first = new Dictionary<(PortProtocol, int Target), ServicePort>();
+        var (published, names) = (new HashSet<(PortProtocol, int)>(), new HashSet<(PortProtocol, string)>());
         foreach (var spec in specs ?? [])
         {
             var port = Parse(spec, mode);
-            foreach (var other in ports)
-            {
-                if (other.Protocol == port.Protocol && other.Target == port.Target && (other.Published == 0 || port.Published == 0))
-                    throw Refuse.Invalid("duplicate-port", "ports", spec, "the service has this port already", "name each port once");
-                if (other.Protocol == port.Protocol && port.Published != 0 && other.Published == port.Published)
-                    throw Refuse.Invalid("duplicate-port", "ports", spec, $"port {port.Published} is published twice",
-                        "publish each port once");
-                if (other.Protocol == port.Protocol && port.Name is not null && other.Name == port.Name)
-                    throw Refuse.Invalid("duplicate-port", "ports", spec, "the service has a port by this name already",
-                        "give each port a name of its own");
-            }
+            var target = (port.Protocol, port.Target);
+            if (!first.TryAdd(target, port) && (first[target].Published == 0 || port.Published == 0))
+                throw Refuse.Invalid("duplicate-port", "ports", spec, "the service has this port already", "name each port once");
+            if (port.Published != 0 && !published.Add((port.Protocol, port.Published)))
+                throw Refuse.Invalid("duplicate-port", "ports", spec, $"port {port.Published} is published twice",
+                    "publish each port once");
+            if (port.Name is not null && !names.Add((port.Protocol, port.Name)))
+                throw Refuse.Invalid("duplicate-port", "ports", spec, "the service has a port by this name already",
+                    "give each port a name of its own");
             ports.Add(port);
         }
         return Distinct(ports);

@@ -69,9 +69,9 @@ internal static class Refuse
         new(status, new ErrorBody
         {
             Code = code,
-            Message = value is null ? $"{field}: {problem}" : $"{field} '{value}': {problem}",
+            Message = value is null ? $"{field}: {problem}" : $"{field} '{Limits.Shown(value)}': {problem}",
             Field = field,
-            Value = value,
+            Value = value is null ? null : Limits.Shown(value),
             Remedy = remedy,
         });
 }

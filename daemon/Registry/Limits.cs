@@ -1,0 +1,29 @@
+namespace OverlayNet.Daemon.Registry;
+
+/// <summary>
+/// How much a request may bring: every node keeps a copy of what is accepted. All are far above what people use; docs/sizing.md has them.
+/// What is stored already is not judged by them.
+/// </summary>
+internal static class Limits
+{
+    public const int Ports = 4096, Aliases = 1024, Labels = 1024, Backends = 4096, CheckCharacters = 16384;
+
+    /// <summary>Of any object, list and text in a person's request.</summary>
+    public const int Fields = 256, ListEntries = 16384, TextBytes = 65536;
+
+    private const int ShownCharacters = 300;
+
+    /// <param name="unit">What is counted, in the plural: with the field it names the limit.</param>
+    /// <exception cref="RegistryException">400: there are more.</exception>
+    public static void Check(string field, long count, int most, string unit)
+    {
+        if (count > most)
+            throw Refuse.Invalid("over-limit", field, null, $"it is over the limit of {Names.Text(most)} {unit}",
+                $"send at most {Names.Text(most)}; the manual's page on sizing has all limits");
+    }
+
+    /// <summary>As much of a text as is worth repeating in a refusal.</summary>
+    public static string Shown(string text) => text.Length <= ShownCharacters
+        ? text
+        : text[..(char.IsLowSurrogate(text[ShownCharacters]) ? ShownCharacters - 1 : ShownCharacters)] + "...";
+}
