@@ -12,7 +12,8 @@ namespace OverlayNet.Daemon.Api;
 internal static class HealthRoutes
 {
     private const string Get = "GET", Post = "POST";
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20),
+    // Patience is below the 8 s for which an agent waits for any answer: after those it takes the manager for failed, and connects anew.
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(6),
         MostWait = TimeSpan.FromSeconds(30), DrainLook = TimeSpan.FromMilliseconds(100);
 
     public static IReadOnlyList<ApiRoute> Manager { get; } =

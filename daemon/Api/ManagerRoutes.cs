@@ -1,4 +1,3 @@
-using Microsoft.AspNetCore.Http.Features;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
@@ -72,7 +71,7 @@ internal static class ManagerRoutes
 
         new(Get, "/v1/snapshot", Access.Read, "The whole registry at one revision",
             call => call.AnswerAsync(call.Current.ToContract(), Default.RegistrySnapshot), null, Default.RegistrySnapshot),
-        new(Get, "/v1/watch", Access.Read, "Follow the registry: one JSON object a line, see docs/api.md", WatchAsync,
+        new(Get, "/v1/watch", Access.Read, "Follow the registry: one JSON object a line, see docs/api.md", WatchStream.AnswerAsync,
             null, Default.WatchMessage, ContentType: "application/x-ndjson",
             Query: [("from", "the revision the caller has; absent or negative: begin with a snapshot"),
                 ("incarnation", "of that revision")]),
@@ -247,44 +246,11 @@ internal static class ManagerRoutes
         var id = call.Route("id");
         if (request.NodeId != id)
             throw Refuse.Invalid("invalid-field", "nodeId", request.NodeId, $"the path says {id}", "send the node's own id in both places");
-        call.MayActFor(id);
-        var answer = await call.Registry.HeartbeatAsync(request, call.Aborted, call.From);
-        try
-        {
-            var trust = await call.Secrets.TrustAsync(call.Aborted);
-            answer = answer with { Trust = trust.Hash, Issuer = trust.Signer };
-        }
-        catch (RegistryException)
-        {
-            // Without a majority a heartbeat is heard all the same.
-        }
-        await call.AnswerAsync(answer with { Stale = call.Registry.IsStale ? true : null }, Default.HeartbeatResponse);
+        await call.AnswerAsync(await WatchStream.HearAsync(call, request), Default.HeartbeatResponse);
     }
 
     private static async Task AuthorityAsync(ApiCall call) => await call.AnswerAsync(
         await call.Secrets.ReportAsync(call.Registry.NodeTrusts(), call.Aborted), Default.AuthorityReport);
-
-    private static async Task WatchAsync(ApiCall call)
-    {
-        var from = call.Number("from");
-        var incarnation = call.Number("incarnation") ?? call.Current.Incarnation;
-        var response = call.Context.Response;
-        response.ContentType = "application/x-ndjson";
-        call.Context.Features.Get<IHttpResponseBodyFeature>()?.DisableBuffering();
-        // An open watch must not hold up the daemon's stop.
-        using var ends = CancellationTokenSource.CreateLinkedTokenSource(
-            call.Aborted, call.Context.RequestServices.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
-        try
-        {
-            await foreach (var line in call.Registry.Feed
-                .ReadAsync(from is null or < 0 ? null : from, incarnation, call.Services.Time, ends.Token))
-                await response.BodyWriter.WriteAsync(line, ends.Token);
-        }
-        catch (OperationCanceledException) when (ends.IsCancellationRequested)
-        {
-            // The watcher has gone, or the daemon stops: the stream just ends.
-        }
-    }
 
     private static async Task ShowTokensAsync(ApiCall call) => await call.AnswerAsync(
         await call.Secrets.TokensAsync(call.Aborted) with { Host = Host(call) }, Default.TokenBody);

@@ -33,4 +33,13 @@ public static class Protocol
 
     /// <summary>Whether a peer of that version can be talked with.</summary>
     public static bool Understands(int version) => Math.Abs(version - Version) <= 1;
+
+    /// <summary>
+    /// In the Upgrade header of <c>GET /v1/watch</c>: the agent sends its heartbeats on the same connection, one JSON object a line. A
+    /// manager that does not know the word answers with the plain stream.
+    /// </summary>
+    public const string WatchWithHeartbeats = "overlaynet-watch";
+
+    /// <summary>Begins a line of such a stream that answers a heartbeat. With nothing behind it: ask by POST, and hear why not.</summary>
+    public const char HeartbeatAnswer = '!';
 }

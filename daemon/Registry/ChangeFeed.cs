@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using OverlayNet.Contracts;
@@ -16,9 +17,15 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
 {
     private static readonly TimeSpan LifeSign = TimeSpan.FromSeconds(1);
 
+    // A write to a watcher costs about 40 us however little it says. So each of very many waits a little after one, and then gets all that
+    // has happened in one write: 0.4 s for 5,000 watchers.
+    private const int FewWatchers = 500, MostJoinedBytes = 64 << 10;
+    private static readonly TimeSpan PausePerWatcher = TimeSpan.FromMicroseconds(80);
+
     private readonly RecentLog<(long Revision, ReadOnlyMemory<byte> Line)> _log = new(revisions);
     private readonly SharedSnapshot _shared = new();
     private Snapshot _newest = Snapshot.Empty;
+    private int _watchers;
 
     /// <summary>Begins anew: every watcher gets a snapshot, but for those that lack no more than what is recent.</summary>
     /// <param name="recent">What led to the snapshot, a message for each visible revision after <paramref name="since"/>.</param>
@@ -42,6 +49,21 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
     /// <param name="have">The revision the watcher has; null: none, so a snapshot first.</param>
     /// <param name="incarnation">The incarnation that <paramref name="have"/> is of.</param>
     public async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(
+        long? have, long incarnation, TimeProvider time, [EnumeratorCancellation] CancellationToken cancel)
+    {
+        Interlocked.Increment(ref _watchers);
+        try
+        {
+            await foreach (var piece in PiecesAsync(have, incarnation, time, cancel))
+                yield return piece;
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _watchers);
+        }
+    }
+
+    private async IAsyncEnumerable<ReadOnlyMemory<byte>> PiecesAsync(
         long? have, long incarnation, TimeProvider time, [EnumeratorCancellation] CancellationToken cancel)
     {
         var next = have + 1;
@@ -77,6 +99,16 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
                 next = null;
                 continue;
             }
+            if (_watchers > FewWatchers && lines.Sum(entry => (long)entry.Line.Length) is > 0 and <= MostJoinedBytes and var length)
+            {
+                var joined = new ArrayBufferWriter<byte>((int)length);
+                lines.ForEach(entry => joined.Write(entry.Line.Span));
+                next = lines[^1].Revision + 1;
+                yield return joined.WrittenMemory;
+                // Never so long that the watcher would miss its signs of life.
+                await Task.Delay(TimeSpan.FromTicks(Math.Min(PausePerWatcher.Ticks * _watchers, LifeSign.Ticks)), time, cancel);
+                continue;
+            }
             foreach (var (at, line) in lines)
             {
                 next = at + 1;
@@ -94,15 +126,12 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
 
     private static async Task<bool> HappensAsync(Task more, TimeProvider time, CancellationToken cancel)
     {
-        try
-        {
-            await more.WaitAsync(LifeSign, time, cancel);
-            return true;
-        }
-        catch (TimeoutException)
-        {
-            return false;
-        }
+        // Not by a time-out's exception, which would cost more than the sign of life itself.
+        using var over = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+        await Task.WhenAny(more, Task.Delay(LifeSign, time, over.Token));
+        over.Cancel();
+        cancel.ThrowIfCancellationRequested();
+        return more.IsCompleted;
     }
 
     private static byte[] Line(WatchMessage message)

@@ -21,9 +21,10 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
     private static readonly TimeSpan MoveAfter = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan AttemptTimeout = TimeSpan.FromSeconds(8),
         HeartbeatTimeout = TimeSpan.FromSeconds(1.5), StoreJoinTimeout = TimeSpan.FromSeconds(60);
-    private static readonly TimeSpan StartPause = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan StartPause = TimeSpan.FromMilliseconds(200), StreamedHeartbeatTimeout = TimeSpan.FromSeconds(1.25);
     private const int MostStarts = 10;
     private long _lastAnswer;
+    private volatile HeartbeatChannel? _heartbeats;
 
     /// <summary>Timestamp of the last answer of a manager that was no refusal; 0: none yet.</summary>
     public long LastAnswer => Volatile.Read(ref _lastAnswer);
@@ -75,11 +76,10 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
     {
         try
         {
-            var (answer, _) = await SendUnaskedAsync(
-                HttpMethod.Post, $"/v1/nodes/{request.NodeId}/heartbeat",
-                request with { Session = session?.Claim, Name = session?.Place?.Name, Address = session?.Place?.Address },
-                OverlayNetJson.Default.HeartbeatRequest,
-                OverlayNetJson.Default.HeartbeatResponse, cancellation, HeartbeatTimeout);
+            request = request with { Session = session?.Claim, Name = session?.Place?.Name, Address = session?.Place?.Address };
+            var answer = await HeartbeatOnStreamAsync(request, cancellation) ?? (await SendUnaskedAsync(
+                HttpMethod.Post, $"/v1/nodes/{request.NodeId}/heartbeat", request, OverlayNetJson.Default.HeartbeatRequest,
+                OverlayNetJson.Default.HeartbeatResponse, cancellation, HeartbeatTimeout)).Item1;
             session?.Heard(answer);
             return answer;
         }
@@ -87,6 +87,27 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
         {
             session?.NotHeard(e);
             throw;
+        }
+    }
+
+    /// <returns>Null: it has to go by a request of its own, which also finds another manager and brings the words of a refusal.</returns>
+    private async Task<HeartbeatResponse?> HeartbeatOnStreamAsync(HeartbeatRequest request, CancellationToken cancellation)
+    {
+        if (_heartbeats is not { } channel || channel.Manager != selector.Order().FirstOrDefault())
+            return null;
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        timeout.CancelAfter(StreamedHeartbeatTimeout);
+        try
+        {
+            var answer = await channel.SendAsync(request, timeout.Token);
+            if (answer is not null)
+                Volatile.Write(ref _lastAnswer, time.GetTimestamp());
+            return answer;
+        }
+        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
+        {
+            selector.Failed(channel.Manager);
+            return null;
         }
     }
 
@@ -135,18 +156,30 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
         [EnumeratorCancellation] CancellationToken cancellation)
     {
         var path = string.Create(CultureInfo.InvariantCulture, $"/v1/watch?from={from}&incarnation={incarnation}");
-        using var response = await AskAsync(() => new HttpRequestMessage(HttpMethod.Get, path), HttpCompletionOption.ResponseHeadersRead,
-            cancellation);
+        using var response = await AskAsync(
+            () => new HttpRequestMessage(HttpMethod.Get, path)
+            {
+                Headers = { { "Connection", "Upgrade" }, { "Upgrade", Protocol.WatchWithHeartbeats } },
+            },
+            HttpCompletionOption.ResponseHeadersRead, cancellation);
         await ThrowIfRefusedAsync(response, cancellation);
         var manager = new Uri(response.RequestMessage!.RequestUri!, "/");
         var since = time.GetTimestamp();
         await using var stream = await response.Content.ReadAsStreamAsync(cancellation);
         using var reader = new StreamReader(stream);
+        using var heartbeats = response.StatusCode == HttpStatusCode.SwitchingProtocols ? new HeartbeatChannel(manager, stream) : null;
         await foreach (var line in LinesAsync(reader, heard, cancellation))
         {
             if (line.Length == 0)
                 continue;
+            if (line[0] == Protocol.HeartbeatAnswer)
+            {
+                heartbeats?.Answered(line[1..]);
+                continue;
+            }
             var message = Read(line, manager);
+            // Nobody reads answers while a snapshot is taken in, which can be long.
+            _heartbeats = message.Snapshot is null ? heartbeats : null;
             yield return message;
             if (message.Stale == true)
             {
@@ -332,7 +365,7 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
                     selector.Failed(manager);
                     last = new HttpRequestException($"it speaks protocol version {version}, this node {Protocol.Version}");
                     // It says so itself, and what to do.
-                    if (response.IsSuccessStatusCode)
+                    if (IsGranted(response))
                         response.Dispose();
                     else
                         refusal = response;
@@ -346,7 +379,7 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
                     continue;
                 }
                 selector.Succeeded(manager);
-                if (response.IsSuccessStatusCode)
+                if (IsGranted(response))
                     Volatile.Write(ref _lastAnswer, time.GetTimestamp());
                 return response;
             }
@@ -376,9 +409,12 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
             ? version
             : null;
 
+    private static bool IsGranted(HttpResponseMessage response) =>
+        response.IsSuccessStatusCode || response.StatusCode == HttpStatusCode.SwitchingProtocols;
+
     private static async Task ThrowIfRefusedAsync(HttpResponseMessage response, CancellationToken cancellation)
     {
-        if (response.IsSuccessStatusCode)
+        if (IsGranted(response))
             return;
         var text = await response.Content.ReadAsStringAsync(cancellation);
         ErrorBody? error = null;

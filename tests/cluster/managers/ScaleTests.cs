@@ -2,11 +2,11 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
 using System.Net;
-using System.Net.Http.Json;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using System.Text;
 using System.Text.Json.Nodes;
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.Kernel;
@@ -14,7 +14,7 @@ using OverlayNet.Kernel;
 namespace OverlayNet.ClusterTests.Managers;
 
 /// <summary>
-/// One real manager, and agents that are light: each has a certificate, a watch stream and a heartbeat a second over TLS of its own, but
+/// One real manager, and agents that are light: each has a certificate, a watch stream over TLS with a heartbeat a second on it, but
 /// no kernel to program. They begin at the registry's revision, as an agent does that has its file.
 /// </summary>
 public sealed class RegistryScale(Xunit.Abstractions.ITestOutputHelper output)
@@ -24,9 +24,9 @@ public sealed class RegistryScale(Xunit.Abstractions.ITestOutputHelper output)
 
     [Fact]
     [Trait("Category", "Soak")]
-    public async Task Registry_scale_a_thousand_agents_and_fifty_thousand_endpoints()
+    public async Task Registry_scale_five_thousand_agents_and_fifty_thousand_endpoints()
     {
-        var agents = Number("OVERLAYNET_AGENTS") ?? 1000;
+        var agents = Number("OVERLAYNET_AGENTS") ?? 5000;
         var endpoints = Number("OVERLAYNET_ENDPOINTS") ?? 50_000;
         using var cluster = Cluster.Lay(1);
         var node = cluster.Nodes[0];
@@ -53,9 +53,15 @@ public sealed class RegistryScale(Xunit.Abstractions.ITestOutputHelper output)
         output.WriteLine($"{watch.Elapsed.TotalSeconds:0.0} s: {endpoints} endpoints made");
 
         var revision = (long)node.CliJson("status")["registryRevision"]!;
-        foreach (var agent in joined)
-            agent.Start(revision);
-        Wait.Until("every agent follows", () => joined.All(a => a.Lines > 0), TimeSpan.FromMinutes(5));
+        // As nodes come up, not all in the same moment; that is what the restart below does.
+        foreach (var some in joined.Chunk(100))
+        {
+            foreach (var agent in some)
+                agent.Start(revision);
+            Wait.Until("these agents follow", () => some.All(a => a.Lines > 0), TimeSpan.FromMinutes(1));
+        }
+        Wait.Until("every node is ready", () => node.CliJson("node", "ls").AsArray().All(one => (string?)one!["state"] == "ready"),
+            TimeSpan.FromMinutes(5));
         output.WriteLine($"{watch.Elapsed.TotalSeconds:0.0} s: every agent follows and sends a heartbeat a second");
 
         var cpu = Cpu(node.Pid);
@@ -126,6 +132,7 @@ public sealed class RegistryScale(Xunit.Abstractions.ITestOutputHelper output)
         private readonly List<Task> _running = [];
         private long _last;
         private int _lines;
+        private volatile Stream? _stream;
 
         private LightAgent(string nodeId, X509Certificate2 certificate, ClusterNode manager, NetworkNamespace ns)
         {
@@ -143,7 +150,7 @@ public sealed class RegistryScale(Xunit.Abstractions.ITestOutputHelper output)
                 },
                 SslOptions = new SslClientAuthenticationOptions
                 {
-                    // A thousand agents share their processors with the manager: none looks for a chain at each handshake.
+                    // The agents share their processors with the manager: none looks for a chain at each handshake.
                     ClientCertificateContext = SslStreamCertificateContext.Create(certificate, null, offline: true),
                     CertificateChainPolicy = new X509ChainPolicy
                     {
@@ -206,12 +213,18 @@ public sealed class RegistryScale(Xunit.Abstractions.ITestOutputHelper output)
             {
                 try
                 {
-                    using var response = await _http.GetAsync(string.Create(CultureInfo.InvariantCulture, $"/v1/watch?from={Last}"),
-                        HttpCompletionOption.ResponseHeadersRead, _stop.Token);
-                    response.EnsureSuccessStatusCode();
-                    using var reader = new StreamReader(await response.Content.ReadAsStreamAsync(_stop.Token));
+                    using var request = new HttpRequestMessage(HttpMethod.Get, FormattableString.Invariant($"/v1/watch?from={Last}"))
+                    {
+                        Headers = { { "Connection", "Upgrade" }, { "Upgrade", "overlaynet-watch" } },
+                    };
+                    using var response = await _http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, _stop.Token);
+                    if (response.StatusCode != HttpStatusCode.SwitchingProtocols)
+                        throw new HttpRequestException($"{response.StatusCode}");
+                    using var reader = new StreamReader(_stream = await response.Content.ReadAsStreamAsync(_stop.Token));
                     while (await reader.ReadLineAsync(_stop.Token) is { } line)
                     {
+                        if (line[0] == '!')
+                            continue;
                         var at = Stopwatch.GetTimestamp();
                         Interlocked.Increment(ref _lines);
                         // Light: the revision alone is read, which comes before what changed.
@@ -226,7 +239,8 @@ public sealed class RegistryScale(Xunit.Abstractions.ITestOutputHelper output)
                 }
                 catch (Exception e) when (e is HttpRequestException or IOException)
                 {
-                    await Task.Delay(Random.Shared.Next(50, 500), CancellationToken.None);
+                    _stream = null;
+                    await Task.Delay(Random.Shared.Next(1000, 3000), CancellationToken.None);
                 }
             }
         }
@@ -239,10 +253,11 @@ public sealed class RegistryScale(Xunit.Abstractions.ITestOutputHelper output)
             {
                 try
                 {
-                    using var response = await _http.PostAsJsonAsync($"/v1/nodes/{NodeId}/heartbeat",
-                        new { nodeId = NodeId, appliedRevision = Last }, _stop.Token);
+                    var beat = FormattableString.Invariant($"{{\"nodeId\":\"{NodeId}\",\"appliedRevision\":{Last}}}\n");
+                    if (_stream is { } stream)
+                        await stream.WriteAsync(Encoding.ASCII.GetBytes(beat), _stop.Token);
                 }
-                catch (HttpRequestException)
+                catch (Exception e) when (e is IOException or ObjectDisposedException)
                 {
                     // The manager is away; the next beat may be heard.
                 }

@@ -1,0 +1,117 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using System.Text.Json;
+using Microsoft.AspNetCore.Http.Features;
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Http;
+using OverlayNet.Daemon.Registry;
+using static OverlayNet.Contracts.OverlayNetJson;
+
+namespace OverlayNet.Daemon.Api;
+
+/// <summary>
+/// <c>GET /v1/watch</c>: the registry's changes one way and, if the agent asks for it, its heartbeats the other. That saves a manager one
+/// connection for each node, and one request a second.
+/// </summary>
+internal static class WatchStream
+{
+    public static async Task AnswerAsync(ApiCall call)
+    {
+        var (from, context) = (call.Number("from"), call.Context);
+        // An open watch must not hold up the daemon's stop.
+        using var ends = CancellationTokenSource.CreateLinkedTokenSource(
+            call.Aborted, context.RequestServices.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
+        var lines = call.Registry.Feed.ReadAsync(
+            from is null or < 0 ? null : from, call.Number("incarnation") ?? call.Current.Incarnation, call.Services.Time, ends.Token);
+        try
+        {
+            if (context.Request.Headers.Upgrade == Protocol.WatchWithHeartbeats
+                && context.Features.Get<IHttpUpgradeFeature>() is { IsUpgradableRequest: true } upgrade)
+            {
+                context.Response.Headers.Upgrade = Protocol.WatchWithHeartbeats;
+                var stream = await upgrade.UpgradeAsync();
+                using var writing = new SemaphoreSlim(1);
+                Task[] both = [SendAsync(lines, stream, writing, ends.Token), ListenAsync(call, stream, writing, ends.Token)];
+                await Task.WhenAny(both);
+                await ends.CancelAsync();
+                await Task.WhenAll(both);
+                return;
+            }
+            context.Response.ContentType = "application/x-ndjson";
+            context.Features.Get<IHttpResponseBodyFeature>()?.DisableBuffering();
+            await foreach (var line in lines)
+                await context.Response.BodyWriter.WriteAsync(line, ends.Token);
+        }
+        catch (Exception e) when (e is OperationCanceledException or IOException && ends.IsCancellationRequested)
+        {
+            // The watcher has gone, or the daemon stops: the stream just ends.
+        }
+    }
+
+    /// <summary>Takes a heartbeat, whichever way it came.</summary>
+    public static async Task<HeartbeatResponse> HearAsync(ApiCall call, HeartbeatRequest request)
+    {
+        call.MayActFor(request.NodeId);
+        var answer = await call.Registry.HeartbeatAsync(request, call.Aborted, call.From);
+        try
+        {
+            var trust = await call.Secrets.TrustAsync(call.Aborted);
+            answer = answer with { Trust = trust.Hash, Issuer = trust.Signer };
+        }
+        catch (RegistryException)
+        {
+            // Without a majority a heartbeat is heard all the same.
+        }
+        return answer with { Stale = call.Registry.IsStale ? true : null };
+    }
+
+    private static async Task SendAsync(IAsyncEnumerable<ReadOnlyMemory<byte>> pieces, Stream stream, SemaphoreSlim writing,
+        CancellationToken cancel)
+    {
+        // A snapshot comes in pieces, and no answer may get between them.
+        var inLine = false;
+        await foreach (var piece in pieces)
+        {
+            if (!inLine)
+                await writing.WaitAsync(cancel);
+            await stream.WriteAsync(piece, cancel);
+            inLine = !piece.Span.EndsWith((byte)'\n');
+            if (!inLine)
+                writing.Release();
+        }
+    }
+
+    private static async Task ListenAsync(ApiCall call, Stream stream, SemaphoreSlim writing, CancellationToken cancel)
+    {
+        // Zero-byte reads: no buffer is held while an agent says nothing.
+        var reader = PipeReader.Create(stream, new StreamPipeReaderOptions(leaveOpen: true, useZeroByteReads: true));
+        while (await reader.ReadAsync(cancel) is { IsCompleted: false, Buffer: { Length: <= RequestBody.MaxBytes } buffer })
+        {
+            while (buffer.PositionOf((byte)'\n') is { } end)
+            {
+                byte[] answer = [(byte)Protocol.HeartbeatAnswer, .. await AnswerToAsync(call, buffer.Slice(0, end).ToArray()), (byte)'\n'];
+                await writing.WaitAsync(cancel);
+                await stream.WriteAsync(answer, cancel);
+                writing.Release();
+                buffer = buffer.Slice(buffer.GetPosition(1, end));
+            }
+            reader.AdvanceTo(buffer.Start, buffer.End);
+        }
+    }
+
+    /// <returns>Nothing for a heartbeat that is refused.</returns>
+    private static async Task<byte[]> AnswerToAsync(ApiCall call, byte[] line)
+    {
+        try
+        {
+            // Only for itself: the caller's role may have changed since the stream began.
+            return JsonSerializer.Deserialize(line, Default.HeartbeatRequest) is { } request && request.NodeId == call.Caller.NodeId
+                ? JsonSerializer.SerializeToUtf8Bytes(await HearAsync(call, request), Default.HeartbeatResponse)
+                : [];
+        }
+        catch (Exception e) when (e is RegistryException or JsonException)
+        {
+            return [];
+        }
+    }
+}
