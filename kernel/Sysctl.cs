@@ -1,3 +1,5 @@
+using System.Text;
+
 namespace OverlayNet.Kernel;
 
 /// <summary>Kernel settings below /proc/sys; those of the network stack belong to the calling thread's network namespace.</summary>
@@ -26,15 +28,16 @@ public static class Sysctl
     }
 
     /// <returns>The value, or null when the kernel has no such setting.</returns>
-    public static string? Read(string name)
+    public static unsafe string? Read(string name)
     {
-        try
-        {
-            return File.ReadAllText("/proc/sys/" + name).Trim();
-        }
-        catch (IOException)
-        {
+        // Three system calls where File.ReadAllText makes seven: a comparison reads about thirty settings for each network.
+        const int page = 4096;
+        var fd = Libc.Open("/proc/sys/" + name, Libc.O_RDONLY | Libc.O_CLOEXEC, 0);
+        if (fd < 0)
             return null;
-        }
+        var value = stackalloc byte[page];
+        var length = Libc.ReadFd(fd, value, page);
+        Libc.Close(fd);
+        return length < 0 ? null : Encoding.UTF8.GetString(value, (int)length).Trim();
     }
 }

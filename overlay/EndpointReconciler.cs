@@ -10,7 +10,8 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayNetwork 
     private const string PortPrefix = "ve";
     private readonly RouteLinks _links = new(socket);
 
-    internal void Run(Link bridge, ForwardingTables tables)
+    /// <param name="portsOnly">Does not look into containers whose end of the link is up.</param>
+    internal void Run(Link bridge, ForwardingTables tables, bool portsOnly)
     {
         var present = _links.Dump().ToDictionary(link => link.Name);
         var wanted = network.Endpoints.Select(endpoint => endpoint.HostInterface).ToHashSet();
@@ -22,14 +23,23 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayNetwork 
         }
         foreach (var endpoint in network.Endpoints)
         {
-            var outcome = EndpointOutcome.Failed;
-            string? @interface = null;
             var port = present.GetValueOrDefault(endpoint.HostInterface);
-            account.Try(network.Name, $"attach endpoint {endpoint.Id}", () => (outcome, @interface) = endpoint.RuntimeConfigured
-                ? AttachByRuntime(endpoint, port, bridge, tables)
-                : Attach(endpoint, port, bridge, tables));
-            account.Endpoint(endpoint.Id, outcome, @interface);
+            if (portsOnly && endpoint.HandOver is null && port is not null && port.Flags.HasFlag(LinkFlags.LowerUp))
+                MendPort(endpoint, port, bridge, tables);
+            else
+                Run(endpoint, port, bridge, tables);
         }
+    }
+
+    /// <param name="port">Its port as it is; null: there is none.</param>
+    internal void Run(LocalEndpoint endpoint, Link? port, Link bridge, ForwardingTables tables)
+    {
+        var outcome = EndpointOutcome.Failed;
+        string? @interface = null;
+        account.Try(network.Name, $"attach endpoint {endpoint.Id}", () => (outcome, @interface) = endpoint.RuntimeConfigured
+            ? AttachByRuntime(endpoint, port, bridge, tables)
+            : Attach(endpoint, port, bridge, tables));
+        account.Endpoint(endpoint.Id, outcome, @interface);
     }
 
     private (EndpointOutcome, string?) Attach(LocalEndpoint endpoint, Link? port, Link bridge, ForwardingTables tables)

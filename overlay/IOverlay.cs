@@ -13,10 +13,10 @@ public interface IOverlay
     /// <summary>
     /// Makes the kernel reflect <paramref name="after"/> where it differs from <paramref name="before"/>, the configuration that was
     /// applied last: a network that is the same object in both is not looked at, and differences of the tables are written
-    /// without reading them back. What somebody else changed is for <see cref="Apply"/>.
+    /// without reading them back. What somebody else changed is mended within <paramref name="compare"/> only.
     /// </summary>
     /// <inheritdoc cref="Apply"/>
-    ApplyReport ApplyChange(OverlayConfig before, OverlayConfig after);
+    ApplyReport ApplyChange(OverlayConfig before, OverlayConfig after, OverlayScope? compare = null);
 
     /// <summary>Names every difference and changes nothing. Below something that is missing, nothing further can be compared.</summary>
     /// <inheritdoc cref="Apply"/>

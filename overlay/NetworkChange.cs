@@ -5,12 +5,11 @@ using OverlayNet.Kernel.Netlink;
 namespace OverlayNet.Overlay;
 
 /// <summary>
-/// The difference between two states of a network that its tables and the departure of containers can bring about: it is
-/// written without reading anything back.
+/// The difference between two states of a network in endpoints alone: it is written without reading the tables back.
 /// </summary>
 internal sealed class NetworkChange
 {
-    private readonly List<LocalEndpoint> _left = [];
+    private readonly List<LocalEndpoint> _left = [], _arrived = [];
     private readonly List<RemoteEndpoint> _come = [];
     private readonly List<RemoteEndpoint> _gone = [];
 
@@ -21,20 +20,32 @@ internal sealed class NetworkChange
     /// <summary>Containers of this node that have gone.</summary>
     internal IReadOnlyList<LocalEndpoint> Left => _left;
 
+    /// <summary>Containers of this node that are new, or that their runtime has finished setting up.</summary>
+    internal IReadOnlyList<LocalEndpoint> Arrived => _arrived;
+
+    /// <summary>Whether nothing but endpoints differs.</summary>
+    internal static bool IsOfEndpoints(OverlayNetwork before, OverlayNetwork after) =>
+        ReferenceEquals(before, after) || before with { Endpoints = after.Endpoints, Remotes = after.Remotes } == after;
+
     /// <summary>Null when more differs: then the network has to be compared as a whole.</summary>
     internal static NetworkChange? Between(OverlayNetwork before, OverlayNetwork after)
     {
-        if (before with { Endpoints = after.Endpoints, Remotes = after.Remotes } != after)
+        if (!IsOfEndpoints(before, after))
             return null;
         var change = new NetworkChange();
         var endpoints = before.Endpoints.ToDictionary(endpoint => endpoint.Id);
         foreach (var endpoint in after.Endpoints)
         {
-            if (!endpoints.Remove(endpoint.Id, out var was) || was != endpoint)
+            if (endpoints.Remove(endpoint.Id, out var was)
+                && was with { HandOver = endpoint.HandOver, Interface = endpoint.Interface } != endpoint)
                 return null;
+            if (was != endpoint)
+                change._arrived.Add(endpoint);
         }
         change._left.AddRange(endpoints.Values);
-        var remotes = new Dictionary<MacAddress, RemoteEndpoint>();
+        if (ReferenceEquals(before.Remotes, after.Remotes))
+            return change;
+        var remotes = new Dictionary<MacAddress, RemoteEndpoint>(before.Remotes.Count);
         foreach (var remote in before.Remotes)
         {
             if (!remotes.TryAdd(remote.Mac, remote))
@@ -50,7 +61,7 @@ internal sealed class NetworkChange
         }
         change._gone.AddRange(remotes.Values);
         // What moves between this node and another has a port and a tunnel entry at times; only a comparison sorts that out.
-        var here = before.Endpoints.Select(endpoint => endpoint.Mac).ToHashSet();
+        var here = before.Endpoints.Concat(change._arrived).Select(endpoint => endpoint.Mac).ToHashSet();
         return change._come.Concat(change._gone).Any(remote => here.Contains(remote.Mac)) ? null : change;
     }
 
@@ -58,6 +69,8 @@ internal sealed class NetworkChange
     /// <returns>False when the network's own links are not there: it has to be compared as a whole.</returns>
     internal bool Write(Reconciliation account, OverlayNetwork network, NetworkNamespace netns)
     {
+        if (_come.Count + _gone.Count + _left.Count == 0)
+            return true;
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
         var links = new RouteLinks(socket);
         if (links.Get(NetworkReconciler.BridgeName) is not { } bridge || links.Get(NetworkReconciler.VxlanName) is not { } vxlan)

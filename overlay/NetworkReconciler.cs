@@ -49,7 +49,8 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
     private readonly int _mtu = network.Mtu > 0 ? network.Mtu : OverlayMtu.Of(config.UnderlayAddress, config.UnderlayMtu);
 
     /// <summary>Brings the network to its desired state as far as the kernel lets it.</summary>
-    internal void Run()
+    /// <param name="linksOnly">See <see cref="OverlayScope.Links"/>.</param>
+    internal void Run(bool linksOnly = false)
     {
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
         var links = new RouteLinks(socket);
@@ -63,17 +64,37 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
         var tables = new ForwardingTables(bridge.Index, vxlan.Index);
         var nodeLink = EnsureOwn(socket, links, bridge, tables, network.Node, NodeName, NodePortName);
         var ingress = EnsureOwn(socket, links, bridge, tables, network.Ingress, IngressName, IngressPortName);
-        new EndpointReconciler(account, network, _mark, _mtu, socket).Run(bridge, tables);
+        new EndpointReconciler(account, network, _mark, _mtu, socket).Run(bridge, tables, linksOnly);
         var transit = new TransitReconciler(account, config, network, _mark, host, netns).Run(socket, links);
         string?[] addressed = [BridgeName, nodeLink?.Name, ingress?.Name, transit is null ? null : TransitReconciler.InsideName];
         MendSysctls(addressed.OfType<string>().SelectMany(NamespaceSysctls.AddressedLink));
         EnsureAddresses(socket, bridge, nodeLink, ingress, transit);
+        if (linksOnly)
+            return;
         EnsureTables(socket, bridge.Index, tables);
         account.Try(network.Name, "set the packet filter", () => Firewall.Network(account, network, netns));
         // Not before: connection tracking comes with the first rule that uses it.
         MendSysctls(NamespaceSysctls.HalfClosed);
         foreach (var (name, value) in network.Internal ? [] : host.Run(() => NamespaceSysctls.TooLow(NamespaceSysctls.HalfClosed)))
             account.Mend(network.Name, $"set {name} = {value} on the host", () => host.SetSysctl(name, value));
+    }
+
+    /// <summary>Attaches some containers to a network that is in place.</summary>
+    /// <returns>False when it is not.</returns>
+    internal bool Attach(IReadOnlyList<LocalEndpoint> endpoints)
+    {
+        using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
+        var links = new RouteLinks(socket);
+        if (links.Get(BridgeName) is not { } bridge || links.Get(VxlanName) is not { } vxlan)
+            return false;
+        var tables = new ForwardingTables(bridge.Index, vxlan.Index);
+        var reconciler = new EndpointReconciler(account, network, _mark, _mtu, socket);
+        foreach (var endpoint in endpoints)
+            reconciler.Run(endpoint, links.Get(endpoint.HostInterface), bridge, tables);
+        account.Send(network.Name, socket, tables.Difference([], []));
+        // For the host's routes to them.
+        new TransitReconciler(account, config, network, _mark, host, netns).Run(socket, links);
+        return true;
     }
 
     private BridgeSpec NewBridge() => new() { Name = BridgeName, Mac = network.GatewayMac, Mtu = _mtu, Options = Bridge };

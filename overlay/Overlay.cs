@@ -22,10 +22,12 @@ public sealed class Overlay(string? hostPath = null) : IOverlay, IDisposable
     public ApplyReport Apply(OverlayConfig config) => Run(config, dryRun: false);
 
     /// <inheritdoc/>
-    public ApplyReport ApplyChange(OverlayConfig before, OverlayConfig after)
+    public ApplyReport ApplyChange(OverlayConfig before, OverlayConfig after, OverlayScope? compare = null)
     {
         ApplyReport? report = null;
-        NetworkNamespace.RunOnThread(() => report = IsOfSameNetworks(before, after) ? Change(before, after) : Pass(after, dryRun: false));
+        NetworkNamespace.RunOnThread(() => report = before with { Networks = after.Networks } == after
+            ? Change(before, after, compare ?? OverlayScope.Nothing)
+            : Pass(after, dryRun: false));
         return report!;
     }
 
@@ -56,51 +58,61 @@ public sealed class Overlay(string? hostPath = null) : IOverlay, IDisposable
         RemoveStale(config, desired, account);
         MendHost(config, desired, host, account);
         foreach (var network in desired)
-            account.Try(network.Name, $"apply network {network.Name}", () =>
-            {
-                if (OpenNetns(network, account) is { } netns)
-                    new NetworkReconciler(account, config, network, host, netns).Run();
-            });
+            account.Try(network.Name, $"apply network {network.Name}", () => Compare(account, config, network, host));
         return account.Report;
     }
 
-    /// <summary>Whether only endpoints differ: all else of a network may concern the host, too.</summary>
-    private static bool IsOfSameNetworks(OverlayConfig before, OverlayConfig after)
+    private void Compare(Reconciliation account, OverlayConfig config, OverlayNetwork network, NetworkNamespace host)
     {
-        if (before with { Networks = after.Networks } != after || before.Networks.Count != after.Networks.Count)
-            return false;
-        var old = before.Networks.ToDictionary(network => network.Netns);
-        return after.Networks.All(network => !network.Encrypted
-            && old.TryGetValue(network.Netns, out var was)
-            && was with { Endpoints = network.Endpoints, Remotes = network.Remotes } == network);
+        if (OpenNetns(network, account) is { } netns)
+            new NetworkReconciler(account, config, network, host, netns).Run();
     }
 
-    private ApplyReport Change(OverlayConfig before, OverlayConfig after)
+    private ApplyReport Change(OverlayConfig before, OverlayConfig after, OverlayScope compare)
     {
         var account = new Reconciliation(dryRun: false);
+        using var host = OpenHost();
         var old = before.Networks.ToDictionary(network => network.Netns);
-        foreach (var network in after.Networks.Where(network => !ReferenceEquals(network, old[network.Netns])))
-            account.Try(network.Name, $"change network {network.Name}", () =>
+        var desired = Accepted(after, account);
+        // All of a network but its endpoints may concern the host, too.
+        if (compare.Host || old.Count != desired.Count
+            || !desired.All(network => old.TryGetValue(network.Netns, out var was) && NetworkChange.IsOfEndpoints(was, network)))
+        {
+            RemoveStale(after, desired, account);
+            MendHost(after, desired, host, account);
+        }
+        foreach (var network in desired)
+        {
+            account.Try(network.Name, $"apply network {network.Name}", () =>
             {
-                if (_held.TryGetValue(network.Netns, out var known)
-                    && NetworkChange.Between(old[network.Netns], network) is { } change
-                    && change.Write(account, network, known))
-                {
-                    if (change.Left.Count > 0 && network.HostAccess)
-                        ForgetAtHost(account, after, network, change.Left);
-                    return;
-                }
-                using var host = OpenHost();
-                if (OpenNetns(network, account) is { } netns)
-                    new NetworkReconciler(account, after, network, host, netns).Run();
+                if (compare.Networks.Contains(network.Name) || !old.TryGetValue(network.Netns, out var was)
+                    || !TryChange(account, after, was, network, host, compare.Links.Contains(network.Name)))
+                    Compare(account, after, network, host);
             });
+        }
         return account.Report;
     }
 
-    private void ForgetAtHost(Reconciliation account, OverlayConfig config, OverlayNetwork network, IEnumerable<LocalEndpoint> gone)
+    /// <returns>False when the network has to be compared entirely.</returns>
+    private bool TryChange(Reconciliation account, OverlayConfig config, OverlayNetwork was, OverlayNetwork network, NetworkNamespace host,
+        bool compareLinks)
     {
-        using var host = OpenHost();
-        TransitReconciler.ForgetContainers(account, config, network, host, gone);
+        if (!_held.TryGetValue(network.Netns, out var netns))
+            return false;
+        if (!ReferenceEquals(was, network))
+        {
+            if (NetworkChange.Between(was, network) is not { } change || !change.Write(account, network, netns))
+                return false;
+            if (change.Left.Count > 0 && network.HostAccess)
+                TransitReconciler.ForgetContainers(account, config, network, host, change.Left);
+            if (change.Arrived.Count > 0 && !new NetworkReconciler(account, config, network, host, netns).Attach(change.Arrived))
+                return false;
+        }
+        if (!compareLinks)
+            return true;
+        var found = account.Count;
+        new NetworkReconciler(account, config, network, host, netns).Run(linksOnly: true);
+        return account.Count == found;
     }
 
     private NetworkNamespace OpenHost() => hostPath is null ? NetworkNamespace.OpenHost() : NetworkNamespace.Open(hostPath);

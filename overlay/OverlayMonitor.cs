@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Globalization;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
@@ -13,7 +14,8 @@ public sealed record EndpointVanished(string Network, string EndpointId) : Overl
 
 /// <summary>Something of ours changed (by hand, or by our own Apply), or changes were missed: apply again.</summary>
 /// <param name="Network">Name of the network; null: the host, or unknown.</param>
-public sealed record OverlayChanged(string? Network) : OverlayEvent;
+/// <param name="LinksOnly">A link, an address or a route of the network: see <see cref="OverlayScope.Links"/>.</param>
+public sealed record OverlayChanged(string? Network, bool LinksOnly = false) : OverlayEvent;
 
 /// <summary>
 /// Hears within milliseconds when a container's namespace ends and when links, addresses, routes, neighbours or FDB
@@ -28,6 +30,10 @@ public sealed class OverlayMonitor : IDisposable
     private readonly FileSystemWatcher _pins;
     private readonly NetlinkMonitor _host;
     private readonly ProcessWatch _processes;
+
+    // Names of the host's links by index: a notification about an address has only the index.
+    private readonly ConcurrentDictionary<int, string> _hostLinks = [];
+    private HashSet<LocalEndpoint> _checked = [];
     private OverlayConfig? _config;
     private HashSet<int> _followed = [];
     private bool _disposed;
@@ -59,6 +65,7 @@ public sealed class OverlayMonitor : IDisposable
     public void Watch(OverlayConfig desired)
     {
         List<NetlinkMonitor> stop = [];
+        List<(string Network, LocalEndpoint Endpoint)> unheard = [];
         lock (_gate)
         {
             if (_disposed)
@@ -73,16 +80,20 @@ public sealed class OverlayMonitor : IDisposable
             }
             foreach (var (name, network) in wanted)
             {
-                if (!_networks.ContainsKey(name) && Listen(network) is { } listener)
-                    _networks[name] = listener;
+                var wasHeard = _networks.TryGetValue(name, out var listener);
+                if ((listener ?? Listen(network)) is { } listening)
+                    (_networks[name], listening.Network) = (listening, network);
+                unheard.AddRange(network.Endpoints.Where(endpoint => !wasHeard || !_checked.Contains(endpoint))
+                    .Select(endpoint => (network.Name, endpoint)));
             }
+            _checked = [.. desired.Networks.SelectMany(network => network.Endpoints)];
         }
         // Outside the lock: the thread that ends here may be waiting for it.
         foreach (var monitor in stop)
             monitor.Dispose();
         FollowProcesses();
         // Whatever ended before the sockets were there was not heard.
-        foreach (var (network, endpoint) in Endpoints())
+        foreach (var (network, endpoint) in unheard)
             Check(network, endpoint);
     }
 
@@ -108,7 +119,7 @@ public sealed class OverlayMonitor : IDisposable
         try
         {
             using var netns = NamedNamespaces.OpenPinned(network.Netns);
-            return new Listener(network.Name, netns, OnNetwork, OnMissed);
+            return new Listener(network, netns, OnNetwork, OnMissed);
         }
         catch (KernelException)
         {
@@ -122,30 +133,42 @@ public sealed class OverlayMonitor : IDisposable
         switch (notification)
         {
             case { Removed: true, Subject: Link link }:
-                var endpoint = Endpoints().FirstOrDefault(
-                    pair => pair.Network == network.Name && pair.Endpoint.HostInterface == link.Name).Endpoint;
+                var endpoint = network.Network.Endpoints.FirstOrDefault(endpoint => endpoint.HostInterface == link.Name);
                 if (endpoint is null || !Check(network.Name, endpoint))
-                    Raise(new OverlayChanged(network.Name));
+                    Raise(new OverlayChanged(network.Name, LinksOnly: true));
                 break;
             // Resolution of what the node itself talks to comes and goes all the time on its link; the bridge's entries are ours.
-            case { Subject: Neighbour neighbour } when neighbour.Interface != network.Bridge:
+            case { Subject: Neighbour neighbour }
+                when neighbour.Interface != network.Bridge || network.Expected.Agrees(neighbour, notification.Removed):
+            case { Subject: FdbEntry entry } when network.Expected.Agrees(entry, notification.Removed, network.Vxlan):
                 break;
             default:
-                Raise(new OverlayChanged(network.Name));
+                Raise(new OverlayChanged(network.Name, LinksOnly: notification.Subject is not (Neighbour or FdbEntry)));
                 break;
         }
     }
 
     private void OnHost(RouteNotification notification)
     {
-        var ours = notification.Subject switch
+        string? name;
+        switch (notification.Subject)
         {
-            Link link => link.Name.StartsWith(TransitReconciler.OutsidePrefix, StringComparison.Ordinal),
-            LinkAddress address => TransitAddresses.Range4.Contains(address.Address) || TransitAddresses.Range6.Contains(address.Address),
-            _ => false,
-        };
-        if (ours)
+            case Link link when link.Name.StartsWith(TransitReconciler.OutsidePrefix, StringComparison.Ordinal):
+                name = _hostLinks[link.Index] = link.Name;
+                if (notification.Removed)
+                    _hostLinks.TryRemove(link.Index, out _);
+                break;
+            case LinkAddress { Address: var address } entry
+                when TransitAddresses.Range4.Contains(address) || TransitAddresses.Range6.Contains(address):
+                name = _hostLinks.GetValueOrDefault(entry.Interface);
+                break;
+            default:
+                return;
+        }
+        if (name is null)
             Raise(new OverlayChanged(null));
+        else if (_config is { } config && config.Networks.FirstOrDefault(n => TransitReconciler.OutsideName(config, n) == name) is { } own)
+            Raise(new OverlayChanged(own.Name, LinksOnly: true));
     }
 
     private void OnMissed(string network)
@@ -243,23 +266,38 @@ public sealed class OverlayMonitor : IDisposable
     /// <summary>The ear in one network's namespace.</summary>
     private sealed class Listener
     {
-        private volatile int _bridge;
+        private volatile int _bridge, _vxlan;
+        private ExpectedEntries? _expected;
 
-        internal Listener(string name, NetworkNamespace netns, Action<Listener, RouteNotification> changed, Action<string> missed)
+        internal Listener(OverlayNetwork network, NetworkNamespace netns, Action<Listener, RouteNotification> changed,
+            Action<string> missed)
         {
-            Name = name;
+            Network = network;
             using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
             Monitor = new NetlinkMonitor(netns, RouteGroups.All, notification =>
             {
                 if (notification is { Removed: false, Subject: Link { Name: NetworkReconciler.BridgeName } link })
                     _bridge = link.Index;
+                if (notification is { Removed: false, Subject: Link { Name: NetworkReconciler.VxlanName } device })
+                    _vxlan = device.Index;
                 changed(this, notification);
-            }, () => missed(name));
+            }, () => missed(Name));
             if (new RouteLinks(socket).Get(NetworkReconciler.BridgeName) is { } present)
                 _bridge = present.Index;
+            if (new RouteLinks(socket).Get(NetworkReconciler.VxlanName) is { } vxlan)
+                _vxlan = vxlan.Index;
         }
 
-        internal string Name { get; }
+        internal OverlayNetwork Network { get; set; }
+
+        internal string Name => Network.Name;
+
+        /// <summary>Made when a notification needs it, on the listener's thread.</summary>
+        internal ExpectedEntries Expected =>
+            ReferenceEquals(_expected?.Network, Network) ? _expected : _expected = new ExpectedEntries(Network);
+
+        /// <summary>Index of the VXLAN device; 0 while there is none.</summary>
+        internal int Vxlan => _vxlan;
 
         internal NetlinkMonitor Monitor { get; }
 

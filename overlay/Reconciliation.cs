@@ -17,6 +17,9 @@ internal sealed class Reconciliation(bool dryRun)
     /// <summary>True: name differences, change nothing.</summary>
     internal bool DryRun => dryRun;
 
+    /// <summary>Differences and errors so far.</summary>
+    internal int Count => _changes.Count + _errors.Count;
+
     internal ApplyReport Report => new() { Changes = _changes, Errors = _errors, Endpoints = _endpoints };
 
     /// <summary>Mends one difference.</summary>

@@ -14,9 +14,11 @@ internal static class RouteTable
         uint table = Main)
     {
         List<RouteRequest> requests = [];
+        var there = actual.ToLookup(route => route.Destination);
+        var destinations = wanted.Select(route => route.Destination).ToHashSet();
         foreach (var route in wanted)
         {
-            if (!actual.Any(present => Same(present, route)))
+            if (!there[route.Destination].Any(present => Same(present, route)))
                 requests.Add(RouteRoutes.Replacing(route));
         }
         foreach (var present in actual)
@@ -24,7 +26,7 @@ internal static class RouteTable
             // After a replace of the same destination nothing is left to delete: the kernel would say ESRCH.
             if (present.Table == table && present.Type == RouteType.Unicast
                 && present.Protocol == ByAdministrator && ours.Contains(present.Interface)
-                && !wanted.Any(route => route.Destination == present.Destination))
+                && !destinations.Contains(present.Destination))
                 requests.Add(RouteRoutes.Deleting(present));
         }
         return requests;

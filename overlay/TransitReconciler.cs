@@ -84,7 +84,7 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
             Type = RouteType.Local,
             Metric = BehindLoopback + (uint)outside.Index,
         };
-        if (network.Subnet6 is not null && !new RouteRoutes(hostSocket).Dump()
+        if (network.Subnet6 is not null && !new RouteRoutes(hostSocket).Dump(outside.Index)
             .Any(route => route.Table == LocalTable && route.Interface == back.Interface && route.Destination == back.Destination))
             account.Send(network.Name, hostSocket, [RouteRoutes.Adding(back)]);
     }
@@ -107,7 +107,7 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
             containers.AddRange(network.Endpoints.Select(endpoint => isIp4 ? endpoint.Address4 : endpoint.Address6).OfType<IPAddress>()
                 .Select(address => ToContainer(address, inside, outside)));
         }
-        var present = new RouteRoutes(hostSocket).Dump();
+        var present = new RouteRoutes(hostSocket).Dump(outside.Index);
         var requests = RouteTable.Difference(routes, present, [outside.Index], HostTable);
         if (routes.Count > 0)
         {
@@ -128,7 +128,7 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
     {
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, host);
         if (new RouteLinks(socket).Get(OutsideName(config, network)) is not { } outside
-            || PlaceOf(outside, new RouteAddresses(socket).Dump()) is not { } place)
+            || PlaceOf(outside, new RouteAddresses(socket).Dump(outside.Index)) is not { } place)
             return;
         var routes =
             from endpoint in gone
@@ -153,9 +153,10 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
 
     private List<(IPAddress, IPAddress)> EnsureOutside(NetlinkSocket hostSocket, Link outside)
     {
-        var actual = new RouteAddresses(hostSocket).Dump();
+        var actual = new RouteAddresses(hostSocket).Dump(outside.Index);
         // The kernel remembers the place; a new link takes the first free one.
-        var place = PlaceOf(outside, actual) ?? TransitAddresses.Free(actual.Select(address => address.Address));
+        var place = PlaceOf(outside, actual)
+            ?? TransitAddresses.Free(new RouteAddresses(hostSocket).Dump().Select(address => address.Address));
         List<(IPAddress Inside, IPAddress Outside)> pairs = [];
         if (network.Subnet4 is not null)
             pairs.Add(TransitAddresses.Pair4(place));

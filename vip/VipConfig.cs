@@ -11,6 +11,14 @@ public sealed record VipConfig
     /// <summary>The registry revision this state comes from.</summary>
     public long Revision { get; init; }
     public IReadOnlyList<VipNetwork> Networks { get; init; } = [];
+
+    /// <summary>Names of the networks in which the kernel is read back; elsewhere a writer may trust its memory. Null: all.</summary>
+    public IReadOnlySet<string>? Compared { get; init; }
+
+    /// <summary>VNIs of networks that are not compared, and are as they were at the last application, which had no error there.</summary>
+    internal IReadOnlySet<int> Settled { get; init; } = new HashSet<int>();
+
+    internal bool Compares(VipNetwork network) => Compared?.Contains(network.Name) != false;
 }
 
 /// <summary>One overlay network on this node, as the balancers see it.</summary>

@@ -46,13 +46,13 @@ class Node:
         if not hasattr(self._local, "connection"):
             self._local.connection = _Connection(f"{self.cluster.directory}/nodes/{self.number}/api.sock")
         connection = self._local.connection
-        text = None if body is None else json.dumps(body)
+        text = body if body is None or isinstance(body, str) else json.dumps(body)
         connection.request(method, path, text, {} if text is None else {"Content-Type": "application/json"})
         answer = connection.getresponse()
         content = answer.read()
         if answer.status >= 300:
             raise RuntimeError(f"{method} {path}: {answer.status} {content[:400]}")
-        return json.loads(content) if content else None
+        return json.loads(content) if "json" in answer.getheader("Content-Type", "") else content
 
     def get(self, path):
         return self.request("GET", path)
@@ -62,6 +62,10 @@ class Node:
 
     def patch(self, path, body):
         return self.request("PATCH", path, body)
+
+    def weights(self, endpoint):
+        """Five changes of an endpoint's weight, for cost()."""
+        return [lambda weight=weight: self.patch(f"/v1/endpoints/{endpoint}", {"weight": weight}) for weight in (2, 3, 4, 5, 6)]
 
     def all(self, requests, workers=8):
         """Many requests, several at a time; the answers in their order."""
@@ -78,15 +82,19 @@ class Node:
         return time.clock_gettime((~self.pid << 3) | 2)
 
     def settle(self, patience=120):
-        """Waits until the node has applied and compared all that the registry has."""
+        """Waits until the node has applied all that the registry has."""
         deadline = time.monotonic() + patience
         while True:
             status = self.get("/v1/status")
-            if status["comparedRevision"] >= status["registryRevision"]:
+            if status["appliedRevision"] >= status["registryRevision"]:
                 return
             if time.monotonic() > deadline:
                 raise RuntimeError(f"node {self.number} has not applied the registry in {patience} s")
             time.sleep(0.1)
+
+    def restart(self):
+        self.cluster.shell(f"cluster_stop {self.cluster.directory} {self.number}; cluster_start {self.cluster.directory} {self.number}")
+        self._local = threading.local()
 
     def rest(self, seconds):
         """Per cent of a core at rest."""

@@ -24,7 +24,7 @@ def show(table):
     for name, row in table.rows.items():
         values = [row["values"].get(size) for size in table.sizes]
         grown = exponent(table.sizes, values)
-        cells = ["–" if value is None else f"{value:.3g}" for value in values]
+        cells = ["–" if value is None else f"{value:.3g}" if value < 100 else f"{value:,.0f}" for value in values]
         print(f"| {name} | " + " | ".join(cells) + f" | {'–' if grown is None else grown} | {row['aim'] or ''} |", flush=True)
 
 

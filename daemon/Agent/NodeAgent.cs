@@ -25,7 +25,7 @@ namespace OverlayNet.Daemon.Agent;
 internal sealed partial class NodeAgent : IAsyncDisposable
 {
     private const string CookieSecretFile = "dns-cookie-secret";
-    private const int CookieSecretLength = 16;
+    private const int CookieSecretLength = 16, MostEagerNodes = 200;
     private static readonly TimeSpan ManagersWord = TimeSpan.FromSeconds(2);
     private readonly CancellationTokenSource _stop = new();
     private readonly OverlayMonitor _monitor;
@@ -201,14 +201,16 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         if (what is EndpointVanished vanished)
             Withdrawals.Withdraw(vanished.EndpointId, "its network namespace is gone");
         else
-            Reconciler.Mend();
+            Reconciler.Mend((OverlayChanged)what);
     }
 
     private void AfterApply(ApplyOutcome outcome)
     {
         foreach (var id in outcome.Gone)
             Withdrawals.Withdraw(id, "its network namespace is gone");
-        Heartbeat.Wake();
+        // In a large cluster every change would bring the managers a heartbeat of each node; the next regular one tells it, too.
+        if (Follower.Current.Nodes.Count <= MostEagerNodes)
+            Heartbeat.Wake();
     }
 
     /// <summary>
@@ -243,7 +245,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     private HeartbeatRequest Compose()
     {
         // Beats also come with every application; the host need not be read again for each.
-        if (_time.GetElapsedTime(_hostReadAt) >= _options.HeartbeatInterval)
+        // Each network gives the host a link and routes, so a host with many is read less often.
+        if (_time.GetElapsedTime(_hostReadAt) >= _options.HeartbeatInterval * Math.Clamp(Plane.NetworkCount / 10, 1, 4))
             Supervisor.Guard("heartbeat", "this host's MTU and routes", () => _host = ReadHost());
         return new HeartbeatRequest
         {

@@ -12,8 +12,9 @@ namespace OverlayNet.Daemon.Apply;
 /// <param name="Netns">Name of the namespace its bridge is in.</param>
 /// <param name="Addresses">Of its listeners.</param>
 /// <param name="Endpoints">Containers whose queries need not get as far as the bridge.</param>
+/// <param name="Compared">Look at it even if it is as it was.</param>
 internal sealed record AnsweredNetwork(string NetworkId, string Netns, IReadOnlyList<IPAddress> Addresses,
-    IReadOnlyList<LocalEndpoint> Endpoints);
+    IReadOnlyList<LocalEndpoint> Endpoints, bool Compared);
 
 /// <summary>
 /// Keeps the programs that answer names attached: at the bridge ports of the containers, and at the bridge for whoever else
@@ -32,8 +33,7 @@ internal sealed partial class AnsweringDevices(KernelAnswers? kernel, KeeperClie
     /// Attaches what is missing. What cannot be is said once and tried again at the next comparison: the sockets answer all the
     /// same.
     /// </summary>
-    /// <param name="whole">Whether to look at networks that are as they were, too.</param>
-    public void Apply(IReadOnlyList<AnsweredNetwork> desired, bool whole)
+    public void Apply(IReadOnlyList<AnsweredNetwork> desired)
     {
         if (kernel is null)
             return;
@@ -47,7 +47,8 @@ internal sealed partial class AnsweringDevices(KernelAnswers? kernel, KeeperClie
             var known = _networks.GetValueOrDefault(network.NetworkId);
             Try(network.Netns, () =>
             {
-                if (known is null || !IsSame(known.Wanted, network) || (whole && !(known.Complete && known.Links.All(kernel.Holds))))
+                if (known is null || !IsSame(known.Wanted, network)
+                    || (network.Compared && !(known.Complete && known.Links.All(kernel.Holds))))
                     Ensure(network, known);
             });
         }

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Planners;
@@ -28,7 +29,14 @@ internal sealed partial class DataPlane(
 {
     private readonly PartRecord _overlayPart = new("overlay"), _vipPart = new("vip"), _dnsPart = new("dns");
     private Applied? _applied;
+    private readonly ComparisonRounds _rounds = new(time);
+
+    // What failed or was damaged is not as remembered, and the next application compares it: everything, or these networks.
     private bool _troubled;
+    private ImmutableHashSet<string> _troubledNetworks = [];
+
+    /// <summary>How many networks are built on this node.</summary>
+    public int NetworkCount => _applied?.Overlay.Networks.Count ?? 0;
 
     /// <summary>How each part fared last, for status.</summary>
     public IReadOnlyList<PartStatus> Parts => [_overlayPart.Status, _vipPart.Status, _dnsPart.Status];
@@ -63,15 +71,15 @@ internal sealed partial class DataPlane(
     public void Resume(Snapshot snapshot)
     {
         var config = dnsPlanner.Plan(snapshot, synced: true, time.GetUtcNow());
-        dns.Resume(config, AnsweredNetworks(snapshot, config, null));
+        dns.Resume(config, AnsweredNetworks(snapshot, config, null, _ => true));
     }
 
-    public ApplyOutcome Apply(Snapshot snapshot, IReadOnlySet<string> suppressed, bool whole)
+    public ApplyOutcome Apply(Snapshot snapshot, IReadOnlySet<string> suppressed, Comparison comparison)
     {
         var spans = traces.BeginApply(snapshot.Revision, facts().NodeId);
         try
         {
-            return ApplyAll(snapshot, suppressed, whole);
+            return ApplyAll(snapshot, suppressed, comparison);
         }
         finally
         {
@@ -80,23 +88,28 @@ internal sealed partial class DataPlane(
         }
     }
 
-    private ApplyOutcome ApplyAll(Snapshot snapshot, IReadOnlySet<string> suppressed, bool whole)
+    private ApplyOutcome ApplyAll(Snapshot snapshot, IReadOnlySet<string> suppressed, Comparison comparison)
     {
-        var started = time.GetTimestamp();
+        var (started, used) = (time.GetTimestamp(), Environment.CpuUsage.TotalTime);
         var node = FactsOf(snapshot);
         var basis = new PlanBasis(snapshot, suppressed);
-        // What failed is not as remembered: only a comparison says how it is.
-        whole |= _applied is null || _troubled;
+        var whole = comparison.Whole || _applied is null || _troubled;
         var errors = new Dictionary<string, string>();
         // A difference although nothing else is desired than before was made by somebody else.
-        var mending = whole && _applied is { } last
+        var mending = _applied is { } last
             && snapshot.Revision == last.Basis.Snapshot.Revision && suppressed.SetEquals(last.Basis.Suppressed);
-        var overlayNext = OverlayPlanner.Plan(snapshot, node, suppressed, whole ? null : network => Known(basis, node, network)?.Overlay);
-        var vipNext = VipPlanner.Plan(snapshot, node.NodeId, suppressed, time.GetUtcNow(),
-            whole ? null : network => Known(basis, node, network)?.Vip);
+        var known = !whole && _applied!.Node == node ? _applied : null;
+        var overlayNext = OverlayPlanner.Plan(snapshot, node, suppressed, known is null ? null : (known.Basis, known.Overlay));
+        var vipNext = VipPlanner.Plan(snapshot, node.NodeId, suppressed, time.GetUtcNow(), known is null ? null : (known.Basis, known.Vip));
+        var turn = comparison.Periodic && !whole ? _rounds.Next(overlayNext.Networks.Select(n => n.Name), snapshot.Revision) : null;
+        var scope = comparison.Notified with
+        {
+            Host = comparison.Periodic || comparison.Notified.Host,
+            Networks = comparison.Notified.Networks.Union(_troubledNetworks).Union(turn?.Networks ?? []),
+        };
         // Until it is through: a fault on the way leaves what nobody remembers.
         _troubled = true;
-        var pass = new Pass(snapshot, suppressed, whole, mending, errors);
+        var pass = new Pass(snapshot, suppressed, whole, scope, mending, errors);
         if (_applied is { } before && !OverlayPlanner.Adds(before.Overlay, overlayNext) && !VipPlanner.Adds(before.Vip, vipNext))
         {
             // Things only go, or nothing changes: names first, paths last.
@@ -112,18 +125,31 @@ internal sealed partial class DataPlane(
             ApplyVip(pass, _applied?.Vip, vipBoth);
             ApplyDns(pass, overlayNext);
             // What was compared a moment ago need not be again.
-            var rest = pass with { Whole = false, Mending = false };
+            var rest = pass with { Whole = false, Scope = OverlayScope.Nothing, Mending = false };
             ApplyVip(rest, vipBoth, vipNext);
             ApplyOverlay(rest, overlayBoth, overlayNext);
         }
         _applied = new Applied(basis, node, overlayNext, vipNext);
         Draining = CountDraining(vipNext);
-        _troubled = errors.Count > 0 || pass.Gone.Count > 0;
-        DaemonInstruments.Apply.Record(time.GetElapsedTime(started).TotalSeconds,
-            DaemonInstruments.Tag("scope", whole ? "whole" : "change"));
-        Log.Applied(logger, snapshot.Revision, whole ? "everything compared" : "what changed",
-            time.GetElapsedTime(started).TotalMilliseconds);
-        return new ApplyOutcome { Revision = snapshot.Revision, Whole = whole, Errors = errors, Ready = pass.Ready, Gone = [.. pass.Gone] };
+        _troubledNetworks = [.. overlayNext.Networks.Select(network => network.Name).Where(pass.Troubled.Contains)];
+        _troubled = false;
+        var took = time.GetElapsedTime(started);
+        if (whole)
+            _rounds.Restart();
+        // The work is done on several threads. The process's time counts other work too, and the clock's counts waiting: the lesser
+        // is nearer. A turn that came together with a change says nothing about what comparing costs.
+        else if (turn is not null && mending && pass.Troubled.Count == 0)
+            _rounds.Spent(TimeSpan.FromTicks(Math.Min(took.Ticks, (Environment.CpuUsage.TotalTime - used).Ticks)));
+        DaemonInstruments.Apply.Record(took.TotalSeconds, DaemonInstruments.Tag("scope", whole || turn is not null ? "whole" : "change"));
+        Log.Applied(logger, snapshot.Revision, whole ? overlayNext.Networks.Count : scope.Networks.Count, took.TotalMilliseconds);
+        return new ApplyOutcome
+        {
+            Revision = snapshot.Revision,
+            ComparedRevision = whole ? snapshot.Revision : turn?.Completes,
+            Errors = errors,
+            Ready = pass.Ready,
+            Gone = [.. pass.Gone],
+        };
     }
 
     /// <summary>The tunnels of other nodes lead to the address that the registry has, which may change while the daemon runs.</summary>
@@ -132,13 +158,6 @@ internal sealed partial class DataPlane(
         var node = facts();
         return snapshot.Nodes.TryGetValue(node.NodeId, out var self) ? node with { UnderlayAddress = self.Address } : node;
     }
-
-    /// <summary>What a network was planned as before, when nothing it depends on has changed.</summary>
-    private (OverlayNetwork? Overlay, VipNetwork? Vip)? Known(PlanBasis basis, NodeFacts node, Network network) =>
-        _applied is { } last && last.Node == node && basis.IsSame(last.Basis, network)
-            ? (last.Overlay.Networks.FirstOrDefault(planned => planned.Vni == network.Vni),
-                last.Vip.Networks.FirstOrDefault(planned => planned.Id == network.Id))
-            : null;
 
     /// <summary>Live flows from this node to endpoints of weight 0, by endpoint, and the revision by which they were counted.</summary>
     public (long Revision, IReadOnlyDictionary<string, long> Flows) Draining { get; private set; } = (-1, new Dictionary<string, long>());
@@ -178,7 +197,8 @@ internal sealed partial class DataPlane(
             .Where(server => server.Weight == 0).Select(server => server.EndpointId).Distinct().ToDictionary(id => id, _ => 0L);
         if (flows.Count == 0)
             return (config.Revision, flows);
-        foreach (var statistics in balancers.ReadStatistics(config))
+        var draining = config.Networks.Where(network => network.Services.Any(service => service.RealServers.Any(s => s.Weight == 0)));
+        foreach (var statistics in balancers.ReadStatistics(config with { Networks = [.. draining] }))
         {
             if (flows.TryGetValue(statistics.EndpointId, out var count))
                 flows[statistics.EndpointId] = count + statistics.LiveFlows;
@@ -190,7 +210,7 @@ internal sealed partial class DataPlane(
     private void ApplyOverlay(Pass pass, OverlayConfig? before, OverlayConfig config)
     {
         var revision = pass.Snapshot.Revision;
-        if (!pass.Whole && before is not null && before with { Networks = config.Networks } == config
+        if (!pass.Whole && pass.Scope.IsEmpty && before is not null && before with { Networks = config.Networks } == config
             && before.Networks.SequenceEqual(config.Networks, ReferenceEqualityComparer.Instance))
         {
             _overlayPart.Reached(revision);
@@ -199,7 +219,7 @@ internal sealed partial class DataPlane(
         using var span = Traces.Child("apply overlay");
         // Before, so that what is taken away now is not heard as a loss; after, so that new namespaces are listened to.
         watch(config);
-        var report = pass.Whole || before is null ? overlay.Apply(config) : overlay.ApplyChange(before, config);
+        var report = pass.Whole || before is null ? overlay.Apply(config) : overlay.ApplyChange(before, config, pass.Scope);
         watch(config);
         span?.SetTag("overlaynet.changes", report.Changes.Count);
         Count("overlay", report.Changes.Count, pass.Mending ? report.Changes.Count : 0, report.Errors.Count);
@@ -207,6 +227,8 @@ internal sealed partial class DataPlane(
         {
             if (pass.Mending)
             {
+                // Balancers and listeners may have gone with what was mended.
+                pass.Troubled.Add(change.Network);
                 Log.Mended(logger, "overlay", change.Network, change.What);
                 events("kernel", "mend", change.Network, change.What, revision);
             }
@@ -217,6 +239,7 @@ internal sealed partial class DataPlane(
         }
         foreach (var error in report.Errors)
         {
+            pass.Troubled.Add(error.Network);
             Log.Failed(logger, "overlay", error.Network, error.What, error.Message);
             if (pass.Snapshot.FindNetwork(error.Network).Value is { } network)
                 pass.Errors[network.Id] = error.ToString();
@@ -237,13 +260,13 @@ internal sealed partial class DataPlane(
     private void ApplyVip(Pass pass, VipConfig? before, VipConfig config)
     {
         var revision = pass.Snapshot.Revision;
-        if (!pass.Whole && before is not null && before.Networks.SequenceEqual(config.Networks, ReferenceEqualityComparer.Instance))
+        if (!pass.Compares && before is not null && before.Networks.SequenceEqual(config.Networks, ReferenceEqualityComparer.Instance))
         {
             _vipPart.Reached(revision);
             return;
         }
         using var span = Traces.Child("apply vip");
-        var report = balancers.Apply(config);
+        var report = balancers.Apply(config with { Compared = pass.Whole ? null : pass.Scope.Networks });
         span?.SetTag("overlaynet.changes", report.Changes.Count);
         foreach (var change in report.Changes.Where(change => change.Mended && pass.Mending))
             events("kernel", "mend", change.Network, $"{change.Balancer}, {change.Where}: {change.What}", config.Revision);
@@ -251,6 +274,7 @@ internal sealed partial class DataPlane(
         Count("vip", report.Changes.Count, report.Changes.Count(change => change.Mended), failures.Count);
         foreach (var error in failures)
             pass.Errors.TryAdd($"vip/{error.Network}", error.ToString());
+        pass.Troubled.UnionWith(failures.Select(error => error.Network));
         _vipPart.Done(revision, failures.Count > 0 ? failures[0].ToString() : null, time.GetUtcNow());
         // What is due by time (report.NextDue, the end of a drain; the next step of a slow start) is done by the comparison that comes
         // every few seconds.
@@ -261,7 +285,8 @@ internal sealed partial class DataPlane(
     {
         using var span = Traces.Child("apply dns");
         var config = dnsPlanner.Plan(pass.Snapshot, synced: true, time.GetUtcNow(), pass.Suppressed);
-        if (dns.Apply(config, AnsweredNetworks(pass.Snapshot, config, overlayConfig), pass.Whole) is not { } failures)
+        var networks = AnsweredNetworks(pass.Snapshot, config, overlayConfig, name => pass.Whole || pass.Scope.Networks.Contains(name));
+        if (dns.Apply(config, networks, pass.Compares) is not { } failures)
         {
             _dnsPart.Reached(pass.Snapshot.Revision);
             return;
@@ -284,7 +309,8 @@ internal sealed partial class DataPlane(
     }
 
     /// <param name="overlayConfig">Where the containers of this node are; null: not known yet.</param>
-    private List<AnsweredNetwork> AnsweredNetworks(Snapshot snapshot, DnsConfig config, OverlayConfig? overlayConfig)
+    private List<AnsweredNetwork> AnsweredNetworks(Snapshot snapshot, DnsConfig config, OverlayConfig? overlayConfig,
+        Func<string, bool> isCompared)
     {
         var node = facts();
         var endpoints = overlayConfig?.Networks.ToDictionary(network => network.Netns, network => network.Endpoints);
@@ -292,7 +318,7 @@ internal sealed partial class DataPlane(
         {
             var netns = ObjectNames.Netns(node.NodeId, snapshot.Networks[network.Id]);
             return new AnsweredNetwork(network.Id, netns, [.. network.ListenerAddresses, .. config.FixedAddresses],
-                endpoints?.GetValueOrDefault(netns) ?? []);
+                endpoints?.GetValueOrDefault(netns) ?? [], isCompared(network.Name));
         }).ToList();
     }
 
@@ -300,9 +326,14 @@ internal sealed partial class DataPlane(
     private sealed record Applied(PlanBasis Basis, NodeFacts Node, OverlayConfig Overlay, VipConfig Vip);
 
     /// <summary>One application under way.</summary>
-    private sealed record Pass(Snapshot Snapshot, IReadOnlySet<string> Suppressed, bool Whole, bool Mending,
+    private sealed record Pass(Snapshot Snapshot, IReadOnlySet<string> Suppressed, bool Whole, OverlayScope Scope, bool Mending,
         Dictionary<string, string> Errors)
     {
+        /// <summary>Balancers and names have something to look at, whether or not their plans changed.</summary>
+        public bool Compares => Whole || Scope.Host || !Scope.Networks.IsEmpty;
+
+        /// <summary>Names of networks with an error, or with damage.</summary>
+        public HashSet<string> Troubled { get; } = [];
         public HashSet<string> Gone { get; } = [];
         public Dictionary<string, string> Ready { get; } = [];
     }
@@ -340,7 +371,7 @@ internal sealed partial class DataPlane(
         [LoggerMessage(3, LogLevel.Error, "{Part}: {Object}: {What}: {Message}")]
         public static partial void Failed(ILogger logger, string part, string @object, string what, string message);
 
-        [LoggerMessage(4, LogLevel.Debug, "revision {Revision} applied, {What}, in {Milliseconds:0.0} ms")]
-        public static partial void Applied(ILogger logger, long revision, string what, double milliseconds);
+        [LoggerMessage(4, LogLevel.Debug, "revision {Revision} applied, {Compared} networks compared, in {Milliseconds:0.0} ms")]
+        public static partial void Applied(ILogger logger, long revision, int compared, double milliseconds);
     }
 }

@@ -20,10 +20,19 @@ internal sealed partial class DnsListeners(DnsServer server, KeeperClient keeper
 {
     private const int Port = 53;
     private readonly Dictionary<string, (SafeFileHandle Udp, SafeFileHandle Tcp)> _open = [];
+    private readonly Dictionary<string, string> _identities = [];
+
+    /// <summary>These names may stand for other namespaces by now.</summary>
+    public void Doubt(IEnumerable<string> namespaces)
+    {
+        foreach (var netns in namespaces)
+            _identities.Remove(netns);
+    }
 
     /// <returns>Errors by address; those listeners are tried again at the next call.</returns>
     public IReadOnlyDictionary<string, string> Apply(IReadOnlyList<DnsListenAddress> desired)
     {
+        Doubt([.. _identities.Keys.Except(desired.Select(listen => listen.Netns ?? ""))]);
         var errors = new Dictionary<string, string>();
         var wanted = new Dictionary<string, DnsListenAddress>();
         foreach (var listen in desired)
@@ -76,12 +85,16 @@ internal sealed partial class DnsListeners(DnsServer server, KeeperClient keeper
     }
 
     /// <summary>A name that changes with the namespace: sockets of one that was deleted and made again are of no use.</summary>
-    private static string KeyOf(DnsListenAddress listen)
+    private string KeyOf(DnsListenAddress listen)
     {
         if (listen.Netns is null)
             return $"dns/host/{listen.Address}";
-        using var netns = NamedNamespaces.OpenPinned(listen.Netns);
-        return $"dns/{listen.Netns}/{netns.Identity}/{listen.Address}";
+        if (!_identities.TryGetValue(listen.Netns, out var identity))
+        {
+            using var netns = NamedNamespaces.OpenPinned(listen.Netns);
+            _identities[listen.Netns] = identity = netns.Identity;
+        }
+        return $"dns/{listen.Netns}/{identity}/{listen.Address}";
     }
 
     private void Open(string key, DnsListenAddress listen)

@@ -10,7 +10,7 @@ internal interface IDnsPart
     /// <summary>Answers again on what the daemon before this one left, and opens nothing.</summary>
     void Resume(DnsConfig config, IReadOnlyList<AnsweredNetwork> networks);
 
-    /// <param name="whole">Look also at what is as it was.</param>
+    /// <param name="whole">Look also at the host, and at the networks that are to be compared.</param>
     /// <returns>Errors by address; null: it listens where it did, and was not looked at.</returns>
     IReadOnlyDictionary<string, string>? Apply(DnsConfig config, IReadOnlyList<AnsweredNetwork> networks, bool whole);
 
@@ -35,7 +35,7 @@ internal sealed class DnsPart(DnsServer server, DnsListeners listeners, Answerin
     {
         server.Apply(config);
         // Before the listeners, which let go of what nobody took over.
-        answering.Apply(networks, whole);
+        answering.Apply(networks);
         var listen = ListenAddresses(config, networks);
         if (!whole && _listening.SequenceEqual(listen))
             return null;
@@ -49,6 +49,7 @@ internal sealed class DnsPart(DnsServer server, DnsListeners listeners, Answerin
             // Containers ask elsewhere.
             failures["the host's resolver addresses"] = e.Message;
         }
+        listeners.Doubt(networks.Where(network => network.Compared).Select(network => network.Netns));
         foreach (var (address, error) in listeners.Apply(listen))
             failures[address] = error;
         _listening = failures.Count == 0 ? listen : [];
@@ -57,7 +58,7 @@ internal sealed class DnsPart(DnsServer server, DnsListeners listeners, Answerin
 
     public void Clear()
     {
-        answering.Apply([], whole: true);
+        answering.Apply([]);
         listeners.Apply([]);
         resolverAddresses.Remove();
     }

@@ -1,4 +1,5 @@
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Overlay;
 
 namespace OverlayNet.Daemon.Apply;
 
@@ -6,11 +7,24 @@ namespace OverlayNet.Daemon.Apply;
 public interface IDataPlane
 {
     /// <param name="suppressed">Ids of this node's endpoints that are gone although the registry does not know it yet.</param>
-    /// <param name="whole">
-    /// Compare everything with the kernel, so that what somebody else changed is mended too; false: bring about what differs from the
-    /// call before, which is much quicker.
-    /// </param>
-    ApplyOutcome Apply(Snapshot snapshot, IReadOnlySet<string> suppressed, bool whole);
+    /// <param name="comparison">Where to look for what somebody else has changed. Elsewhere only what differs from the call before is
+    /// brought about, which is much quicker.</param>
+    ApplyOutcome Apply(Snapshot snapshot, IReadOnlySet<string> suppressed, Comparison comparison);
+}
+
+/// <summary>What an application compares with the kernel.</summary>
+public sealed record Comparison
+{
+    public static Comparison None { get; } = new();
+
+    /// <summary>Everything.</summary>
+    public bool Whole { get; init; }
+
+    /// <summary>The host and the networks whose turn it is. What is due by time is done, too.</summary>
+    public bool Periodic { get; init; }
+
+    /// <summary>What the kernel has told of.</summary>
+    public OverlayScope Notified { get; init; } = OverlayScope.Nothing;
 }
 
 /// <summary>What one application found.</summary>
@@ -18,8 +32,8 @@ public sealed record ApplyOutcome
 {
     public long Revision { get; init; }
 
-    /// <summary>Everything was compared with the kernel, not only what changed brought about.</summary>
-    public bool Whole { get; init; }
+    /// <summary>Set when a round of comparisons has ended: everything was compared with the kernel at this revision or later.</summary>
+    public long? ComparedRevision { get; init; }
 
     /// <summary>Errors by the id of the object they are about; the key "" is for what belongs to none.</summary>
     public IReadOnlyDictionary<string, string> Errors { get; init; } = new Dictionary<string, string>();

@@ -3,12 +3,13 @@ using System.Collections.Immutable;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel.Loops;
+using OverlayNet.Overlay;
 
 namespace OverlayNet.Daemon.Apply;
 
 /// <summary>
-/// The one loop that applies. A change of the registry is brought about at once, by itself. Everything is compared with
-/// the kernel every few seconds, and soon after something of ours was changed there. Runs on a thread of its own; many
+/// The one loop that applies. A change of the registry is brought about at once, by itself. Networks are compared with
+/// the kernel in turns, and soon after something of ours was changed there. Runs on a thread of its own; many
 /// reasons that come together are one application.
 /// </summary>
 public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane plane, TimeSpan resync, TimeProvider time,
@@ -27,7 +28,8 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
     private ApplyOutcome _last = new();
     private Thread? _thread;
     private volatile bool _stopping;
-    private long _wholeAt;
+    private long _periodicAt, _mendAt = long.MaxValue;
+    private Comparison _toMend = Comparison.None;
     private long _comparedRevision = -1;
 
     /// <summary>The newest application's result.</summary>
@@ -56,14 +58,22 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
     public void Wake() => _wake.Set();
 
     /// <summary>Asks for a comparison with the kernel soon: something of ours may have changed there. Cheap, from any thread.</summary>
-    public void Mend()
+    /// <param name="changed">Where; null: anywhere.</param>
+    public void Mend(OverlayChanged? changed = null)
     {
         var soon = time.GetTimestamp() + Ticks(MendDelay);
         lock (_gate)
         {
-            if (_wholeAt <= soon)
+            var scope = _toMend.Notified;
+            _toMend = changed switch
+            {
+                { Network: { } name, LinksOnly: true } => _toMend with { Notified = scope with { Links = scope.Links.Add(name) } },
+                { Network: { } name } => _toMend with { Notified = scope with { Networks = scope.Networks.Add(name) } },
+                _ => _toMend with { Whole = true },
+            };
+            if (_mendAt <= soon)
                 return;
-            _wholeAt = soon;
+            _mendAt = soon;
         }
         _wake.Set();
     }
@@ -119,18 +129,18 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
     {
         while (!_stopping)
         {
-            var asked = _wake.Wait(follower.Synced ? UntilWhole() : resync);
+            var asked = _wake.Wait(follower.Synced ? UntilComparison() : resync);
             if (_stopping || !follower.Synced)
                 continue;
-            var whole = TakeWhole();
-            if (!asked && !whole)
+            var comparison = TakeComparison();
+            if (!asked && comparison == Comparison.None)
                 continue;
             var snapshot = follower.Current;
             ForgetSuppressed(snapshot);
             ApplyOutcome outcome;
             try
             {
-                outcome = plane.Apply(snapshot, Suppressed, whole);
+                outcome = plane.Apply(snapshot, Suppressed, comparison);
             }
             catch (Exception e)
             {
@@ -143,25 +153,27 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
         }
     }
 
-    private TimeSpan UntilWhole()
+    private TimeSpan UntilComparison()
     {
         lock (_gate)
         {
-            var wait = time.GetElapsedTime(time.GetTimestamp(), _wholeAt);
+            var wait = time.GetElapsedTime(time.GetTimestamp(), Math.Min(_periodicAt, _mendAt));
             return wait > TimeSpan.Zero ? wait : TimeSpan.Zero;
         }
     }
 
-    /// <summary>Whether a comparison is due; the next one is then due a resync interval from now.</summary>
-    private bool TakeWhole()
+    /// <summary>What is due to be compared; it is not due again until its next time.</summary>
+    private Comparison TakeComparison()
     {
         lock (_gate)
         {
             var now = time.GetTimestamp();
-            if (now < _wholeAt)
-                return false;
-            _wholeAt = now + Ticks(resync);
-            return true;
+            var due = Comparison.None;
+            if (now >= _mendAt)
+                (due, _toMend, _mendAt) = (_toMend, Comparison.None, long.MaxValue);
+            if (now >= _periodicAt)
+                (due, _periodicAt) = (due with { Periodic = true }, now + Ticks(resync));
+            return due;
         }
     }
 
@@ -182,8 +194,8 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
         lock (_gate)
         {
             Volatile.Write(ref _last, outcome);
-            if (outcome.Whole)
-                Interlocked.Exchange(ref _comparedRevision, outcome.Revision);
+            if (outcome.ComparedRevision is { } compared)
+                Interlocked.Exchange(ref _comparedRevision, compared);
             for (var i = _waiters.Count - 1; i >= 0; i--)
             {
                 if (_waiters[i].Revision > outcome.Revision && _waiters[i].Incarnation == incarnation)

@@ -5,6 +5,7 @@ using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
+using OverlayNet.Vip.Balancers;
 
 namespace OverlayNet.Daemon.Diagnosis;
 
@@ -19,6 +20,7 @@ internal static class StatusBuilder
         var applied = agent.Reconciler.AppliedRevision;
         var since = agent.Follower.SinceContact;
         var reachable = since is { } silence && silence < TimeSpan.FromSeconds(5);
+        var paths = (agent.Plane.Vip?.Paths ?? []).ToLookup(path => path.ServiceId);
         return new StatusReport
         {
             Daemon = "running",
@@ -70,7 +72,7 @@ internal static class StatusBuilder
             Networks = [.. snapshot.Networks.Values.OrderBy(network => network.Name, StringComparer.Ordinal)
                 .Select(network => OfNetwork(agent, snapshot, network))],
             Services = [.. snapshot.Services.Values.OrderBy(service => service.Name, StringComparer.Ordinal)
-                .Select(service => OfService(agent, snapshot, service))],
+                .Select(service => OfService(snapshot, service, paths[service.Id].FirstOrDefault()))],
             Missing = [.. agent.Features.Where(feature => !feature.Present).Select(feature => $"{feature.Name}: {feature.Otherwise}")],
         };
     }
@@ -92,10 +94,9 @@ internal static class StatusBuilder
         };
     }
 
-    private static ServiceStatus OfService(NodeAgent agent, Snapshot snapshot, Service service)
+    private static ServiceStatus OfService(Snapshot snapshot, Service service, ServicePath? path)
     {
         var endpoints = snapshot.ServersOf(service).ToList();
-        var path = agent.Plane.Vip?.Paths.FirstOrDefault(path => path.ServiceId == service.Id);
         return new ServiceStatus
         {
             Name = service.Name,

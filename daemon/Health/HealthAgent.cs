@@ -13,7 +13,7 @@ namespace OverlayNet.Daemon.Health;
 /// </summary>
 internal sealed partial class HealthAgent : IHealthViews, IDisposable
 {
-    private const int FewTargets = 200;
+    private const int FewTargets = 200, FewNodes = 200;
     private static readonly TimeSpan Together = TimeSpan.FromMilliseconds(5),
         Retry = TimeSpan.FromMilliseconds(500), CallTimeout = TimeSpan.FromSeconds(5), PollTimeout = TimeSpan.FromSeconds(40);
     private static readonly TimeSpan FullOfFew = TimeSpan.FromSeconds(3),
@@ -158,11 +158,11 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
         while (!cancellation.IsCancellationRequested)
         {
             var (targets, silent, distrusted) = _prober.Trust();
-            await _report.WaitAsync(targets > FewTargets ? FullOfMany : FullOfFew, cancellation);
+            await _report.WaitAsync(FullReportInterval(targets), cancellation);
             await Task.Delay(Together, _time, cancellation);
             (targets, silent, distrusted) = _prober.Trust();
             Say(distrusted, targets, silent);
-            var full = fullAt == 0 || _time.GetElapsedTime(fullAt) >= (targets > FewTargets ? FullOfMany : FullOfFew);
+            var full = fullAt == 0 || _time.GetElapsedTime(fullAt) >= FullReportInterval(targets);
             var (revision, flows) = _flows();
             var report = new HealthReport
             {
@@ -202,6 +202,10 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
             }
         }
     }
+
+    /// <summary>What changes is reported at once; this is how often the rest is repeated for a manager that does not know it.</summary>
+    private TimeSpan FullReportInterval(int targets) =>
+        targets > FewTargets || _follower.Current.Nodes.Count > FewNodes ? FullOfMany : FullOfFew;
 
     private void Say(bool distrusted, int targets, int silent)
     {
@@ -255,7 +259,7 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
         while (!cancellation.IsCancellationRequested)
         {
             var changed = _follower.Changed;
-            if (_flows().Flows.Count == 0 && !_follower.Current.Endpoints.Values.Concat(_follower.Current.Externals)
+            if (_flows().Flows.Count == 0 && !_follower.Current.Ailing.Concat(_follower.Current.Externals)
                 .Any(endpoint => endpoint.State == EndpointState.Draining))
             {
                 // Nothing is drained until the registry says otherwise.

@@ -37,6 +37,7 @@ internal sealed partial class HealthDesk
     {
         var cases = new Dictionary<string, Case>();
         var outliers = OutliersOf(snapshot, now);
+        var suspects = snapshot.Ailing.Concat(outliers.Keys.Select(snapshot.Server).OfType<Endpoint>()).ToLookup(server => server.NodeId);
         var hearsMost =
             snapshot.Nodes.Values.Count(node => _registry.SinceHeartbeat(node.Id) < _options.SilentAfter) * 2 >= snapshot.Nodes.Count;
         foreach (var node in snapshot.Nodes.Values)
@@ -47,12 +48,16 @@ internal sealed partial class HealthDesk
             // What it said before it fell silent is no reason to take anything back when it returns.
             if (silent)
                 reports?.Standings.Clear();
-            foreach (var endpoint in snapshot.ServersOf(node))
+            else if (reports is not { Standings.Count: > 0 } && !suspects.Contains(node.Id))
+                continue;
+            // On a node that is heard, nothing follows for what is healthy or starting unless a check or a client says something.
+            var reported = reports?.Standings.Keys.Select(snapshot.Server).OfType<Endpoint>().Where(server => server.NodeId == node.Id);
+            foreach (var endpoint in silent ? snapshot.ServersOf(node) : suspects[node.Id].Concat(reported ?? []))
             {
                 if (endpoint.Kind != EndpointKind.Container || Phase(endpoint.State) is not { } phase)
                     continue;
                 var check = HealthTargets.CheckOf(snapshot, endpoint);
-                if (check is null && !silent && phase == HealthPhase.Healthy)
+                if (silent ? phase == HealthPhase.Starting : check is null && phase == HealthPhase.Healthy)
                     continue;
                 var heard = reports?.Standings.GetValueOrDefault(endpoint.Id);
                 if (heard is not null && _time.GetElapsedTime(heard.At, now) > _options.ReportsGoodFor)

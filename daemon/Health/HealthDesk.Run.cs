@@ -68,7 +68,11 @@ internal sealed partial class HealthDesk
         if (ReferenceEquals(snapshot, _saidOf))
             return;
         _saidOf = snapshot;
-        foreach (var service in snapshot.Services.Values)
+        // Only a service with a server that fails can be in panic.
+        var concerned = snapshot.Ailing.Concat(snapshot.Externals).Select(server => server.ServiceId ?? "").ToHashSet();
+        lock (_gate)
+            concerned.UnionWith(_panics);
+        foreach (var service in concerned.Select(snapshot.Services.GetValueOrDefault).OfType<Service>())
         {
             var on = PanicMode.On(snapshot, service);
             lock (_gate)

@@ -54,7 +54,9 @@ internal sealed partial class HealthDesk : IHealthViews, IAsyncDisposable
             foreach (var standing in report.Standings)
                 node.Standings[standing.EndpointId] = new Heard(standing, now);
         }
-        Wake();
+        // Any other report can wait for the next look: thousands of nodes say that they have nothing to say.
+        if (report.Standings.Count + report.Signs.Count > 0)
+            Wake();
         return Board(report.NodeId).Current;
     }
 

@@ -14,7 +14,7 @@ public static class HostFacts
     public static int MtuOf(NetlinkSocket socket, IPAddress address)
     {
         var index = new RouteAddresses(socket).Dump().FirstOrDefault(entry => entry.Address.Equals(address))?.Interface;
-        return index is { } known && new RouteLinks(socket).Dump().FirstOrDefault(link => link.Index == known) is { } link
+        return index is { } known && new RouteLinks(socket).Get(known) is { } link
             ? link.Mtu
             : DefaultMtu;
     }

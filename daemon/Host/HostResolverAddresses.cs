@@ -21,7 +21,7 @@ internal sealed class HostResolverAddresses(IReadOnlyList<IPAddress> addresses)
             return;
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
         var table = new RouteAddresses(socket);
-        var present = table.Dump().Where(entry => entry.Interface == Loopback).Select(entry => entry.Address).ToHashSet();
+        var present = table.Dump(Loopback).Select(entry => entry.Address).ToHashSet();
         foreach (var address in addresses.Where(address => !present.Contains(address)))
         {
             table.Replace(new LinkAddress

@@ -4,7 +4,6 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Diagnosis;
-using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Telemetry;
 using OverlayNet.Vip.Balancers;
@@ -21,6 +20,7 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
     private readonly Lock _gate = new();
     private IReadOnlyList<RealServerStatistics> _traffic = [];
     private long _trafficAt;
+    private CatalogCounts? _counts;
 
     /// <param name="agent">Null: the node is a member of nothing.</param>
     /// <param name="registry">Null: it is no manager, or its registry is not up.</param>
@@ -96,28 +96,24 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
             agent.Features.Select(feature => new Sample(feature.Present ? 1 : 0, ("feature", feature.Name))));
     }
 
-    private static void OfCatalog(Exposition page, Snapshot snapshot)
+    private void OfCatalog(Exposition page, Snapshot snapshot)
     {
         page.Gauge("overlaynet_nodes", "Nodes of the cluster", snapshot.Nodes.Values.GroupBy(node => (node.Role, node.State))
             .OrderBy(group => group.Key).Select(
                 group => new Sample(group.Count(), ("role", Word(group.Key.Role)), ("state", Word(group.Key.State)))));
         page.Gauge("overlaynet_networks", "Networks of the cluster", snapshot.Networks.Count);
         page.Gauge("overlaynet_services", "Services of the cluster", snapshot.Services.Count);
+        if (_counts is not { } counts || !counts.IsOf(snapshot))
+            _counts = counts = new CatalogCounts(snapshot);
         page.Gauge("overlaynet_endpoints", "Containers' attachments in the cluster, by state",
-            Enum.GetValues<EndpointState>().Select(state => new Sample(
-                snapshot.Endpoints.Values.Count(endpoint => endpoint.Kind == EndpointKind.Container && endpoint.State == state), ("state",
-                    Word(state)))));
-        var services = snapshot.Services.Values.OrderBy(service => service.Id, StringComparer.Ordinal)
-            .Select(service => (Labels: Labels(snapshot, service), Service: service, Endpoints: snapshot.ServersOf(service).ToList()))
-            .ToList();
+            Enum.GetValues<EndpointState>().Select(state => new Sample(counts.Containers[(int)state], ("state", Word(state)))));
+        var services = counts.Services.Select(count => (Labels: Labels(snapshot, count.Service), Count: count)).ToList();
         page.Gauge("overlaynet_service_endpoints", "Endpoints of a service",
-            services.Select(entry => new Sample(entry.Endpoints.Count, entry.Labels)));
+            services.Select(entry => new Sample(entry.Count.Servers, entry.Labels)));
         page.Gauge("overlaynet_service_endpoints_serving", "Endpoints of a service that are healthy or recovering",
-            services.Select(entry => new Sample(
-                entry.Endpoints.Count(endpoint => endpoint.State is EndpointState.Healthy or EndpointState.Recovering), entry.Labels)));
+            services.Select(entry => new Sample(entry.Count.Serving, entry.Labels)));
         page.Gauge("overlaynet_service_panic", "Whether all endpoints of a service are used because too few pass their checks",
-            services.Select(entry => new Sample(
-                PanicMode.On(snapshot, entry.Service) ? 1 : 0, entry.Labels)));
+            services.Select(entry => new Sample(entry.Count.Panic ? 1 : 0, entry.Labels)));
     }
 
     private void OfTraffic(Exposition page, NodeAgent agent, Snapshot snapshot)

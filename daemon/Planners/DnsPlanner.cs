@@ -12,34 +12,17 @@ namespace OverlayNet.Daemon.Planners;
 public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnlyList<IPAddress> fixedAddresses)
 {
     private const int SrvUnit = 8, MostDnsWeight = 255;
-    private Dictionary<string, (Service Source, List<Endpoint> Members, DnsService Planned)> _services = [];
-    private Dictionary<string, (Endpoint Source, Node? Node, bool Panic, int Eighths, DnsEndpoint Planned)> _endpoints = [];
-    private Dictionary<string, (Network Source, List<DnsService> Services, List<DnsEndpoint> Endpoints, DnsNetwork Planned)> _networks = [];
-
+    private Dictionary<string, PlannedNetwork> _networks = [];
+    private PlanBasis _basis = new(Snapshot.Empty, new HashSet<string>());
     private (IReadOnlyDictionary<string, Node>? Source, List<DnsNode> Planned) _nodes = (null, []);
 
     /// <param name="now">Weights of endpoints that start slowly depend on it.</param>
     /// <param name="suppressed">This node's endpoints that are known to be gone although the registry still has them; null: none.</param>
     public DnsConfig Plan(Snapshot snapshot, bool synced, DateTimeOffset now, IReadOnlySet<string>? suppressed = null)
     {
-        bool Here(Endpoint endpoint) => suppressed?.Contains(Snapshot.EndpointIdOf(endpoint.Id)) != true;
-        var services = new Dictionary<string, (Service, List<Endpoint>, DnsService)>(snapshot.Services.Count);
-        var endpoints = new Dictionary<string, (Endpoint, Node?, bool, int, DnsEndpoint)>(snapshot.Endpoints.Count);
-        var networks = new Dictionary<string, (Network, List<DnsService>, List<DnsEndpoint>, DnsNetwork)>();
-        foreach (var network in LocalNetworks.Of(snapshot, nodeId))
-        {
-            var planned = new List<DnsService>();
-            foreach (var service in snapshot.ServicesOf(network).OrderBy(s => s.Id, StringComparer.Ordinal))
-                planned.Add(PlanService(snapshot, service, Here, now, services, endpoints));
-            var alone = new List<DnsEndpoint>();
-            foreach (var endpoint in snapshot.EndpointsOf(network).OrderBy(e => e.Id, StringComparer.Ordinal))
-            {
-                if (endpoint is { Kind: EndpointKind.Container, ServiceId: null } && IsNamed(endpoint) && Here(endpoint))
-                    alone.Add(PlanEndpoint(snapshot, endpoint, panic: false, slowStart: TimeSpan.Zero, now, endpoints));
-            }
-            networks[network.Id] = (network, planned, alone, PlanNetwork(network, planned, alone));
-        }
-        (_services, _endpoints, _networks) = (services, endpoints, networks);
+        var basis = new PlanBasis(snapshot, suppressed ?? new HashSet<string>());
+        _networks = LocalNetworks.Of(snapshot, nodeId).ToDictionary(network => network.Id, network => PlanNetwork(basis, network, now));
+        _basis = basis;
         var self = snapshot.Nodes.GetValueOrDefault(nodeId);
         return new DnsConfig
         {
@@ -48,7 +31,7 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
             ClusterDomain = snapshot.ClusterDomain,
             DataCenter = self?.Dc ?? "dc1",
             NodeName = self?.Name ?? "",
-            Networks = [.. networks.Values.Select(entry => entry.Item4).OrderBy(network => network.Id, StringComparer.Ordinal)],
+            Networks = [.. _networks.Values.Select(entry => entry.Planned).OrderBy(network => network.Id, StringComparer.Ordinal)],
             Nodes = PlanNodes(snapshot),
             Sources = PlanSources(snapshot),
             FixedAddresses = fixedAddresses,
@@ -65,96 +48,24 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
         return _nodes.Planned;
     }
 
-    private DnsService PlanService(
-        Snapshot snapshot,
-        Service service,
-        Func<Endpoint, bool> here,
-        DateTimeOffset now,
-        Dictionary<string, (Service, List<Endpoint>, DnsService)> services,
-        Dictionary<string, (Endpoint, Node?, bool, int, DnsEndpoint)> endpoints)
+    private PlannedNetwork PlanNetwork(PlanBasis basis, Network network, DateTimeOffset now)
     {
-        var panic = PanicMode.On(snapshot, service);
-        var members = snapshot.ServersOf(service).Where(e => (IsNamed(e) || service.PublishNotReady) && here(e)).OrderBy(e => e.Id,
-            StringComparer.Ordinal).ToList();
-        var planned = members.ConvertAll(
-            member => PlanEndpoint(snapshot, member, panic, TimeSpan.FromSeconds(service.SlowStartSeconds), now, endpoints));
-        if (!_services.TryGetValue(service.Id, out var before)
-            || !ReferenceEquals(before.Source, service)
-            || !before.Planned.Endpoints.SequenceEqual(planned, ReferenceEqualityComparer.Instance))
-        {
-            before = (service, members, new DnsService
-            {
-                Name = service.Name,
-                Aliases = service.Aliases,
-                Mode = service.EndpointMode == EndpointMode.Vip ? DnsServiceMode.Vip : DnsServiceMode.RoundRobin,
-                VipV4 = service.Vip4,
-                VipV6 = service.Vip6,
-                Ports =
-                [
-                    .. service.Ports.Select(port => new DnsPort(
-                        port.Name ?? WellKnownPorts.NameOf(port),
-                        port.Protocol == PortProtocol.Tcp ? "tcp" : "udp",
-                        port.Target,
-                        port.Port)),
-                ],
-                Endpoints = planned,
-                PublishNotReady = service.PublishNotReady,
-            });
-        }
-        services[service.Id] = before;
-        return before.Planned;
-    }
-
-    private DnsEndpoint PlanEndpoint(
-        Snapshot snapshot,
-        Endpoint endpoint,
-        bool panic,
-        TimeSpan slowStart,
-        DateTimeOffset now,
-        Dictionary<string, (Endpoint, Node?, bool, int, DnsEndpoint)> endpoints)
-    {
-        var node = snapshot.Nodes.GetValueOrDefault(endpoint.NodeId);
-        var seen = PanicMode.Seen(endpoint, panic);
-        var eighths = Weights.Eighths(seen, node, slowStart, now);
-        if (!_endpoints.TryGetValue(endpoint.Id, out var before)
-            || !ReferenceEquals(before.Source, endpoint)
-            || !ReferenceEquals(before.Node, node)
-            || before.Panic != panic
-            || before.Eighths != eighths)
-        {
-            before = (endpoint, node, panic, eighths, new DnsEndpoint
-            {
-                Id = Snapshot.EndpointIdOf(endpoint.Id),
-                Name = endpoint.Kind == EndpointKind.External ? LabelOf(endpoint) : endpoint.Name,
-                External = endpoint.Kind == EndpointKind.External,
-                Port = endpoint.Port,
-                Addresses = [.. new[] { endpoint.Address4, endpoint.Address6 }.OfType<IPAddress>()],
-                Weight = Math.Min(endpoint.Weight * SrvUnit, MostDnsWeight),
-                State = Weights.StateOf(seen, node) switch
-                {
-                    EndpointState.Healthy => DnsEndpointState.Healthy,
-                    EndpointState.Recovering => DnsEndpointState.Recovering,
-                    EndpointState.Draining => DnsEndpointState.Draining,
-                    _ => DnsEndpointState.Unhealthy,
-                },
-                // One without a share of its own (all are down: Serving names them all the same) counts whole.
-                Eighths = eighths == 0 ? 8 : eighths,
-                Aliases = endpoint.Aliases,
-                Node = node?.Name ?? endpoint.NodeId,
-            });
-        }
-        endpoints[endpoint.Id] = before;
-        return before.Planned;
-    }
-
-    private DnsNetwork PlanNetwork(Network network, List<DnsService> services, List<DnsEndpoint> endpoints)
-    {
-        if (_networks.TryGetValue(network.Id, out var before)
-            && ReferenceEquals(before.Source, network)
-            && before.Services.SequenceEqual(services, ReferenceEqualityComparer.Instance)
-            && before.Endpoints.SequenceEqual(endpoints, ReferenceEqualityComparer.Instance))
-            return before.Planned;
-        return new DnsNetwork
+        var before = _networks.GetValueOrDefault(network.Id);
+        if (before is not null && basis.IsSame(_basis, network) && !basis.DependsOnTime(network))
+            return before;
+        var byId = new Dictionary<string, PlannedService>(before?.Services.Count ?? 0);
+        var services = new List<DnsService>();
+        foreach (var service in basis.Snapshot.ServicesOf(network).OrderBy(service => service.Id, StringComparer.Ordinal))
+            services.Add((byId[service.Id] = PlanService(basis, service, before?.Services.GetValueOrDefault(service.Id), now)).Planned);
+        var alone = PlanEndpoints(basis,
+            basis.Snapshot.EndpointsOf(network).Where(e => e is { Kind: EndpointKind.Container, ServiceId: null } && IsNamed(e)),
+            before?.Alone, panic: false, slowStart: TimeSpan.Zero, now);
+        var endpoints = alone.ConvertAll(endpoint => endpoint.Planned);
+        if (ReferenceEquals(before?.Source, network)
+            && before.Planned.Services.SequenceEqual(services, ReferenceEqualityComparer.Instance)
+            && before.Planned.Endpoints.SequenceEqual(endpoints, ReferenceEqualityComparer.Instance))
+            return before;
+        return new PlannedNetwork(network, byId, alone, new DnsNetwork
         {
             Id = network.Id,
             Name = network.Name,
@@ -163,17 +74,82 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
             Services = services,
             Endpoints = endpoints,
             Internal = network.Internal,
-        };
+        });
+    }
+
+    private PlannedService PlanService(PlanBasis basis, Service service, PlannedService? before, DateTimeOffset now)
+    {
+        if (before is not null && basis.IsSame(_basis, service))
+            return before;
+        var members = PlanEndpoints(basis, basis.Snapshot.ServersOf(service).Where(e => IsNamed(e) || service.PublishNotReady),
+            before?.Members, PanicMode.On(basis.Snapshot, service), TimeSpan.FromSeconds(service.SlowStartSeconds), now);
+        if (ReferenceEquals(before?.Source, service) && before.Members.SequenceEqual(members, ReferenceEqualityComparer.Instance))
+            return before;
+        return new PlannedService(service, members, new DnsService
+        {
+            Name = service.Name,
+            Aliases = service.Aliases,
+            Mode = service.EndpointMode == EndpointMode.Vip ? DnsServiceMode.Vip : DnsServiceMode.RoundRobin,
+            VipV4 = service.Vip4,
+            VipV6 = service.Vip6,
+            Ports =
+            [
+                .. service.Ports.Select(port => new DnsPort(
+                    port.Name ?? WellKnownPorts.NameOf(port),
+                    port.Protocol == PortProtocol.Tcp ? "tcp" : "udp",
+                    port.Target,
+                    port.Port)),
+            ],
+            Endpoints = members.ConvertAll(member => member.Planned),
+            PublishNotReady = service.PublishNotReady,
+        });
+    }
+
+    private static List<PlannedEndpoint> PlanEndpoints(PlanBasis basis, IEnumerable<Endpoint> endpoints, List<PlannedEndpoint>? before,
+        bool panic, TimeSpan slowStart, DateTimeOffset now)
+    {
+        var known = before?.ToLookup(endpoint => endpoint.Source.Id);
+        return [.. endpoints.Where(endpoint => !basis.Suppressed.Contains(Snapshot.EndpointIdOf(endpoint.Id)))
+            .OrderBy(endpoint => endpoint.Id, StringComparer.Ordinal)
+            .Select(endpoint => PlanEndpoint(basis.Snapshot, endpoint, known?[endpoint.Id].FirstOrDefault(), panic, slowStart, now))];
+    }
+
+    private static PlannedEndpoint PlanEndpoint(Snapshot snapshot, Endpoint endpoint, PlannedEndpoint? before, bool panic,
+        TimeSpan slowStart, DateTimeOffset now)
+    {
+        var node = snapshot.Nodes.GetValueOrDefault(endpoint.NodeId);
+        var seen = PanicMode.Seen(endpoint, panic);
+        var eighths = Weights.Eighths(seen, node, slowStart, now);
+        if (ReferenceEquals(before?.Source, endpoint) && ReferenceEquals(before.Node, node)
+            && before.Panic == panic && before.Eighths == eighths)
+            return before;
+        return new PlannedEndpoint(endpoint, node, panic, eighths, new DnsEndpoint
+        {
+            Id = Snapshot.EndpointIdOf(endpoint.Id),
+            Name = endpoint.Kind == EndpointKind.External ? LabelOf(endpoint) : endpoint.Name,
+            External = endpoint.Kind == EndpointKind.External,
+            Port = endpoint.Port,
+            Addresses = [.. new[] { endpoint.Address4, endpoint.Address6 }.OfType<IPAddress>()],
+            Weight = Math.Min(endpoint.Weight * SrvUnit, MostDnsWeight),
+            State = Weights.StateOf(seen, node) switch
+            {
+                EndpointState.Healthy => DnsEndpointState.Healthy,
+                EndpointState.Recovering => DnsEndpointState.Recovering,
+                EndpointState.Draining => DnsEndpointState.Draining,
+                _ => DnsEndpointState.Unhealthy,
+            },
+            // One without a share of its own (all are down: Serving names them all the same) counts whole.
+            Eighths = eighths == 0 ? 8 : eighths,
+            Aliases = endpoint.Aliases,
+            Node = node?.Name ?? endpoint.NodeId,
+        });
     }
 
     /// <summary>A container on several networks asks each network's server from its address there and sees the names of all.</summary>
     private List<DnsSource> PlanSources(Snapshot snapshot)
     {
         var sources = new List<DnsSource>();
-        var containers = snapshot.Endpoints.Values
-            .Where(endpoint => endpoint.NodeId == nodeId && endpoint is { Kind: EndpointKind.Container, Netns.Length: > 0 })
-            .GroupBy(endpoint => endpoint.Netns);
-        foreach (var container in containers)
+        foreach (var container in snapshot.ContainersOn(nodeId).GroupBy(endpoint => endpoint.Netns))
         {
             var all = container.Select(endpoint => endpoint.NetworkId).Distinct().Order(StringComparer.Ordinal).ToList();
             if (all.Count < 2)
@@ -192,4 +168,12 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
         external.Address4 is { } four ? four.ToString().Replace('.', '-') : Convert.ToHexStringLower(external.Address6!.GetAddressBytes());
 
     private static bool IsNamed(Endpoint endpoint) => endpoint.State != EndpointState.Starting;
+
+    private sealed record PlannedEndpoint(Endpoint Source, Node? Node, bool Panic, int Eighths, DnsEndpoint Planned);
+
+    private sealed record PlannedService(Service Source, List<PlannedEndpoint> Members, DnsService Planned);
+
+    /// <param name="Alone">Endpoints without a service.</param>
+    private sealed record PlannedNetwork(Network Source, Dictionary<string, PlannedService> Services, List<PlannedEndpoint> Alone,
+        DnsNetwork Planned);
 }

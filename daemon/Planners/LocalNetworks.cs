@@ -27,11 +27,14 @@ public static class LocalNetworks
 
     /// <summary>By a port of nodes, or behind a floating VIP.</summary>
     public static bool IsPublished(Snapshot snapshot, Service service) =>
-        service.Ports.Any(port => port.Published != 0) || snapshot.Vips.Values.Any(vip => vip.ServiceId == service.Id);
+        service.Ports.Any(port => port.Published != 0) || IsBehindFloatingVip(snapshot, service);
 
     /// <summary>Those that only nodes with a real server answer need nothing on the others, whose host refuses by itself.</summary>
     private static bool IsOnEveryNode(Snapshot snapshot, Service service) => service.EndpointMode == EndpointMode.Vip
-        && (snapshot.Vips.Values.Any(vip => vip.ServiceId == service.Id)
+        && (IsBehindFloatingVip(snapshot, service)
             || (service.PublishPolicy != PublishPolicy.Local
                 && service.Ports.Any(port => port.Published != 0 && port.Mode == PublishMode.Ingress)));
+
+    private static bool IsBehindFloatingVip(Snapshot snapshot, Service service) =>
+        !snapshot.Vips.IsEmpty && snapshot.Vips.Values.Any(vip => vip.ServiceId == service.Id);
 }

@@ -17,12 +17,21 @@ public sealed record NodeFacts(string NodeId, IPAddress UnderlayAddress, int Und
 public static class OverlayPlanner
 {
     /// <param name="suppressed">This node's endpoints that are known to be gone.</param>
-    /// <param name="planned">What a network was planned as from the same basis, which need not be done again; null: it must.</param>
+    /// <param name="last">The plan before, for the same node, and what it was made from: what stays the same is not planned again.</param>
     public static OverlayConfig Plan(Snapshot snapshot, NodeFacts node, IReadOnlySet<string> suppressed,
-        Func<Network, OverlayNetwork?>? planned = null)
+        (PlanBasis Basis, OverlayConfig Plan)? last = null)
     {
+        var basis = new PlanBasis(snapshot, suppressed);
         var ingress = new Lazy<IReadOnlyDictionary<string, IngressNode>>(() => IngressNodes.Of(snapshot));
-        return Plan(snapshot, node, network => planned?.Invoke(network) ?? PlanNetwork(snapshot, node, network, suppressed, ingress));
+        var containers = basis.ContainersOn(node.NodeId);
+        var planned = last?.Plan.Networks.ToDictionary(network => network.Netns);
+        var changedOnlyHere = last?.Basis.Snapshot is { } before && snapshot.SharesOtherNodes(before, node.NodeId)
+            && snapshot.Networks == before.Networks && snapshot.Services == before.Services && snapshot.Vips == before.Vips;
+        return Plan(snapshot, node, network =>
+            planned?.GetValueOrDefault(ObjectNames.Netns(node.NodeId, network)) is var old && old is not null
+                && basis.IsSame(last!.Value.Basis, network)
+                ? old
+                : PlanNetwork(snapshot, node, network, containers[network.Id], ingress, changedOnlyHere ? old : null));
     }
 
     private static OverlayConfig Plan(Snapshot snapshot, NodeFacts node, Func<Network, OverlayNetwork> plan) => new()
@@ -47,20 +56,19 @@ public static class OverlayPlanner
     public static OverlayConfig Union(OverlayConfig previous, OverlayConfig next)
     {
         var after = next.Networks.ToDictionary(network => network.Netns);
-        if (previous.Networks.All(old => after.TryGetValue(old.Netns, out var network)
-            && (ReferenceEquals(old, network) || !old.Remotes.ExceptBy(network.Remotes.Select(remote => remote.Mac), remote => remote.Mac)
-                .Any())))
+        var going = previous.Networks.ToDictionary(old => old.Netns, old =>
+            after.TryGetValue(old.Netns, out var network) && !ReferenceEquals(old.Remotes, network.Remotes)
+                ? old.Remotes.ExceptBy(network.Remotes.Select(remote => remote.Mac), remote => remote.Mac).ToList()
+                : []);
+        if (going.All(entry => after.ContainsKey(entry.Key) && entry.Value.Count == 0))
             return next;
         return next with
         {
             Networks =
             [
-                .. next.Networks.Select(
-                    network =>
-                        previous.Networks.FirstOrDefault(old => old.Netns == network.Netns) is { } old && !ReferenceEquals(old, network)
-                            ? network with { Remotes = [.. network.Remotes,
-                                .. old.Remotes.ExceptBy(network.Remotes.Select(remote => remote.Mac), remote => remote.Mac)] }
-                            : network),
+                .. next.Networks.Select(network => going.GetValueOrDefault(network.Netns) is { Count: > 0 } remotes
+                    ? network with { Remotes = [.. network.Remotes, .. remotes] }
+                    : network),
                 .. previous.Networks.Where(old => !after.ContainsKey(old.Netns)),
             ],
         };
@@ -83,13 +91,14 @@ public static class OverlayPlanner
         return next.Networks.Any(network => !before.TryGetValue(network.Netns, out var old)
             || (!ReferenceEquals(old, network)
                 && (network.Endpoints.ExceptBy(old.Endpoints.Select(endpoint => endpoint.Id), endpoint => endpoint.Id).Any()
-                    || network.Remotes.ExceptBy(old.Remotes.Select(remote => (remote.Mac, remote.Vtep)),
-                        remote => (remote.Mac, remote.Vtep)).Any())));
+                    || (!ReferenceEquals(old.Remotes, network.Remotes) && network.Remotes.ExceptBy(
+                        old.Remotes.Select(remote => (remote.Mac, remote.Vtep)), remote => (remote.Mac, remote.Vtep)).Any()))));
     }
 
+    /// <param name="sameElsewhere">A plan of the network since which only this node's endpoints have changed.</param>
     private static OverlayNetwork PlanNetwork(
-        Snapshot snapshot, NodeFacts node, Network network, IReadOnlySet<string> suppressed,
-        Lazy<IReadOnlyDictionary<string, IngressNode>> ingressNodes)
+        Snapshot snapshot, NodeFacts node, Network network, IEnumerable<Endpoint> containers,
+        Lazy<IReadOnlyDictionary<string, IngressNode>> ingressNodes, OverlayNetwork? sameElsewhere)
     {
         // Null where it only leads connections into the network.
         var own = snapshot.NodeEndpoint(node.NodeId, network.Id);
@@ -100,7 +109,7 @@ public static class OverlayPlanner
             ? []
             : snapshot.ServicesOf(network).Where(service => LocalNetworks.IsPublished(snapshot, service)).Select(service => service.Id)
                 .ToHashSet();
-        var endpoints = snapshot.EndpointsOf(network).OrderBy(endpoint => endpoint.Id, StringComparer.Ordinal).ToList();
+        var endpoints = snapshot.EndpointsOf(network).OrderBy(endpoint => endpoint.Id, StringComparer.Ordinal);
         return new OverlayNetwork
         {
             Name = network.Name,
@@ -125,9 +134,7 @@ public static class OverlayPlanner
             HostAccess = own is not null && !network.Internal && !SharesSubnet(snapshot, network),
             Endpoints =
             [
-                .. endpoints
-                    .Where(endpoint => endpoint.NodeId == node.NodeId
-                        && endpoint is { Kind: EndpointKind.Container, Netns.Length: > 0 } && !suppressed.Contains(endpoint.Id))
+                .. containers
                     .Select(endpoint => new LocalEndpoint
                     {
                         Id = endpoint.Id,
@@ -144,7 +151,7 @@ public static class OverlayPlanner
                         Address6 = endpoint.Address6,
                     }),
             ],
-            Remotes =
+            Remotes = sameElsewhere is not null && (sameElsewhere.Node is null) == (own is null) ? sameElsewhere.Remotes :
             [
                 .. endpoints
                     .Where(endpoint => endpoint.NodeId != node.NodeId
@@ -169,6 +176,6 @@ public static class OverlayPlanner
         };
 
         IngressNode? By(Endpoint endpoint) =>
-            endpoint.ServiceId is { } service && published.Contains(service) ? ingress.GetValueOrDefault(endpoint.NodeId) : null;
+            published.Count > 0 && endpoint.Served().Any(published.Contains) ? ingress.GetValueOrDefault(endpoint.NodeId) : null;
     }
 }

@@ -16,5 +16,19 @@ public sealed record PlanBasis(Snapshot Snapshot, IReadOnlySet<string> Suppresse
             && before.Suppressed.All(id => Suppressed.Contains(id) || !IsOn(network, id));
     }
 
+    /// <summary>The same for a service. One that starts slowly depends on the time, too, and so is never the same.</summary>
+    public bool IsSame(PlanBasis before, Service service) =>
+        service.SlowStartSeconds == 0 && Snapshot.SharesService(before.Snapshot, service)
+        && (Suppressed.Count + before.Suppressed.Count == 0
+            || Snapshot.EndpointsOf(service).All(endpoint => Suppressed.Contains(endpoint.Id) == before.Suppressed.Contains(endpoint.Id)));
+
+    /// <summary>Whether a plan of the network's services may differ by nothing but the time.</summary>
+    public bool DependsOnTime(Network network) => Snapshot.ServicesOf(network).Any(service => service.SlowStartSeconds > 0);
+
+    /// <summary>The containers that a node attaches, by the network's id, in the order of their own.</summary>
+    public ILookup<string, Endpoint> ContainersOn(string nodeId) => Snapshot.ContainersOn(nodeId)
+        .Where(endpoint => !Suppressed.Contains(endpoint.Id)).OrderBy(endpoint => endpoint.Id, StringComparer.Ordinal)
+        .ToLookup(endpoint => endpoint.NetworkId);
+
     private bool IsOn(Network network, string endpointId) => Snapshot.Endpoints.GetValueOrDefault(endpointId)?.NetworkId == network.Id;
 }

@@ -11,18 +11,34 @@ public static class VipPlanner
 {
     /// <param name="suppressed">This node's endpoints that are known to be gone.</param>
     /// <param name="now">Weights of endpoints that start slowly depend on it.</param>
-    /// <param name="planned">What a network was planned as from the same basis, which need not be done again; null: it must.</param>
+    /// <param name="last">The plan before and what it was made from. Networks and services that stay the same are the same objects, by
+    /// which the balancers know what they need not look at.</param>
     public static VipConfig Plan(Snapshot snapshot, string nodeId, IReadOnlySet<string> suppressed, DateTimeOffset now,
-        Func<Network, VipNetwork?>? planned = null) => new()
+        (PlanBasis Basis, VipConfig Plan)? last = null)
+    {
+        var basis = new PlanBasis(snapshot, suppressed);
+        var containers = basis.ContainersOn(nodeId);
+        var planned = last?.Plan.Networks.ToDictionary(network => network.Id);
+        return new VipConfig
         {
             Revision = snapshot.Revision,
-            Networks =
-            [
-                .. LocalNetworks.WithIngress(snapshot, nodeId)
-                    .OrderBy(network => network.Vni)
-                    .Select(network => planned?.Invoke(network) ?? PlanNetwork(snapshot, nodeId, network, suppressed, now)),
-            ],
+            Networks = [.. LocalNetworks.WithIngress(snapshot, nodeId).OrderBy(network => network.Vni).Select(Of)],
         };
+
+        VipNetwork Of(Network network)
+        {
+            if (last?.Basis is not { } before || planned!.GetValueOrDefault(network.Id) is not { } old
+                || old.IngressOnly != (snapshot.NodeEndpoint(nodeId, network.Id) is null))
+                return PlanNetwork(basis, nodeId, network, containers[network.Id], now, _ => null);
+            if (basis.IsSame(before, network) && !basis.DependsOnTime(network))
+                return old;
+            var services = old.Services.ToDictionary(service => service.Id);
+            var next = PlanNetwork(basis, nodeId, network, containers[network.Id], now,
+                service => basis.IsSame(before, service) ? services.GetValueOrDefault(service.Id) : null);
+            return next with { Tasks = old.Tasks, Services = old.Services } == old && next.Tasks.SequenceEqual(old.Tasks)
+                && next.Services.SequenceEqual(old.Services, ReferenceEqualityComparer.Instance) ? old : next;
+        }
+    }
 
     /// <summary>
     /// <paramref name="next"/> plus the services that only <paramref name="previous"/> has: what must be in place
@@ -31,14 +47,14 @@ public static class VipPlanner
     public static VipConfig Union(VipConfig previous, VipConfig next)
     {
         var before = previous.Networks.ToDictionary(network => network.Id);
-        if (!next.Networks.Any(network => before.GetValueOrDefault(network.Id) is { } old
+        if (!next.Networks.Any(network => before.GetValueOrDefault(network.Id) is { } old && !ReferenceEquals(old, network)
             && old.Services.ExceptBy(network.Services.Select(service => service.Id), service => service.Id).Any()))
             return next;
         return next with
         {
             Networks =
             [
-                .. next.Networks.Select(network => before.GetValueOrDefault(network.Id) is { } old
+                .. next.Networks.Select(network => before.GetValueOrDefault(network.Id) is { } old && !ReferenceEquals(old, network)
                     ? network with
                     {
                         Services =
@@ -60,9 +76,11 @@ public static class VipPlanner
         return next.Networks.Any(network => !before.TryGetValue(network.Id, out var old)
             || (!ReferenceEquals(old, network)
                 && (network.Tasks.ExceptBy(old.Tasks.Select(task => task.EndpointId), task => task.EndpointId).Any()
-                    || network.Services.Any(
-                        service => old.Services.FirstOrDefault(was => was.Id == service.Id) is not { } was || Adds(was, service)))));
+                    || Adds(old.Services.ToDictionary(service => service.Id), network.Services))));
     }
+
+    private static bool Adds(Dictionary<string, VipService> previous, IEnumerable<VipService> next) =>
+        next.Any(service => !previous.TryGetValue(service.Id, out var was) || (!ReferenceEquals(was, service) && Adds(was, service)));
 
     private static bool Adds(VipService previous, VipService next)
     {
@@ -73,9 +91,11 @@ public static class VipPlanner
             || next.RealServers.Any(server => !weights.TryGetValue(server.EndpointId, out var weight) || server.Weight > weight);
     }
 
-    private static VipNetwork PlanNetwork(Snapshot snapshot, string nodeId, Network network, IReadOnlySet<string> suppressed,
-        DateTimeOffset now)
+    /// <param name="planned">What a service was planned as from the same basis; null: it was not.</param>
+    private static VipNetwork PlanNetwork(PlanBasis basis, string nodeId, Network network, IEnumerable<Endpoint> containers,
+        DateTimeOffset now, Func<Service, VipService?> planned)
     {
+        var (snapshot, suppressed) = basis;
         var own = snapshot.NodeEndpoint(nodeId, network.Id);
         var fronts = Fronts(snapshot, nodeId, network);
         return new VipNetwork
@@ -91,10 +111,7 @@ public static class VipPlanner
             NodeAddress6 = own?.Address6,
             Tasks =
             [
-                .. snapshot.EndpointsOf(network)
-                    .Where(endpoint => endpoint is { Kind: EndpointKind.Container, Netns.Length: > 0 }
-                        && endpoint.NodeId == nodeId && !suppressed.Contains(endpoint.Id))
-                    .OrderBy(endpoint => endpoint.Id, StringComparer.Ordinal)
+                .. containers
                     .Select(endpoint => new VipTask
                     {
                         EndpointId = endpoint.Id,
@@ -114,10 +131,17 @@ public static class VipPlanner
                         ? LocalNetworks.IsPublished(snapshot, service)
                         : service.EndpointMode == EndpointMode.Vip || service.Ports.Any(port => port.Published != 0))
                     .OrderBy(service => service.Id, StringComparer.Ordinal)
-                    .Select(service => PlanService(snapshot, nodeId, service, suppressed, now) with { Fronts = [.. fronts[service.Id]] })
-                    .Select(service => own is null ? OfIngressNodes(snapshot, service) : service),
+                    .Select(Of),
             ],
         };
+
+        VipService Of(Service service)
+        {
+            if (planned(service) is { } known && known.Fronts.SequenceEqual(fronts[service.Id]))
+                return known;
+            var fresh = PlanService(snapshot, nodeId, service, suppressed, now) with { Fronts = [.. fronts[service.Id]] };
+            return own is null ? OfIngressNodes(snapshot, fresh) : fresh;
+        }
     }
 
     /// <summary>
@@ -127,7 +151,9 @@ public static class VipPlanner
     private static ILookup<string, VipFront> Fronts(Snapshot snapshot, string nodeId, Network network)
     {
         var fronts = new List<(string ServiceId, VipFront Front)>();
-        var taken = snapshot.ServicesOf(network).SelectMany(service => service.Ports).Select(port => port.Published).ToHashSet();
+        var taken = snapshot.Vips.IsEmpty
+            ? []
+            : snapshot.ServicesOf(network).SelectMany(service => service.Ports).Select(port => port.Published).ToHashSet();
         var inside = (int)ushort.MaxValue;
         foreach (var vip in snapshot.Vips.Values.OrderBy(vip => vip.Id, StringComparer.Ordinal))
         {

@@ -7,7 +7,7 @@ namespace OverlayNet.Daemon.Registry;
 /// The registry at one revision, in memory. Immutable: a change gives a new snapshot that shares what stayed the same,
 /// so planners may keep and compare snapshots by reference.
 /// </summary>
-public sealed class Snapshot
+public sealed partial class Snapshot
 {
     /// <summary>The least length of an id's beginning that refers to the object, as in Docker's short ids.</summary>
     private const int MinIdPrefix = 4;
@@ -22,6 +22,7 @@ public sealed class Snapshot
     private readonly ImmutableDictionary<string, ImmutableHashSet<string>> _networkEndpoints;
     private readonly ImmutableDictionary<string, ImmutableHashSet<string>> _networkServices;
     private readonly ImmutableDictionary<string, ImmutableHashSet<string>> _nodeEndpoints;
+    private readonly ImmutableHashSet<string> _ailing;
 
     private Snapshot(Builder from)
     {
@@ -42,6 +43,7 @@ public sealed class Snapshot
         _networkEndpoints = from.NetworkEndpoints.ToImmutable();
         _networkServices = from.NetworkServices.ToImmutable();
         _nodeEndpoints = from.NodeEndpoints.ToImmutable();
+        _ailing = from.Ailing.ToImmutable();
     }
 
     /// <summary>A registry without any object, at revision 0 of incarnation 0.</summary>
@@ -182,6 +184,9 @@ public sealed class Snapshot
     /// <summary>Those of all services.</summary>
     public IEnumerable<Endpoint> Externals => _externalServers.Values.SelectMany(servers => servers);
 
+    /// <summary>The real servers of endpoints that are neither healthy nor starting for one of their services: usually a few.</summary>
+    public IEnumerable<Endpoint> Ailing => _ailing.SelectMany(id => ServersOf(Endpoints[id]));
+
     /// <summary>The endpoints behind a service, in no particular order.</summary>
     public IEnumerable<Endpoint> EndpointsOf(Service service) =>
         _serviceEndpoints.GetValueOrDefault(service.Id, NoIds).Select(id => Endpoints[EndpointIdOf(id)]);
@@ -237,6 +242,21 @@ public sealed class Snapshot
             other._networkEndpoints.GetValueOrDefault(networkId, NoIds))
         && ReferenceEquals(_networkServices.GetValueOrDefault(networkId, NoIds),
             other._networkServices.GetValueOrDefault(networkId, NoIds));
+
+    /// <summary>The same for a service of this snapshot: itself, its real servers, and all nodes.</summary>
+    public bool SharesService(Snapshot other, Service service) =>
+        ReferenceEquals(Nodes, other.Nodes)
+        && (ReferenceEquals(Services, other.Services) || ReferenceEquals(service, other.Services.GetValueOrDefault(service.Id)))
+        && ReferenceEquals(_serviceEndpoints.GetValueOrDefault(service.Id), other._serviceEndpoints.GetValueOrDefault(service.Id));
+
+    /// <summary>Whether nothing differs on the other nodes: they themselves, and their endpoints.</summary>
+    public bool SharesOtherNodes(Snapshot other, string nodeId) =>
+        ReferenceEquals(Nodes, other.Nodes) && Nodes.Keys.All(id => id == nodeId
+            || ReferenceEquals(_nodeEndpoints.GetValueOrDefault(id), other._nodeEndpoints.GetValueOrDefault(id)));
+
+    /// <summary>Endpoints with a namespace on a node, in no particular order.</summary>
+    public IEnumerable<Endpoint> ContainersOn(string nodeId) =>
+        Members(_nodeEndpoints, nodeId, Endpoints).Where(endpoint => endpoint is { Kind: EndpointKind.Container, Netns.Length: > 0 });
 
     private static IEnumerable<T> Members<T>(
         ImmutableDictionary<string, ImmutableHashSet<string>> index, string id, ImmutableDictionary<string, T> objects)
@@ -303,230 +323,5 @@ public sealed class Snapshot
                 ? new Ids(left)
                 : new Ids(((ImmutableHashSet<string>)set).Remove(id).FirstOrDefault()),
         };
-    }
-
-    private sealed class Builder
-    {
-        public Builder()
-        {
-        }
-
-        public Builder(Snapshot from)
-        {
-            ClusterId = from.ClusterId;
-            ClusterDomain = from.ClusterDomain;
-            Incarnation = from.Incarnation;
-            Nodes = from.Nodes.ToBuilder();
-            Networks = from.Networks.ToBuilder();
-            Services = from.Services.ToBuilder();
-            Endpoints = from.Endpoints.ToBuilder();
-            FurtherServers = from._furtherServers.ToBuilder();
-            ExternalServers = from._externalServers.ToBuilder();
-            Vips = from.Vips.ToBuilder();
-            VipHolders = from.VipHolders.ToBuilder();
-            ByName = from._byName.ToBuilder();
-            ServiceEndpoints = from._serviceEndpoints.ToBuilder();
-            NetworkEndpoints = from._networkEndpoints.ToBuilder();
-            NetworkServices = from._networkServices.ToBuilder();
-            NodeEndpoints = from._nodeEndpoints.ToBuilder();
-        }
-
-        public string ClusterId { get; init; } = "";
-        public string ClusterDomain { get; init; } = "";
-        public long Incarnation { get; init; }
-        public long Revision { get; init; }
-        public ImmutableDictionary<string, Node>.Builder Nodes { get; } = ImmutableDictionary.CreateBuilder<string, Node>();
-        public ImmutableDictionary<string, Network>.Builder Networks { get; } = ImmutableDictionary.CreateBuilder<string, Network>();
-        public ImmutableDictionary<string, Service>.Builder Services { get; } = ImmutableDictionary.CreateBuilder<string, Service>();
-        public ImmutableDictionary<string, Endpoint>.Builder Endpoints { get; } = ImmutableDictionary.CreateBuilder<string, Endpoint>();
-
-        /// <summary>Endpoints as their further services see them, by the real server's id.</summary>
-        public ImmutableDictionary<string, Endpoint>.Builder FurtherServers { get; } =
-            ImmutableDictionary.CreateBuilder<string, Endpoint>();
-
-        /// <summary>By service; absent: it has none.</summary>
-        public ImmutableDictionary<string, IReadOnlyList<Endpoint>>.Builder ExternalServers { get; } =
-            ImmutableDictionary.CreateBuilder<string, IReadOnlyList<Endpoint>>();
-        public ImmutableDictionary<string, FloatingVip>.Builder Vips { get; } = ImmutableDictionary.CreateBuilder<string, FloatingVip>();
-        public ImmutableDictionary<string, VipHolder>.Builder VipHolders { get; } = ImmutableDictionary.CreateBuilder<string, VipHolder>();
-        public ImmutableDictionary<NameKey, Ids>.Builder ByName { get; } = ImmutableDictionary.CreateBuilder<NameKey, Ids>();
-        public ImmutableDictionary<string, ImmutableHashSet<string>>.Builder ServiceEndpoints { get; } = Index();
-        public ImmutableDictionary<string, ImmutableHashSet<string>>.Builder NetworkEndpoints { get; } = Index();
-        public ImmutableDictionary<string, ImmutableHashSet<string>>.Builder NetworkServices { get; } = Index();
-        public ImmutableDictionary<string, ImmutableHashSet<string>>.Builder NodeEndpoints { get; } = Index();
-
-        public void Apply(RegistryChange change)
-        {
-            if (change.Node is not null)
-                Put(change.Node);
-            if (change.Network is not null)
-                Put(change.Network);
-            if (change.Service is not null)
-                Put(change.Service);
-            if (change.Endpoint is not null)
-                Put(change.Endpoint);
-            if (change.Vip is not null)
-                Put(change.Vip);
-            if (change.VipHolder is not null)
-                VipHolders[change.VipHolder.Set] = change.VipHolder;
-            if (change.DeletedId is not null)
-                Delete(change.DeletedKind, change.DeletedId);
-        }
-
-        public void Put(Node node)
-        {
-            Delete(Kinds.Node, node.Id);
-            Nodes[node.Id] = node;
-            AddName(new NameKey(Kinds.Node, "", node.Name), node.Id);
-        }
-
-        public void Put(Network network)
-        {
-            Delete(Kinds.Network, network.Id);
-            Networks[network.Id] = network;
-            AddName(new NameKey(Kinds.Network, "", network.Name), network.Id);
-        }
-
-        public void Put(Service service)
-        {
-            Delete(Kinds.Service, service.Id);
-            Services[service.Id] = service;
-            AddName(new NameKey(Kinds.Service, service.NetworkId, service.Name), service.Id);
-            Add(NetworkServices, service.NetworkId, service.Id);
-            if (Contracts.ExternalServers.Of(service) is { Count: > 0 } servers)
-                ExternalServers[service.Id] = servers;
-        }
-
-        public void Put(Endpoint endpoint)
-        {
-            Delete(Kinds.Endpoint, endpoint.Id);
-            endpoint = Lean(endpoint);
-            Endpoints[endpoint.Id] = endpoint;
-            AddName(new NameKey(Kinds.Endpoint, endpoint.NetworkId, endpoint.Name), endpoint.Id);
-            Add(NetworkEndpoints, endpoint.NetworkId, endpoint.Id);
-            Add(NodeEndpoints, endpoint.NodeId, endpoint.Id);
-            if (endpoint.ServiceId is not null)
-                Add(ServiceEndpoints, endpoint.ServiceId, endpoint.Id);
-            foreach (var further in endpoint.FurtherServices)
-            {
-                FurtherServers[ServerId(endpoint, further)] = Seen(endpoint, further);
-                Add(ServiceEndpoints, further.ServiceId, ServerId(endpoint, further));
-            }
-        }
-
-        public void Put(FloatingVip vip)
-        {
-            Delete(Kinds.Vip, vip.Id);
-            Vips[vip.Id] = vip;
-            AddName(new NameKey(Kinds.Vip, "", vip.Name), vip.Id);
-        }
-
-        private void Delete(string? kind, string id)
-        {
-            switch (kind)
-            {
-                case Kinds.Vip when Vips.Remove(id, out var vip):
-                    RemoveName(new NameKey(Kinds.Vip, "", vip.Name), id);
-                    break;
-                case Kinds.VipHolder:
-                    VipHolders.Remove(id);
-                    break;
-                case Kinds.Node when Nodes.Remove(id, out var node):
-                    RemoveName(new NameKey(Kinds.Node, "", node.Name), id);
-                    break;
-                case Kinds.Network when Networks.Remove(id, out var network):
-                    RemoveName(new NameKey(Kinds.Network, "", network.Name), id);
-                    break;
-                case Kinds.Service when Services.Remove(id, out var service):
-                    RemoveName(new NameKey(Kinds.Service, service.NetworkId, service.Name), id);
-                    Remove(NetworkServices, service.NetworkId, id);
-                    ExternalServers.Remove(id);
-                    break;
-                case Kinds.Endpoint when Endpoints.Remove(id, out var endpoint):
-                    RemoveName(new NameKey(Kinds.Endpoint, endpoint.NetworkId, endpoint.Name), id);
-                    Remove(NetworkEndpoints, endpoint.NetworkId, id);
-                    Remove(NodeEndpoints, endpoint.NodeId, id);
-                    if (endpoint.ServiceId is not null)
-                        Remove(ServiceEndpoints, endpoint.ServiceId, id);
-                    foreach (var further in endpoint.FurtherServices)
-                    {
-                        FurtherServers.Remove(ServerId(endpoint, further));
-                        Remove(ServiceEndpoints, further.ServiceId, ServerId(endpoint, further));
-                    }
-                    break;
-            }
-        }
-
-        private static Endpoint Seen(Endpoint endpoint, FurtherService further)
-        {
-            var state = endpoint.StateFor(further.ServiceId);
-            return endpoint with
-            {
-                Id = ServerId(endpoint, further),
-                ServiceId = further.ServiceId,
-                FurtherServices = [],
-                State = state,
-                StateSinceUnixMs = state == further.State ? further.StateSinceUnixMs : endpoint.StateSinceUnixMs,
-                RampEighths = further.RampEighths,
-                Weight = further.Weight ?? endpoint.Weight,
-                Health = further.Health,
-                Labels = ServedServices.LabelsFor(endpoint, further),
-            };
-        }
-
-        /// <summary>The same endpoint with what it has in common with others held once: there may be many, and each comes with copies of
-        /// its own.</summary>
-        private Endpoint Lean(Endpoint endpoint)
-        {
-            var node = Nodes.GetValueOrDefault(endpoint.NodeId)?.Id ?? endpoint.NodeId;
-            var network = Networks.GetValueOrDefault(endpoint.NetworkId)?.Id ?? endpoint.NetworkId;
-            var service = endpoint.ServiceId is null ? null : Services.GetValueOrDefault(endpoint.ServiceId)?.Id ?? endpoint.ServiceId;
-            var aliases = endpoint.Aliases.Count == 0 ? [] : endpoint.Aliases;
-            var labels = endpoint.Labels.Count == 0 ? NoLabels.Instance : endpoint.Labels;
-            var name = endpoint.Interface == UsualInterface ? UsualInterface : endpoint.Interface;
-            // Planners know by reference what stayed the same.
-            return ReferenceEquals(node, endpoint.NodeId)
-                && ReferenceEquals(network, endpoint.NetworkId) && ReferenceEquals(service, endpoint.ServiceId)
-                && ReferenceEquals(aliases, endpoint.Aliases)
-                && ReferenceEquals(labels, endpoint.Labels) && ReferenceEquals(name, endpoint.Interface)
-                ? endpoint
-                : endpoint with
-                {
-                    NodeId = node,
-                    NetworkId = network,
-                    ServiceId = service,
-                    Aliases = aliases,
-                    Labels = labels,
-                    Interface = name,
-                };
-        }
-
-        private void AddName(NameKey key, string id) => ByName[key] = ByName.GetValueOrDefault(key).With(id);
-
-        private void RemoveName(NameKey key, string id)
-        {
-            var left = ByName.GetValueOrDefault(key).Without(id);
-            if (left.IsEmpty)
-                ByName.Remove(key);
-            else
-                ByName[key] = left;
-        }
-
-        private static ImmutableDictionary<string, ImmutableHashSet<string>>.Builder Index() =>
-            ImmutableDictionary.CreateBuilder<string, ImmutableHashSet<string>>();
-
-        private static void Add(ImmutableDictionary<string, ImmutableHashSet<string>>.Builder index, string key, string id) =>
-            index[key] = index.GetValueOrDefault(key, NoIds).Add(id);
-
-        private static void Remove(ImmutableDictionary<string, ImmutableHashSet<string>>.Builder index, string key, string id)
-        {
-            if (!index.TryGetValue(key, out var ids))
-                return;
-            ids = ids.Remove(id);
-            if (ids.IsEmpty)
-                index.Remove(key);
-            else
-                index[key] = ids;
-        }
     }
 }

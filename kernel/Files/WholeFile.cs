@@ -12,10 +12,16 @@ public static class WholeFile
         var next = path + ".new";
         // Of a process that ended while it wrote.
         File.Delete(next);
+        var options = new FileStreamOptions
+        {
+            Mode = FileMode.CreateNew,
+            Access = FileAccess.Write,
+            UnixCreateMode = mode,
+            BufferSize = 1 << 16,
+        };
         try
         {
-            using (var file = new FileStream(
-                next, new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write, UnixCreateMode = mode }))
+            using (var file = new FileStream(next, options))
             {
                 write(file);
                 file.Flush(flushToDisk: true);

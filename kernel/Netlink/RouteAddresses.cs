@@ -56,11 +56,12 @@ public sealed class RouteAddresses(NetlinkSocket socket)
     private const uint Forever = uint.MaxValue;
 
     /// <exception cref="NetlinkException">The kernel refused.</exception>
-    public List<LinkAddress> Dump()
+    /// <param name="interface">Index of the link whose addresses are wanted; 0: all.</param>
+    public List<LinkAddress> Dump(int @interface = 0)
     {
         var writer = new NetlinkMessageWriter(stackalloc byte[64]);
         writer.Begin(RouteMessageType.GetAddr, NetlinkFlags.Request);
-        writer.Struct(new AddressHeader());
+        writer.Struct(new AddressHeader { Index = @interface });
         return socket.Dump(ref writer, Parse, "list addresses");
     }
 

@@ -67,10 +67,11 @@ public sealed class RouteRoutes(NetlinkSocket socket)
 
     /// <summary>All routes of all tables; the exceptions the kernel learnt (path MTU) are left out.</summary>
     /// <exception cref="NetlinkException">The kernel refused.</exception>
-    public List<Route> Dump()
+    /// <param name="interface">Index of the link whose routes are wanted; 0: all.</param>
+    public List<Route> Dump(int @interface = 0)
     {
-        var routes = Dump(Libc.AF_INET);
-        routes.AddRange(Dump(Libc.AF_INET6));
+        var routes = Dump(Libc.AF_INET, @interface);
+        routes.AddRange(Dump(Libc.AF_INET6, @interface));
         return routes;
     }
 
@@ -91,11 +92,13 @@ public sealed class RouteRoutes(NetlinkSocket socket)
 
     public static RouteRequest Deleting(Route route) => Request("delete route", route, RouteMessageType.DelRoute, NetlinkFlags.None);
 
-    private List<Route> Dump(int family)
+    private List<Route> Dump(int family, int @interface)
     {
         var writer = new NetlinkMessageWriter(stackalloc byte[64]);
         writer.Begin(RouteMessageType.GetRoute, NetlinkFlags.Request);
         writer.Struct(new RouteHeader { Family = (byte)family });
+        if (@interface != 0)
+            writer.U32(AttrInterface, (uint)@interface);
         var answers = socket.Dump(ref writer, static (in NetlinkMessage message) =>
             (message.Header<RouteHeader>().Flags & ClonedFlag) == 0 ? Parse(message) : null, "list routes");
         return [.. answers.OfType<Route>()];

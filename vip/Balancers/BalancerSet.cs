@@ -10,6 +10,8 @@ public sealed partial class BalancerSet(IReadOnlyList<IBalancer> writers, ILogge
 {
     private readonly Dictionary<string, string?> _said = [];
     private readonly Lock _turn = new();
+    private Dictionary<string, NetworkPaths> _paths = [];
+    private Dictionary<string, VipNetwork> _applied = [];
 
     /// <summary>
     /// Makes the kernel serve exactly this; safe to repeat at any time, and to be repeated when <see cref="VipReport.NextDue"/> has come.
@@ -20,7 +22,19 @@ public sealed partial class BalancerSet(IReadOnlyList<IBalancer> writers, ILogge
         using var mine = _turn.EnterScope();
         foreach (var writer in writers)
             SayAvailability(writer);
+        config = config with
+        {
+            Settled = config.Networks
+                .Where(network => !config.Compares(network) && ReferenceEquals(network, _applied.GetValueOrDefault(network.Id)))
+                .Select(network => network.Vni).ToHashSet(),
+        };
+        // An exception must leave nothing settled.
+        _applied = [];
+        _paths = Paths(config).ToDictionary(paths => paths.Network.Id);
         var report = ForEachWriter(config, (writer, share) => writer.Apply(share), share => ingress?.Apply(share));
+        var failed = report.Errors.Select(error => error.Network).ToHashSet();
+        if (!failed.Contains("all"))
+            _applied = config.Networks.Where(network => !failed.Contains(network.Name)).ToDictionary(network => network.Id);
         foreach (var change in report.Changes)
         {
             if (change.Mended)
@@ -103,36 +117,22 @@ public sealed partial class BalancerSet(IReadOnlyList<IBalancer> writers, ILogge
             Revision = config.Revision,
             Changes = changes,
             Errors = errors,
-            Paths = [.. paths.Values],
+            Paths = [.. paths.SelectMany(network => network.Paths)],
             Balancers = writers.ToDictionary(writer => writer.Name, writer => writer.Availability),
             NextDue = due,
         };
     }
 
-    private Dictionary<(string Network, string Service), ServicePath> Paths(VipConfig config)
-    {
-        var paths = new Dictionary<(string, string), ServicePath>();
-        foreach (var network in config.Networks)
-        {
-            // Without a VIP there is only what is published.
-            foreach (var service in network.IngressOnly ? [] : network.Services.Where(service => service.Addresses.Count > 0))
-                paths[(network.Id, service.Id)] = PathSelection.Choose(network.Id, service, writers, defaultBalancer);
-        }
-        return paths;
-    }
+    private List<NetworkPaths> Paths(VipConfig config) =>
+    [
+        .. config.Networks.Where(network => !network.IngressOnly).Select(network =>
+            _paths.GetValueOrDefault(network.Id) is var known && ReferenceEquals(known?.Network, network)
+                ? known
+                : new NetworkPaths(network, known, service => PathSelection.Choose(network.Id, service, writers, defaultBalancer))),
+    ];
 
-    private static VipConfig Share(VipConfig config, Dictionary<(string Network, string Service), ServicePath> paths, string writer) =>
-        config with
-        {
-            Networks =
-            [
-                .. config.Networks.Where(network => !network.IngressOnly).Select(network => network with
-                {
-                    Services = [.. network.Services.Where(
-                        service => paths.GetValueOrDefault((network.Id, service.Id))?.Balancers.Contains(writer) == true)],
-                }),
-            ],
-        };
+    private static VipConfig Share(VipConfig config, List<NetworkPaths> paths, string writer) =>
+        config with { Networks = paths.ConvertAll(network => network.ShareOf(writer)) };
 
     private void SayAvailability(IBalancer writer)
     {
@@ -140,6 +140,8 @@ public sealed partial class BalancerSet(IReadOnlyList<IBalancer> writers, ILogge
         if (_said.TryGetValue(writer.Name, out var before) && before == reason)
             return;
         _said[writer.Name] = reason;
+        // Paths depend on which writers are usable.
+        (_paths, _applied) = ([], []);
         if (reason is null)
             Log.Available(logger, writer.Name);
         else

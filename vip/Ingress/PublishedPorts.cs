@@ -19,6 +19,10 @@ public sealed class PublishedPorts(string owner, string? hostNamespace = null, T
     private readonly NftBalancer _balancer = new(time ?? TimeProvider.System, Name, NftSchema.PublishedPrefix);
     private readonly HashSet<int> _publishNothing = [];
 
+    // By VNI, as of the last application: finding them out takes looks into the network's namespace and into containers.
+    private Dictionary<int, List<VipNetwork>> _ways = [];
+    private ILookup<int, HostTable>? _tables;
+
     /// <summary>Ports that are ours on the host by now, by table and set: whoever comes later does not get them.</summary>
     private readonly Dictionary<(NfTable Table, string Set), HashSet<IngressTables.Port>> _granted = [];
 
@@ -46,11 +50,14 @@ public sealed class PublishedPorts(string owner, string? hostNamespace = null, T
     private BalancerReport Run(VipConfig config, bool write)
     {
         // Most networks publish nothing and never did: they cost no look into their namespace after the first.
-        var concerned = config.Networks.Where(network => WaysIn.Any(network) || !_publishNothing.Contains(network.Vni)).ToList();
-        var ways = config with
-        {
-            Networks = [.. concerned.Select(network => WaysIn.Any(network) ? WaysBack.Of(network) : network).SelectMany(WaysIn.Of)]
-        };
+        var concerned = config.Networks
+            .Where(network => !_publishNothing.Contains(network.Vni) || (!config.Settled.Contains(network.Vni) && WaysIn.Any(network)))
+            .ToList();
+        var waysByVni = concerned.ToDictionary(network => network.Vni, network =>
+            config.Settled.Contains(network.Vni) && _ways.TryGetValue(network.Vni, out var known)
+                ? known
+                : [.. WaysIn.Of(WaysIn.Any(network) ? WaysBack.Of(network) : network)]);
+        var ways = config with { Networks = [.. waysByVni.Values.SelectMany(networks => networks)] };
         var inside = write ? _balancer.Apply(ways) : _balancer.Observe(ways);
         var changes = inside.Changes.ToList();
         var errors = inside.Errors.ToList();
@@ -66,7 +73,7 @@ public sealed class PublishedPorts(string owner, string? hostNamespace = null, T
             _publishNothing.Remove(network.Vni);
             try
             {
-                tables.AddRange(HostTables(network));
+                tables.AddRange(config.Settled.Contains(network.Vni) && _tables is not null ? _tables[network.Vni] : HostTables(network));
             }
             catch (KernelException e)
             {
@@ -74,6 +81,8 @@ public sealed class PublishedPorts(string owner, string? hostNamespace = null, T
                     errors.Add(new VipError(Name, network.Name, null, network.Netns, e.Message, e is not NetlinkException && e.Errno == 2));
             }
         }
+        if (write)
+            (_ways, _tables) = (waysByVni, tables.ToLookup(table => table.Network.Vni));
         try
         {
             Host(config, tables, write, changes, errors);
@@ -106,7 +115,7 @@ public sealed class PublishedPorts(string owner, string? hostNamespace = null, T
         using var netns = NetworkNamespace.Open(hostNamespace ?? "/proc/self/ns/net");
         using var nft = NfTables.Open(netns);
         var there = nft.Tables().Select(info => info.Table).ToHashSet();
-        foreach (var wanted in tables)
+        foreach (var wanted in tables.Where(table => !config.Settled.Contains(table.Network.Vni) || !there.Contains(table.Table)))
         {
             var ours = Granted(nft, there, wanted.Table, IngressTables.Ports);
             var ports = Free(netns, wanted, ours, beyondLoopback: true, errors);
@@ -122,10 +131,9 @@ public sealed class PublishedPorts(string owner, string? hostNamespace = null, T
                 [.. ports.Where(port => port.Protocol == VipPort.Udp && !ours.Contains(port)).Select(port => port.Published)]);
         }
         var prefix = IngressTables.HostPrefix(owner);
+        there.ExceptWith(tables.Select(wanted => wanted.Table));
         foreach (var table in there.Where(table => table.Name.StartsWith(prefix, StringComparison.Ordinal)))
         {
-            if (tables.Any(wanted => wanted.Table == table))
-                continue;
             var network = config.Networks.FirstOrDefault(network => IngressTables.HostTable(table.Family, owner, network.Vni) == table);
             changes.Add(new VipChange(Name, network?.Name ?? "removed", "host", $"{table} removed"));
             if (!write)

@@ -11,10 +11,6 @@ def tables(quick):
     yield containers([10, 30, 90] if quick else [20, 60, 200], rest)
 
 
-def weights(node, endpoint):
-    return [lambda weight=weight: node.patch(f"/v1/endpoints/{endpoint}", {"weight": weight}) for weight in (2, 3, 4, 5, 6)]
-
-
 def come_and_go(table, size, node, paths, network, idle, aim):
     """Attaches containers one after the other, and takes them off."""
     table.add(ATTACH, size, node.cost(
@@ -43,7 +39,7 @@ def services(sizes, rest):
             idle = node.rest(rest)
             table.add(AT_REST, size, idle, "3")
             come_and_go(table, size, node, paths, "app", idle, "100")
-            table.add(WEIGHT, size, node.cost(weights(manager, endpoint), idle))
+            table.add(WEIGHT, size, node.cost(manager.weights(endpoint), idle))
     return table
 
 
@@ -79,7 +75,7 @@ def networks(sizes, rest):
                 [lambda number=number: node.post("/v1/detach", {"network": f"n{size + number}", "netns": extra[number]})
                  for number in range(5)], idle), "100")
             endpoint = next(one["id"] for one in node.get("/v1/endpoints") if one["nodeId"] == made.ids["node2"] and one.get("serviceId"))
-            table.add(WEIGHT, size, node.cost(weights(manager, endpoint), idle))
+            table.add(WEIGHT, size, node.cost(manager.weights(endpoint), idle))
     return table
 
 

@@ -26,6 +26,12 @@ internal sealed class SqliteReader(string path)
         if (atRevision < compacted)
             throw new CompactedException(atRevision.Value, compacted);
         using var command = connection.CreateCommand();
+        if (prefix.Length == 0 && limit == 0)
+        {
+            // Values lie in the order of revisions and are read in that of keys: the usual 2 MB of cache would read each page many times.
+            command.CommandText = "PRAGMA mmap_size = 1073741824";
+            command.ExecuteNonQuery();
+        }
         var end = KeyRange.End(prefix);
         string Keys(string table) => $" {table}.key >= $from" + (end is null ? "" : $" AND {table}.key < " +
             $"$end") + (after is null ? "" : $" AND {table}.key > $after");

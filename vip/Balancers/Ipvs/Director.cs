@@ -10,26 +10,49 @@ internal sealed class Director
     private readonly DrainClock _drains = new();
     private IpvsPlan? _applied;
 
-    internal void Reconcile(VipNetwork network, Findings findings)
+    // The last application came to its end without an error, so the kernel has _applied.
+    private bool _inStep;
+
+    internal bool Drains => _drains.Services.Any();
+
+    /// <param name="compare">Read the whole table back, not only the services that change or drain.</param>
+    internal void Reconcile(VipNetwork network, Findings findings, bool compare)
     {
         var plan = IpvsPlan.Of(network);
         using var netns = NamedNamespaces.OpenPinned(network.Netns);
         using var table = IpvsTable.TryOpen(netns) ?? throw new IOException("this kernel has no IPVS");
+        var known = _inStep && !compare && findings.Write ? _applied : null;
+        var errors = findings.ErrorCount;
+        _inStep &= !findings.Write;
+        if (known is not null && known.Addresses.SetEquals(plan.Addresses))
+        {
+            if (!DirectorTable.Elements(plan).SequenceEqual(DirectorTable.Elements(known)))
+                Helpers(network, plan, netns, findings);
+            Table(network, plan, known, table, findings);
+        }
+        else
+        {
+            WithAddresses(network, plan, known, netns, table, findings);
+        }
+        if (findings.Write)
+            (_applied, _inStep) = (plan, findings.ErrorCount == errors);
+    }
+
+    private void WithAddresses(VipNetwork network, IpvsPlan plan, IpvsPlan? known, NetworkNamespace netns, IpvsTable table,
+        Findings findings)
+    {
         using var route = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
         var addresses = VirtualAddresses.Read(route, network, plan.Addresses);
-
         Settings(network, netns, table, findings);
         // A virtual address is there only while the table behind it is: last to come, first to go.
         foreach (var address in addresses.Surplus)
             Change(findings, network, $"virtual address {address.Address} removed", () => addresses.Remove(address));
         Helpers(network, plan, netns, findings);
-        Table(network, plan, table, findings);
+        Table(network, plan, known, table, findings);
         foreach (var address in addresses.Missing)
             Change(findings, network, $"virtual address {address} added", () => addresses.Add(address),
                 _applied?.Addresses.Contains(address) == true);
         Routes(network, addresses, findings);
-        if (findings.Write)
-            _applied = plan;
     }
 
     /// <summary>Every service with its real servers.</summary>
@@ -100,10 +123,27 @@ internal sealed class Director
         }
     }
 
-    private void Table(VipNetwork network, IpvsPlan plan, IpvsTable table, Findings findings)
+    /// <summary>The part of a plan that differs from what was applied or drains, and the same part of the kernel's table.</summary>
+    private (IpvsPlan, Dictionary<IpvsServiceKey, DirectorService>) Changing(IpvsPlan plan, IpvsPlan known, IpvsTable table)
+    {
+        HashSet<IpvsServiceKey> keys =
+        [
+            .. plan.Services.Where(pair => !known.Services.TryGetValue(pair.Key, out var was)
+                || was.Service != pair.Value.Service || !was.Destinations.SequenceEqual(pair.Value.Destinations)).Select(pair => pair.Key),
+            .. known.Services.Keys.Where(key => !plan.Services.ContainsKey(key)),
+            .. _drains.Services,
+        ];
+        return (plan with { Services = keys.Where(plan.Services.ContainsKey).ToDictionary(key => key, key => plan.Services[key]) },
+            keys.Where(known.Services.ContainsKey)
+                .ToDictionary(key => key, key => new DirectorService(known.Services[key].Service, table.Destinations(key))));
+    }
+
+    /// <param name="known">What the kernel is trusted to have; null: it is read.</param>
+    private void Table(VipNetwork network, IpvsPlan plan, IpvsPlan? known, IpvsTable table, Findings findings)
     {
         var clock = findings.Write ? _drains : _drains.Copy();
-        var difference = IpvsDifference.Between(plan, Read(table), clock, findings.Now);
+        var (wanted, there) = known is null ? (plan, Read(table)) : Changing(plan, known, table);
+        var difference = IpvsDifference.Between(wanted, there, clock, findings.Now);
         findings.Due(difference.NextDue);
         var changes = difference.Changes;
         var results = findings.Write ? table.Batch([.. changes.Select(change => change.Change)]) : [];

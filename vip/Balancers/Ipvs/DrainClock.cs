@@ -18,7 +18,10 @@ internal sealed class DrainClock
 
     private DrainClock(DrainClock other) => _drains = new(other._drains);
 
-    /// <summary>For a look that must not move the clock.</summary>
+    /// <summary>Services with a real server that is being drained.</summary>
+    internal IEnumerable<IpvsServiceKey> Services => _drains.Keys.Select(key => key.Item1);
+
+    /// <summary>A dry run works on a copy, so that it neither starts nor ends a drain.</summary>
     internal DrainClock Copy() => new(this);
 
     /// <summary>The end of a drain that runs now, or starts now.</summary>

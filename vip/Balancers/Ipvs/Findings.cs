@@ -12,6 +12,7 @@ internal sealed class Findings(bool write, DateTimeOffset now)
     internal bool Write { get; } = write;
     internal DateTimeOffset Now { get; } = now;
     internal DateTimeOffset? NextDue { get; private set; }
+    internal int ErrorCount => _errors.Count;
 
     internal void Changed(VipNetwork network, string where, string what, bool mended = false) =>
         _changes.Add(new VipChange(BalancerNames.Ipvs, network.Name, where, what, mended));

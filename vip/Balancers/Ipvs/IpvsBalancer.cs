@@ -92,15 +92,17 @@ public sealed class IpvsBalancer(TimeProvider time) : IBalancer
         // A real server gets connections only after its task can take them.
         foreach (var network in config.Networks)
         {
-            foreach (var task in network.Tasks)
+            foreach (var task in network.Tasks.Where(task => !config.Settled.Contains(network.Vni) || Translation(network, task).Lingers))
                 findings.Guard(network, task.NetnsPath, () => Translation(network, task).Reconcile(network, task, findings));
         }
         foreach (var network in config.Networks)
         {
-            Remember(network);
             if (!_directors.TryGetValue(network.Id, out var director))
                 _directors[network.Id] = director = new Director();
-            findings.Guard(network, network.Netns, () => director.Reconcile(network, findings));
+            else if (config.Settled.Contains(network.Vni) && !director.Drains)
+                continue;
+            Remember(network);
+            findings.Guard(network, network.Netns, () => director.Reconcile(network, findings, config.Compares(network)));
         }
         if (write)
             Forget(config, findings);

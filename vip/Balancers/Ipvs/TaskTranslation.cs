@@ -17,6 +17,9 @@ internal sealed class TaskTranslation
     /// <summary>Nothing of ours is in the namespace, and nothing is wanted there.</summary>
     internal bool Idle { get; private set; }
 
+    /// <summary>Something that is no longer wanted waits for its time to go.</summary>
+    internal bool Lingers => _lingering.Count > 0;
+
     internal void Reconcile(VipNetwork network, VipTask task, Findings findings)
     {
         var wanted = TaskTable.Elements(network, task);

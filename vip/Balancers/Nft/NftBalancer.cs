@@ -105,10 +105,13 @@ public sealed class NftBalancer : IBalancer
         var errors = new List<VipError>();
         var said = UpdateImages(config);
         var wanted = new Dictionary<string, List<NftImage>>();
+        var unsettled = new HashSet<string>();
         foreach (var network in config.Networks)
         {
             foreach (var (path, isNetwork) in PathsOf(network))
             {
+                if (!config.Settled.Contains(network.Vni))
+                    unsettled.Add(path);
                 if (!_namespaces.ContainsKey(path))
                     _namespaces[path] = new NftNamespace(path, isNetwork, _closer, _prefix);
                 if (!wanted.TryGetValue(path, out var list))
@@ -124,6 +127,8 @@ public sealed class NftBalancer : IBalancer
         foreach (var (path, netns) in _namespaces.ToList())
         {
             var isWanted = wanted.TryGetValue(path, out var list);
+            if (isWanted && !unsettled.Contains(path) && netns.Holds(list!))
+                continue;
             try
             {
                 var result = netns.Sync(list ?? [], observe);
@@ -151,8 +156,8 @@ public sealed class NftBalancer : IBalancer
         if (!observe)
         {
             EndFlows(config, changes, errors);
-            foreach (var key in _images.Where(entry => !config.Networks.Any(network => network.Id == entry.Key.Network))
-                .Select(entry => entry.Key).ToList())
+            var networks = config.Networks.Select(network => network.Id).ToHashSet();
+            foreach (var key in _images.Keys.Where(key => !networks.Contains(key.Network)).ToList())
             {
                 _images.Remove(key);
                 _flows.Forget(key.Network);
@@ -176,6 +181,8 @@ public sealed class NftBalancer : IBalancer
             {
                 if (!_images.TryGetValue((network.Id, family), out var image) || image.Vni != network.Vni)
                     _images[(network.Id, family)] = image = new NftImage(family, network.Vni, network.PublishedProtocol);
+                else if (config.Settled.Contains(network.Vni))
+                    continue;
                 var version = image.Version;
                 said.AddRange(image.Update(network).Select(what => (image, what)));
                 if (image.Version == version)

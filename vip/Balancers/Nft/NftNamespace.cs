@@ -28,6 +28,10 @@ internal sealed class NftNamespace(string path, bool isNetwork, BackgroundCloser
 
     internal NetworkNamespace Open() => IsNetwork ? NamedNamespaces.OpenPinned(Path) : NetworkNamespace.Open(Path);
 
+    /// <summary>Whether exactly these were written here last; the kernel is not asked.</summary>
+    internal bool Holds(IReadOnlyList<NftImage> images) => _known && _held.Count == images.Count
+        && images.All(image => _held.TryGetValue(image.Schema.Table, out var held) && held.Image == image && held.Version == image.Version);
+
     /// <summary>Makes the namespace hold exactly these tables of ours; with <paramref name="observe"/> only says what that would
     /// take.</summary>
     /// <exception cref="KernelException">The namespace is gone, or the kernel refused.</exception>

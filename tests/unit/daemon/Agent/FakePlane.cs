@@ -21,11 +21,12 @@ internal sealed class FakePlane : IDataPlane
     /// <summary>Called for each revision that is applied; may throw, or take its time.</summary>
     public Action<long> Applying { get; set; } = _ => { };
 
-    public ApplyOutcome Apply(Snapshot snapshot, IReadOnlySet<string> suppressed, bool whole)
+    public ApplyOutcome Apply(Snapshot snapshot, IReadOnlySet<string> suppressed, Comparison comparison)
     {
+        var whole = comparison.Whole || comparison.Periodic;
         lock (_gate)
             _calls.Add((snapshot.Revision, suppressed, whole));
         Applying(snapshot.Revision);
-        return new ApplyOutcome { Revision = snapshot.Revision, Whole = whole };
+        return new ApplyOutcome { Revision = snapshot.Revision, ComparedRevision = whole ? snapshot.Revision : null };
     }
 }

@@ -86,7 +86,7 @@ public sealed class DataPlaneTests
     {
         _steps.Done.Clear();
         var snapshot = With([Own(NodeA, 2), .. endpoints]);
-        var outcome = _plane.Apply(snapshot.Apply(new WatchMessage { Revision = ++_revision }), gone, whole: false);
+        var outcome = _plane.Apply(snapshot.Apply(new WatchMessage { Revision = ++_revision }), gone, Comparison.None);
         Assert.Equal(_revision, outcome.Revision);
         return [.. _steps.Done];
     }
@@ -122,7 +122,7 @@ public sealed class DataPlaneTests
 
         public ApplyReport Apply(OverlayConfig config) => Reach(config, whole: true);
 
-        public ApplyReport ApplyChange(OverlayConfig before, OverlayConfig after) => Reach(after, whole: false);
+        public ApplyReport ApplyChange(OverlayConfig before, OverlayConfig after, OverlayScope? compare) => Reach(after, whole: false);
 
         public ApplyReport Plan(OverlayConfig config) => Nothing;
 

@@ -1,0 +1,57 @@
+using System.Net;
+using System.Text.Json;
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Planners;
+using OverlayNet.Dns;
+using OverlayNet.Overlay;
+using OverlayNet.Vip;
+using static OverlayNet.UnitTests.Daemon.Registry.TestRegistry;
+
+namespace OverlayNet.UnitTests.Daemon.Planners;
+
+/// <summary>Planners take over what did not change. The result must be that of planning everything anew.</summary>
+public sealed class ReplanningProperties
+{
+    private static readonly JsonSerializerOptions Json = new() { Converters = { new IPAddressConverter(), new IPNetworkConverter() } };
+
+    [Fact]
+    public void After_any_change_a_plan_from_the_last_one_equals_a_fresh_one()
+    {
+        var (random, now) = (new Random(24), DateTimeOffset.UnixEpoch);
+        var node = new NodeFacts(NodeA, IPAddress.Parse("192.0.2.1"), 1500, 4789, []);
+        var dns = new DnsPlanner(NodeA, new DnsForwardConfig(), []);
+        var snapshot = With([Own(NodeA, 2)]);
+        (PlanBasis, OverlayConfig)? overlay = null;
+        (PlanBasis, VipConfig)? vip = null;
+        for (var step = 0; step < 1000; step++)
+        {
+            now += TimeSpan.FromSeconds(1);
+            var number = (byte)random.Next(10, 16);
+            var endpoint = Endpoint($"e{number}", number % 2 == 0 ? NodeA : NodeB, number);
+            var change = random.Next(8) switch
+            {
+                0 => new RegistryChange { DeletedKind = "endpoint", DeletedId = endpoint.Id },
+                1 => new() { Service = snapshot.Services.Values.First() with { SlowStartSeconds = random.Next(2) * 6 } },
+                2 => new() { Node = snapshot.Nodes[NodeB] with { Availability = (NodeAvailability)random.Next(3) } },
+                3 => new() { Endpoint = endpoint with { ServiceId = null } },
+                4 => new(),
+                _ => new()
+                {
+                    Endpoint = endpoint with { State = (EndpointState)random.Next(7), StateSinceUnixMs = now.ToUnixTimeMilliseconds() },
+                },
+            };
+            snapshot = snapshot.Apply(new WatchMessage { Revision = snapshot.Revision + 1, Changes = [change] });
+            HashSet<string> gone = random.Next(5) == 0 ? ["e12"] : [];
+
+            overlay = (new PlanBasis(snapshot, gone), OverlayPlanner.Plan(snapshot, node, gone, overlay));
+            vip = (new PlanBasis(snapshot, gone), VipPlanner.Plan(snapshot, NodeA, gone, now, vip));
+
+            Same(OverlayPlanner.Plan(snapshot, node, gone), overlay.Value.Item2);
+            Same(VipPlanner.Plan(snapshot, NodeA, gone, now), vip.Value.Item2);
+            Same(new DnsPlanner(NodeA, new DnsForwardConfig(), []).Plan(snapshot, true, now, gone), dns.Plan(snapshot, true, now, gone));
+        }
+    }
+
+    private static void Same<T>(T fresh, T replanned) =>
+        Assert.Equal(JsonSerializer.Serialize(fresh, Json), JsonSerializer.Serialize(replanned, Json));
+}
