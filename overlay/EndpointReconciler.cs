@@ -107,9 +107,12 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayNetwork 
         if (container is null || port.LinkNetnsId is null || port.LinkNetnsId != _links.NetnsId(container))
             return (EndpointOutcome.Pending, null);
         using var inside = NetlinkSocket.Open(NetlinkProtocol.Route, container);
-        return new RouteLinks(inside).Get(port.Parent) is { IsUp: true } peer
-            ? (EndpointOutcome.Ready, peer.Name)
-            : (EndpointOutcome.Pending, null);
+        if (new RouteLinks(inside).Get(port.Parent) is not { IsUp: true } peer)
+            return (EndpointOutcome.Pending, null);
+        // When the network's MTU shrinks, as by encryption, larger packets would be dropped without a word.
+        if (peer.Mtu > mtu)
+            account.Send(network.Name, inside, [.. LinkDifference.Requests(peer, new LinkChange { Mtu = mtu })]);
+        return (EndpointOutcome.Ready, peer.Name);
     }
 
     private void MakePairForRuntime(LocalEndpoint endpoint, string name, Link bridge)

@@ -5,8 +5,9 @@ using OverlayNet.Kernel.Netlink;
 namespace OverlayNet.Overlay;
 
 /// <summary>Makes one network's namespace on this node as desired: bridge, VXLAN device, the node's own link, routes, tables.</summary>
+/// <param name="tunnel">The tunnel's namespace; an encrypted network comes here only with one.</param>
 internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig config, OverlayNetwork network, NetworkNamespace host,
-    NetworkNamespace netns)
+    NetworkNamespace netns, NetworkNamespace? tunnel)
 {
     internal const string BridgeName = "br0", VxlanName = "vx0",
         NodeName = "node0", NodePortName = "node0p", IngressName = "pub0", IngressPortName = "pub0p";
@@ -33,10 +34,6 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
         Hairpin = false,
     };
 
-    // Links the kernel itself puts into every new namespace when the module is loaded.
-    private static readonly HashSet<string> FallbackKinds = ["ifb", "dummy", "sit", "ipip", "ip6tnl", "gre", "gretap", "erspan", "ip6gre",
-        "vti", "vti6"];
-
     private static readonly BridgeOptions Bridge = new()
     {
         MulticastSnooping = false,
@@ -46,7 +43,8 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
     };
 
     private readonly OwnershipMark _mark = new(config.ClusterId, config.NodeId, network.Name);
-    private readonly int _mtu = network.Mtu > 0 ? network.Mtu : OverlayMtu.Of(config.UnderlayAddress, config.UnderlayMtu);
+    private readonly int _mtu =
+        network.Mtu > 0 ? network.Mtu : OverlayMtu.Of(config.UnderlayAddress, config.UnderlayMtu, network.Encrypted);
 
     /// <summary>Brings the network to its desired state as far as the kernel lets it.</summary>
     /// <param name="linksOnly">See <see cref="OverlayScope.Links"/>.</param>
@@ -54,7 +52,7 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
     {
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
         var links = new RouteLinks(socket);
-        if (!Own(socket, links))
+        if (!OwnedNamespace.Claim(account, socket, network.Netns, _mark))
             return;
         MendSysctls(NamespaceSysctls.Network);
         if (Ensure(socket, links, BridgeName, WantedBridge(), () => links.Add(NewBridge()), "bridge") is not { } bridge
@@ -103,29 +101,6 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
 
     private LinkChange WantedTunnel(int bridge) => new() { Master = bridge, Mtu = _mtu, Up = true, Port = TunnelPort };
 
-    /// <summary>Refuses a namespace that somebody else marked or filled; marks a fresh one.</summary>
-    private bool Own(NetlinkSocket socket, RouteLinks links)
-    {
-        var all = links.Dump();
-        var loopback = all.FirstOrDefault(link => link.Name == "lo");
-        if (loopback is null)
-            return false;
-        if (loopback.Alias == _mark.ToString())
-        {
-            account.Send(network.Name, socket, [.. LinkDifference.Requests(loopback, new LinkChange { Up = true })]);
-            return true;
-        }
-        // Ours may have died between making the namespace and marking it; then nothing is in it yet.
-        if (loopback.Alias is null && all.All(link => link.Kind is null || FallbackKinds.Contains(link.Kind)))
-            return account.Send(network.Name, socket,
-                [.. LinkDifference.Requests(loopback, new LinkChange { Alias = _mark.ToString(), Up = true })]);
-        account.Fail(network.Name, $"use network namespace {network.Netns}",
-            loopback.Alias is null
-                ? "it has links but no mark of ours: remove it (ip netns del) or rename the network"
-                : $"it is marked '{loopback.Alias}', not '{_mark}': another cluster or node uses the name");
-        return false;
-    }
-
     /// <summary>A device whose settings cannot be changed in place goes.</summary>
     /// <returns>False when it is still there.</returns>
     private bool RemoveOtherVxlan(RouteLinks links)
@@ -134,7 +109,8 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
             return true;
         // Without a number its underlay is this very namespace, as when somebody made it by hand.
         if (present is { Vxlan: { Learning: false } seen, LinkNetnsId: not null }
-            && seen.Vni == network.Vni && seen.Port == config.VxlanPort && config.UnderlayAddress.Equals(seen.Local))
+            && seen.Vni == network.Vni && seen.Port == config.VxlanPort
+            && (network.Encrypted ? present.LinkNetnsId == links.NetnsId(tunnel!) : config.UnderlayAddress.Equals(seen.Local)))
             return true;
         var settings = present.Vxlan is { } other ? $"VNI {other.Vni}, port {other.Port}, local {other.Local}" : $"kind {present.Kind}";
         return account.Mend(network.Name, $"delete {VxlanName} with other settings ({settings})", () => links.Delete(present.Index));
@@ -142,7 +118,7 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
 
     private void AddVxlan()
     {
-        using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, host);
+        using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, network.Encrypted ? tunnel! : host);
         new RouteLinks(socket).Add(new VxlanSpec
         {
             Name = VxlanName,
@@ -152,8 +128,10 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
             {
                 Vni = network.Vni,
                 Port = config.VxlanPort,
-                Local = config.UnderlayAddress,
-                // Sent with a checksum all the same: not every network passes UDP over IPv6 without (RFC 6936 section 4).
+                // In the tunnel the route chooses the source, which changes with the key; and WireGuard authenticates every packet.
+                Local = network.Encrypted ? IPAddress.IPv6Any : config.UnderlayAddress,
+                UdpZeroChecksum6Tx = network.Encrypted,
+                // Sent with a checksum in the clear: not every network passes UDP over IPv6 without (RFC 6936 section 4).
                 UdpZeroChecksum6Rx = true,
             },
         });

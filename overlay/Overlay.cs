@@ -10,13 +10,17 @@ namespace OverlayNet.Overlay;
 /// back with everything in it.
 /// </summary>
 /// <param name="hostPath">The network namespace of the host, which the underlay belongs to; null: the process's own.</param>
-public sealed class Overlay(string? hostPath = null) : IOverlay, IDisposable
+public sealed class Overlay(string? hostPath = null, TimeProvider? time = null) : IOverlay, IDisposable
 {
     /// <summary>The bridge in a network's namespace: the device its gateways' addresses are on.</summary>
     public const string BridgeName = NetworkReconciler.BridgeName;
 
     private const string HostScope = "host";
     private readonly Dictionary<string, NetworkNamespace> _held = [];
+
+    // The tunnel as it was applied last, and its namespace among the held ones; null: there is none that can be used.
+    private TunnelConfig? _tunnel;
+    private NetworkNamespace? _tunnelNetns;
 
     /// <inheritdoc/>
     public ApplyReport Apply(OverlayConfig config) => Run(config, dryRun: false);
@@ -25,14 +29,19 @@ public sealed class Overlay(string? hostPath = null) : IOverlay, IDisposable
     public ApplyReport ApplyChange(OverlayConfig before, OverlayConfig after, OverlayScope? compare = null)
     {
         ApplyReport? report = null;
-        NetworkNamespace.RunOnThread(() => report = before with { Networks = after.Networks } == after
+        NetworkNamespace.RunOnThread(() => report = before with { Networks = after.Networks, Tunnel = after.Tunnel } == after
             ? Change(before, after, compare ?? OverlayScope.Nothing)
             : Pass(after, dryRun: false));
         return report!;
     }
 
     /// <inheritdoc/>
-    public ApplyReport Plan(OverlayConfig config) => Run(config, dryRun: true);
+    public ApplyReport Plan(OverlayConfig config)
+    {
+        // By an instance of its own: doctor asks while an application may be using the namespaces that this one holds.
+        using var observer = new Overlay(hostPath, time);
+        return observer.Run(config, dryRun: true);
+    }
 
     /// <summary>Lets go of the namespaces; the networks go on.</summary>
     public void Dispose()
@@ -54,6 +63,7 @@ public sealed class Overlay(string? hostPath = null) : IOverlay, IDisposable
     {
         var account = new Reconciliation(dryRun);
         using var host = OpenHost();
+        MendTunnel(config, host, account);
         var desired = Accepted(config, account);
         RemoveStale(config, desired, account);
         MendHost(config, desired, host, account);
@@ -64,8 +74,8 @@ public sealed class Overlay(string? hostPath = null) : IOverlay, IDisposable
 
     private void Compare(Reconciliation account, OverlayConfig config, OverlayNetwork network, NetworkNamespace host)
     {
-        if (OpenNetns(network, account) is { } netns)
-            new NetworkReconciler(account, config, network, host, netns).Run();
+        if (OpenNetns(network.Netns, network.Name, account) is { } netns)
+            new NetworkReconciler(account, config, network, host, netns, _tunnelNetns).Run();
     }
 
     private ApplyReport Change(OverlayConfig before, OverlayConfig after, OverlayScope compare)
@@ -73,9 +83,11 @@ public sealed class Overlay(string? hostPath = null) : IOverlay, IDisposable
         var account = new Reconciliation(dryRun: false);
         using var host = OpenHost();
         var old = before.Networks.ToDictionary(network => network.Netns);
+        if (compare.Host || before.Tunnel != after.Tunnel)
+            MendTunnel(after, host, account);
         var desired = Accepted(after, account);
         // All of a network but its endpoints may concern the host, too.
-        if (compare.Host || old.Count != desired.Count
+        if (compare.Host || old.Count != desired.Count || before.Tunnel?.Netns != after.Tunnel?.Netns
             || !desired.All(network => old.TryGetValue(network.Netns, out var was) && NetworkChange.IsOfEndpoints(was, network)))
         {
             RemoveStale(after, desired, account);
@@ -105,27 +117,27 @@ public sealed class Overlay(string? hostPath = null) : IOverlay, IDisposable
                 return false;
             if (change.Left.Count > 0 && network.HostAccess)
                 TransitReconciler.ForgetContainers(account, config, network, host, change.Left);
-            if (change.Arrived.Count > 0 && !new NetworkReconciler(account, config, network, host, netns).Attach(change.Arrived))
+            if (change.Arrived.Count > 0
+                && !new NetworkReconciler(account, config, network, host, netns, _tunnelNetns).Attach(change.Arrived))
                 return false;
         }
         if (!compareLinks)
             return true;
         var found = account.Count;
-        new NetworkReconciler(account, config, network, host, netns).Run(linksOnly: true);
+        new NetworkReconciler(account, config, network, host, netns, _tunnelNetns).Run(linksOnly: true);
         return account.Count == found;
     }
 
     private NetworkNamespace OpenHost() => hostPath is null ? NetworkNamespace.OpenHost() : NetworkNamespace.Open(hostPath);
 
-    /// <summary>The network's namespace, by its name, by what is held of it, or a new one.</summary>
-    private NetworkNamespace? OpenNetns(OverlayNetwork network, Reconciliation account)
+    /// <summary>A namespace of ours, by its name, by what is held of it, or a new one.</summary>
+    private NetworkNamespace? OpenNetns(string name, string scope, Reconciliation account)
     {
-        var name = network.Netns;
         if (!NamedNamespaces.Exists(name))
         {
             var mended = _held.TryGetValue(name, out var nameless)
-                ? account.Mend(network.Name, $"give network namespace {name} its name back", () => NamedNamespaces.Pin(name, nameless))
-                : account.Mend(network.Name, $"create network namespace {name}", () => NamedNamespaces.Create(name));
+                ? account.Mend(scope, $"give network namespace {name} its name back", () => NamedNamespaces.Pin(name, nameless))
+                : account.Mend(scope, $"create network namespace {name}", () => NamedNamespaces.Create(name));
             if (!mended)
                 return null;
         }
@@ -139,15 +151,30 @@ public sealed class Overlay(string? hostPath = null) : IOverlay, IDisposable
             netns.Dispose();
     }
 
-    private static List<OverlayNetwork> Accepted(OverlayConfig config, Reconciliation account)
+    private void MendTunnel(OverlayConfig config, NetworkNamespace host, Reconciliation account)
+    {
+        _tunnelNetns = null;
+        if (config.Tunnel is not { } tunnel)
+            return;
+        account.Try(TunnelReconciler.Scope, "set up the tunnel", () =>
+        {
+            // A device that fails takes no network down: its namespace lets nothing out.
+            _tunnelNetns = OpenNetns(tunnel.Netns, TunnelReconciler.Scope, account);
+            if (_tunnelNetns is not null
+                && !new TunnelReconciler(account, config, _tunnel, host, _tunnelNetns, (time ?? TimeProvider.System).GetUtcNow()).Run())
+                _tunnelNetns = null;
+        });
+        _tunnel = tunnel;
+    }
+
+    private List<OverlayNetwork> Accepted(OverlayConfig config, Reconciliation account)
     {
         List<OverlayNetwork> accepted = [];
         foreach (var network in config.Networks)
         {
-            if (network.Encrypted)
+            if (network.Encrypted && _tunnelNetns is null)
                 account.Fail(network.Name, $"apply network {network.Name}",
-                    "encryption is not available in this version and nothing is sent in the clear under that flag: create the network " +
-                        "without --encrypted");
+                    "this node has no tunnel, and a network that is --encrypted is never carried in the clear: see 'overlaynet status'");
             else
                 accepted.Add(network);
         }
@@ -157,7 +184,7 @@ public sealed class Overlay(string? hostPath = null) : IOverlay, IDisposable
     /// <summary>Networks of this node that are not desired any more. A namespace that cannot be looked into is left alone.</summary>
     private void RemoveStale(OverlayConfig config, List<OverlayNetwork> desired, Reconciliation account)
     {
-        var wanted = desired.Select(network => network.Netns).ToHashSet();
+        var wanted = desired.Select(network => network.Netns).Append(config.Tunnel?.Netns).ToHashSet();
         var prefix = NamePrefix(config);
         foreach (var name in NamedNamespaces.List().Where(
             name => name.StartsWith(prefix, StringComparison.Ordinal) && !wanted.Contains(name)))
@@ -191,7 +218,7 @@ public sealed class Overlay(string? hostPath = null) : IOverlay, IDisposable
         {
             // At once rather than when the kernel gets round to the namespace: the VNI is free again when this returns.
             var links = new RouteLinks(socket);
-            foreach (var link in links.Dump().Where(link => link.Kind is "veth" or "vxlan" or "bridge"))
+            foreach (var link in links.Dump().Where(link => link.Kind is "veth" or "vxlan" or "bridge" || TunnelDevices.IsWireGuard(link)))
                 RouteLinks.Deleting(link.Index).TrySend(socket);
         }
         NamedNamespaces.Delete(name);

@@ -29,6 +29,9 @@ public sealed record OverlayConfig
     public IReadOnlyList<IPAddress> ResolverAddresses { get; init; } = [];
 
     public IReadOnlyList<OverlayNetwork> Networks { get; init; } = [];
+
+    /// <summary>Null: nothing needs it, or the node cannot encrypt.</summary>
+    public TunnelConfig? Tunnel { get; init; }
 }
 
 /// <summary>One overlay network on this node.</summary>
@@ -74,7 +77,7 @@ public sealed record OverlayNetwork
     /// </summary>
     public bool HostAccess { get; init; }
 
-    /// <summary>Refused until encryption is real: such a network is taken down rather than carried in the clear.</summary>
+    /// <summary>Carried by the tunnel. Without one it is taken down rather than carried in the clear.</summary>
     public bool Encrypted { get; init; }
 
     /// <summary>Containers on this node.</summary>
@@ -133,7 +136,7 @@ public sealed record RemoteEndpoint
 {
     public required MacAddress Mac { get; init; }
 
-    /// <summary>The underlay address of its node.</summary>
+    /// <summary>The underlay address of its node; in an encrypted network, its address in the tunnel.</summary>
     public required IPAddress Vtep { get; init; }
     public IReadOnlyList<IPAddress> Addresses { get; init; } = [];
 

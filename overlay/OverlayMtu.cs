@@ -9,7 +9,15 @@ public static class OverlayMtu
     // Outer IPv4 20 (IPv6 40) + UDP 8 + VXLAN 8 + the inner Ethernet header 14 (RFC 7348 section 5).
     private const int Overhead4 = 50, Overhead6 = 70;
 
-    /// <summary>Bytes that fit a frame's payload inside the overlay.</summary>
-    public static int Of(IPAddress underlayAddress, int underlayMtu) =>
-        underlayMtu - (underlayAddress.AddressFamily == AddressFamily.InterNetworkV6 ? Overhead6 : Overhead4);
+    // Outer IPv4 20 (IPv6 40) + UDP 8 + WireGuard's header 16 and tag 16.
+    private const int WireGuard4 = 60, WireGuard6 = 80;
+
+    /// <summary>Bytes that fit a frame's payload inside the overlay. Inside the tunnel VXLAN is always over IPv6.</summary>
+    public static int Of(IPAddress underlayAddress, int underlayMtu, bool encrypted = false) => encrypted
+        ? OfTunnel(underlayAddress, underlayMtu) - Overhead6
+        : underlayMtu - (underlayAddress.AddressFamily == AddressFamily.InterNetworkV6 ? Overhead6 : Overhead4);
+
+    /// <summary>Bytes of a packet that fits the tunnel.</summary>
+    public static int OfTunnel(IPAddress underlayAddress, int underlayMtu) =>
+        underlayMtu - (underlayAddress.AddressFamily == AddressFamily.InterNetworkV6 ? WireGuard6 : WireGuard4);
 }

@@ -90,6 +90,7 @@ internal static class CommandLine
             DetachCommand.Create(shell),
             EndpointCommands.Create(shell),
             VipCommands.Create(shell),
+            TunnelCommands.Create(shell),
             ApplyCommand.Create(shell),
             ExportCommand.Create(shell),
             ImportCommand.Create(shell),

@@ -14,7 +14,7 @@ namespace OverlayNet.Daemon.Agent;
 /// other node learns address, MAC and VTEP meanwhile), then let traffic come.
 /// </summary>
 public sealed partial class Attachments(
-    string nodeId, RegistryClient registry, SnapshotFollower follower, Reconciler reconciler, Func<int> defaultMtu,
+    string nodeId, RegistryClient registry, SnapshotFollower follower, Reconciler reconciler, Func<Network, int> mtuOf,
     ILogger<Attachments> logger)
 {
     private static readonly TimeSpan BuildTimeout = TimeSpan.FromSeconds(15);
@@ -78,7 +78,7 @@ public sealed partial class Attachments(
             Network = network,
             Dns = [.. new[] { network.Gateway4, network.Gateway6 }.OfType<IPAddress>()],
             ClusterDomain = follower.Current.ClusterDomain,
-            Mtu = network.Mtu > 0 ? network.Mtu : defaultMtu(),
+            Mtu = mtuOf(network),
             Revision = revision,
         };
     }

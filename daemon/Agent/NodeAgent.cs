@@ -81,7 +81,12 @@ internal sealed partial class NodeAgent : IAsyncDisposable
                 new AnsweringDevices(_kernelAnswers, _keeper, loggers.CreateLogger<AnsweringDevices>()),
                 new HostResolverAddresses(options.ResolverAddresses)),
             new DnsPlanner(membership.NodeId, Forwarding(options), options.ResolverAddresses),
-            () => new NodeFacts(membership.NodeId, membership.Address, _host.Mtu, options.VxlanPort, options.ResolverAddresses),
+            () => new NodeFacts(membership.NodeId, membership.Address, _host.Mtu, options.VxlanPort, options.ResolverAddresses)
+            {
+                Tunnel = TunnelKeys?.Current is { } keys
+                    ? new TunnelFacts(keys.Active, keys.Standby, TunnelKeys.Userspace, registry.Session?.IsOurs != false)
+                    : null,
+            },
             config => _monitor!.Watch(config),
             Tell,
             traces,
@@ -89,12 +94,13 @@ internal sealed partial class NodeAgent : IAsyncDisposable
             loggers.CreateLogger<DataPlane>());
         if (Follower.Synced)
             Plane.Resume(Follower.Current);
-        Features = [.. KernelFeatures.Probe(), .. inKernel];
+        (TunnelKeys, var tunnel) = OpenTunnelKeys();
+        Features = [.. KernelFeatures.Probe(), .. inKernel, tunnel];
         SayFeatures();
         Reconciler = new Reconciler(Follower, Plane, options.ResyncInterval, time, loggers.CreateLogger<Reconciler>());
         Withdrawals = new Withdrawals(registry, Follower, Reconciler, Tell, time, loggers.CreateLogger<Withdrawals>());
         _monitor = new OverlayMonitor(null, Heard);
-        Attachments = new Attachments(membership.NodeId, registry, Follower, Reconciler, () => DefaultMtu,
+        Attachments = new Attachments(membership.NodeId, registry, Follower, Reconciler, MtuOf,
             loggers.CreateLogger<Attachments>());
         Health = new HealthAgent(
             membership.NodeId, registry, Follower, Reconciler, () => Plane.Draining,
@@ -102,6 +108,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         Heartbeat = new Heartbeat(registry, options.HeartbeatInterval, Compose, time, loggers.CreateLogger<Heartbeat>());
         _cutOff = new CutOff(
             options.State, Follower, Reconciler, Heartbeat, Tell, time);
+        KeyRotation = TunnelKeys is null ? null : new(TunnelKeys, options.TunnelRotation, Follower, Reconciler.Wake, Tell, time);
         Registry = registry;
         _promises = identity is null ? null : new PromisePeers(identity, Follower, loggers);
         FloatingVips = new FloatingVipRunner(membership.NodeId, options.State, registry, Follower, Tell, time, loggers, _promises,
@@ -112,6 +119,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     public Membership Membership { get; set; }
     /// <summary>What to say of this node's certificate and the CAs it trusts; null: nothing.</summary>
     public Func<NodeTrust>? Trust { get; set; }
+    public TimeProvider Time => _time;
     public EventLog Events { get; }
     public RegistryClient Registry { get; }
     public SnapshotFollower Follower { get; }
@@ -125,8 +133,14 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     public DnsServer Dns { get; }
     public IReadOnlyList<KernelFeature> Features { get; }
 
-    /// <summary>MTU of networks that do not set one, in bytes.</summary>
-    public int DefaultMtu => OverlayMtu.Of(Membership.Address, _host.Mtu);
+    /// <summary>Null: this node cannot encrypt.</summary>
+    public TunnelKeys? TunnelKeys { get; }
+
+    /// <inheritdoc cref="TunnelKeys"/>
+    public KeyRotation? KeyRotation { get; }
+
+    /// <summary>A network's MTU on this node, in bytes.</summary>
+    public int MtuOf(Network network) => network.Mtu > 0 ? network.Mtu : OverlayMtu.Of(Membership.Address, _host.Mtu, network.Encrypted);
 
     public void Start()
     {
@@ -138,6 +152,11 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         _running.Add(Supervisor.JobAsync("endpoints left starting", "", FinishStartedAsync, _stop.Token, _time));
         _running.AddRange(Health.Start(_stop.Token));
         _running.Add(Supervisor.JobAsync("reconciler's start", "", StartReconcilerAsync, _stop.Token, _time));
+        if (KeyRotation is not null)
+        {
+            Heartbeat.Answered += KeyRotation.Heard;
+            _running.Add(KeyRotation.RunAsync(_stop.Token));
+        }
         Heartbeat.Start();
         FloatingVips.Start();
     }
@@ -252,6 +271,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         {
             NodeId = Membership.NodeId,
             AppliedRevision = Reconciler.AppliedRevision,
+            Tunnel = TunnelKeys?.Published(),
             HostRoutes = _host.Routes,
             UnderlayMtu = _host.Mtu,
             Features = [.. Features.Where(feature => feature.Present).Select(feature => feature.Name)],
@@ -267,6 +287,21 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         _hostReadAt = _time.GetTimestamp();
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
         return new HostState(HostFacts.MtuOf(socket, Membership.Address), HostFacts.Routes(socket));
+    }
+
+    private (TunnelKeys?, KernelFeature) OpenTunnelKeys()
+    {
+        var (feature, userspace) = KernelFeatures.ProbeTunnel(_options.TunnelUserspace);
+        if (userspace)
+            Log.Userspace(_logger);
+        try
+        {
+            return (feature.Present ? new TunnelKeys(_options, Membership.NodeId, userspace, _time.GetUtcNow()) : null, feature);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return (null, feature with { Present = false, Otherwise = $"no key could be made ({e.Message}); mend that, and restart" });
+        }
     }
 
     private void SayFeatures()
@@ -323,6 +358,9 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     {
         [LoggerMessage(1, LogLevel.Warning, "kernel: {Feature} is missing; {Otherwise}")]
         public static partial void Missing(ILogger logger, string feature, string otherwise);
+
+        [LoggerMessage(3, LogLevel.Warning, "tunnel: by wireguard-go, which takes about sixty times the CPU of a clear network")]
+        public static partial void Userspace(ILogger logger);
 
         [LoggerMessage(2, LogLevel.Warning, "endpoint {Id} ({Name}): stays starting: {Reason}")]
         public static partial void NotFinished(ILogger logger, string id, string name, string reason);

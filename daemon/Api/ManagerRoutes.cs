@@ -22,7 +22,7 @@ internal static class ManagerRoutes
             PruneNetworksAsync, null, Default.ListNetwork),
         new(Get, "/v1/networks/{ref}", Access.Read, "Show a network",
             call => call.AnswerAsync(Resolve.Network(call.Current, call.Route("ref")), Default.Network), null, Default.Network),
-        new(Patch, "/v1/networks/{ref}", Access.Manage, "Change a network's labels, or rename one that no container is on",
+        new(Patch, "/v1/networks/{ref}", Access.Manage, "Change a network's labels or encryption, or rename an unused one",
             UpdateNetworkAsync,
             Default.NetworkUpdateRequest, Default.Network),
         new(Delete, "/v1/networks/{ref}", Access.Manage, "Remove a network that nothing is on", RemoveNetworkAsync, null, Default.Network),
@@ -61,6 +61,10 @@ internal static class ManagerRoutes
             Default.NodeUpdateRequest, Default.Node),
         new(Delete, "/v1/nodes/{ref}", Access.Manage, "Remove a node and the endpoints on it", RemoveNodeAsync, null, Default.Node,
             Query: [("force", "true: also while its daemon runs or it has endpoints")]),
+        new(Post, "/v1/nodes/{ref}/tunnel/rotate", Access.Manage, "Ask a node to replace its WireGuard key",
+            async call =>
+                await call.AnswerAsync(await call.Registry.RetireKeyAsync(call.Route("ref"), call.By, call.Aborted), Default.Node),
+            null, Default.Node),
         new(Post, "/v1/nodes/{id}/heartbeat", Access.OwnNode, "Say that a node's daemon lives", HeartbeatAsync,
             Default.HeartbeatRequest, Default.HeartbeatResponse, Quiet: true),
 

@@ -76,6 +76,8 @@ internal static class NodeRoutes
         .. PeerCalls.For(daemon),
         new(Get, "/v1/doctor", Access.Local, "What is wrong on this node, with evidence and remedy",
             call => call.AnswerAsync(daemon.Doctor(), Default.DoctorReport), null, Default.DoctorReport),
+        new(Get, "/v1/tunnel", Access.Local, "This node's WireGuard tunnel and its peers",
+            call => call.AnswerAsync(TunnelFindings.Report(daemon.RequireAgent()), Default.TunnelReport), null, Default.TunnelReport),
         new(Get, "/v1/downgrade", Access.Local, "What is in use that the release before this one does not have", call =>
         {
             daemon.RequireAgent();

@@ -96,7 +96,7 @@ internal sealed partial class DataPlane(
         var whole = comparison.Whole || _applied is null || _troubled;
         var errors = new Dictionary<string, string>();
         // A difference although nothing else is desired than before was made by somebody else.
-        var mending = _applied is { } last
+        var mending = _applied is { } last && last.Node == node
             && snapshot.Revision == last.Basis.Snapshot.Revision && suppressed.SetEquals(last.Basis.Suppressed);
         var known = !whole && _applied!.Node == node ? _applied : null;
         var overlayNext = OverlayPlanner.Plan(snapshot, node, suppressed, known is null ? null : (known.Basis, known.Overlay));

@@ -24,6 +24,14 @@ public sealed class DaemonOptions
 
     /// <summary>UDP port of the VXLAN underlay.</summary>
     public int VxlanPort { get; set; } = 4789;
+
+    /// <summary>WireGuard's UDP ports are this one and the next, in turns.</summary>
+    public int TunnelPort { get; set; } = 7374;
+    public IPAddress? TunnelAddress { get; set; }
+    public bool TunnelUserspace { get; set; }
+
+    /// <summary>Age at which the tunnel's key is replaced; zero: never.</summary>
+    public TimeSpan TunnelRotation { get; set; }
     public IReadOnlyList<IPEndPoint> Upstreams { get; set; } = [];
     public string ResolvConf { get; set; } = "/etc/resolv.conf";
     public IReadOnlyList<DnsDomainUpstreams> DomainUpstreams { get; set; } = [];

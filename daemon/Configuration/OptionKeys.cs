@@ -23,6 +23,12 @@ public static class OptionKeys
         new("cluster.domain", "DNS domain of the cluster, taken at init", (o, v) => o.ClusterDomain = v.TrimEnd('.').ToLowerInvariant()),
         new("listen.port", "TCP port of the API for other nodes", (o, v) => o.ApiPort = Port(v)),
         new("vxlan.port", "UDP port of the VXLAN underlay, the same on every node", (o, v) => o.VxlanPort = Port(v)),
+        new("tunnel.port", "first of WireGuard's two UDP ports", (o, v) =>
+            o.TunnelPort = Port(v) is < ushort.MaxValue and var port ? port : throw new FormatException("give a port below 65535")),
+        new("tunnel.address", "where others reach these ports; default: node.address", (o, v) => o.TunnelAddress = Address(v)),
+        new("tunnel.userspace", "use wireguard-go where the kernel has no WireGuard", (o, v) => o.TunnelUserspace = Values.Switch(v)),
+        new("tunnel.rotate", "age at which the key is replaced, or off", (o, v) =>
+            o.TunnelRotation = v == "off" ? TimeSpan.Zero : Values.Duration(v, 60, 366 * 86400)),
         new("dns.upstreams", "servers for names that are not the cluster's, in order; default: those of dns.resolvConf",
             (o, v) => o.Upstreams = [.. List(v).Select(EndPoint)]),
         new("dns.resolvConf", "resolv.conf(5) to follow when no upstreams are set", (o, v) => o.ResolvConf = Absolute(v)),

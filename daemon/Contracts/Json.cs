@@ -34,6 +34,7 @@ namespace OverlayNet.Contracts;
 [JsonSerializable(typeof(List<Network>))]
 [JsonSerializable(typeof(List<Service>))]
 [JsonSerializable(typeof(List<Endpoint>))]
+[JsonSerializable(typeof(TunnelReport))]
 [JsonSerializable(typeof(ErrorBody))]
 [JsonSerializable(typeof(ApplyRequest))]
 [JsonSerializable(typeof(ApplyReport))]

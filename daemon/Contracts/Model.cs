@@ -127,6 +127,12 @@ public sealed record Node
     /// <summary>The run of its daemon that speaks for the node; null: of a release that does not say.</summary>
     public NodeSession? Session { get; init; }
 
+    /// <summary>As the node says it; read it by <see cref="NodeTunnel.Of"/>.</summary>
+    public NodeTunnel? Tunnel { get; init; }
+
+    /// <summary>A public key that the node is asked to replace. One that is away does so when it returns.</summary>
+    public string? RetiredKey { get; init; }
+
     /// <inheritdoc cref="UnreadFields"/>
     [JsonExtensionData]
     public UnreadFields? Unread { get; set; }
@@ -158,11 +164,29 @@ public sealed record NodeSession
 /// <summary>An overlay network.</summary>
 public sealed record Network
 {
+    private const int EncryptedBit = 1 << 24;
+
     public required string Id { get; init; }
     public required string Name { get; init; }
 
     /// <summary>VXLAN network identifier, 1..2^24-1; allocated from 4096 when not asked for.</summary>
-    public required int Vni { get; init; }
+    [JsonIgnore]
+    public int Vni { get; set; }
+
+    /// <summary>
+    /// In JSON an encrypted network's VNI has bit 24 set. A daemon that does not know <see cref="Encrypted"/> would carry the network in
+    /// the clear; this way its kernel refuses the VXLAN device.
+    /// </summary>
+    [JsonPropertyName("vni"), JsonRequired]
+    public int StoredVni
+    {
+        get => Encrypted ? Vni | EncryptedBit : Vni;
+        set => Vni = value & ~EncryptedBit;
+    }
+
+    /// <summary>Carried between nodes by WireGuard.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Encrypted { get; init; }
     public IPNetwork? Subnet4 { get; init; }
     public IPNetwork? Subnet6 { get; init; }
 

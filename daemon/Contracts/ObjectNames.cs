@@ -38,6 +38,12 @@ public static class ObjectNames
     /// <summary>The network's own namespace on a node: <c>on-NODE-NETWORK</c>.</summary>
     public static string Netns(string nodeId, Network network) => NetnsPrefix(nodeId) + network.Name;
 
+    /// <summary>The namespace of a node's WireGuard devices. No network's name has an underscore.</summary>
+    public static string TunnelNetns(string nodeId) => NetnsPrefix(nodeId) + "_tunnel";
+
+    /// <summary>Keys take turns at two devices.</summary>
+    public static string TunnelDevice(string nodeId, int generation) => $"ow{ShortId(nodeId)}-{generation % 2}";
+
     /// <summary>The bridge port of an endpoint, inside the network's namespace.</summary>
     public static string HostVeth(Endpoint endpoint) => $"ve{endpoint.Id[..Math.Min(VethIdLength, endpoint.Id.Length)]}";
 

@@ -234,6 +234,8 @@ public sealed record FurtherServiceRequest
 /// <summary>Fields left null stay as they are.</summary>
 public sealed record NetworkUpdateRequest
 {
+    public bool? Encrypted { get; init; }
+
     /// <summary>Only while no container is on the network: kernel objects carry the name.</summary>
     public string? Name { get; init; }
 
@@ -250,6 +252,8 @@ public sealed record NodeUpdateRequest
 /// <summary>What an agent says of itself each second, and at once when something changed.</summary>
 public sealed record HeartbeatRequest
 {
+    /// <summary>Null: it cannot encrypt.</summary>
+    public NodeTunnel? Tunnel { get; init; }
     public required string NodeId { get; init; }
 
     /// <summary>The revision this node's kernel and DNS reflect.</summary>
@@ -287,6 +291,8 @@ public sealed record HeartbeatRequest
 /// <summary>One answer per heartbeat; a node that is not (or no longer) a member gets 410 and code <c>node-unknown</c>.</summary>
 public sealed record HeartbeatResponse
 {
+    /// <summary>While the node takes its old key out of use: ids of the nodes that may still send to it. Null otherwise.</summary>
+    public IReadOnlyList<string>? OnOldKey { get; init; }
     public long Revision { get; init; }
     public NodeState State { get; init; }
 

@@ -27,6 +27,7 @@ internal sealed class Doctor(NodeAgent agent, string state, TimeProvider time, D
             ("registry.lag", Lag),
             ("identity", () => IdentityFindings.Of(agent)),
             ("host.underlay", Underlay),
+            ("tunnel", () => TunnelFindings.Of(agent)),
             ("desired-state", DesiredState),
             ("state.slow-disk", () => DiskAndClock.Disk(state, agent.Membership.Role == NodeRole.Manager)),
             ("clock.certificate", () => DiskAndClock.Clock(state, time.GetUtcNow())),
@@ -134,7 +135,7 @@ internal sealed class Doctor(NodeAgent agent, string state, TimeProvider time, D
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
         var mtu = HostFacts.MtuOf(socket, agent.Membership.Address);
         foreach (var network in agent.Follower.Current.Networks.Values.Where(
-            network => network.Mtu > OverlayMtu.Of(agent.Membership.Address, mtu)))
+            network => network.Mtu > OverlayMtu.Of(agent.Membership.Address, mtu, network.Encrypted)))
         {
             yield return new Finding
             {
@@ -143,7 +144,7 @@ internal sealed class Doctor(NodeAgent agent, string state, TimeProvider time, D
                 Object = network.Name,
                 Message = $"the network's MTU {network.Mtu} does not fit the underlay's {mtu} less the encapsulation",
                 Remedy = $"create the network without --mtu, or raise the underlay's MTU " +
-                    $"to {network.Mtu + mtu - OverlayMtu.Of(agent.Membership.Address, mtu)}",
+                    $"to {network.Mtu + mtu - OverlayMtu.Of(agent.Membership.Address, mtu, network.Encrypted)}",
             };
         }
     }

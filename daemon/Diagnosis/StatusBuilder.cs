@@ -56,6 +56,7 @@ internal static class StatusBuilder
                         $"most {agent.Heartbeat.WorstLatenessMs:0})",
                 },
                 .. IdentityFindings.Part(agent, applied),
+                .. TunnelFindings.Part(agent, applied),
                 LoopHealth.Part(applied),
                 .. docker is null ? [] : new[] { docker },
                 .. DamagedFiles.Parts(agent.Events.StateDirectory),

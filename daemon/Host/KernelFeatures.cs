@@ -1,7 +1,9 @@
+using OverlayNet.Contracts;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
+using OverlayNet.Kernel.WireGuard;
 
 namespace OverlayNet.Daemon.Host;
 
@@ -42,6 +44,17 @@ public static class KernelFeatures
         features.Add(new KernelFeature("nft", true, Tries(() => NetlinkSocket.Open(NetlinkProtocol.Netfilter).Dispose()),
             "load the kernel module nf_tables"));
         return features;
+    }
+
+    /// <param name="mayUseUserspace">The node's configuration allows wireguard-go.</param>
+    public static (KernelFeature Feature, bool Userspace) ProbeTunnel(bool mayUseUserspace)
+    {
+        // Asking for the family loads the module.
+        using var generic = NetlinkSocket.Open(NetlinkProtocol.Generic);
+        var inKernel = GenericNetlink.Resolve(generic, KernelWireGuard.Kind) is not null;
+        var userspace = !inKernel && mayUseUserspace && UserspaceWireGuard.IsInstalled;
+        return (new KernelFeature(NodeTunnel.Feature, false, inKernel || userspace,
+            $"networks cannot be encrypted; {EncryptionRules.WireGuardRemedy}"), userspace);
     }
 
     private static bool Tries(Action attempt)

@@ -36,6 +36,7 @@ internal sealed partial class NodeDaemon
             _events = null;
             NodeIdentity.Delete(options.State);
             File.Delete(Path.Combine(options.State, "snapshot.json"));
+            File.Delete(Path.Combine(options.State, TunnelKeys.FileName));
             Log.Left(_logger, self.NodeId);
             return left;
         }

@@ -41,6 +41,7 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
         OfDns(page, agent);
         OfHealth(page, agent);
         OfFloatingVips(page, agent);
+        OfTunnel(page, TunnelFindings.Report(agent));
         OfManager(page, registry);
         return page.ToString();
     }
@@ -238,6 +239,18 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
                 .Select(vip => new Sample(vip.GateLeftMs!.Value / 1000, ("vip", vip.Name))));
         page.Gauge("overlaynet_vip_standing_alarms", "What an operator must mend about a floating VIP",
             vips.Select(vip => new Sample(vip.Alarms.Count, ("vip", vip.Name))));
+    }
+
+    private static void OfTunnel(Exposition page, TunnelReport tunnel)
+    {
+        page.Gauge("overlaynet_tunnel_key_generation", "Counts this node's WireGuard keys; 0: it cannot encrypt", tunnel.Generation);
+        page.Gauge("overlaynet_tunnel_handshake_age_seconds", "Since the last handshake with a node; absent: there was none",
+            ByNode(peer => peer.HandshakeAgeSeconds));
+        page.Counter("overlaynet_tunnel_received_bytes_total", "From a node, by the present keys", ByNode(peer => peer.ReceivedBytes));
+        page.Counter("overlaynet_tunnel_sent_bytes_total", "To a node, by the present keys", ByNode(peer => peer.SentBytes));
+
+        IEnumerable<Sample> ByNode(Func<TunnelPeerReport, long?> value) =>
+            tunnel.Peers.Where(peer => value(peer) is not null).Select(peer => new Sample(value(peer)!.Value, ("node", peer.Node)));
     }
 
     private static void OfManager(Exposition page, ClusterRegistry? registry)

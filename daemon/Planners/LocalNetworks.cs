@@ -19,6 +19,7 @@ public static class LocalNetworks
     public static bool IsOn(Snapshot snapshot, string nodeId, Network network) =>
         snapshot.NodeEndpoint(nodeId, network.Id) is not null
         || (!network.Internal && IngressNodes.IsOne(snapshot, nodeId)
+            && (!network.Encrypted || NodeTunnel.Of(snapshot.Nodes[nodeId]) is not null)
             && snapshot.ServicesOf(network).Any(service => IsOnEveryNode(snapshot, service)));
 
     /// <summary>Whether clients outside reach any of a network's services by addresses of nodes.</summary>

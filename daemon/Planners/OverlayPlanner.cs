@@ -11,7 +11,11 @@ namespace OverlayNet.Daemon.Planners;
 /// <param name="VxlanPort">UDP.</param>
 /// <param name="ResolverAddresses">The fixed addresses of the node's resolver.</param>
 public sealed record NodeFacts(string NodeId, IPAddress UnderlayAddress, int UnderlayMtu, int VxlanPort,
-    IReadOnlyList<IPAddress> ResolverAddresses);
+    IReadOnlyList<IPAddress> ResolverAddresses)
+{
+    /// <summary>Null: the node cannot encrypt.</summary>
+    public TunnelFacts? Tunnel { get; init; }
+}
 
 /// <summary>From a snapshot to the networks one node is to have. Pure.</summary>
 public static class OverlayPlanner
@@ -27,14 +31,14 @@ public static class OverlayPlanner
         var planned = last?.Plan.Networks.ToDictionary(network => network.Netns);
         var changedOnlyHere = last?.Basis.Snapshot is { } before && snapshot.SharesOtherNodes(before, node.NodeId)
             && snapshot.Networks == before.Networks && snapshot.Services == before.Services && snapshot.Vips == before.Vips;
-        return Plan(snapshot, node, network =>
+        return Plan(snapshot, node, TunnelPlanner.Unchanged(last?.Plan.Tunnel, TunnelPlanner.Plan(snapshot, node)), network =>
             planned?.GetValueOrDefault(ObjectNames.Netns(node.NodeId, network)) is var old && old is not null
                 && basis.IsSame(last!.Value.Basis, network)
                 ? old
                 : PlanNetwork(snapshot, node, network, containers[network.Id], ingress, changedOnlyHere ? old : null));
     }
 
-    private static OverlayConfig Plan(Snapshot snapshot, NodeFacts node, Func<Network, OverlayNetwork> plan) => new()
+    private static OverlayConfig Plan(Snapshot snapshot, NodeFacts node, TunnelConfig? tunnel, Func<Network, OverlayNetwork> plan) => new()
     {
         ClusterId = snapshot.ClusterId,
         NodeId = node.NodeId,
@@ -42,6 +46,7 @@ public static class OverlayPlanner
         UnderlayAddress = node.UnderlayAddress,
         UnderlayMtu = node.UnderlayMtu,
         VxlanPort = node.VxlanPort,
+        Tunnel = tunnel,
         ResolverAddresses = node.ResolverAddresses,
         Networks =
         [
@@ -64,6 +69,7 @@ public static class OverlayPlanner
             return next;
         return next with
         {
+            Tunnel = next.Tunnel ?? previous.Tunnel,
             Networks =
             [
                 .. next.Networks.Select(network => going.GetValueOrDefault(network.Netns) is { Count: > 0 } remotes
@@ -110,6 +116,7 @@ public static class OverlayPlanner
             : snapshot.ServicesOf(network).Where(service => LocalNetworks.IsPublished(snapshot, service)).Select(service => service.Id)
                 .ToHashSet();
         var endpoints = snapshot.EndpointsOf(network).OrderBy(endpoint => endpoint.Id, StringComparer.Ordinal);
+        var vteps = new Dictionary<string, IPAddress>();
         return new OverlayNetwork
         {
             Name = network.Name,
@@ -131,6 +138,7 @@ public static class OverlayPlanner
             },
             Mtu = network.Mtu,
             Internal = network.Internal,
+            Encrypted = network.Encrypted,
             HostAccess = own is not null && !network.Internal && !SharesSubnet(snapshot, network),
             Endpoints =
             [
@@ -159,7 +167,7 @@ public static class OverlayPlanner
                     .Select(endpoint => new RemoteEndpoint
                     {
                         Mac = MacAddress.Parse(endpoint.Mac),
-                        Vtep = snapshot.Nodes[endpoint.NodeId].Address,
+                        Vtep = Vtep(endpoint.NodeId),
                         Addresses = [.. new[] { endpoint.Address4, endpoint.Address6 }.OfType<IPAddress>()],
                         By4 = endpoint.Address4 is null ? null : By(endpoint)?.Address4,
                         By6 = endpoint.Address6 is null ? null : By(endpoint)?.Address6,
@@ -168,12 +176,15 @@ public static class OverlayPlanner
                     .Select(other => new RemoteEndpoint
                     {
                         Mac = other.Value.Mac,
-                        Vtep = snapshot.Nodes[other.Key].Address,
+                        Vtep = Vtep(other.Key),
                         Addresses = [.. new[] { network.Subnet4 is null ? null : other.Value.Address4,
                             network.Subnet6 is null ? null : other.Value.Address6 }.OfType<IPAddress>()],
                     }),
             ],
         };
+
+        IPAddress Vtep(string nodeId) => vteps.GetValueOrDefault(nodeId)
+            ?? (vteps[nodeId] = TunnelAddresses.Vtep(snapshot.ClusterId, network, snapshot.Nodes[nodeId]));
 
         IngressNode? By(Endpoint endpoint) =>
             published.Count > 0 && endpoint.Served().Any(published.Contains) ? ingress.GetValueOrDefault(endpoint.NodeId) : null;

@@ -109,6 +109,8 @@ public sealed partial class ClusterRegistry
         if (node.Availability != NodeAvailability.Active)
             throw Refuse.Conflict("node-not-active", "node", node.Name, $"it takes no new work ({node.Availability})".ToLowerInvariant(),
                 $"activate it with 'overlaynet node activate {node.Name}', or attach on another node");
+        if (network.Encrypted)
+            EncryptionRules.RequireTunnels([node], "network", network.Name, network.Subnet6 is not null);
         var services = ServicesOn(draft.Snapshot, network, serviceReference ?? "");
         if (services.Count > 1 && health is { Count: > 0 })
             throw Refuse.Invalid("health-of-several", "health", health[0],

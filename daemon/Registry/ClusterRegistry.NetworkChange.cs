@@ -4,7 +4,7 @@ namespace OverlayNet.Daemon.Registry;
 
 public sealed partial class ClusterRegistry
 {
-    /// <summary>Changes a network's labels, and the name of one that no container is on.</summary>
+    /// <summary>Changes a network's labels and encryption, and the name of one that no container is on.</summary>
     public async Task<Written<Network>> UpdateNetworkAsync(
         string reference, NetworkUpdateRequest request, string by = "local", CancellationToken cancel = default, long? asOf = null)
     {
@@ -22,12 +22,29 @@ public sealed partial class ClusterRegistry
                     network = network with { Labels = Names.UserLabels(request.Labels) };
                     draft.Put(network);
                 }
+                if (request.Encrypted is { } encrypted && encrypted != network.Encrypted)
+                    network = PlanEncryption(draft, network with { Encrypted = encrypted });
                 return PlanNetworkName(draft, network, request.Name is null ? before : Names.Label("name", request.Name));
             }, cancel);
-        if (written.Value.Name != before || request.Labels is not null)
+        if (written.Value.Name != before || request.Labels is not null || request.Encrypted is not null)
             Record(Kinds.Network, "update", written.Value.Name, by, written.Revision,
-                written.Value.Name == before ? "labels" : $"renamed from {before}");
+                written.Value.Name != before ? $"renamed from {before}"
+                : request.Encrypted switch { true => "encrypted", false => "not encrypted", null => "labels" });
         return written;
+    }
+
+    private static Network PlanEncryption(Draft draft, Network network)
+    {
+        var (nodes, value) = (draft.Snapshot.Nodes.Values, network.Encrypted ? "true" : "false");
+        if (network.Encrypted)
+            EncryptionRules.RequireTunnels(nodes, "encrypted", value, network.Subnet6 is not null);
+        CheckMtu(draft.Snapshot, network.Mtu, network.Encrypted);
+        if (nodes.FirstOrDefault(node => node.State != NodeState.Ready) is { } silent)
+            throw Refuse.Conflict("node-not-ready", "encrypted", value,
+                $"the daemon of node '{silent.Name}' is silent, and its kernel would go on sending as it does",
+                $"bring it back, or remove it with 'overlaynet node rm {silent.Name}'");
+        draft.Put(network);
+        return network;
     }
 
     private static Network PlanNetworkName(Draft draft, Network network, string name)

@@ -1,5 +1,6 @@
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Overlay;
 
 namespace OverlayNet.Daemon.Registry;
 
@@ -72,7 +73,9 @@ public sealed partial class ClusterRegistry
             if (subnet is not null)
                 CheckOverlap(draft.Snapshot, subnet.Value, wanted.AllowOverlap);
         }
-        CheckMtu(draft.Snapshot, wanted.Mtu);
+        if (wanted.Encrypted)
+            EncryptionRules.RequireTunnels(draft.Snapshot.Nodes.Values, "encrypted", "true", wanted.Subnet6 is not null);
+        CheckMtu(draft.Snapshot, wanted.Mtu, wanted.Encrypted);
         var vni = ChooseVni(draft, wanted.Vni);
         var gateway4 = subnet4 is null ? null : wanted.Gateway4 ?? Prefixes.At(subnet4.Value, 1);
         var gateway6 = wanted.Subnet6 is null ? null : wanted.Gateway6 ?? Prefixes.At(wanted.Subnet6.Value, 1);
@@ -89,6 +92,7 @@ public sealed partial class ClusterRegistry
             GatewayMac = MacAddresses.Derive(id, (gateway4 ?? gateway6)!),
             Mtu = wanted.Mtu,
             Internal = wanted.Internal,
+            Encrypted = wanted.Encrypted,
             AllowOverlap = wanted.AllowOverlap,
             Labels = wanted.Labels,
             CreatedAtUnixMs = draft.NowUnixMs,
@@ -208,15 +212,14 @@ public sealed partial class ClusterRegistry
         return null;
     }
 
-    private static void CheckMtu(Snapshot snapshot, int mtu)
+    private static void CheckMtu(Snapshot snapshot, int mtu, bool encrypted)
     {
         foreach (var node in snapshot.Nodes.Values)
         {
-            // VXLAN's overhead: outer IP, UDP and VXLAN headers and the inner Ethernet header.
-            var most = node.UnderlayMtu - (Prefixes.Bits(node.Address) == 32 ? 50 : 70);
+            var most = OverlayMtu.Of(node.Address, node.UnderlayMtu, encrypted);
             if (mtu > most)
                 throw Refuse.Invalid("mtu-too-large", "mtu", Names.Text(mtu),
-                    $"node '{node.Name}' carries at most {most} (its underlay's {node.UnderlayMtu} less VXLAN's overhead)",
+                    $"node '{node.Name}' carries at most {most} (its underlay's {node.UnderlayMtu} less the encapsulation)",
                     $"use {most} or less, or 0 to have it derived");
         }
     }

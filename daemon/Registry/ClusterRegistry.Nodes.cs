@@ -99,6 +99,7 @@ public sealed partial class ClusterRegistry
         State = node.State,
         UnixMs = _options.Time.GetUtcNow().ToUnixTimeMilliseconds(),
         Session = heartbeat.Session is null ? null : node.Session?.Number,
+        OnOldKey = heartbeat.Tunnel == node.Tunnel ? NodesOnOldKey(node) : null,
         CopyAt = _liveness.Claims.CopyAt(node.Id),
     };
 
@@ -271,16 +272,20 @@ public sealed partial class ClusterRegistry
     {
         var isNews = node.State != NodeState.Ready
             || isNext
+            || (heartbeat.Features is not null && heartbeat.Tunnel != node.Tunnel)
             || (heartbeat.HostRoutes is not null && !heartbeat.HostRoutes.SequenceEqual(node.HostRoutes))
             || (heartbeat.Features is not null && !heartbeat.Features.SequenceEqual(node.Features))
             || (heartbeat.UnderlayMtu != 0 && heartbeat.UnderlayMtu != node.UnderlayMtu)
             || (heartbeat.Version.Length > 0 && heartbeat.Version != node.Version)
             || (heartbeat.ProtocolVersion != 0 && heartbeat.ProtocolVersion != node.ProtocolVersion);
+        if (isNews && heartbeat.Tunnel is { } tunnel)
+            EncryptionRules.Check(tunnel);
         return !isNews ? node : node with
         {
             State = NodeState.Ready,
             HostRoutes = heartbeat.HostRoutes ?? node.HostRoutes,
             Features = heartbeat.Features ?? node.Features,
+            Tunnel = heartbeat.Features is null ? node.Tunnel : heartbeat.Tunnel,
             UnderlayMtu = heartbeat.UnderlayMtu == 0 ? node.UnderlayMtu : heartbeat.UnderlayMtu,
             Version = heartbeat.Version.Length == 0 ? node.Version : heartbeat.Version,
             ProtocolVersion = heartbeat.ProtocolVersion == 0 ? node.ProtocolVersion : heartbeat.ProtocolVersion,

@@ -36,6 +36,7 @@ internal sealed record NetworkSpec
     public int? Vni { get; init; }
     public int Mtu { get; init; }
     public bool Internal { get; init; }
+    public bool Encrypted { get; init; }
     public bool AllowOverlap { get; init; }
     public required IReadOnlyDictionary<string, string> Labels { get; init; }
 
@@ -43,10 +44,6 @@ internal sealed record NetworkSpec
     public static NetworkSpec From(NetworkCreateRequest request)
     {
         var name = Names.Label("name", request.Name);
-        if (request.Encrypted)
-            throw Refuse.Invalid("encrypted-unsupported", "encrypted", "true",
-                "networks cannot be encrypted yet, and nothing is sent in the clear under that flag",
-                "leave --encrypted out and keep the underlay private, or encrypt the underlay (WireGuard, IPsec)");
         var subnet4 = request.Subnet is null ? (IPNetwork?)null : Subnet("subnet", request.Subnet, 32);
         var subnet6 = request.Subnet6 is null ? (IPNetwork?)null : Subnet("subnet6", request.Subnet6, 128);
         if (request.Vni is < 1 or > MaxVni)
@@ -67,6 +64,7 @@ internal sealed record NetworkSpec
             Vni = request.Vni,
             Mtu = request.Mtu,
             Internal = request.Internal,
+            Encrypted = request.Encrypted,
             AllowOverlap = request.AllowOverlap,
             Labels = Names.UserLabels(request.Labels),
         };

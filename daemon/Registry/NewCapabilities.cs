@@ -76,11 +76,18 @@ internal static class NewCapabilities
                 .Select(service => $"service {service.Name}").Order(StringComparer.Ordinal),
             Stores = ["Service.backends", "Endpoint.kind=external"],
         },
+        new("Encrypted networks", "overlaynet network update --encrypted=false NETWORK")
+        {
+            UsedBy = snapshot => snapshot.Networks.Values.Where(network => network.Encrypted)
+                .Select(network => $"network {network.Name}").Order(StringComparer.Ordinal),
+            Stores = ["Network.encrypted"],
+        },
     ];
 
     /// <summary>Stored fields in the form of <see cref="NewCapability.Stores"/>.</summary>
     public static IReadOnlyList<string> Harmless { get; } =
-        ["FloatingVip.announceMs", "FloatingVip.givenUp", "FloatingVip.startupDelayMs", "Node.session", "VipTrack.timeoutMs"];
+        ["FloatingVip.announceMs", "FloatingVip.givenUp", "FloatingVip.startupDelayMs", "Node.retiredKey", "Node.session", "Node.tunnel",
+            "VipTrack.timeoutMs"];
 
     /// <summary>What is in use of <paramref name="capabilities"/>.</summary>
     public static DowngradeReport Obstacles(IEnumerable<NewCapability> capabilities, Snapshot snapshot) => new()

@@ -66,7 +66,12 @@ internal sealed class ObjectSteps(ApplyRequest request, string by,
             CheckSet(Kinds.Network, network.Name, network.Labels);
             Unchangeable.Check(network, wanted);
             var labels = WantedObjects.WithSet(wanted.Labels, network.Labels.GetValueOrDefault(WantedObjects.SetLabel));
-            return (await registry.UpdateNetworkAsync(network.Id, new NetworkUpdateRequest { Labels = labels }, by, cancel, asOf)).Revision;
+            // A file that was written before the network was encrypted must not end that by the way.
+            if (network.Encrypted && !wanted.Encrypted)
+                throw Refuse.Conflict("encrypted-differs", "encrypted", "false", "the network is encrypted, and a file does not end that",
+                    $"write 'encrypted: true', or run 'overlaynet network update --encrypted=false {network.Name}'");
+            var update = new NetworkUpdateRequest { Labels = labels, Encrypted = wanted.Encrypted == network.Encrypted ? null : true };
+            return (await registry.UpdateNetworkAsync(network.Id, update, by, cancel, asOf)).Revision;
         });
 
     private ObjectStep Make(ServiceCreateRequest wanted, int place) => new(Kinds.Service, wanted.Name, wanted.Network, place,

@@ -34,6 +34,7 @@ internal static class WantedObjects
         Vni = network.Vni < NetworkSpec.FirstAutomaticVni ? network.Vni : null,
         Mtu = network.Mtu,
         Internal = network.Internal,
+        Encrypted = network.Encrypted,
         AllowOverlap = network.AllowOverlap,
         Labels = Labels(network.Labels),
     };

@@ -16,6 +16,7 @@ internal static class NetworkCommands
         new CliCommand("network", "Overlay networks", "network create --subnet 10.10.0.0/24 app", "network ls")
         {
             Make(shell),
+            Update(shell),
             List(shell),
             Objects.Inspect(shell, "network", ListPath, "network inspect app"),
             Objects.Remove(shell, "network", ListPath, "Remove networks that nothing is attached to", "network rm app"),
@@ -37,10 +38,7 @@ internal static class NetworkCommands
         var mtu = Inputs.Number("--mtu", 576, 65485, "MTU inside the network, in bytes; default: the underlay's less VXLAN's overhead",
             "BYTES");
         var isInternal = new Option<bool>("--internal") { Description = "No way to the outside: no default route, no egress NAT" };
-        var encrypted = new Option<bool>("--encrypted")
-        {
-            Description = "Refused by daemons that cannot encrypt: nothing is ever sent in the clear under this flag"
-        };
+        var encrypted = new Option<bool>("--encrypted") { Description = "Carry it between nodes by WireGuard" };
         var overlap = new Option<bool>("--allow-overlap")
         {
             Description = "Allow a subnet that overlaps another network's (never the hosts' routes)"
@@ -78,6 +76,25 @@ internal static class NetworkCommands
                 Labels = Inputs.LabelsOf(parsed.GetValue(labels)),
             };
         }, OverlayNetJson.Default.NetworkCreateRequest, OverlayNetJson.Default.Network, network => network.Id);
+        return command;
+    }
+
+    private static CliCommand Update(Shell shell)
+    {
+        var reference = Objects.Reference("NETWORK", "network", ListPath, shell);
+        var encrypted = new Option<bool?>("--encrypted") { Description = "=false ends it" };
+        var command = new CliCommand("update", "Encrypt a network", "network update --encrypted app") { encrypted, reference };
+        shell.Action(command, async (parsed, api, cancellation) =>
+        {
+            var request = new NetworkUpdateRequest
+            {
+                Encrypted = parsed.GetValue(encrypted)
+                    ?? throw new CommandFailure(ExitCodes.BadInput, "nothing is to be changed", "say --encrypted or --encrypted=false"),
+            };
+            var body = await api.PatchAsync(Objects.PathOf(ListPath, parsed.GetValue(reference)!, parsed, null), request,
+                OverlayNetJson.Default.NetworkUpdateRequest, cancellation);
+            shell.WriteId(parsed, body, OverlayNetJson.Default.Network, network => network.Id);
+        });
         return command;
     }
 

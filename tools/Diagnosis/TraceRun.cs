@@ -163,7 +163,8 @@ internal sealed class TraceRun(NodeView node, Func<string, string, string, Task<
                     ? TraceWalk.Local(backend, netns, outside, NamespaceReading.Of(backend.Netns), at)
                     : []);
             else if (node.Snapshot.Nodes.FirstOrDefault(known => known.Id == backend.NodeId) is { } other && node.Self is { } self)
-                hops.AddRange(TraceWalk.Remote(backend, at, other, network, netns, outside, host, rules, self.Address));
+                hops.AddRange(
+                    TraceWalk.Remote(backend, at, other, network, netns, outside, host, rules, self.Address, node.Snapshot.ClusterId));
             if (unanswered.TryGetValue(backend.Id, out var fault))
                 hops.Add(fault);
         }
@@ -223,7 +224,9 @@ internal sealed class TraceRun(NodeView node, Func<string, string, string, Task<
         var path = NamedNamespaces.PathOf(netns);
         var points = new List<CapturePoint> { new(endpoint.Name, path, ObjectNames.HostVeth(endpoint), inner, ""),
             new($"{network.Name}/vxlan", path, ObjectNames.Tunnel, inner, "") };
-        if (node.Self is { } self && host.Having(self.Address) is { } underlay)
+        if (network.Encrypted)
+            points.AddRange(CapturePlan.InsideTunnel(node.Self, "udp").Select(point => point with { Name = "underlay" }));
+        else if (node.Self is { } self && host.Having(self.Address) is { } underlay)
             points.Add(new CapturePoint("underlay", $"/proc/self/fd/{node.Host.Fd.ToString(CultureInfo.InvariantCulture)}", underlay.Name,
                 $"udp port {Text.Number(NamespacePort(path))}", ""));
         foreach (var backend in destination.Backends.Where(backend => backend.Kind == EndpointKind.Container && backend.Id != endpoint.Id))

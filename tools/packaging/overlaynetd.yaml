@@ -26,6 +26,18 @@
 # UDP port of the VXLAN underlay, the same on every node.
 #vxlan.port: 4789
 
+# WireGuard carries encrypted networks on this UDP port and the next one.
+#tunnel.port: 7374
+
+# Where others reach these ports, if NAT forwards them. Default: node.address.
+#tunnel.address:
+
+# Use wireguard-go where the kernel has no WireGuard. It takes about sixty times the CPU of a clear network.
+#tunnel.userspace: false
+
+# Age at which this node replaces its key, such as 30d.
+#tunnel.rotate: off
+
 # Servers for names that are not the cluster's, in order, as ADDRESS or ADDRESS:PORT. Default: those of dns.resolvConf.
 #dns.upstreams: [192.0.2.53]
 

@@ -12,6 +12,9 @@ public sealed record CniConfig
 
     /// <summary>The overlay network, name or id.</summary>
     public required string Network { get; init; }
+
+    /// <summary>The container is refused unless the network is encrypted.</summary>
+    public bool Encrypted { get; init; }
     public string? Service { get; init; }
     public int? Weight { get; init; }
     public IReadOnlyList<string> Aliases { get; init; } = [];
@@ -55,6 +58,8 @@ public sealed record CniConfig
         {
             CniVersion = version,
             Name = name,
+            Encrypted = config.TryGetProperty("encrypted", out var flag)
+                && flag.ValueKind is not (JsonValueKind.False or JsonValueKind.Null),
             Network = Text(config, "network") is { Length: > 0 } network ? network : name,
             Service = FirstOf(environment.GetValueOrDefault("OVERLAYNET_SERVICE"), labels.GetValueOrDefault("overlaynet.service"),
                 Text(config, "service")),

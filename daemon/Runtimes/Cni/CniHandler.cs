@@ -52,6 +52,8 @@ internal sealed class CniHandler(NodeAgent agent)
 
     private async Task<byte[]> AddAsync(CniConfig config, CniAttachment attachment, CancellationToken cancellation)
     {
+        if (config.Encrypted)
+            EncryptionRules.RequireEncrypted(Resolve.Network(agent.Follower.Current, config.Network));
         var id = EndpointId(config, attachment);
         if (agent.Follower.Current.Endpoints.GetValueOrDefault(id) is { } before)
         {
@@ -112,7 +114,7 @@ internal sealed class CniHandler(NodeAgent agent)
 
     private byte[] Result(CniConfig config, CniAttachment attachment, Endpoint endpoint, Network network) =>
         CniResult.Write(config, endpoint, network, agent.Follower.Current.ClusterDomain, attachment.Netns, attachment.IfName,
-            network.Mtu > 0 ? network.Mtu : agent.DefaultMtu);
+            agent.MtuOf(network));
 
     /// <summary>Never fails for what is gone already, nor for a manager that is away: then the endpoint is withdrawn here now and there
     /// later.</summary>

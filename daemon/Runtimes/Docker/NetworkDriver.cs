@@ -46,6 +46,8 @@ internal sealed partial class NetworkDriver(
             ? throw Refuse.NotFound(Kinds.Network, request.NetworkID, "it is not in the cluster any more",
                 "remove the swarm's network and create it again")
             : await CreateAsync(request.NetworkID, options, data4, data6, isInternal);
+        if (AsksForEncryption(options))
+            EncryptionRules.RequireEncrypted(network);
         bindings.Bind(request.NetworkID, network.Id);
         Log.Bound(logger, request.NetworkID, network.Name);
     }
@@ -180,6 +182,10 @@ internal sealed partial class NetworkDriver(
                 $"to use that network say -o {IpamDriver.NetworkOption}={owner.Name}; else choose another subnet");
     }
 
+    /// <summary>Swarm's <c>-o encrypted</c>, which has no value.</summary>
+    public static bool AsksForEncryption(IReadOnlyDictionary<string, string> options) =>
+        options.TryGetValue("encrypted", out var value) && value != "false";
+
     private static Network Checked(Network network, string pool, bool isInternal)
     {
         if (network.Subnet4?.ToString() != pool)
@@ -209,6 +215,7 @@ internal sealed partial class NetworkDriver(
             Mtu = Number(options, MtuOption) ?? 0,
             Vni = Number(options, "overlaynet.vni"),
             Internal = isInternal,
+            Encrypted = AsksForEncryption(options),
             Labels = new() { [CreatedByLabel] = dockerId },
         }, CancellationToken.None);
         await agent.Follower.WaitForAsync(revision, CancellationToken.None);

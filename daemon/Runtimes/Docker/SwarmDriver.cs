@@ -22,7 +22,8 @@ internal sealed class SwarmDriver(NodeAgent agent)
         var options = request.Options ?? [];
         var named = options.GetValueOrDefault(IpamDriver.NetworkOption);
         var network = snapshot.Networks.Values.FirstOrDefault(known => known.Labels.GetValueOrDefault(NetworkLabel) == request.NetworkID)
-            ?? await CreateAsync(request.NetworkID, named, Prefixes.Of(address, length), data4.Gateway);
+            ?? await CreateAsync(request.NetworkID, named, Prefixes.Of(address, length), data4.Gateway,
+                NetworkDriver.AsksForEncryption(options));
         return new AllocateNetworkResponse(new Dictionary<string, string>(options) { [IpamDriver.NetworkOption] = network.Id });
     }
 
@@ -33,7 +34,7 @@ internal sealed class SwarmDriver(NodeAgent agent)
             await agent.Registry.DeleteNetworkAsync(network.Id, CancellationToken.None);
     }
 
-    private async Task<Network> CreateAsync(string swarmId, string? name, IPNetwork subnet, string gateway)
+    private async Task<Network> CreateAsync(string swarmId, string? name, IPNetwork subnet, string gateway, bool encrypted)
     {
         // The swarm gives addresses out from below; what we need ourselves (nodes' own addresses, VIPs) comes from the last quarter.
         var quarter = subnet.PrefixLength + 2;
@@ -44,6 +45,7 @@ internal sealed class SwarmDriver(NodeAgent agent)
             Subnet = subnet.ToString(),
             IpRange = range.ToString(),
             Gateway = gateway.Split('/')[0] is { Length: > 0 } address ? address : null,
+            Encrypted = encrypted,
             Labels = new() { [NetworkLabel] = swarmId },
         }, CancellationToken.None);
         await agent.Follower.WaitForAsync(revision, CancellationToken.None);

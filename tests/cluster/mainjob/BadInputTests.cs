@@ -23,7 +23,7 @@ public sealed class BadInputTests(WebCluster web)
         { "network create --subnet 10.77.0.0/24 --vni VNI bad", "VNI" },
         { "network create --subnet 10.77.0.0/24 app", "app" },
         { "network create --subnet 10.77.0.0/24 Not_A_Label!", "label" },
-        { "network create --encrypted --subnet 10.77.0.0/24 bad", "encrypted" },
+        { "network create --encrypted --mtu 1400 --subnet 10.77.0.0/24 bad", "node" },
         { "service create --network nowhere --port 80 bad", "nowhere" },
         { "service create --network app --port 80 web", "web" },
         { "service create --network app --port 80 --vip 10.99.0.9 bad", "10.99.0.9" },

@@ -1,5 +1,6 @@
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.ClusterTests.Managers;
+using OverlayNet.ClusterTests.Tunnel;
 using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Versions;
@@ -9,59 +10,79 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
 {
     private const int Rounds = 3;
 
-    /// <summary>The commit: OVERLAYNET_PREVIOUS, else fifty before the present one.</summary>
+    /// <summary>The commit: OVERLAYNET_PREVIOUS, else the last release.</summary>
     private static string Commit =>
-        Environment.GetEnvironmentVariable("OVERLAYNET_PREVIOUS") is { Length: > 0 } commit ? commit : "HEAD~50";
+        Environment.GetEnvironmentVariable("OVERLAYNET_PREVIOUS") is { Length: > 0 } commit ? commit : "6af670d";
 
     [Fact]
     [Trait("Category", "Soak")]
     public void Managers_go_from_an_earlier_release_to_this_one_and_back_under_requests()
     {
-        var directory = Directory.CreateTempSubdirectory("overlaynet-test-earlier-").FullName;
-        var tree = Path.Combine(directory, "tree");
-        Commands.Run("git", "-C", Tree.Root, "worktree", "add", "--detach", "--force", tree, Commit).Succeeded();
-        try
+        var earlier = Programs();
+        using var managers = new ManagersCluster(workers: 1);
+        var clients = managers.Nodes.Select(managers.Populate).ToList();
+        ManagersCluster.UntilVoters(managers.Nodes[0], 3);
+        foreach (var client in clients)
+            Wait.Until($"{client.Name} is answered", () => client.Exec("curl", "-s", "-m", "2", "http://web/").Code == 0);
+        var steady = clients.Select(client => client.AskSteadily("http://web/")).ToList();
+        for (var round = 0; round < Rounds; round++)
         {
-            Commands.Run(TimeSpan.FromMinutes(14), Path.Combine(tree, "tools", "build")).Succeeded();
-            output.WriteLine($"earlier: {Commands.Run("git", "-C", tree, "log", "-1", "--format=%h %ad %s", "--date=iso").Text}");
-            using var managers = new ManagersCluster(workers: 1);
-            var clients = managers.Nodes.Select(managers.Populate).ToList();
-            ManagersCluster.UntilVoters(managers.Nodes[0], 3);
-            foreach (var client in clients)
-                Wait.Until($"{client.Name} is answered", () => client.Exec("curl", "-s", "-m", "2", "http://web/").Code == 0);
-            var steady = clients.Select(client => client.AskSteadily("http://web/")).ToList();
-            for (var round = 0; round < Rounds; round++)
+            foreach (var programs in new[] { earlier, null })
             {
-                foreach (var programs in new[] { Path.Combine(tree, "out"), null })
+                foreach (var node in managers.Nodes)
                 {
-                    foreach (var node in managers.Nodes)
-                    {
-                        node.Stop();
-                        node.Programs = programs;
-                        node.Start();
-                        ManagersCluster.UntilVoters(node, 3);
-                        var name = $"r{round}{(programs is null ? "n" : "o")}{node.Index}";
-                        var container = managers.Cluster.Attach(name, node, ManagersCluster.Network);
-                        foreach (var client in clients)
-                            Wait.Until($"{client.Name} knows {name}", () => client.Exec("dig", "+short", name).Text == container.Address);
-                        container.Remove();
-                        foreach (var client in clients)
-                            Wait.Until($"{client.Name} has forgotten {name}", () => client.Exec("dig", "+short", name).Text.Length == 0);
-                    }
+                    node.Stop();
+                    node.Programs = programs;
+                    node.Start();
+                    ManagersCluster.UntilVoters(node, 3);
+                    var name = $"r{round}{(programs is null ? "n" : "o")}{node.Index}";
+                    var container = managers.Cluster.Attach(name, node, ManagersCluster.Network);
+                    foreach (var client in clients)
+                        Wait.Until($"{client.Name} knows {name}", () => client.Exec("dig", "+short", name).Text == container.Address);
+                    container.Remove();
+                    foreach (var client in clients)
+                        Wait.Until($"{client.Name} has forgotten {name}", () => client.Exec("dig", "+short", name).Text.Length == 0);
                 }
             }
-            foreach (var result in steady.Select(client => client.Finish()))
-            {
-                output.WriteLine($"{result.Ok} answered, {result.Failed} failed, slowest {result.SlowestMs:F0} ms; held " +
-                    $"connection: {result.HeldExchanges} exchanges, {result.HeldError ?? "never lost"}");
-                Assert.True(result.Failed == 0, string.Join('\n', result.Errors));
-                Assert.Null(result.HeldError);
-            }
         }
-        finally
+        foreach (var result in steady.Select(client => client.Finish()))
         {
-            Commands.Run("git", "-C", Tree.Root, "worktree", "remove", "--force", tree);
-            Directory.Delete(directory, recursive: true);
+            output.WriteLine($"{result.Ok} answered, {result.Failed} failed, slowest {result.SlowestMs:F0} ms; held " +
+                $"connection: {result.HeldExchanges} exchanges, {result.HeldError ?? "never lost"}");
+            Assert.True(result.Failed == 0, string.Join('\n', result.Errors));
+            Assert.Null(result.HeldError);
         }
+    }
+
+    [Fact]
+    [Trait("Category", "Soak")]
+    public void A_daemon_that_cannot_encrypt_is_named_and_sends_nothing_in_the_clear()
+    {
+        var earlier = Programs();
+        using var world = new EncryptedCluster(2);
+        var node = world.Server.Node;
+        world.Server.Start(Eavesdropper.Datagrams, "send", world.Client.Address!).Says("running");
+        node.Stop();
+        node.Programs = earlier;
+        node.Start();
+
+        Wait.Until("its kernel has refused the network twice", () => node.Log.Split("add vxlan").Length > 4, seen: () => node.Log);
+        Assert.Contains("node 'node2' runs an earlier release", world.Manager.TryCli("network", "create", "--encrypted", "db").Error,
+            StringComparison.Ordinal);
+        node.Stop();
+        node.Programs = null;
+        node.Start();
+        world.UntilEcho();
+        Assert.Equal(0, world.Judge.Readable);
+    }
+
+    /// <summary>Built once for each commit.</summary>
+    private static string Programs()
+    {
+        var commit = Commands.Run("git", "-C", Tree.Root, "rev-parse", Commit).Succeeded().Text;
+        var tree = Directory.CreateDirectory($"/var/cache/overlaynet-test/release-{commit}").FullName;
+        Commands.Run("bash", "-c", "git -C \"$0\" archive $1 | tar -xC $2", Tree.Root, commit, tree).Succeeded();
+        Commands.Run(TimeSpan.FromMinutes(14), Path.Combine(tree, "tools", "build")).Succeeded();
+        return Path.Combine(tree, "out");
     }
 }

@@ -63,12 +63,18 @@ public sealed class NetworkChangeTests
         Assert.NotNull(NetworkChange.Between(Network, Network with { Endpoints = [] }));
 
     [Fact]
-    public void EverythingElseIsLeftToAComparison()
+    public void OnlyTheContainerThatArrivesIsAttached()
     {
         var other = Near with { Id = "other", HostInterface = "veother", Mac = Mac(8) };
+        Assert.Equal([other], NetworkChange.Between(Network, Network with { Endpoints = [Near, other] })!.Arrived);
+    }
+
+    [Fact]
+    public void EverythingElseIsLeftToAComparison()
+    {
         foreach (var after in new[]
         {
-            Network with { Endpoints = [Near, other] },
+            Network with { Endpoints = [Near, Near with { Id = "moved", Mac = Far.Mac }], Remotes = [] },
             Network with { Endpoints = [Near with { Netns = "/run/netns/elsewhere" }] },
             Network with { Mtu = 1400 },
             Network with { Internal = true },

@@ -16,15 +16,17 @@ internal sealed class Expectations
         if (snapshot is null)
             return;
         Known = true;
-        Nodes = snapshot.Nodes.ToDictionary(node => node.Address, node => node.Name);
+        Nodes = snapshot.Nodes.SelectMany(
+            node => (node.Tunnel?.Keys() ?? []).Select(key => TunnelAddresses.Of(snapshot.ClusterId, node.Id, key.Generation))
+                .Append(node.Address), (node, address) => (address, node.Name)).ToDictionary();
         Networks = snapshot.Networks.ToDictionary(network => network.Vni, network => network.Name);
-        var vnis = snapshot.Networks.ToDictionary(network => network.Id, network => network.Vni);
-        var addresses = snapshot.Nodes.ToDictionary(node => node.Id, node => node.Address);
+        var networks = snapshot.Networks.ToDictionary(network => network.Id);
+        var nodes = snapshot.Nodes.ToDictionary(node => node.Id);
         foreach (var endpoint in snapshot.Endpoints)
         {
-            if (vnis.TryGetValue(endpoint.NetworkId, out var vni)
-                && addresses.TryGetValue(endpoint.NodeId, out var vtep) && MacAddress.TryParse(endpoint.Mac, out var mac))
-                _vteps[(vni, mac)] = vtep;
+            if (networks.TryGetValue(endpoint.NetworkId, out var network)
+                && nodes.TryGetValue(endpoint.NodeId, out var node) && MacAddress.TryParse(endpoint.Mac, out var mac))
+                _vteps[(network.Vni, mac)] = TunnelAddresses.Vtep(snapshot.ClusterId, network, node);
         }
     }
 

@@ -67,7 +67,8 @@ internal sealed class CapturePlan(RegistrySnapshot snapshot, string nodeId, stri
         return
         [
             TunnelPoint(network, Both(Hosts([endpoint.Address4, endpoint.Address6]), filter)),
-            Underlay($"udp port {Text.Number(_vxlanPort)} and host {node.Address}", ""),
+            Underlay(string.Join(" or ", (node.Tunnel?.Keys() ?? []).Select(key => key.Port).Prepend(_vxlanPort)
+                .Select(port => $"udp port {Text.Number(port)}")) + $" and host {node.Address}", ""),
         ];
     }
 
@@ -90,7 +91,12 @@ internal sealed class CapturePlan(RegistrySnapshot snapshot, string nodeId, stri
             .Select(e => _snapshot.Nodes.FirstOrDefault(n => n.Id == e.NodeId)?.Address).OfType<IPAddress>().Distinct().ToList();
         List<CapturePoint> points = [.. local.Where(e => e.Kind == EndpointKind.Container).Select(e => Port(e, network, filter)),
             TunnelPoint(network, filter)];
-        if (vteps.Count > 0)
+        if (network.Encrypted)
+        {
+            var self = _snapshot.Nodes.FirstOrDefault(node => node.Id == _nodeId);
+            points.AddRange(InsideTunnel(self, $"udp and ip6[52:4] & 0xffffff00 = 0x{network.Vni << 8:x}"));
+        }
+        else if (vteps.Count > 0)
         {
             // The VNI lies in octets 4 to 6 of the payload behind the UDP header.
             var vni = $"udp " +
@@ -121,6 +127,11 @@ internal sealed class CapturePlan(RegistrySnapshot snapshot, string nodeId, stri
     private CapturePoint TunnelPoint(Network network, string filter) =>
         new($"{network.Name}/vxlan", Netns(network), ObjectNames.Tunnel, filter,
             $"tunnel of network {network.Name}, VNI {Text.Number(network.Vni)}, before encapsulation");
+
+    /// <summary>A node's WireGuard devices, where packets are decrypted.</summary>
+    public static IEnumerable<CapturePoint> InsideTunnel(Node? self, string filter) => (self?.Tunnel?.Keys() ?? []).Select(key =>
+        new CapturePoint("wireguard", Kernel.NamedNamespaces.PathOf(ObjectNames.TunnelNetns(self!.Id)),
+            ObjectNames.TunnelDevice(self.Id, key.Generation), filter, "WireGuard device of this node, decrypted"));
 
     private CapturePoint Underlay(string filter, string more) =>
         new("underlay", null, _underlay, Both(filter, more), "underlay interface of this node");

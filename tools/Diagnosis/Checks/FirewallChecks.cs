@@ -24,10 +24,12 @@ internal static class FirewallChecks
 
     private static IEnumerable<Diagnosed> Host(CheckupInput input, Ruleset rules, Node self)
     {
-        var port = Port(input);
         var by = input.Host.Having(self.Address)?.Name;
-        if (input.Networks.Count > 0)
+        foreach (var encrypted in input.Networks.Select(network => network.Network.Encrypted).Distinct())
         {
+            var (check, what, port) = encrypted && self.Tunnel is { } tunnel
+                ? ("firewall.tunnel", "WireGuard", tunnel.Active.Port)
+                : ("firewall.vxlan", "VXLAN", Port(input));
             var peers = input.Node.Snapshot.Nodes.Where(node => node.Id != self.Id).OrderBy(node => node.Name, StringComparer.Ordinal)
                 .ToList();
             var incoming = peers.Select(
@@ -38,9 +40,9 @@ internal static class FirewallChecks
             foreach (var stopped in incoming.Concat(outgoing).Where(packet => packet.Refusal is not null)
                 .GroupBy(packet => (packet.Way, Rule: packet.Refusal!.ToString())))
             {
-                yield return Diagnosed.Error("firewall.vxlan",
+                yield return Diagnosed.Error(check,
                     $"UDP {Text.Number(port)} {stopped.Key.Way} {string.Join(", ", stopped.Select(packet => packet.Name))}",
-                    "this host's packet filter stops VXLAN", stopped.Key.Rule, stopped.First().Refusal!.Remedy(
+                    $"this host's packet filter stops {what}", stopped.Key.Rule, stopped.First().Refusal!.Remedy(
                         $"udp dport {Text.Number(port)}"));
             }
         }

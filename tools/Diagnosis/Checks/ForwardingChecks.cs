@@ -26,6 +26,7 @@ internal static class ForwardingChecks
         foreach (var endpoint in network.Remote)
         {
             var node = nodes.First(known => known.Id == endpoint.NodeId);
+            var wanted = TunnelAddresses.Vtep(network.ClusterId, network.Network, node);
             var mac = MacAddress.Parse(endpoint.Mac);
             var name = endpoint.Kind == EndpointKind.Node ? $"node {node.Name}" : endpoint.Name;
             macs.Add(mac);
@@ -36,16 +37,16 @@ internal static class ForwardingChecks
                         {
                             Interface = tunnel.Index,
                             Mac = mac,
-                            Vtep = node.Address,
+                            Vtep = wanted,
                             Flags = NeighbourFlags.Self | NeighbourFlags.Master,
                         }));
-            var repair = $"bridge -n {network.Netns} fdb replace {mac} dev {ObjectNames.Tunnel} dst {node.Address} self static";
+            var repair = $"bridge -n {network.Netns} fdb replace {mac} dev {ObjectNames.Tunnel} dst {wanted} self static";
             if (!vteps.TryGetValue(mac, out var vtep))
                 yield return Diagnosed.Error("fdb.missing", name,
                     $"its MAC {mac} has no VTEP in network {network.Network.Name}: packets to it are dropped here", null, repair, Lead);
-            else if (!vtep.Equals(node.Address))
+            else if (!vtep.Equals(wanted))
                 yield return Diagnosed.Error("fdb.wrong-vtep", name,
-                    $"packets to it go to VTEP {vtep}, it is on {node.Name} at {node.Address}",
+                    $"packets to it go to VTEP {vtep}, it is on {node.Name} at {wanted}",
                     $"{mac} dev {ObjectNames.Tunnel} dst {vtep} in {network.Netns}", repair, Lead);
             foreach (var address in new[] { endpoint.Address4, endpoint.Address6 }.OfType<IPAddress>())
             {

@@ -87,7 +87,7 @@ internal static class LinkChecks
             service => service.Ports.Any(port => port.Published != 0) || node.Snapshot.Vips.Any(vip => vip.ServiceId == service.Id))
             .Select(service => service.NetworkId).ToHashSet();
         var wanted = node.Networks.Concat(node.Snapshot.Networks.Where(network => published.Contains(network.Id)))
-            .Select(network => ObjectNames.Netns(node.NodeId, network)).ToHashSet();
+            .Select(network => ObjectNames.Netns(node.NodeId, network)).Append(ObjectNames.TunnelNetns(node.NodeId)).ToHashSet();
         var prefix = ObjectNames.NetnsPrefix(node.NodeId);
         return names.Where(name => name.StartsWith(prefix, StringComparison.Ordinal) && !wanted.Contains(name))
             .Select(name => Diagnosed.Warning("namespace.unwanted", name, "it belongs to no network that this node has", null, $"ip " +

@@ -28,6 +28,9 @@ internal sealed record NetworkView
     /// <summary>Endpoints on other nodes, nodes' own among them.</summary>
     public IReadOnlyList<Endpoint> Remote { get; init; } = [];
 
+    /// <summary>Addresses in the tunnel follow from it.</summary>
+    public string ClusterId { get; init; } = "";
+
     public static NetworkView Of(NodeView node, Network network)
     {
         var netns = ObjectNames.Netns(node.NodeId, network);
@@ -37,6 +40,7 @@ internal sealed record NetworkView
         {
             Network = network,
             Netns = netns,
+            ClusterId = node.Snapshot.ClusterId,
             Reading = NamespaceReading.Of(path),
             Rules = ReadRules(path),
             Own = endpoints.FirstOrDefault(endpoint => endpoint.Kind == EndpointKind.Node && endpoint.NodeId == node.NodeId),

@@ -39,7 +39,7 @@ internal static class PathChecks
         var node = peer?.Name ?? other.NodeId;
         using var netns = NamedNamespaces.OpenPinned(network.Netns);
         var tunnel = network.Reading!.Link(ObjectNames.Tunnel);
-        var port = tunnel?.Vxlan?.Port ?? 4789;
+        var port = (network.Network.Encrypted ? peer?.Tunnel?.Active.Port : tunnel?.Vxlan?.Port) ?? 4789;
         var mtu = tunnel?.Mtu ?? 0;
         var @object = $"{network.Network.Name} to {node}";
         if (!Attempt.Echo(netns, from, to, Small))
@@ -98,7 +98,8 @@ internal static class PathChecks
     /// <summary>Whether a finding of another node is about the tunnels between it and this one.</summary>
     public static bool StopsTunnels(Finding finding, string self) => finding.Check switch
     {
-        "firewall.vxlan" or "host.rp-filter" or "host.route" => $"{finding.Object} {finding.Message}".Split([' ', ',', ':']).Contains(self),
+        "firewall.vxlan" or "firewall.tunnel" or "host.rp-filter" or "host.route" =>
+            $"{finding.Object} {finding.Message}".Split([' ', ',', ':']).Contains(self),
         "vxlan.port" or "host.underlay" or "vxlan.clash" => true,
         _ => false,
     };

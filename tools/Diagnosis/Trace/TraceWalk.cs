@@ -169,7 +169,7 @@ internal static class TraceWalk
 
     /// <summary>From the network's namespace to a backend on another node.</summary>
     public static IEnumerable<TraceHop> Remote(Endpoint backend, IPAddress address, Node node, Network network, string netns,
-        NamespaceReading outside, NamespaceReading host, Ruleset? rules, IPAddress self)
+        NamespaceReading outside, NamespaceReading host, Ruleset? rules, IPAddress self, string clusterId)
     {
         var bridge = outside.Link(ObjectNames.Bridge);
         var tunnel = outside.Link(ObjectNames.Tunnel);
@@ -189,11 +189,12 @@ internal static class TraceWalk
                     $"within seconds)");
         var entries = outside.Fdb.Where(entry => entry.Mac.ToString() == backend.Mac).ToList();
         var vtep = entries.FirstOrDefault(entry => entry.Interface == tunnel.Index && entry.Vtep is not null)?.Vtep;
-        var repair = $"bridge -n {netns} fdb replace {backend.Mac} dev {ObjectNames.Tunnel} dst {node.Address} self permanent (the " +
+        var wanted = TunnelAddresses.Vtep(clusterId, network, node);
+        var repair = $"bridge -n {netns} fdb replace {backend.Mac} dev {ObjectNames.Tunnel} dst {wanted} self permanent (the " +
             $"daemon does so within seconds)";
         yield return vtep is null ? Fault("fdb", backend.Name, $"{backend.Mac} has no VTEP on {ObjectNames.Tunnel}", null, repair)
-            : !vtep.Equals(node.Address)
-                ? Fault("fdb", backend.Name, $"{backend.Mac} goes to VTEP {vtep}, should be {node.Address} ({node.Name})", null, repair)
+            : !vtep.Equals(wanted)
+                ? Fault("fdb", backend.Name, $"{backend.Mac} goes to VTEP {vtep}, should be {wanted} ({node.Name})", null, repair)
             : Fine("fdb", backend.Name, $"{backend.Mac} goes to VTEP {vtep} ({node.Name})");
         yield return !tunnel.IsUp
             ? Fault("tunnel", network.Name, $"{ObjectNames.Tunnel} is down", null, $"ip -n {netns} link set {ObjectNames.Tunnel} up")
@@ -201,8 +202,9 @@ internal static class TraceWalk
                 ? Fault("tunnel", network.Name, $"VNI {Text.Number(options.Vni)}, should be {Text.Number(network.Vni)}", null,
                     "start overlaynetd: it makes the device again")
             : Fine("tunnel", network.Name,
-                $"VNI {Text.Number(network.Vni)} from {tunnel.Vxlan?.Local}, UDP {Text.Number(tunnel.Vxlan?.Port ?? 4789)}, MTU {Text.Number(tunnel.Mtu)}");
-        yield return Underlay(node, tunnel.Vxlan?.Port ?? 4789, host, rules, self);
+                $"VNI {Text.Number(network.Vni)} {(network.Encrypted ? "inside WireGuard" : $"from {tunnel.Vxlan?.Local}")}, " +
+                $"UDP {Text.Number(tunnel.Vxlan?.Port ?? 4789)}, MTU {Text.Number(tunnel.Mtu)}");
+        yield return Underlay(node, (network.Encrypted ? node.Tunnel?.Active.Port : tunnel.Vxlan?.Port) ?? 4789, host, rules, self);
         yield return node.State == NodeState.Ready
             ? Fine("endpoint", backend.Name, $"on {node.Name}, {Text.Word(backend.State)}")
             : Fault("endpoint", backend.Name, $"its node {node.Name} is {Text.Word(node.State)}", null,

@@ -46,8 +46,6 @@ internal sealed class ComposeImport(Imported into)
         MapNode? Pool(bool isSix) => pools.FirstOrDefault(pool => pool.Text("subnet")?.Contains(':', StringComparison.Ordinal) == isSix);
         if (map["enable_ipv6"] is TextNode { Text: "true" } and { Place: var place } && Pool(true) is null)
             into.Note(place, "an IPv6 subnet is not chosen for you", "name one: 'subnet6: fd00:10::/64'");
-        if (options?["encrypted"] is { } encrypted)
-            into.Note(encrypted.Place, "networks are not encrypted", "keep the machines' network private, or encrypt it by WireGuard");
         if (map.Text("driver") is { } driver and not ("overlay" or "bridge" or "default"))
             into.Note(map["driver"]!.Place, $"every network is an overlay, not {driver}",
                 "leave containers that need the host's segment with docker");
@@ -59,6 +57,7 @@ internal sealed class ComposeImport(Imported into)
             Imported.One("gateway", Pool(false)?.Text("gateway")),
             Imported.One("gateway6", Pool(true)?.Text("gateway")),
             Imported.One("mtu", options?.Text("com.docker.network.driver.mtu") ?? options?.Text("mtu")),
+            Imported.Switch("encrypted", options?.Entries.Any(option => option.Key == "encrypted") == true),
             Imported.Switch("internal", map.Text("internal") is "true" or "yes" or "on"),
             Imported.Named("labels", Labels(map)),
         ]);

@@ -39,9 +39,6 @@ internal sealed class SwarmImport(Imported into)
         var pools = (network.Map("IPAM")?.List("Config") ?? []).OfType<MapNode>().ToList();
         MapNode? Pool(bool isSix) => pools.Find(pool => pool.Text("Subnet")?.Contains(':', StringComparison.Ordinal) == isSix);
         var options = network.Map("Options");
-        if (options?.Entries.FirstOrDefault(entry => entry.Key == "encrypted") is { } encrypted)
-            into.Note(encrypted.Place, $"network '{network.Text("Name")}' is encrypted, and ours are not",
-                "keep the machines' network private, or encrypt it by WireGuard");
         if (Pool(false)?.Text("Subnet") is { } subnet)
             into.Note(network.Place, $"while Swarm has {subnet}, this cluster cannot have it",
                 $"write another subnet for '{into.Name("networks", network.Text("Name")!)}', or apply when Swarm's network is gone");
@@ -53,6 +50,7 @@ internal sealed class SwarmImport(Imported into)
             Imported.One("gateway", Pool(false)?.Text("Gateway")),
             Imported.One("gateway6", Pool(true)?.Text("Gateway")),
             Imported.One("mtu", options?.Text("com.docker.network.driver.mtu")),
+            Imported.Switch("encrypted", options?.Entries.Any(option => option.Key == "encrypted") == true),
             Imported.Switch("internal", network.Text("Internal") == "true"),
             Imported.Named("labels", Labels(network)),
         ]);

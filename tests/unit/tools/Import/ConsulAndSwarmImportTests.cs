@@ -110,6 +110,7 @@ public sealed class ConsulAndSwarmImportTests
               shop-app:
                 subnet: 10.0.1.0/24
                 gateway: 10.0.1.1
+                encrypted: true
                 labels: {a: b}
             services:
               shop_web:
@@ -122,7 +123,7 @@ public sealed class ConsulAndSwarmImportTests
                 labels: {tier: front}
 
             """, KeepalivedImportTests.Written(import));
-        Assert.Equal(3, import.Notes.Count);
+        Assert.Equal(2, import.Notes.Count);
     }
 
     private static string Consul(string text)

@@ -1,0 +1,89 @@
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Planners;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Sync;
+using OverlayNet.Kernel.Loops;
+using OverlayNet.Overlay;
+
+namespace OverlayNet.Daemon.Agent;
+
+/// <summary>
+/// Replaces this node's key without a lost packet. A device has one key, so the new one gets a second device and address. When all peers
+/// have shaken hands with it, it becomes the active one; when all send to it, the old one goes. A restart goes on from the keys' file.
+/// </summary>
+/// <param name="schedule">Age at which a key is replaced; zero: only when asked.</param>
+/// <param name="changed">The keys are other ones: apply and publish them.</param>
+internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFollower follower, Action changed, EventLogger events,
+    TimeProvider time)
+{
+    private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(500);
+
+    // For packets that are on their way.
+    private static readonly TimeSpan Grace = TimeSpan.FromSeconds(1);
+    private volatile IReadOnlyList<string>? _onOldKey;
+    private long _awaitedAt = time.GetTimestamp();
+
+    /// <summary>Whom a rotation waits for; null: none is under way.</summary>
+    public string? WaitsFor { get; private set; }
+
+    public void Heard(HeartbeatResponse answer) => _onOldKey = answer.OnOldKey;
+
+    public Task RunAsync(CancellationToken cancellation) => Supervisor.LoopAsync("key rotation", async stop =>
+    {
+        using var timer = new PeriodicTimer(Look, time);
+        while (await timer.WaitForNextTickAsync(stop))
+            Step(follower.Current, keys.Current, time.GetUtcNow());
+    }, cancellation, time);
+
+    private void Step(Snapshot snapshot, StoredKeys own, DateTimeOffset now)
+    {
+        // Each step begins only when the registry has the one before.
+        if (snapshot.Nodes.GetValueOrDefault(own.NodeId) is not { } self || self.Tunnel != keys.Published())
+            return;
+        if (own.Standby is not { } standby)
+        {
+            var isDue = schedule > TimeSpan.Zero && now.ToUnixTimeMilliseconds() - own.SinceUnixMs >= schedule.TotalMilliseconds;
+            if (isDue || self.RetiredKey == own.Active.Public.PublicKey)
+                Advance(own with { Standby = keys.Make(own.Active.Public.Generation + 1) }, "a new key is offered");
+            return;
+        }
+        var isOffered = standby.Public.Generation > own.Active.Public.Generation;
+        var awaited = isOffered ? Awaited(snapshot, own.NodeId, own.Active, standby, [], now)
+            : _onOldKey is { } behind ? Awaited(snapshot, own.NodeId, standby, own.Active, behind, now)
+            : ["the managers"];
+        WaitsFor = awaited.Count > 0 ? string.Join(", ", awaited) : "packets under way";
+        if (awaited.Count > 0)
+            _awaitedAt = time.GetTimestamp();
+        else if (isOffered)
+            Advance(own with { Active = standby, Standby = own.Active, SinceUnixMs = now.ToUnixTimeMilliseconds() }, "the new key is used");
+        else if (time.GetElapsedTime(_awaitedAt) >= Grace)
+            Advance(own with { Standby = null }, "the old key is gone");
+
+        void Advance(StoredKeys next, string what)
+        {
+            keys.Replace(next);
+            (_onOldKey, WaitsFor, _awaitedAt) = (null, next.Standby is null ? null : "the managers", time.GetTimestamp());
+            events("tunnel", "rotate", self.Name, what, snapshot.Revision);
+            changed();
+        }
+    }
+
+    /// <summary>
+    /// Names of the nodes that would lose packets: they have a session with the old key, and none with the new one or do not send to it
+    /// yet. That includes a node whose daemon is stopped while its kernel goes on, but not one that is down.
+    /// </summary>
+    private static List<string> Awaited(Snapshot snapshot, string nodeId, OwnKey old, OwnKey next, IReadOnlyList<string> behind,
+        DateTimeOffset now)
+    {
+        var devices = TunnelDevices.Read(ObjectNames.TunnelNetns(nodeId));
+        var (withOld, withNext) = (Sessions(old), Sessions(next));
+        return [.. snapshot.Nodes.Values
+            .Where(node => node.State != NodeState.Down && (NodeTunnel.Of(node)?.Keys() ?? [])
+                .Any(key => withOld.Contains(key.PublicKey) && (!withNext.Contains(key.PublicKey) || behind.Contains(node.Id))))
+            .Select(node => node.Name).Order(StringComparer.Ordinal)];
+
+        HashSet<string> Sessions(OwnKey key) =>
+            [.. (devices.GetValueOrDefault(ObjectNames.TunnelDevice(nodeId, key.Public.Generation))?.Peers ?? [])
+                .Where(peer => peer.HasSession(now)).Select(peer => peer.PublicKey)];
+    }
+}

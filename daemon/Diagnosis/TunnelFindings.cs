@@ -1,0 +1,68 @@
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Agent;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Overlay;
+
+namespace OverlayNet.Daemon.Diagnosis;
+
+/// <summary>What status, doctor and metrics say of the tunnel.</summary>
+internal static class TunnelFindings
+{
+    public static TunnelReport Report(NodeAgent agent)
+    {
+        if (agent.TunnelKeys is not { Current: var keys } own)
+            return new TunnelReport(0, false, null, []);
+        var (generation, now) = (keys.Active.Public.Generation, agent.Time.GetUtcNow());
+        var device = TunnelDevices.Read(ObjectNames.TunnelNetns(keys.NodeId))
+            .GetValueOrDefault(ObjectNames.TunnelDevice(keys.NodeId, generation));
+        var peers =
+            from peer in device?.Peers ?? []
+            join node in agent.Follower.Current.Nodes.Values on peer.PublicKey equals node.Tunnel?.Active.PublicKey
+            select new TunnelPeerReport(node.Name, peer.PublicKey, $"{peer.Endpoint}", peer.HasSession(now),
+                peer.HandshakeUnixSeconds == 0 ? null : now.ToUnixTimeSeconds() - peer.HandshakeUnixSeconds,
+                peer.ReceivedBytes, peer.SentBytes);
+        return new TunnelReport(generation, own.Userspace, agent.KeyRotation!.WaitsFor,
+            [.. peers.OrderBy(peer => peer.Node, StringComparer.Ordinal)]);
+    }
+
+    /// <summary>Nothing while the tunnel is not in use.</summary>
+    public static IEnumerable<PartStatus> Part(NodeAgent agent, long revision)
+    {
+        if (Report(agent) is not { Peers.Count: > 0 } report)
+            yield break;
+        var silent = Silent(agent, report).Select(peer => peer.Node).ToList();
+        yield return new PartStatus
+        {
+            Name = "tunnel",
+            Revision = revision,
+            Ok = silent.Count == 0,
+            LastError = silent.Count == 0 ? null : $"no handshake with {string.Join(", ", silent)}",
+            Detail = $"{(report.Userspace ? "wireguard-go" : "WireGuard")}, key {report.Generation}, " +
+                $"{report.Peers.Count(peer => peer.Connected)} of {report.Peers.Count} peers" +
+                (report.Rotation is null ? "" : $"; the rotation waits for {report.Rotation}"),
+        };
+    }
+
+    public static IEnumerable<Finding> Of(NodeAgent agent)
+    {
+        var report = Report(agent);
+        if (agent.TunnelKeys is null && agent.Follower.Current.Networks.Values.FirstOrDefault(one => one.Encrypted) is { } network)
+            yield return Found("error", "tunnel.missing", network.Name,
+                "this node cannot encrypt: it takes no container of the network and answers none of its published ports",
+                EncryptionRules.WireGuardRemedy);
+        if (report is { Userspace: true, Peers.Count: > 0 })
+            yield return Found("warning", "tunnel.userspace", agent.Membership.NodeName,
+                "wireguard-go carries the tunnel, at about sixty times the CPU of a clear network", "use a kernel with WireGuard");
+        foreach (var peer in Silent(agent, report))
+            yield return Found("error", "tunnel.peer-silent", peer.Node,
+                $"no handshake with key {peer.PublicKey} at {peer.Endpoint}: encrypted networks do not reach that node",
+                $"let UDP pass to {peer.Endpoint}, and from there to port {agent.TunnelKeys!.Current.Active.Public.Port} here");
+    }
+
+    /// <summary>A node that is away is a finding by itself, or switched off on purpose.</summary>
+    private static IEnumerable<TunnelPeerReport> Silent(NodeAgent agent, TunnelReport report) =>
+        report.Peers.Where(peer => !peer.Connected && agent.Follower.Current.FindNode(peer.Node).Value?.State == NodeState.Ready);
+
+    private static Finding Found(string severity, string check, string @object, string message, string remedy) =>
+        new() { Severity = severity, Check = check, Object = @object, Message = message, Remedy = remedy };
+}

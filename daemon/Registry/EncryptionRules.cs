@@ -1,0 +1,52 @@
+using OverlayNet.Contracts;
+using OverlayNet.Overlay;
+
+namespace OverlayNet.Daemon.Registry;
+
+/// <summary>When a network may be encrypted: what is accepted must be done by every node. Pure.</summary>
+internal static class EncryptionRules
+{
+    public const string WireGuardRemedy =
+        "load the kernel module wireguard, or install wireguard-go and wireguard-tools and set 'tunnel.userspace: true'";
+    private const int LeastMtu6 = 1280, KeyBytes = 32;
+
+    /// <exception cref="RegistryException">400, naming the first node that cannot.</exception>
+    public static void RequireTunnels(IEnumerable<Node> nodes, string field, string value, bool withIp6 = false)
+    {
+        foreach (var node in nodes.OrderBy(node => node.Name, StringComparer.Ordinal))
+        {
+            if (NodeTunnel.Of(node) is null)
+            {
+                var (why, remedy) = node.Features.Count == 0 ? ("has not said yet whether it can encrypt", "try again when it has")
+                    : !node.Features.Contains(NewCapabilities.VipSettingsFeature) ? ("runs an earlier release", "upgrade that node first")
+                    : ("has no WireGuard", $"on {node.Name}, {WireGuardRemedy}; then restart its daemon");
+                throw Refuse.Invalid("encrypted-unsupported", field, value,
+                    $"node '{node.Name}' {why}, and nothing is sent in the clear instead", remedy);
+            }
+            var left = withIp6 ? OverlayMtu.Of(node.Address, node.UnderlayMtu, true) : OverlayMtu.OfTunnel(node.Address, node.UnderlayMtu);
+            if (left < LeastMtu6)
+                throw Refuse.Invalid("mtu-too-small", field, value,
+                    $"the MTU {node.UnderlayMtu} of node '{node.Name}' leaves {left} for IPv6 in the tunnel, which needs {LeastMtu6}",
+                    $"raise that node's MTU to {node.UnderlayMtu + LeastMtu6 - left}");
+        }
+    }
+
+    /// <summary>For a runtime's configuration that asks for encryption and names a network that is there.</summary>
+    /// <exception cref="RegistryException">400: it is not encrypted.</exception>
+    public static void RequireEncrypted(Network network)
+    {
+        if (!network.Encrypted)
+            throw Refuse.Invalid("encrypted-differs", "encrypted", "true", $"network '{network.Name}' is not encrypted",
+                $"overlaynet network update --encrypted {network.Name}");
+    }
+
+    /// <summary>Other nodes hand these values to their kernels.</summary>
+    /// <exception cref="RegistryException">400: a key or port is none.</exception>
+    public static void Check(NodeTunnel tunnel)
+    {
+        var bytes = new byte[KeyBytes];
+        if (!tunnel.Keys().All(key => key is { Generation: > 0, Port: > 0 and <= ushort.MaxValue, PublicKey: not null }
+            && Convert.TryFromBase64String(key.PublicKey, bytes, out _) && Convert.ToBase64String(bytes) == key.PublicKey))
+            throw Refuse.Invalid("invalid-key", "tunnel", null, "it is no WireGuard key with a port", "send 32 bytes in base64");
+    }
+}

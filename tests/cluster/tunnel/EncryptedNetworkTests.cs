@@ -1,0 +1,120 @@
+using System.Text;
+using System.Text.Json.Nodes;
+using OverlayNet.ClusterTests.Harness;
+using Xunit.Abstractions;
+
+namespace OverlayNet.ClusterTests.Tunnel;
+
+/// <summary>Encrypted networks on this machine's kernel. The guest's tests run some of the same with WireGuard in the kernel.</summary>
+public sealed class EncryptedNetworkTests(ITestOutputHelper output)
+{
+    [Fact]
+    [Trait("Category", "Soak")]
+    public void Two_hundred_schedules_of_tunnel_faults_leave_nothing_readable() => Parallel.For(0, 4,
+        seed => output.WriteLine(TunnelFaults.Run(50, seed)));
+
+    [Fact]
+    public void Both_families_pass_an_IPv6_underlay_and_diagnosis_knows_the_tunnel()
+    {
+        using var world = new EncryptedCluster(2, underlayFamily: 6);
+        world.Client.Exec("ping", "-c", "1", "-w", "20", "-M", "do", "-s", "1322", world.Server.Address!).Succeeded();
+        Eavesdropper.UntilEcho(world.Client, world.Server.Address6!, 5000);
+        Wait.Until("the published port answers",
+            () => Commands.In(world.Cluster.Outside, "curl", "-s", "-m", "2", $"http://{world.Manager.Address}:8080/").Code == 0);
+        world.Rotate("--all");
+
+        Assert.Contains("key 2, 1 of 1 peers", world.Manager.Cli("status").Output, StringComparison.Ordinal);
+        Assert.Contains("the old key is gone", world.Manager.Cli("events").Output, StringComparison.Ordinal);
+        Wait.Until("doctor finds no error", () => Findings(world.Manager).All(check => check == "tunnel.userspace"),
+            seen: () => world.Manager.TryCli("doctor").Output);
+        Assert.Contains("inside WireGuard", world.Manager.TryCli("trace", "--json", "client", "web").Output, StringComparison.Ordinal);
+        world.Send();
+        Assert.Matches("wireguard.*VXLAN", world.Manager.Cli("capture", "--network", "app", "--count", "200").Output);
+        Assert.Equal(0, world.Judge.Readable);
+
+        var backup = Path.Combine(world.Cluster.Directory, "backup");
+        world.Manager.Cli("backup", backup);
+        var stored = string.Concat(File.ReadLines(backup).Select(line => (string?)JsonNode.Parse(line)!["value"] ?? "")
+            .Select(value => Encoding.UTF8.GetString(Convert.FromBase64String(value)))).Replace(@"\u002B", "+", StringComparison.Ordinal);
+        var key = JsonNode.Parse(File.ReadAllText($"{world.Manager.State}/tunnel.json"))!["active"]!;
+        Assert.Contains((string)key["public"]!["publicKey"]!, stored, StringComparison.Ordinal);
+        Assert.DoesNotContain((string)key["privateKey"]!, stored + world.Manager.Log, StringComparison.Ordinal);
+
+        Commands.In(world.Manager.Netns, "nft",
+            "add table inet wall; add chain inet wall in { type filter hook input priority 0; }; add rule inet wall in udp dport 7375 drop")
+            .Succeeded();
+        Assert.Contains("firewall.tunnel", Findings(world.Manager));
+    }
+
+    [Fact]
+    public void A_network_in_use_is_switched_both_ways_and_only_a_clear_one_takes_packets_from_outside()
+    {
+        using var world = new EncryptedCluster(2);
+        var server = world.Server;
+        var vni = (int)world.Manager.CliJson("network", "ls")[0]!["vni"]! & 0xffffff;
+        var mac = server.Exec("cat", "/sys/class/net/eth0/address").Text;
+        Commands.In(world.Cluster.Outside, "sh", "-ec", $"ip link add vx up type vxlan id {vni} dstport 4789 remote {server.Node.Address};" +
+            $"ip addr add 10.10.0.200/24 dev vx; ip neigh add {server.Address} lladdr {mac} dev vx").Succeeded();
+        bool GetsIn()
+        {
+            var before = Echoes();
+            Commands.In(world.Cluster.Outside, "ping", "-c", "3", "-i", "0.1", "-W", "0.3", server.Address!);
+            return Echoes() != before;
+        }
+        string Echoes() => server.Exec("nstat", "-asz", "IcmpInEchos").Succeeded().Lines[^1];
+        void Switch(string to, int mtu)
+        {
+            world.Manager.Cli("network", "update", $"--encrypted={to}", "app");
+            foreach (var container in new[] { world.Client, server })
+                Wait.Until($"{container.Name} has MTU {mtu}", () => container.Exec("cat", "/sys/class/net/eth0/mtu").Text == $"{mtu}");
+            world.UntilEcho();
+        }
+
+        Switch("false", 1450);
+        Wait.Until("the judge reads a clear network", () => world.Judge.Readable > 0);
+        Assert.True(GetsIn());
+
+        Switch("true", 1370);
+        using var judge = new Eavesdropper(world.Cluster);
+        server.Node.Kill();
+        Commands.In(server.Node.Netns, "nft", "flush", "ruleset").Succeeded();
+        world.UntilEcho();
+        Assert.False(GetsIn());
+        Assert.Equal(0, judge.Readable);
+
+        // The guard is that the tunnel's namespace has no other link. With one, the same judge reads everything.
+        var tunnel = EncryptedCluster.TunnelOf(world.Manager);
+        world.Manager.Kill();
+        world.Send();
+        EncryptedCluster.DeleteDevices(world.Manager);
+        Commands.In(world.Manager.Netns, "ip", "link", "add", "leak", "link", "eth0", "netns", tunnel, "type", "macvlan").Succeeded();
+        Commands.In(tunnel, "sh", "-ec",
+            "ip link set leak up; ip addr add 2001:db8:2::99/64 dev leak nodad; ip route add default via 2001:db8:2::fe").Succeeded();
+        Wait.Until("the judge reads what leaks", () => judge.Readable > 0);
+    }
+
+    [Fact]
+    public void A_node_behind_NAT_is_reached_and_one_that_was_away_replaces_its_key_when_it_returns()
+    {
+        using var world = new EncryptedCluster(2);
+        var node = world.Server.Node;
+        node.Stop();
+        world.Manager.Cli("tunnel", "rotate", "--detach", node.Name);
+        // Its packets come from other ports than it says, and nobody can begin a flow to it.
+        Commands.In(node.Netns, "nft", """
+            add table ip box; add chain ip box out { type nat hook postrouting priority 50; };
+            add rule ip box out udp sport 7374-7375 masquerade to :40000-40100;
+            add chain ip box in { type filter hook input priority 0; }; add rule ip box in udp dport 7374-7375 ct state new drop
+            """).Succeeded();
+        node.Start();
+
+        Wait.Until("its new key is heard from behind NAT", () => world.Manager.Cli("tunnel", "ls").Output.Contains($"{node.Address}:40",
+            StringComparison.Ordinal) && node.CliJson("tunnel", "ls") is var own && (int)own["generation"]! == 2 && own["rotation"] is null,
+            TimeSpan.FromSeconds(90));
+        world.UntilEcho();
+        Assert.Equal(0, world.Judge.Readable);
+    }
+
+    private static IEnumerable<string?> Findings(ClusterNode node) =>
+        JsonNode.Parse(node.TryCli("doctor", "--json").Output)!["findings"]!.AsArray().Select(finding => (string?)finding!["check"]);
+}
