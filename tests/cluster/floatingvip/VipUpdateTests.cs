@@ -44,7 +44,9 @@ public sealed class VipUpdateTests
             () => second.CliJson("vip", "explain", "front")[0]!["peers"]!.AsArray().Any(peer => (int)peer!["advertMs"]! == 300));
         manager.Cli("vip", "update", "--address", $"{Vip4}/24", "--address", $"{Vip6}/64", "--advert", "100", "front");
         Wait.Until("the address that went is gone", () => !Has(first, Second4) && !Has(second, Second4));
-        Assert.Equal("n2", judge.Owner());
+        // Nobody else has answered at any time. How long a silence may be is judged below, for the whole run.
+        AwaitOwner("n2");
+        Assert.All(judge.Since(begin), sighting => Assert.Equal("n2", sighting.Port));
         Assert.Equal(epoch, (long)first.CliJson("vip", "explain", "front")[0]!["epoch"]!);
 
         manager.Cli("vip", "update", "--priority", "node2=100", "--priority", "node3=150", "front");
