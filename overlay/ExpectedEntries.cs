@@ -37,6 +37,9 @@ internal sealed class ExpectedEntries
     /// <param name="vxlan">Index of the VXLAN device.</param>
     internal bool Agrees(FdbEntry entry, bool removed, int vxlan)
     {
+        // Of a link to another cluster: the periodic comparison looks after those.
+        if (entry.Flags.HasFlag(NeighbourFlags.Self) && entry.Interface != vxlan)
+            return true;
         if (removed)
             return !_local.Contains(entry.Mac) && !_vteps.ContainsKey(entry.Mac);
         if (entry.Flags.HasFlag(NeighbourFlags.Self))

@@ -7,7 +7,7 @@ using OverlayNet.Kernel.Netlink;
 namespace OverlayNet.Overlay;
 
 /// <summary>The packet filter rules of networks and of the host: NAT to the outside, separation, no tracking of VXLAN.</summary>
-internal static class Firewall
+internal static partial class Firewall
 {
     private const byte Udp = 17;
     private static readonly NfTable NetworkTable = new(NfFamily.Inet, "overlaynet-egress");
@@ -106,11 +106,9 @@ internal static class Firewall
     internal static NfExpressions Output(NfExpressions expressions, string prefix, NfCompare how = NfCompare.Equal) =>
         expressions.Meta(NfMeta.OutputInterfaceName, 0).Compare(how, 0, Encoding.ASCII.GetBytes(prefix));
 
-    private static void Mend(Reconciliation account, string network, NfTables kernel, OwnedTable table)
-    {
-        if (!table.IsIn(kernel))
-            account.Mend(network, $"set {table.Table}", () => table.Replace(kernel));
-    }
+    /// <returns>Whether the kernel has it now.</returns>
+    private static bool Mend(Reconciliation account, string network, NfTables kernel, OwnedTable table) =>
+        table.IsIn(kernel) || account.Mend(network, $"set {table.Table}", () => table.Replace(kernel));
 
     private static void Remove(Reconciliation account, string network, NfTables kernel, NfTable table)
     {

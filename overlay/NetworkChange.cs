@@ -23,9 +23,10 @@ internal sealed class NetworkChange
     /// <summary>Containers of this node that are new, or that their runtime has finished setting up.</summary>
     internal IReadOnlyList<LocalEndpoint> Arrived => _arrived;
 
-    /// <summary>Whether nothing but endpoints differs.</summary>
+    /// <summary>Whether nothing but endpoints and links to other clusters differs.</summary>
     internal static bool IsOfEndpoints(OverlayNetwork before, OverlayNetwork after) =>
-        ReferenceEquals(before, after) || before with { Endpoints = after.Endpoints, Remotes = after.Remotes } == after;
+        ReferenceEquals(before, after)
+        || before with { Endpoints = after.Endpoints, Remotes = after.Remotes, PeerLinks = after.PeerLinks } == after;
 
     /// <summary>Null when more differs: then the network has to be compared as a whole.</summary>
     internal static NetworkChange? Between(OverlayNetwork before, OverlayNetwork after)

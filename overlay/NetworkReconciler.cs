@@ -71,6 +71,7 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
             return;
         EnsureTables(socket, bridge.Index, tables);
         account.Try(network.Name, "set the packet filter", () => Firewall.Network(account, network, netns));
+        new PeerLinkReconciler(account, config, network, netns, tunnel).Run();
         // Not before: connection tracking comes with the first rule that uses it.
         MendSysctls(NamespaceSysctls.HalfClosed);
         foreach (var (name, value) in network.Internal ? [] : host.Run(() => NamespaceSysctls.TooLow(NamespaceSysctls.HalfClosed)))

@@ -115,6 +115,8 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null) 
         {
             if (NetworkChange.Between(was, network) is not { } change || !change.Write(account, network, netns))
                 return false;
+            if (!was.PeerLinks.SequenceEqual(network.PeerLinks))
+                new PeerLinkReconciler(account, config, network, netns, _tunnelNetns).Run();
             if (change.Left.Count > 0 && network.HostAccess)
                 TransitReconciler.ForgetContainers(account, config, network, host, change.Left);
             if (change.Arrived.Count > 0

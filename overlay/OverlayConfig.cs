@@ -80,6 +80,9 @@ public sealed record OverlayNetwork
     /// <summary>Carried by the tunnel. Without one it is taken down rather than carried in the clear.</summary>
     public bool Encrypted { get; init; }
 
+    /// <summary>One for each cluster that the network exports to or imports from.</summary>
+    public IReadOnlyList<PeerLink> PeerLinks { get; init; } = [];
+
     /// <summary>Containers on this node.</summary>
     public IReadOnlyList<LocalEndpoint> Endpoints { get; init; } = [];
 

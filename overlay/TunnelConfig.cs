@@ -16,6 +16,15 @@ public sealed record TunnelConfig
     public required IReadOnlyList<TunnelDevice> Devices { get; init; }
 
     public required IReadOnlyList<WireGuardPeer> Peers { get; init; }
+
+    /// <summary>This cluster's addresses in the tunnel.</summary>
+    public required IPNetwork Prefix { get; init; }
+
+    /// <summary>Other clusters' addresses, each with the only UDP port that it may send to.</summary>
+    public IReadOnlyList<(IPNetwork Prefix, int Port)> Strangers { get; init; } = [];
+
+    /// <summary>The node is a gateway between this cluster and others.</summary>
+    public bool Forwards { get; init; }
 }
 
 /// <param name="Port">UDP, on the host.</param>

@@ -98,6 +98,9 @@ public sealed record VipService
     public int DrainSeconds { get; init; } = 30;
     public IReadOnlyList<RealServer> RealServers { get; init; } = [];
 
+    /// <summary>It may get external servers at any time, and must not change its writer then.</summary>
+    public bool ReachesOutside { get; init; }
+
     /// <summary>Floating addresses whose ports this service answers, on the node that holds them.</summary>
     public IReadOnlyList<VipFront> Fronts { get; init; } = [];
 
@@ -135,6 +138,12 @@ public sealed record RealServer
 
     /// <summary>0-65535, health and drain already in it; 0: live flows go on, no new ones.</summary>
     public int Weight { get; init; }
+
+    /// <summary>At weight 0 its flows have no deadline.</summary>
+    public bool Standby { get; init; }
+
+    /// <summary>Its flows end at the service's deadline.</summary>
+    public bool Drains => Weight <= 0 && !Standby;
 
     /// <summary>The endpoint lives on this node.</summary>
     public bool Local { get; init; }

@@ -18,8 +18,8 @@ internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFo
 {
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(500);
 
-    // For packets that are on their way.
-    private static readonly TimeSpan Grace = TimeSpan.FromSeconds(1);
+    // For packets that are on their way; and for other data centres, which acknowledge nothing and hear of a key within a second.
+    private static readonly TimeSpan Grace = TimeSpan.FromSeconds(1), GraceOfPeers = TimeSpan.FromSeconds(5);
     private volatile IReadOnlyList<string>? _onOldKey;
     private long _awaitedAt = time.GetTimestamp();
 
@@ -56,7 +56,7 @@ internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFo
             _awaitedAt = time.GetTimestamp();
         else if (isOffered)
             Advance(own with { Active = standby, Standby = own.Active, SinceUnixMs = now.ToUnixTimeMilliseconds() }, "the new key is used");
-        else if (time.GetElapsedTime(_awaitedAt) >= Grace)
+        else if (time.GetElapsedTime(_awaitedAt) >= (snapshot.Peers.IsEmpty ? Grace : GraceOfPeers))
             Advance(own with { Standby = null }, "the old key is gone");
 
         void Advance(StoredKeys next, string what)
@@ -77,8 +77,11 @@ internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFo
     {
         var devices = TunnelDevices.Read(ObjectNames.TunnelNetns(nodeId));
         var (withOld, withNext) = (Sessions(old), Sessions(next));
-        return [.. snapshot.Nodes.Values
-            .Where(node => node.State != NodeState.Down && (NodeTunnel.Of(node)?.Keys() ?? [])
+        return [.. snapshot.Nodes.Values.Where(node => node.State != NodeState.Down)
+            .Select(node => (node.Id, node.Name, Tunnel: NodeTunnel.Of(node)))
+            .Concat(snapshot.Peers.Values.Where(peer => peer.Silence is null).SelectMany(peer => peer.Site.Nodes,
+                (peer, node) => (Id: "", Name: $"{peer.Name}/{node.Name}", Tunnel: (NodeTunnel?)node.Tunnel)))
+            .Where(node => (node.Tunnel?.Keys() ?? [])
                 .Any(key => withOld.Contains(key.PublicKey) && (!withNext.Contains(key.PublicKey) || behind.Contains(node.Id))))
             .Select(node => node.Name).Order(StringComparer.Ordinal)];
 

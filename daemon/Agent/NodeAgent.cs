@@ -72,6 +72,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         _balancers = BalancerFactory.Make(membership, options, time, loggers);
         void Tell(string kind, string action, string name, string message, long revision) =>
             events.Append(kind, action, name, message, revision);
+        PeerProber = new PeerProber(membership.NodeId, Follower, () => Reconciler!.Wake(), Tell, time);
         Plane = new DataPlane(
             _overlay,
             _balancers,
@@ -86,6 +87,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
                 Tunnel = TunnelKeys?.Current is { } keys
                     ? new TunnelFacts(keys.Active, keys.Standby, TunnelKeys.Userspace, registry.Session?.IsOurs != false)
                     : null,
+                Ways = PeerProber.Ways,
             },
             config => _monitor!.Watch(config),
             Tell,
@@ -130,6 +132,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     public Heartbeat Heartbeat { get; }
     public FloatingVipRunner FloatingVips { get; }
     public HealthAgent Health { get; }
+    public PeerProber PeerProber { get; }
     public DnsServer Dns { get; }
     public IReadOnlyList<KernelFeature> Features { get; }
 
@@ -148,6 +151,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         _cutOff.Resume();
         _running.Add(_cutOff.RunAsync(_stop.Token));
         _running.Add(Follower.RunAsync(_stop.Token));
+        _running.Add(PeerProber.RunAsync(_stop.Token));
         _running.Add(Withdrawals.RunAsync(_stop.Token));
         _running.Add(Supervisor.JobAsync("endpoints left starting", "", FinishStartedAsync, _stop.Token, _time));
         _running.AddRange(Health.Start(_stop.Token));

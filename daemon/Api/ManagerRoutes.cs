@@ -69,6 +69,7 @@ internal static class ManagerRoutes
             Default.HeartbeatRequest, Default.HeartbeatResponse, Quiet: true),
 
         .. VipRoutes.All,
+        .. FederationRoutes.All,
         .. ApplyRoutes.All,
 
         .. HealthRoutes.Manager,
@@ -146,6 +147,7 @@ internal static class ManagerRoutes
     private static async Task CreateServiceAsync(ApiCall call)
     {
         var request = await call.BodyAsync(Default.ServiceCreateRequest, strict: true);
+        await FederationRoutes.RefreshAsync(call, request.Import, request.Failover);
         PortCheck.RefuseHeld(call, PortSpecs.Parse(request.Ports, request.PublishMode), []);
         var written = await call.Registry.CreateServiceAsync(request, call.By, call.Aborted);
         await call.AnswerAsync(written, Default.Service, StatusCodes.Status201Created);
@@ -154,6 +156,7 @@ internal static class ManagerRoutes
     private static async Task UpdateServiceAsync(ApiCall call)
     {
         var request = await call.BodyAsync(Default.ServiceUpdateRequest, strict: true);
+        await FederationRoutes.RefreshAsync(call, request.Import, request.Failover);
         if (request.Ports is not null)
         {
             var before = FindService(call).Ports;

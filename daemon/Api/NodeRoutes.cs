@@ -78,6 +78,9 @@ internal static class NodeRoutes
             call => call.AnswerAsync(daemon.Doctor(), Default.DoctorReport), null, Default.DoctorReport),
         new(Get, "/v1/tunnel", Access.Local, "This node's WireGuard tunnel and its peers",
             call => call.AnswerAsync(TunnelFindings.Report(daemon.RequireAgent()), Default.TunnelReport), null, Default.TunnelReport),
+        new(Get, "/v1/peering", Access.Local, "Other data centres, and this node's ways to them",
+            call => call.AnswerAsync(PeerFindings.Reports(daemon.RequireAgent()), FederationJson.Default.ListPeerReport), null,
+            FederationJson.Default.ListPeerReport),
         new(Get, "/v1/downgrade", Access.Local, "What is in use that the release before this one does not have", call =>
         {
             daemon.RequireAgent();

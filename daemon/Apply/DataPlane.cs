@@ -100,7 +100,8 @@ internal sealed partial class DataPlane(
             && snapshot.Revision == last.Basis.Snapshot.Revision && suppressed.SetEquals(last.Basis.Suppressed);
         var known = !whole && _applied!.Node == node ? _applied : null;
         var overlayNext = OverlayPlanner.Plan(snapshot, node, suppressed, known is null ? null : (known.Basis, known.Overlay));
-        var vipNext = VipPlanner.Plan(snapshot, node.NodeId, suppressed, time.GetUtcNow(), known is null ? null : (known.Basis, known.Vip));
+        var vipNext = VipPlanner.Plan(snapshot, node.NodeId, suppressed, time.GetUtcNow(), known is null ? null : (known.Basis, known.Vip),
+            node.Ways);
         var turn = comparison.Periodic && !whole ? _rounds.Next(overlayNext.Networks.Select(n => n.Name), snapshot.Revision) : null;
         var scope = comparison.Notified with
         {
@@ -180,7 +181,8 @@ internal sealed partial class DataPlane(
         var (wantedOverlay, wantedVip) =
             _applied is { } last && last.Basis.Snapshot.Revision == snapshot.Revision && suppressed.SetEquals(last.Basis.Suppressed)
                 ? (last.Overlay, last.Vip)
-                : (OverlayPlanner.Plan(snapshot, node, suppressed), VipPlanner.Plan(snapshot, node.NodeId, suppressed, time.GetUtcNow()));
+                : (OverlayPlanner.Plan(snapshot, node, suppressed),
+                    VipPlanner.Plan(snapshot, node.NodeId, suppressed, time.GetUtcNow(), ways: node.Ways));
         var plan = overlay.Plan(wantedOverlay);
         differences.AddRange(plan.Changes.Select(change => ("overlay", change.Network, change.What)));
         differences.AddRange(plan.Errors.Select(error => ("overlay", error.Network, $"{error.What}: {error.Message}")));
@@ -194,10 +196,10 @@ internal sealed partial class DataPlane(
     private (long, IReadOnlyDictionary<string, long>) CountDraining(VipConfig config)
     {
         var flows = config.Networks.SelectMany(network => network.Services).SelectMany(service => service.RealServers)
-            .Where(server => server.Weight == 0).Select(server => server.EndpointId).Distinct().ToDictionary(id => id, _ => 0L);
+            .Where(server => server.Drains).Select(server => server.EndpointId).Distinct().ToDictionary(id => id, _ => 0L);
         if (flows.Count == 0)
             return (config.Revision, flows);
-        var draining = config.Networks.Where(network => network.Services.Any(service => service.RealServers.Any(s => s.Weight == 0)));
+        var draining = config.Networks.Where(network => network.Services.Any(service => service.RealServers.Any(s => s.Drains)));
         foreach (var statistics in balancers.ReadStatistics(config with { Networks = [.. draining] }))
         {
             if (flows.TryGetValue(statistics.EndpointId, out var count))

@@ -233,11 +233,12 @@ internal sealed partial class ConsulApi(ILocalNode daemon, bool scripts, TimePro
         {
             var snapshot = agent.Follower.Current;
             var dc = query["dc"].FirstOrDefault() is { Length: > 0 } asked ? asked : null;
-            if (dc is not null && snapshot.Nodes.Values.All(node => node.Dc != dc))
+            var shown = dc is not null && snapshot.PeerNamed(dc) is { } peer ? ImportedCatalog.Of(snapshot, peer) : snapshot;
+            if (dc is not null && shown.Nodes.Values.All(node => node.Dc != dc))
                 throw new ConsulException(StatusCodes.Status500InternalServerError, "No path to datacenter");
             var network = query["ns"].FirstOrDefault() is { Length: > 0 } ns && ns is not ("default" or "*") ? ns : null;
             var age = agent.Follower.SinceContact ?? TimeSpan.FromDays(1);
-            return new View(snapshot, new ConsulCatalog(snapshot, dc, network), agent.Membership.NodeId, age,
+            return new View(snapshot, new ConsulCatalog(shown, dc, network), agent.Membership.NodeId, age,
                 age < Contact && !agent.Follower.Stale);
         }
 

@@ -19,7 +19,11 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
         "-expiry";
     private const string Passing = "passing", Critical = "critical";
 
-    public IReadOnlyList<string> Datacenters => [.. snapshot.Nodes.Values.Select(node => node.Dc).Distinct().Order(StringComparer.Ordinal)];
+    public IReadOnlyList<string> Datacenters =>
+    [
+        .. snapshot.Nodes.Values.Select(node => node.Dc).Distinct().Order(StringComparer.Ordinal),
+        .. snapshot.Peers.Values.Select(peer => peer.Name).Order(StringComparer.Ordinal),
+    ];
 
     public IEnumerable<Node> Nodes =>
         snapshot.Nodes.Values.Where(node => dc is null || node.Dc == dc).OrderBy(node => node.Name, StringComparer.Ordinal);

@@ -35,6 +35,7 @@ namespace OverlayNet.Contracts;
 [JsonSerializable(typeof(List<Service>))]
 [JsonSerializable(typeof(List<Endpoint>))]
 [JsonSerializable(typeof(TunnelReport))]
+[JsonSerializable(typeof(Peer))]
 [JsonSerializable(typeof(ErrorBody))]
 [JsonSerializable(typeof(ApplyRequest))]
 [JsonSerializable(typeof(ApplyReport))]

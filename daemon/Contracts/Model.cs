@@ -305,6 +305,9 @@ public sealed record Service
 
     /// <summary>Backends that are no containers, beside those that are.</summary>
     public IReadOnlyList<ExternalBackend> Backends { get; set; } = [];
+
+    /// <summary>Null: it has nothing to do with other data centres.</summary>
+    public ServicePeering? Peering { get; init; }
     public IReadOnlyDictionary<string, string> Labels { get; set; } = NoLabels.Instance;
     public long CreatedAtUnixMs { get; init; }
 

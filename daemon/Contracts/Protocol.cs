@@ -42,4 +42,7 @@ public static class Protocol
 
     /// <summary>Begins a line of such a stream that answers a heartbeat. With nothing behind it: ask by POST, and hear why not.</summary>
     public const char HeartbeatAnswer = '!';
+
+    /// <summary>The name of the peer that a request is for: a manager passes it on.</summary>
+    public const string DcHeader = "X-OverlayNet-Dc";
 }

@@ -70,6 +70,15 @@ public sealed record ServiceCreateRequest
     /// <inheritdoc cref="LostAfter"/>
     public string? StopOnClientAfter { get; init; }
     public Dictionary<string, string>? Labels { get; init; }
+
+    /// <summary>Names of the peers that may use it, with commas.</summary>
+    public string? Export { get; init; }
+
+    /// <summary>PEER:NETWORK/SERVICE that it stands for.</summary>
+    public string? Import { get; init; }
+
+    /// <summary>Names of peers with commas, or <c>nearest</c>.</summary>
+    public string? Failover { get; init; }
 }
 
 /// <summary>Fields left null stay as they are.</summary>
@@ -113,6 +122,15 @@ public sealed record ServiceUpdateRequest
     /// <inheritdoc cref="LostAfter"/>
     public string? StopOnClientAfter { get; init; }
     public Dictionary<string, string>? Labels { get; init; }
+
+    /// <summary>As at creation; empty: none.</summary>
+    public string? Export { get; init; }
+
+    /// <summary>As at creation; empty: none.</summary>
+    public string? Import { get; init; }
+
+    /// <summary>As at creation; empty: none.</summary>
+    public string? Failover { get; init; }
 }
 
 /// <summary>From the CLI or a runtime to the node's own daemon.</summary>

@@ -32,6 +32,7 @@ public sealed record RegistryChange
     public Endpoint? Endpoint { get; init; }
     public FloatingVip? Vip { get; init; }
     public VipHolder? VipHolder { get; init; }
+    public Peer? Peer { get; init; }
 
     /// <summary>The kind of a deleted object: node, network, service, endpoint, vip or vip-holder.</summary>
     public string? DeletedKind { get; init; }
@@ -53,6 +54,9 @@ public sealed record RegistrySnapshot
     public IReadOnlyList<Endpoint> Endpoints { get; set; } = [];
     public IReadOnlyList<FloatingVip> Vips { get; set; } = [];
     public IReadOnlyList<VipHolder> VipHolders { get; set; } = [];
+
+    /// <summary>Null: none.</summary>
+    public IReadOnlyList<Peer>? Peers { get; init; }
 }
 
 /// <summary>One event a person may want to read later.</summary>

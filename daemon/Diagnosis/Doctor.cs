@@ -28,6 +28,7 @@ internal sealed class Doctor(NodeAgent agent, string state, TimeProvider time, D
             ("identity", () => IdentityFindings.Of(agent)),
             ("host.underlay", Underlay),
             ("tunnel", () => TunnelFindings.Of(agent)),
+            ("peers", () => PeerFindings.Of(agent)),
             ("desired-state", DesiredState),
             ("state.slow-disk", () => DiskAndClock.Disk(state, agent.Membership.Role == NodeRole.Manager)),
             ("clock.certificate", () => DiskAndClock.Clock(state, time.GetUtcNow())),

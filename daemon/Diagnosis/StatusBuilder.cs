@@ -57,6 +57,7 @@ internal static class StatusBuilder
                 },
                 .. IdentityFindings.Part(agent, applied),
                 .. TunnelFindings.Part(agent, applied),
+                .. PeerFindings.Parts(agent, applied),
                 LoopHealth.Part(applied),
                 .. docker is null ? [] : new[] { docker },
                 .. DamagedFiles.Parts(agent.Events.StateDirectory),
@@ -98,6 +99,7 @@ internal static class StatusBuilder
     private static ServiceStatus OfService(Snapshot snapshot, Service service, ServicePath? path)
     {
         var endpoints = snapshot.ServersOf(service).ToList();
+        var imported = service.Peering?.ImportedServers() ?? [];
         return new ServiceStatus
         {
             Name = service.Name,
@@ -109,8 +111,9 @@ internal static class StatusBuilder
             Why = path?.Reason ?? (service.EndpointMode == EndpointMode.Dnsrr
                 ? "names resolve to the endpoints"
                 : "this node has no endpoint on the network"),
-            Healthy = endpoints.Count(endpoint => endpoint.State is EndpointState.Healthy or EndpointState.Recovering),
-            Total = endpoints.Count,
+            Healthy = endpoints.Count(endpoint => endpoint.State is EndpointState.Healthy or EndpointState.Recovering)
+                + imported.Count(server => server.Weight > 0),
+            Total = endpoints.Count + imported.Count,
         };
     }
 }

@@ -45,7 +45,8 @@ internal static class LocalApi
     /// <summary>Who answers is known only when somebody asks: membership and role change.</summary>
     private static Task RegistryAsync(HttpContext context, ApiRoute route, Member? member, ApiServices alone)
     {
-        var isCopied = route.Method == "GET" && route.Access == Access.Read && !OnlyAtManagers.Contains(route.Path);
+        var isCopied = route.Method == "GET" && route.Access == Access.Read && !OnlyAtManagers.Contains(route.Path)
+            && !context.Request.Headers.ContainsKey(Protocol.DcHeader);
         return member is not null && (member.Manager is not null || isCopied)
             ? RequestHandler.HandleAsync(context, route, member.Services)
             : RequestHandler.HandleAsync(context,
@@ -74,9 +75,13 @@ internal static class LocalApi
     {
         var body = await RequestBody.BytesAsync(context.Request, context.RequestAborted);
         using var response = await member.Agent.Registry.ForwardAsync(
-            () => new HttpRequestMessage(new HttpMethod(context.Request.Method), context.Request.Path + context.Request.QueryString)
+            () =>
             {
-                Content = body.Length > 0 ? new ByteArrayContent(body) : null,
+                var request = new HttpRequestMessage(new(context.Request.Method), context.Request.Path + context.Request.QueryString);
+                request.Content = body.Length > 0 ? new ByteArrayContent(body) : null;
+                if (context.Request.Headers[Protocol.DcHeader] is [{ } dc, ..])
+                    request.Headers.Add(Protocol.DcHeader, dc);
+                return request;
             },
             context.RequestAborted);
         context.Response.StatusCode = (int)response.StatusCode;

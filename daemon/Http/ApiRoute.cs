@@ -19,6 +19,9 @@ internal enum Access
 
     /// <summary>Only at the node's own unix socket.</summary>
     Local,
+
+    /// <summary>Managers of a cluster that is a peer.</summary>
+    Peer,
 }
 
 /// <param name="Path">In ASP.NET Core's and OpenAPI's common form: <c>/v1/networks/{ref}</c>.</param>
@@ -45,7 +48,15 @@ internal sealed record ApiRoute(
     /// </summary>
     public bool Traced => Method != "GET" && Untraced.All(part => !Path.Contains(part, StringComparison.Ordinal));
 
+    /// <summary>
+    /// It may be asked of another data centre. Not so membership, tokens, and floating VIPs, which have passwords.
+    /// </summary>
+    public bool CrossesDataCentres => (Method, Access, Path.Split('/')[2..]) is
+        (_, Access.Read or Access.Manage, ["networks" or "services" or "endpoints", ..])
+        or ("PATCH", _, ["endpoints" or "nodes", _])
+        or ("GET", Access.Read, ["nodes" or "managers"] or ["nodes", _]);
+
     private static readonly string[] Untraced =
         ["/heartbeat", "/health", "/vip-leases", "/managers", "/assert", "/certificate", "/v1/init", "/join", "/leave", "/restore",
-            "/recover", "/backup", "/dns/flush", "/tokens", "/check"];
+            "/recover", "/backup", "/dns/flush", "/tokens", "/check", "/peering"];
 }

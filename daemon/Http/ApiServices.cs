@@ -23,4 +23,7 @@ public record ApiServices(ClusterRegistry? Registry)
     public EventLog? Audit { get; init; }
     public TimeProvider Time { get; init; } = TimeProvider.System;
     public ILogger Logger { get; init; } = NullLogger.Instance;
+
+    /// <summary>Has a peer answer a request; null where there is no registry.</summary>
+    internal Func<ApiCall, string, Task>? PassToPeer { get; init; }
 }

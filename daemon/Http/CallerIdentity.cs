@@ -16,12 +16,18 @@ public enum CallerKind
 
     /// <summary>Whoever the unix socket's file mode lets in: may do everything.</summary>
     Local,
+
+    /// <summary>A manager of another cluster: may do what that peer is allowed.</summary>
+    Peer,
 }
 
-/// <summary>Who makes a request, by the way it came in; nothing a caller writes into the request counts.</summary>
+/// <summary>Who makes a request, by the way it came in or by a peer's secret.</summary>
 /// <param name="NodeId">Null for callers that are no node.</param>
 public sealed record CallerIdentity(CallerKind Kind, string? NodeId)
 {
+    /// <summary>Null for callers that are no other cluster.</summary>
+    public Peer? Peer { get; init; }
+
     /// <summary>TLS has checked the certificate against the cluster's CA already; this reads what it says.</summary>
     /// <exception cref="RegistryException">410: the certificate's node is not (or no longer) a member.</exception>
     public static CallerIdentity Of(HttpContext context, Snapshot registry)
@@ -43,6 +49,7 @@ public sealed record CallerIdentity(CallerKind Kind, string? NodeId)
     {
         CallerKind.Local => "local",
         CallerKind.Anonymous => "anonymous",
+        CallerKind.Peer => $"peer {Peer!.Name}",
         _ => $"node {registry.Nodes.GetValueOrDefault(NodeId!)?.Name ?? NodeId}",
     };
 }

@@ -94,11 +94,26 @@ internal static partial class RequestHandler
         var caller = route.Access == Access.Anyone
             ? new CallerIdentity(CallerKind.Anonymous, null)
             : CallerIdentity.Of(context, services.Current);
+        if (caller.Kind == CallerKind.Anonymous && PeerSecrets.PeerOf(services.Current, context.Request.Headers.Authorization) is { } peer)
+            caller = new CallerIdentity(CallerKind.Peer, null) { Peer = peer };
         var call = new ApiCall(context, services, caller);
         Authorize(route, call);
+        if (context.Request.Headers[Protocol.DcHeader] is [{ } dc, ..] && !IsOwn(services.Current, dc))
+        {
+            if (!route.CrossesDataCentres || caller.Kind == CallerKind.Peer)
+                throw Refuse.Invalid("not-across", "dc", dc, "this cannot be asked of another data centre", "run the command there");
+            if (caller.Kind == CallerKind.Worker && route.Method != "GET")
+                throw Refuse.Forbidden(call.By, "a worker changes nothing in another data centre", "run the command on a manager");
+            // On a worker the route itself passes it on, to a manager.
+            await (services.PassToPeer?.Invoke(call, dc) ?? (services.Starting is null ? route.Handle(call) : throw call.NotManager()));
+            return;
+        }
         await MarkReadAsync(context, route, services);
         await route.Handle(call);
     }
+
+    private static bool IsOwn(Snapshot snapshot, string dc) =>
+        snapshot.PeerNamed(dc) is null && snapshot.Nodes.Values.Any(node => node.Dc == dc);
 
     /// <summary>Who did what, at which revision, and what came of it. Signs of life are no writes; of reads only those that were refused to
     /// somebody count.</summary>
@@ -111,6 +126,7 @@ internal static partial class RequestHandler
             return;
         var subject = context.Connection.ClientCertificate is { } certificate ? CertificateSubject.Of(certificate) : null;
         var by = context.Features.Get<LocalCallerFeature>() is not null ? "local"
+            : PeerSecrets.PeerOf(services.Current, context.Request.Headers.Authorization) is { } peer ? $"peer {peer.Name}"
             : subject is null ? "anonymous"
             : $"node {services.Current.Nodes.GetValueOrDefault(subject.NodeId)?.Name ?? subject.NodeId}";
         var revision = context.Response.Headers[Protocol.RevisionHeader] is [{ } text, ..] && long.TryParse(text, out var written)
@@ -125,6 +141,9 @@ internal static partial class RequestHandler
         var allowed = route.Access switch
         {
             Access.Anyone => true,
+            Access.Peer => call.Caller.Peer is not null,
+            _ when call.Caller.Peer is { } peer =>
+                route.CrossesDataCentres && (peer.Allow == "manage" || (peer.Allow == "read" && route.Method == "GET")),
             Access.Read or Access.OwnNode => call.Caller.Kind != CallerKind.Anonymous,
             Access.Manage => call.Caller.Kind is CallerKind.Local or CallerKind.Manager,
             Access.Local => call.Caller.Kind == CallerKind.Local,
@@ -132,6 +151,10 @@ internal static partial class RequestHandler
         };
         if (allowed)
             return;
+        if (route.Access == Access.Peer)
+            throw Refuse.Forbidden(call.From, "it is no peer of this cluster, or was removed", "overlaynet peer token create");
+        if (call.Caller.Peer is { } other)
+            throw Refuse.Forbidden(call.By, $"that data centre has said --allow {other.Allow}", "run the command there");
         Log.Forbidden(call.Services.Logger, call.By, call.From, route.Method, route.Path);
         throw call.Caller.Kind == CallerKind.Anonymous
             ? Refuse.Forbidden(call.By, "this needs a certificate of the cluster", "join the cluster first with 'overlaynet join'")

@@ -1,3 +1,4 @@
+using OverlayNet.Daemon.Federation;
 using OverlayNet.Daemon.Health;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
@@ -26,4 +27,7 @@ public sealed record ManagerApiServices(ClusterRegistry? Registry, ClusterSecret
 
     /// <summary>The other managers and the store's members; null on a worker.</summary>
     internal ManagerPart? Part { get; init; }
+
+    /// <summary>Null on a worker.</summary>
+    internal PeerFollower? Federation { get; init; }
 }

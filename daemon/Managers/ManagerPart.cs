@@ -2,6 +2,7 @@ using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Configuration;
+using OverlayNet.Daemon.Federation;
 using OverlayNet.Daemon.Health;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
@@ -98,6 +99,11 @@ internal sealed partial class ManagerPart : IAsyncDisposable
                 (name, type) => _agent.Dns.ExplainAsync(name, type, IPAddress.Loopback, networkId: null, forward: true),
                 (kind, action, name, message, revision) => _events.Append(kind, action, name, message, revision), _time)
                 .RunAsync(stop);
+        }, _stop.Token, _time));
+        _running.Add(Supervisor.LoopAsync("data centres", async stop =>
+        {
+            await Ready.WaitAsync(stop);
+            await _services!.Federation!.RunAsync(stop);
         }, _stop.Token, _time));
         if (_options.BackupInterval > TimeSpan.Zero)
             _running.Add(Supervisor.LoopAsync("backups", _ => BackupsAsync(), _stop.Token, _time));
@@ -243,6 +249,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         var logger = _loggers.CreateLogger<ManagerApiServices>();
         var desk = new HealthDesk(Registry, new HealthDeskOptions(), _events, _time, _loggers.CreateLogger<HealthDesk>());
         desk.Start();
+        var federation = new PeerFollower(Registry, secrets, NodeId, _time);
         Volatile.Write(ref _services,
             new ManagerApiServices(Registry, secrets,
                 new JoinService(Registry, secrets, _events, logger, acceptManagers: Store.IsExternal || EtcdProgram.Find() is not null,
@@ -251,6 +258,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
                 Part = this,
                 Audit = _audit,
                 Desk = desk,
+                Federation = federation,
+                PassToPeer = federation.PassOnAsync,
                 HealthViews = desk,
                 Flows = _agent.Plane.ReadFlows,
                 PortHolder = (protocol, port) => PortHolder.Find(protocol, port, beyondLoopback: true),

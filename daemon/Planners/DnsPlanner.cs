@@ -88,7 +88,9 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
         return new PlannedService(service, members, new DnsService
         {
             Name = service.Name,
-            Aliases = service.Aliases,
+            Aliases = service.Peering is { Imported: true, Remotes: [var remote] } && remote.Export.Split('/') is [var network, var name]
+                ? [.. service.Aliases, $"{name}.{network}.{remote.Peer}.{basis.Snapshot.ClusterDomain}"]
+                : service.Aliases,
             Mode = service.EndpointMode == EndpointMode.Vip ? DnsServiceMode.Vip : DnsServiceMode.RoundRobin,
             VipV4 = service.Vip4,
             VipV6 = service.Vip6,

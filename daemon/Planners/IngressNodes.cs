@@ -23,8 +23,9 @@ public static class IngressNodes
     /// </summary>
     public const string Feature = "ingress";
 
-    // 240.0.0.0/4 is nobody's (RFC 1112 section 4); these addresses never leave the networks' own namespaces.
-    private const uint First = 0xf0000000, Last = 0x0fffffff;
+    // 240.0.0.0/4 is nobody's (RFC 1112 section 4); these addresses never leave the networks' own namespaces. Its upper half is for
+    // other data centres (PeerPlanner).
+    private const uint First = 0xf0000000, Last = 0x07ffffff;
     private static readonly byte[] Prefix6 = ObjectNames.IngressNodes6.BaseAddress.GetAddressBytes();
 
     public static bool IsOne(Snapshot snapshot, string nodeId) =>

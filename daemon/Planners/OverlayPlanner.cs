@@ -15,6 +15,8 @@ public sealed record NodeFacts(string NodeId, IPAddress UnderlayAddress, int Und
 {
     /// <summary>Null: the node cannot encrypt.</summary>
     public TunnelFacts? Tunnel { get; init; }
+
+    public PeerWays Ways { get; init; } = PeerWays.Untried;
 }
 
 /// <summary>From a snapshot to the networks one node is to have. Pure.</summary>
@@ -139,6 +141,7 @@ public static class OverlayPlanner
             Mtu = network.Mtu,
             Internal = network.Internal,
             Encrypted = network.Encrypted,
+            PeerLinks = PeerPlanner.Links(snapshot, node, network),
             HostAccess = own is not null && !network.Internal && !SharesSubnet(snapshot, network),
             Endpoints =
             [

@@ -28,42 +28,92 @@ public static class TunnelPlanner
     {
         var networks = snapshot.Networks.Values.Where(network => network.Encrypted && LocalNetworks.IsOn(snapshot, node.NodeId, network))
             .ToList();
-        if (node.Tunnel is not { } own || networks.Count == 0)
+        var clusters = PeerWays.PeersOf(snapshot, node.NodeId).ConvertAll(peer => (Peer: peer, Ways: PeerWays.ByGateways(snapshot, peer)));
+        if (node.Tunnel is not { } own || networks.Count + clusters.Count == 0)
             return null;
         var withAll = networks.Any(network => LocalNetworks.Publishes(snapshot, network));
+        var others = snapshot.Nodes.Values.Where(other => other.Id != node.NodeId && NodeTunnel.Of(other) is not null)
+            .OrderBy(other => other.Id, StringComparer.Ordinal)
+            .Select(other => new Far(snapshot.ClusterId, other.Id, other.Address, other.Tunnel!)).ToList();
+        var reaches = others.Where(other => withAll || networks.Any(network => snapshot.NodeEndpoint(other.Id, network.Id) is not null))
+            .SelectMany(other => other.Itself(way: 0))
+            .Concat(clusters.SelectMany(cluster => Across(cluster.Peer, cluster.Ways, node.NodeId, others)));
+        var keys = new[] { own.Active, own.Standby }.OfType<OwnKey>().ToList();
+        var ours = others.SelectMany(other => other.Tunnel.Keys()).Select(key => key.PublicKey).ToHashSet();
+        // A key is of one node: a peer that names one of this cluster's, or another peer's, gets nothing by it.
         var peers =
-            from other in snapshot.Nodes.Values.OrderBy(other => other.Id, StringComparer.Ordinal)
-            where other.Id != node.NodeId && (withAll || networks.Any(network => snapshot.NodeEndpoint(other.Id, network.Id) is not null))
-            from key in NodeTunnel.Of(other)?.Keys() ?? []
-            select new WireGuardPeer(key.PublicKey)
+            from reach in reaches
+            where (reach.Node.Cluster == snapshot.ClusterId || !ours.Contains(reach.Key.PublicKey))
+                && keys.All(key => key.Public.PublicKey != reach.Key.PublicKey)
+            group reach by reach.Key.PublicKey into same
+            let first = same.First()
+            select new WireGuardPeer(same.Key)
             {
-                Endpoint = new IPEndPoint(other.Tunnel!.Address ?? other.Address, key.Port),
-                AllowedIps = [new IPNetwork(TunnelAddresses.Of(snapshot.ClusterId, other.Id, key.Generation), 128)],
+                Endpoint = new IPEndPoint(first.Node.Tunnel.Address ?? first.Node.Address, first.Key.Port),
+                AllowedIps = [.. same.Where(reach => reach.Node == first.Node).Select(reach => reach.Allowed).Distinct()],
                 KeepaliveSeconds = KeepaliveSeconds,
             };
-        var keys = new[] { own.Active, own.Standby }.OfType<OwnKey>().ToList();
         return new TunnelConfig
         {
             Netns = ObjectNames.TunnelNetns(node.NodeId),
             Userspace = own.Userspace,
             Devices = keys.ConvertAll(Device),
-            Peers = own.IsOurs ? [.. peers.ExceptBy(keys.Select(key => key.Public.PublicKey), peer => peer.PublicKey)] : [],
+            Peers = own.IsOurs ? [.. peers] : [],
+            Prefix = TunnelAddresses.Prefix(snapshot.ClusterId),
+            Strangers = clusters.ConvertAll(cluster => (TunnelAddresses.Prefix(cluster.Peer.Id), PeerPlanner.PortOf(cluster.Peer))),
+            Forwards = clusters.Any(cluster => cluster.Ways.Any(way => way.Ours?.Id == node.NodeId)),
         };
 
         TunnelDevice Device(OwnKey key)
         {
-            var address = TunnelAddresses.Of(snapshot.ClusterId, node.NodeId, key.Public.Generation);
+            IPAddress Own(ushort way) => TunnelAddresses.Of(snapshot.ClusterId, node.NodeId, key.Public.Generation, way);
+            List<(IPNetwork, IPAddress Source)> routes =
+            [
+                (new IPNetwork(IPAddress.IPv6Any, 0), Own(0)),
+                .. from cluster in clusters
+                   from way in cluster.Ways
+                   select (TunnelAddresses.Prefix(cluster.Peer.Id, way.Number), Own(way.Number)),
+            ];
             return new TunnelDevice(ObjectNames.TunnelDevice(node.NodeId, key.Public.Generation), key.PrivateKey, key.Public.Port,
-                [address], key == own.Active ? [(new IPNetwork(IPAddress.IPv6Any, 0), address)] : []);
+                [.. routes.Select(route => route.Source).Distinct()], key == own.Active ? routes : []);
         }
+    }
+
+    /// <summary>Each of a peer's nodes directly, and for each way by gateways the next hop in both directions.</summary>
+    private static IEnumerable<Reach> Across(Peer peer, List<GatewayWay> ways, string self, List<Far> others)
+    {
+        var theirs = peer.Site.Nodes.Select(node => new Far(peer.Id, node.Id, node.Address, node.Tunnel)).ToList();
+        var reaches = theirs.SelectMany(node => node.Itself(way: 0)).ToList();
+        foreach (var way in ways)
+        {
+            var next = others.Find(other => other.Id == way.Ours?.Id) ?? theirs.Find(node => node.Id == way.Theirs?.Id);
+            reaches.AddRange(next is null
+                ? theirs.SelectMany(node => node.Itself(way.Number))
+                : [new Reach(next, next.Tunnel.Active, TunnelAddresses.Prefix(peer.Id, way.Number))]);
+            if (way.Ours?.Id == self)
+                reaches.AddRange(
+                    others.Where(other => peer.NodeNumbers.ContainsKey(other.Id)).SelectMany(other => other.Itself(way.Number)));
+        }
+        return reaches;
     }
 
     /// <summary>The plan before where it says the same: then the devices are not looked at.</summary>
     /// <param name="before">Of the same <see cref="NodeFacts"/>.</param>
     public static TunnelConfig? Unchanged(TunnelConfig? before, TunnelConfig? next) =>
-        before is not null && next is not null && before.Peers.Count == next.Peers.Count && before.Peers.Zip(next.Peers).All(pair =>
+        before is not null && next is not null && before.Forwards == next.Forwards && before.Strangers.SequenceEqual(next.Strangers)
+        && before.Peers.Count == next.Peers.Count && before.Peers.Zip(next.Peers).All(pair =>
             pair.First with { AllowedIps = pair.Second.AllowedIps } == pair.Second
             && pair.First.AllowedIps.SequenceEqual(pair.Second.AllowedIps))
             ? before
             : next;
+
+    /// <summary>Addresses that are reached by one key of a node.</summary>
+    private sealed record Reach(Far Node, TunnelKey Key, IPNetwork Allowed);
+
+    /// <summary>Another node, of this cluster or of a peer.</summary>
+    private sealed record Far(string Cluster, string Id, IPAddress Address, NodeTunnel Tunnel)
+    {
+        public IEnumerable<Reach> Itself(ushort way) =>
+            Tunnel.Keys().Select(key => new Reach(this, key, new IPNetwork(TunnelAddresses.Of(Cluster, Id, key.Generation, way), 128)));
+    }
 }

@@ -14,7 +14,7 @@ public static class VipPlanner
     /// <param name="last">The plan before and what it was made from. Networks and services that stay the same are the same objects, by
     /// which the balancers know what they need not look at.</param>
     public static VipConfig Plan(Snapshot snapshot, string nodeId, IReadOnlySet<string> suppressed, DateTimeOffset now,
-        (PlanBasis Basis, VipConfig Plan)? last = null)
+        (PlanBasis Basis, VipConfig Plan)? last = null, PeerWays? ways = null)
     {
         var basis = new PlanBasis(snapshot, suppressed);
         var containers = basis.ContainersOn(nodeId);
@@ -29,12 +29,12 @@ public static class VipPlanner
         {
             if (last?.Basis is not { } before || planned!.GetValueOrDefault(network.Id) is not { } old
                 || old.IngressOnly != (snapshot.NodeEndpoint(nodeId, network.Id) is null))
-                return PlanNetwork(basis, nodeId, network, containers[network.Id], now, _ => null);
+                return PlanNetwork(basis, nodeId, network, containers[network.Id], now, ways, _ => []);
             if (basis.IsSame(before, network) && !basis.DependsOnTime(network))
                 return old;
-            var services = old.Services.ToDictionary(service => service.Id);
-            var next = PlanNetwork(basis, nodeId, network, containers[network.Id], now,
-                service => basis.IsSame(before, service) ? services.GetValueOrDefault(service.Id) : null);
+            var services = old.Services.ToLookup(PeerPlanner.ServiceIdOf);
+            var next = PlanNetwork(basis, nodeId, network, containers[network.Id], now, ways,
+                service => basis.IsSame(before, service) ? services[service.Id] : []);
             return next with { Tasks = old.Tasks, Services = old.Services } == old && next.Tasks.SequenceEqual(old.Tasks)
                 && next.Services.SequenceEqual(old.Services, ReferenceEqualityComparer.Instance) ? old : next;
         }
@@ -91,9 +91,9 @@ public static class VipPlanner
             || next.RealServers.Any(server => !weights.TryGetValue(server.EndpointId, out var weight) || server.Weight > weight);
     }
 
-    /// <param name="planned">What a service was planned as from the same basis; null: it was not.</param>
+    /// <param name="planned">What a service was planned as from the same basis, with its exports; none: it was not.</param>
     private static VipNetwork PlanNetwork(PlanBasis basis, string nodeId, Network network, IEnumerable<Endpoint> containers,
-        DateTimeOffset now, Func<Service, VipService?> planned)
+        DateTimeOffset now, PeerWays? ways, Func<Service, IEnumerable<VipService>> planned)
     {
         var (snapshot, suppressed) = basis;
         var own = snapshot.NodeEndpoint(nodeId, network.Id);
@@ -129,18 +129,23 @@ public static class VipPlanner
                     // Without a VIP a service has published ports all the same, on the nodes with a real server.
                     .Where(service => own is null
                         ? LocalNetworks.IsPublished(snapshot, service)
-                        : service.EndpointMode == EndpointMode.Vip || service.Ports.Any(port => port.Published != 0))
+                        : service.EndpointMode == EndpointMode.Vip || service.Ports.Any(port => port.Published != 0)
+                            || service.Peering is not null)
                     .OrderBy(service => service.Id, StringComparer.Ordinal)
-                    .Select(Of),
+                    .SelectMany(Of),
             ],
         };
 
-        VipService Of(Service service)
+        IEnumerable<VipService> Of(Service service)
         {
-            if (planned(service) is { } known && known.Fronts.SequenceEqual(fronts[service.Id]))
+            if (planned(service) is var known && known.FirstOrDefault()?.Fronts.SequenceEqual(fronts[service.Id]) == true)
                 return known;
-            var fresh = PlanService(snapshot, nodeId, service, suppressed, now) with { Fronts = [.. fronts[service.Id]] };
-            return own is null ? OfIngressNodes(snapshot, fresh) : fresh;
+            var local = PlanService(snapshot, nodeId, service, suppressed, now);
+            var fresh =
+                PeerPlanner.WithRemotes(snapshot, service, local with { Fronts = [.. fronts[service.Id]] }, ways ?? PeerWays.Untried);
+            return own is null ? [OfIngressNodes(snapshot, fresh)]
+                : service.Peering is null ? [fresh]
+                : [fresh, .. PeerPlanner.Exports(snapshot, nodeId, service, local)];
         }
     }
 

@@ -36,7 +36,7 @@ public sealed partial class ClusterRegistry
         CheckHealthPort(template);
         var (vip4, vip6) = (WantedAddress("vip", request.Vip, 32), WantedAddress("vip6", request.Vip6, 128));
         CheckVip(request.EndpointMode, vip4, vip6);
-        var written = await WriteAsync(draft => PlanService(draft, template, request.Network, vip4, vip6), cancel);
+        var written = await WriteAsync(draft => PlanService(draft, template, request, vip4, vip6), cancel);
         Record(Kinds.Service, "create", name, by, written.Revision, Vips(written.Value));
         return written;
     }
@@ -78,11 +78,12 @@ public sealed partial class ClusterRegistry
         }
     }
 
-    private static Service PlanService(Draft draft, Service template, string networkReference, IPAddress? vip4, IPAddress? vip6)
+    private static Service PlanService(Draft draft, Service template, ServiceCreateRequest request, IPAddress? vip4, IPAddress? vip6)
     {
         if (draft.Snapshot.Services.TryGetValue(template.Id, out var existing))
             return existing;
-        var network = Resolve.Network(draft.Snapshot, networkReference);
+        var network = Resolve.Network(draft.Snapshot, request.Network);
+        template = PeeringRules.With(draft.Snapshot, network, template, request.Export, request.Import, request.Failover);
         CheckNames(draft.Snapshot, network, template);
         ServedNames.Check(draft, network, template, null);
         CheckPublished(draft.Snapshot, template);
@@ -131,6 +132,7 @@ public sealed partial class ClusterRegistry
             Backends = PlanBackends(before, request),
             Labels = request.Labels is null ? before.Labels : Names.UserLabels(request.Labels),
         };
+        after = PeeringRules.With(draft.Snapshot, network, after, request.Export, request.Import, request.Failover);
         CheckMode(after);
         CheckVip(after.EndpointMode, vip4, vip6);
         CheckHealthPort(after);

@@ -75,6 +75,8 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
 
     public void Put(Node node) => Put(Keys.Node(node.Id), node, OverlayNetJson.Default.Node);
 
+    public void Put(Peer peer) => Put(Keys.Peer(peer.Id), peer, OverlayNetJson.Default.Peer);
+
     public void Put(Network network) => Put(Keys.Network(network.Id), network, OverlayNetJson.Default.Network);
 
     public void Put(Service service) => Put(Keys.Service(service.Id), service, OverlayNetJson.Default.Service);

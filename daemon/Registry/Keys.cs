@@ -93,6 +93,17 @@ internal static class Keys
 
     public static string VipHolder(string set) => $"{Kinds.VipHolder}/{set}";
 
+    public static string Peer(string id) => $"{Kinds.Peer}/{id}";
+
+    /// <summary>What is shown to a peer. Only managers have it.</summary>
+    public static string PeerSecret(string id) => $"peer-secret/{id}";
+
+    /// <summary>Followed by the hash of a token's secret.</summary>
+    public const string PeerTokenPrefix = "peer-token/";
+
+    /// <summary>Written with each new peer, so that two at once cannot take one name or slot.</summary>
+    public const string Peers = "idx/peers";
+
     public static string VipName(string name) => $"idx/vip-name/{name}";
 
     /// <summary>One virtual router's number on one interface name, which stands for the segment.</summary>

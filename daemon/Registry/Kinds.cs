@@ -13,4 +13,7 @@ public static class Kinds
 
     /// <summary>Who holds a set of floating VIPs; its id is the set's.</summary>
     public const string VipHolder = "vip-holder";
+
+    /// <summary>Another cluster.</summary>
+    public const string Peer = "peer";
 }

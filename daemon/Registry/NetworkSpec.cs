@@ -21,7 +21,8 @@ internal sealed record NetworkSpec
     /// <summary>Where subnets are taken from when none is asked for.</summary>
     public static readonly IPNetwork AutomaticRange = IPNetwork.Parse("10.96.0.0/12");
 
-    private static readonly IPNetwork[] NotUsable =
+    /// <summary>Loopback, link-local, multicast and reserved ranges.</summary>
+    public static readonly IPNetwork[] NotUsable =
     [
         IPNetwork.Parse("0.0.0.0/8"), IPNetwork.Parse("127.0.0.0/8"), IPNetwork.Parse("169.254.0.0/16"),
         IPNetwork.Parse("224.0.0.0/3"), IPNetwork.Parse("::/8"), IPNetwork.Parse("fe80::/10"), IPNetwork.Parse("ff00::/8"),

@@ -82,6 +82,11 @@ internal static class NewCapabilities
                 .Select(network => $"network {network.Name}").Order(StringComparer.Ordinal),
             Stores = ["Network.encrypted"],
         },
+        new("Other data centres", "overlaynet peer rm NAME")
+        {
+            UsedBy = snapshot => snapshot.Peers.Values.Select(peer => $"peer {peer.Name}").Order(StringComparer.Ordinal),
+            Stores = ["Service.peering"],
+        },
     ];
 
     /// <summary>Stored fields in the form of <see cref="NewCapability.Stores"/>.</summary>

@@ -76,7 +76,7 @@ internal sealed class RegistryState
         VipAddresses.Clear();
         Waiting = [];
         var (nodes, networks, services, endpoints) = (new List<Node>(), new List<Network>(), new List<Service>(), new List<Endpoint>());
-        var (vips, holders) = (new List<FloatingVip>(), new List<VipHolder>());
+        var (vips, holders, peers) = (new List<FloatingVip>(), new List<VipHolder>(), new List<Peer>());
         Leases = LeaseTable.Empty with { Incarnation = identity.Incarnation, Revision = all.Revision };
         var cluster = new ClusterRecord();
         foreach (var item in all.Items)
@@ -96,6 +96,8 @@ internal sealed class RegistryState
                 vips.Add(change.Vip);
             if (change?.VipHolder is not null)
                 holders.Add(change.VipHolder);
+            if (change?.Peer is not null)
+                peers.Add(change.Peer);
         }
         if (cluster.Format > ClusterRecord.KnownFormat)
             throw new RegistryStoreException($"the registry has format {cluster.Format}, and this release knows up " +
@@ -113,6 +115,7 @@ internal sealed class RegistryState
             Endpoints = endpoints,
             Vips = vips,
             VipHolders = holders,
+            Peers = peers,
         });
     }
 
@@ -202,7 +205,7 @@ internal sealed class RegistryState
         if (slash < 0)
             return null;
         var kind = change.Key[..slash];
-        if (kind is not (Kinds.Node or Kinds.Network or Kinds.Service or Kinds.Endpoint or Kinds.Vip or Kinds.VipHolder))
+        if (kind is not (Kinds.Node or Kinds.Network or Kinds.Service or Kinds.Endpoint or Kinds.Vip or Kinds.VipHolder or Kinds.Peer))
             return null;
         if (change.Value is null)
             return new RegistryChange { DeletedKind = kind, DeletedId = change.Key[(slash + 1)..] };
@@ -214,6 +217,7 @@ internal sealed class RegistryState
             Kinds.Service => new RegistryChange { Service = JsonSerializer.Deserialize(value, OverlayNetJson.Default.Service) },
             Kinds.Vip => new RegistryChange { Vip = JsonSerializer.Deserialize(value, OverlayNetJson.Default.FloatingVip) },
             Kinds.VipHolder => new RegistryChange { VipHolder = JsonSerializer.Deserialize(value, OverlayNetJson.Default.VipHolder) },
+            Kinds.Peer => new RegistryChange { Peer = JsonSerializer.Deserialize(value, OverlayNetJson.Default.Peer) },
             _ => new RegistryChange { Endpoint = JsonSerializer.Deserialize(value, OverlayNetJson.Default.Endpoint) },
         };
     }

@@ -25,6 +25,7 @@ public sealed partial class Snapshot
             ExternalServers = from._externalServers.ToBuilder();
             Vips = from.Vips.ToBuilder();
             VipHolders = from.VipHolders.ToBuilder();
+            Peers = from.Peers.ToBuilder();
             ByName = from._byName.ToBuilder();
             ServiceEndpoints = new(from._serviceEndpoints);
             NetworkEndpoints = new(from._networkEndpoints);
@@ -51,6 +52,7 @@ public sealed partial class Snapshot
             ImmutableDictionary.CreateBuilder<string, IReadOnlyList<Endpoint>>();
         public ImmutableDictionary<string, FloatingVip>.Builder Vips { get; } = ImmutableDictionary.CreateBuilder<string, FloatingVip>();
         public ImmutableDictionary<string, VipHolder>.Builder VipHolders { get; } = ImmutableDictionary.CreateBuilder<string, VipHolder>();
+        public ImmutableDictionary<string, Peer>.Builder Peers { get; } = ImmutableDictionary.CreateBuilder<string, Peer>();
         public ImmutableDictionary<NameKey, Ids>.Builder ByName { get; } = ImmutableDictionary.CreateBuilder<NameKey, Ids>();
         public IndexBuilder ServiceEndpoints { get; } = new();
         public IndexBuilder NetworkEndpoints { get; } = new();
@@ -72,6 +74,8 @@ public sealed partial class Snapshot
                 Put(change.Vip);
             if (change.VipHolder is not null)
                 VipHolders[change.VipHolder.Set] = change.VipHolder;
+            if (change.Peer is not null)
+                Peers[change.Peer.Id] = change.Peer;
             if (change.DeletedId is not null)
                 Delete(change.DeletedKind, change.DeletedId);
         }
@@ -132,6 +136,9 @@ public sealed partial class Snapshot
             {
                 case Kinds.Vip when Vips.Remove(id, out var vip):
                     RemoveName(new NameKey(Kinds.Vip, "", vip.Name), id);
+                    break;
+                case Kinds.Peer:
+                    Peers.Remove(id);
                     break;
                 case Kinds.VipHolder:
                     VipHolders.Remove(id);

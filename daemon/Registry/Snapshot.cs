@@ -36,6 +36,7 @@ public sealed partial class Snapshot
         Endpoints = from.Endpoints.ToImmutable();
         Vips = from.Vips.ToImmutable();
         VipHolders = from.VipHolders.ToImmutable();
+        Peers = from.Peers.ToImmutable();
         _byName = from.ByName.ToImmutable();
         _furtherServers = from.FurtherServers.ToImmutable();
         _externalServers = from.ExternalServers.ToImmutable();
@@ -75,6 +76,11 @@ public sealed partial class Snapshot
     /// <summary>By lease set; absent: never held.</summary>
     public ImmutableDictionary<string, VipHolder> VipHolders { get; }
 
+    /// <summary>Other clusters by id.</summary>
+    public ImmutableDictionary<string, Peer> Peers { get; }
+
+    public Peer? PeerNamed(string name) => Peers.Values.FirstOrDefault(peer => peer.Name == name);
+
     public static Snapshot From(RegistrySnapshot contract)
     {
         var builder = new Builder
@@ -96,6 +102,8 @@ public sealed partial class Snapshot
             builder.Put(vip);
         foreach (var holder in contract.VipHolders)
             builder.VipHolders[holder.Set] = holder;
+        foreach (var peer in contract.Peers ?? [])
+            builder.Peers[peer.Id] = peer;
         return new Snapshot(builder);
     }
 
@@ -112,6 +120,7 @@ public sealed partial class Snapshot
         Endpoints = Ordered(Endpoints),
         Vips = Ordered(Vips),
         VipHolders = Ordered(VipHolders),
+        Peers = Peers.IsEmpty ? null : Ordered(Peers),
     };
 
     /// <summary>
@@ -236,7 +245,7 @@ public sealed partial class Snapshot
     /// </summary>
     public bool SharesNetwork(Snapshot other, string networkId) =>
         ClusterId == other.ClusterId
-        && ReferenceEquals(Nodes, other.Nodes)
+        && ReferenceEquals(Nodes, other.Nodes) && ReferenceEquals(Peers, other.Peers)
         && ReferenceEquals(Networks, other.Networks)
         && ReferenceEquals(_networkEndpoints.GetValueOrDefault(networkId, NoIds),
             other._networkEndpoints.GetValueOrDefault(networkId, NoIds))
@@ -245,7 +254,7 @@ public sealed partial class Snapshot
 
     /// <summary>The same for a service of this snapshot: itself, its real servers, and all nodes.</summary>
     public bool SharesService(Snapshot other, Service service) =>
-        ReferenceEquals(Nodes, other.Nodes)
+        ReferenceEquals(Nodes, other.Nodes) && ReferenceEquals(Peers, other.Peers)
         && (ReferenceEquals(Services, other.Services) || ReferenceEquals(service, other.Services.GetValueOrDefault(service.Id)))
         && ReferenceEquals(_serviceEndpoints.GetValueOrDefault(service.Id), other._serviceEndpoints.GetValueOrDefault(service.Id));
 

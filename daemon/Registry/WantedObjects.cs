@@ -61,6 +61,9 @@ internal static class WantedObjects
         StopOnClientAfter = Seconds(service.Disconnect?.StopOnClientAfterSeconds),
         PublishNotReady = service.PublishNotReady ? true : null,
         Backends = List(service.Backends.Select(backend => backend.Spec())),
+        Export = service.Peering is { ExportedTo: [_, ..] to } ? string.Join(',', to) : null,
+        Import = PeeringRules.ImportOf(service),
+        Failover = PeeringRules.FailoverOf(service),
         Labels = Labels(service.Labels),
     };
 
@@ -126,6 +129,9 @@ internal static class WantedObjects
         Health = wanted.Health ?? ["none"],
         PublishNotReady = wanted.PublishNotReady ?? false,
         Backends = wanted.Backends ?? [],
+        Export = wanted.Export ?? "",
+        Import = wanted.Import ?? "",
+        Failover = wanted.Failover ?? "",
         LostAfter = wanted.LostAfter ?? "0",
         OnReturn = wanted.OnReturn ?? default(OnReturn),
         StopOnClientAfter = wanted.StopOnClientAfter ?? "0",

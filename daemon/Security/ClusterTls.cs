@@ -73,8 +73,8 @@ public static class ClusterTls
     }
 
     /// <summary>For a node that has no certificate yet but knows the CA: talks to managers of that CA only.</summary>
-    public static SocketsHttpHandler CreateHandler(X509Certificate2 authority) => Handler((certificate) =>
-        MemberOf(certificate, [authority]) is { Role: NodeRole.Manager });
+    public static SocketsHttpHandler CreateHandler(params IReadOnlyList<X509Certificate2> authorities) => Handler((certificate) =>
+        MemberOf(certificate, authorities) is { Role: NodeRole.Manager });
 
     /// <summary>For fetching the CA's certificate, which is public and checked by its fingerprint: nothing secret may be sent.</summary>
     public static SocketsHttpHandler CreateUnverifiedHandler() => Handler(_ => true);

@@ -181,6 +181,13 @@ internal sealed unsafe partial class QueryProcessor
             return true;
         }
 
+        // service.network.dc.domain of another data centre: the network that imports it has the whole name.
+        foreach (var network in domainLabel >= 3 ? scope.Views : [])
+        {
+            if (TryAnswer(ref query, network, name, query.NameLength - 1, domainAt, "imported name"))
+                return true;
+        }
+
         if (last == 0 && LabelIs(ref query, name, 0, end, "\u0002ns"u8))
             return NameServer(ref query, view, domainAt);
         if (view.Delegations is { } delegations && delegations.Covers(query.Name))

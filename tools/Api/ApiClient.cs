@@ -28,7 +28,8 @@ internal sealed class ApiClient : IDisposable
     private TimeSpan _patience;
     private bool _saidStale;
 
-    public ApiClient(string socket, TimeSpan? timeout = null)
+    /// <param name="dc">The peer that requests are for; null: this cluster.</param>
+    public ApiClient(string socket, TimeSpan? timeout = null, string? dc = null)
     {
         _socket = socket;
         _patience = timeout ?? Timeout;
@@ -37,6 +38,8 @@ internal sealed class ApiClient : IDisposable
             BaseAddress = new Uri("http://overlaynet"),
             Timeout = System.Threading.Timeout.InfiniteTimeSpan,
         };
+        if (dc is not null)
+            _http.DefaultRequestHeaders.Add(Protocol.DcHeader, Uri.EscapeDataString(dc));
         _http.DefaultRequestHeaders.Add(Protocol.Header, Protocol.Version.ToString(System.Globalization.CultureInfo.InvariantCulture));
     }
 

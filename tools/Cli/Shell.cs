@@ -26,7 +26,19 @@ internal sealed class Shell
         Recursive = true,
     };
 
-    public ApiClient Connect(ParseResult parsed) => new(parsed.GetValue(Socket)!);
+    private Option<string?> Dc { get; } = new("--dc") { Description = "In that peer; reads: or all", HelpName = "NAME", Recursive = true };
+
+    /// <summary>Gives all verbs of a noun <c>--dc</c>.</summary>
+    public Command AcrossDataCentres(Command noun)
+    {
+        noun.Options.Add(Dc);
+        return noun;
+    }
+
+    public ApiClient Connect(ParseResult parsed) => parsed.GetValue(Dc) is var dc && dc is not (DataCentres.All or "")
+        ? new(parsed.GetValue(Socket)!, dc: dc)
+        : throw new CommandFailure(ExitCodes.BadInput, $"--dc '{dc}': this command is for one data centre",
+            "name one of 'overlaynet peer ls'");
 
     public bool WantsJson(ParseResult parsed) => parsed.GetValue(Json);
 
@@ -34,6 +46,8 @@ internal sealed class Shell
     public void Action(Command command, Func<ParseResult, ApiClient, CancellationToken, Task> action) =>
         command.SetAction(async (parsed, cancellation) =>
         {
+            if (parsed.GetValue(Dc) == DataCentres.All && DataCentres.IsRead(command))
+                return await DataCentres.ReadAllAsync(parsed, parsed.GetValue(Socket)!, WantsJson(parsed), action, cancellation);
             using var api = Connect(parsed);
             await action(parsed, api, cancellation);
             return ExitCodes.Ok;

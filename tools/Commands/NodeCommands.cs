@@ -16,11 +16,32 @@ internal static class NodeCommands
         Availability(shell, "drain", NodeAvailability.Drain, "Take no new work on a node and drain what runs there"),
         Availability(shell, "pause", NodeAvailability.Pause, "Take no new work on a node; what runs there goes on"),
         Availability(shell, "activate", NodeAvailability.Active, "Take work on a node again"),
+        Label(shell),
         Role(shell, "promote", "Make workers managers: they get a share in the registry"),
         Role(shell, "demote", "Make managers workers, as far as a majority is left"),
         Objects.Remove(shell, "node", "/v1/nodes", "Remove a node that will not come back, and its endpoints", "node rm node3",
             force: "Also while its daemon runs or it has endpoints"),
     };
+
+    private static CliCommand Label(Shell shell)
+    {
+        var reference = Objects.Reference("NODE", "node", "/v1/nodes", shell);
+        var (add, remove) = (Inputs.Labels("--label-add", "Any number"), Inputs.Texts("--label-rm", "Any number", "KEY"));
+        var command = new CliCommand("update", "Change a node's labels", "node update --label-add zone=a node2") { add, remove, reference };
+        shell.Action(command, async (parsed, api, cancellation) =>
+        {
+            var path = $"/v1/nodes/{Text.Escape(parsed.GetValue(reference)!)}";
+            var labels = (await api.GetAsync(path, OverlayNetJson.Default.Node, cancellation)).Labels.ToDictionary();
+            if (parsed.GetValue(remove)?.FirstOrDefault(key => !labels.Remove(key)) is { } unknown)
+                throw new CommandFailure(ExitCodes.BadInput, $"--label-rm '{unknown}': there is no such label",
+                    "see 'overlaynet node inspect'");
+            foreach (var (key, value) in Inputs.LabelsOf(parsed.GetValue(add)) ?? [])
+                labels[key] = value;
+            var body = await api.PatchAsync(path, new() { Labels = labels }, OverlayNetJson.Default.NodeUpdateRequest, cancellation);
+            shell.WriteId(parsed, body, OverlayNetJson.Default.Node, node => node.Name);
+        });
+        return command;
+    }
 
     private static CliCommand List(Shell shell)
     {

@@ -22,6 +22,8 @@ internal static class ServiceCommands
         Objects.Remove(shell, "service", ListPath, "Remove services", "service rm web", Network(shell),
             force: "Also with endpoints, which stay attached without a service"),
         Backends(shell),
+        PeerCommands.Export(shell, Network(shell)),
+        PeerCommands.Import(shell),
         CollectGarbage(shell),
     };
 
@@ -96,6 +98,9 @@ internal static class ServiceCommands
             StopOnClientAfter = parsed.GetValue(settings.StopOnClientAfter),
             PublishNotReady = parsed.GetValue(settings.NotReady),
             Backends = Given(parsed, settings.Backends),
+            Export = parsed.GetValue(settings.Export),
+            Import = parsed.GetValue(settings.Import),
+            Failover = parsed.GetValue(settings.Failover),
             Labels = Inputs.LabelsOf(parsed.GetValue(settings.Labels)),
         }, OverlayNetJson.Default.ServiceCreateRequest, OverlayNetJson.Default.Service, service => service.Id);
         return command;
@@ -139,6 +144,9 @@ internal static class ServiceCommands
                 Backends = Given(parsed, settings.Backends) is [""] ? [] : Given(parsed, settings.Backends),
                 AddBackends = Given(parsed, add),
                 RemoveBackends = Given(parsed, remove),
+                Export = parsed.GetValue(settings.Export),
+                Import = parsed.GetValue(settings.Import),
+                Failover = parsed.GetValue(settings.Failover),
                 Labels = Inputs.LabelsOf(parsed.GetValue(settings.Labels)),
             }, OverlayNetJson.Default.ServiceUpdateRequest, cancellation);
             shell.WriteId(parsed, body, OverlayNetJson.Default.Service, service => service.Id);
@@ -175,6 +183,8 @@ internal static class ServiceCommands
                     service.Backends.SelectMany(
                         backend => backend.Servers.Select(
                             server => backend.DrainingSinceUnixMs == 0 ? server.State : EndpointState.Draining))).ToList();
+                members.AddRange((service.Peering?.ImportedServers() ?? [])
+                    .Select(server => server.Weight > 0 ? EndpointState.Healthy : EndpointState.Draining));
                 list.Add(
                     service.Id, service.Name, networks.GetValueOrDefault(service.NetworkId, service.NetworkId),
                     Text.Word(service.EndpointMode), Text.Or(Text.Join(service.Vip4, service.Vip6)),
@@ -238,6 +248,10 @@ internal static class ServiceCommands
         public Option<bool?> NotReady { get; } = new(
             "--publish-not-ready")
         { Description = "tasks.NAME also lists endpoints that are starting or fail their checks" };
+        public Option<string?> Export { get; } = Inputs.Text("--export", "As 'service export'", "PEERS");
+        public Option<string?> Import { get; } = Inputs.Text("--import", "As 'service import'", "PEER:NETWORK/SERVICE");
+        public Option<string?> Failover { get; } =
+            Inputs.Text("--failover", "Where it goes on while nothing here serves; '' for nowhere", "PEERS|nearest");
         public Option<string[]> Backends { get; } = Inputs.Texts(
             "--backend", "Machine outside the cluster as a backend, by address or DNS name, any number", "HOST[:PORT][,weight=N]");
         public Option<string[]> Labels { get; } = Inputs.Labels();
@@ -245,7 +259,7 @@ internal static class ServiceCommands
         public void AddTo(Command command)
         {
             foreach (var option in new Option[] { Vip, Vip6, Publish, Ports, Mode, Aliases, Scheduler, Affinity, Balancer, Drain, SlowStart,
-                Policy, LostAfter, OnReturn, StopOnClientAfter, NotReady, Backends, Labels })
+                Policy, LostAfter, OnReturn, StopOnClientAfter, NotReady, Backends, Export, Import, Failover, Labels })
                 command.Options.Add(option);
             Health.AddTo(command);
         }

@@ -142,7 +142,11 @@ internal sealed class TraceRun(NodeView node, Func<string, string, string, Task<
                 (port, udp) = (service.Ports[0].Port, service.Ports[0].Protocol == PortProtocol.Udp);
             var path = node.Status?.BalancerOf(service, network.Name);
             using var around = NamedNamespaces.OpenPinned(netns);
-            hops.Add(TraceWalk.Balancer(destination, BalancerReading.Of(client, around, network, destination, path), path));
+            if (TraceWalk.IsServedElsewhere(destination))
+                hops.AddRange(service.Peering!.Remotes.Select(remote =>
+                    TraceWalk.Peer(remote, node.Status?.Parts.FirstOrDefault(part => part.Name == $"peer {remote.Peer}"))));
+            else
+                hops.Add(TraceWalk.Balancer(destination, BalancerReading.Of(client, around, network, destination, path), path));
         }
         var fired = probe ? new ProbeShot(Points(endpoint, network, netns, destination, host)).Fire(client, source, address, port, udp,
             Names(destination)) : null;

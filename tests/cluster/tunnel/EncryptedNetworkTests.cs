@@ -25,7 +25,8 @@ public sealed class EncryptedNetworkTests(ITestOutputHelper output)
 
         Assert.Contains("key 2, 1 of 1 peers", world.Manager.Cli("status").Output, StringComparison.Ordinal);
         Assert.Contains("the old key is gone", world.Manager.Cli("events").Output, StringComparison.Ordinal);
-        Wait.Until("doctor finds no error", () => Findings(world.Manager).All(check => check == "tunnel.userspace"),
+        // This cluster has no upstream name server.
+        Wait.Until("doctor finds no fault", () => Findings(world.Manager).All(check => check is "tunnel.userspace" or "dns.upstream"),
             seen: () => world.Manager.TryCli("doctor").Output);
         Assert.Contains("inside WireGuard", world.Manager.TryCli("trace", "--json", "client", "web").Output, StringComparison.Ordinal);
         world.Send();

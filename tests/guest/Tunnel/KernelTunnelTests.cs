@@ -1,3 +1,4 @@
+using OverlayNet.ClusterTests.Federation;
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.ClusterTests.Tunnel;
 using Xunit.Abstractions;
@@ -20,5 +21,15 @@ public sealed class KernelTunnelTests(ITestOutputHelper output)
         Assert.EndsWith($"{report["peers"]![0]!["publicKey"]}\t[2001:db8:2::2]:7374",
             Commands.In(EncryptedCluster.TunnelOf(world.Manager), "wg", "show", "all", "endpoints").Text, StringComparison.Ordinal);
         Assert.Equal("[2001:db8:2::2]:7374", (string?)report["peers"]![0]!["endpoint"]);
+    }
+
+    [Fact]
+    [Trait("Category", "Soak")]
+    public void Three_sites_share_services_and_sink_alone_by_the_kernels_tunnel()
+    {
+        using var sites = new Sites(2, 2, 3);
+        Drills.Traffic(sites);
+        Drills.LossOfASite(sites);
+        Drills.Removal(sites);
     }
 }

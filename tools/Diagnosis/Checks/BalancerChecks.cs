@@ -18,7 +18,9 @@ internal static class BalancerChecks
         foreach (var network in input.Networks)
         {
             var services = input.Node.Snapshot.Services.Where(
-                service => service.NetworkId == network.Network.Id && service.EndpointMode == EndpointMode.Vip).ToList();
+                service => service.NetworkId == network.Network.Id && service.EndpointMode == EndpointMode.Vip
+                    // Servers in other data centres depend on this node's ways there: the daemon compares those itself.
+                    && service.Peering is not { Remotes.Count: > 0 }).ToList();
             foreach (var (endpoint, reading) in network.Local.Where(local => local.Reading is not null))
             {
                 using var netns = NamespaceReading.Open(endpoint.Netns);

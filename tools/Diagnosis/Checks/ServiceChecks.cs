@@ -93,7 +93,8 @@ internal static class ServiceChecks
                         $"{endpoint.Name}{(endpoint.Kind == EndpointKind.External ? "" : $" on {snapshot.Nodes.FirstOrDefault(node => node.Id == endpoint.NodeId)?.Name ?? "?"}")}: {Text.Word(endpoint.StateFor(service.Id))}"));
             var remedy = $"'overlaynet service backends {service.Name}' says what each check found; start the servers, or correct the " +
                 $"check ('overlaynet service update')";
-            if (failed.Count == members.Count)
+            var goesOn = service.Peering?.Remotes.Any(remote => !remote.Panic && remote.Servers.Any(server => server.Weight > 0)) == true;
+            if (failed.Count == members.Count && !goesOn)
                 yield return Diagnosed.Error("service.down", service.Name,
                     $"service {service.Name} is down for " +
                         $"everybody{since}: {(members.Count == 1 ? "its only backend fails its check" : $"all {Text.Number(members.Count)} backends fail their check")}", names, remedy);

@@ -106,6 +106,17 @@ internal static class TraceWalk
         return Fine("name", name, $"{record} {(answers.Length > 0 ? answers : message.Rcode)} in {took}{(why is null ? "" : $": {why}")}");
     }
 
+    public static bool IsServedElsewhere(TraceDestination destination) =>
+        destination is { Service.Peering.Remotes.Count: > 0, Backends.Count: 0 };
+
+    /// <param name="part">What the daemon says of the peer; null: it cannot be asked.</param>
+    public static TraceHop Peer(RemoteService remote, PartStatus? part) => (remote.Servers.Count(server => server.Weight > 0), part) switch
+    {
+        (_, { Ok: false }) => Fault("peer", remote.Peer, part.LastError ?? "", null, "overlaynet doctor"),
+        (0, _) => Fault("peer", remote.Peer, $"it offers no backend of {remote.Export}", null, $"overlaynet doctor, in {remote.Peer}"),
+        var (nodes, _) => Fine("peer", remote.Peer, $"{remote.Export} on {Text.Number(nodes)} nodes there, through WireGuard"),
+    };
+
     public static TraceHop Target(TraceDestination destination, int port)
     {
         if (destination.Service is { } service)
@@ -114,6 +125,8 @@ internal static class TraceWalk
                 return Fault("target", service.Name, $"the service has no port {Text.Number(port)}",
                     $"ports {string.Join(", ", service.Ports.Select(known => Text.Number(known.Port)))}",
                     $"overlaynet service update --port {Text.Number(port)} {service.Name}, or ask one of its ports");
+            if (IsServedElsewhere(destination))
+                return Fine("target", service.Name, $"{destination.Address} is its VIP, which leads to another data centre");
             return destination.Backends.Count > 0
                 ? Fine("target", service.Name, $"{destination.Address} is its VIP, {Text.Number(destination.Backends.Count)} backends")
                 : Fault("target", service.Name, "no backend gets connections", null,

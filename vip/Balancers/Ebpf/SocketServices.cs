@@ -248,9 +248,9 @@ internal sealed class SocketServices
             {
                 _unclaimedBackends.Remove(backend);
                 // After a restart its drain goes on where it was: the deadline is in the tables.
-                if (write && real.Weight <= 0 && record.Deadline != 0 && record.Flags == wanted.Flags)
+                if (write && real.Drains && record.Deadline != 0 && record.Flags == wanted.Flags)
                     _draining.TryAdd(backend, new Departed(backend, network.Id, service.Id, real.EndpointId));
-                if (record.Flags == wanted.Flags && (record.Deadline != 0) == (real.Weight <= 0) && record.Service == index)
+                if (record.Flags == wanted.Flags && (record.Deadline != 0) == real.Drains && record.Service == index)
                     return backend;
                 said?.Add(Change(network.Name, $"service {service.Name}: real " +
                     $"server {real.EndpointId} {(real.Weight > 0 ? "takes" : "takes no")} new connections"));
@@ -259,7 +259,7 @@ internal sealed class SocketServices
                     record.Service = index;
                     record.Flags = wanted.Flags;
                     _departed.Remove(backend);
-                    Drain(ref record, new Departed(backend, network.Id, service.Id, real.EndpointId), real.Weight, service.DrainSeconds);
+                    Drain(ref record, new Departed(backend, network.Id, service.Id, real.EndpointId), real.Drains, service.DrainSeconds);
                 }
                 return backend;
             }
@@ -275,16 +275,16 @@ internal sealed class SocketServices
         backend = (uint)Take(_backendIndices, 1);
         wanted.Generation = NextGeneration();
         Maps.Counters[(int)backend] = default;
-        Drain(ref wanted, new Departed(backend, network.Id, service.Id, real.EndpointId), real.Weight, service.DrainSeconds);
+        Drain(ref wanted, new Departed(backend, network.Id, service.Id, real.EndpointId), real.Drains, service.DrainSeconds);
         Maps.Backends[(int)backend] = wanted;
         _backendByIdentity[identity] = backend;
         return backend;
     }
 
     /// <summary>At weight 0 its connections have until the deadline; one that drained already keeps it.</summary>
-    private void Drain(ref BackendRecord record, Departed real, int weight, int seconds)
+    private void Drain(ref BackendRecord record, Departed real, bool drains, int seconds)
     {
-        if (weight > 0)
+        if (!drains)
         {
             record.Deadline = 0;
             _draining.Remove(real.Backend);

@@ -37,7 +37,7 @@ public sealed class IpvsBalancer(TimeProvider time) : IBalancer
     }
 
     public string? Refuses(VipService service) =>
-        service.RealServers.Any(server => server.External) ? "external backends cannot answer as the VIP"
+        service.ReachesOutside || service.RealServers.Any(server => server.External) ? "external backends cannot answer as the VIP"
         : Schedulers.Contains(service.Scheduler) ? null
         : $"scheduler '{service.Scheduler}' is not one of {string.Join(", ", Schedulers)}";
 

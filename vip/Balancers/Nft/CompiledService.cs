@@ -37,6 +37,10 @@ internal sealed class CompiledService
     /// <summary>Addresses of those that get new connections.</summary>
     internal IPAddress[] Servers { get; }
 
+    /// <summary>Addresses of those whose flows have no deadline.</summary>
+    internal IEnumerable<IPAddress> Kept => Source.RealServers.Where(server => !server.Drains)
+        .Select(server => Vip.AddressFamily == AddressFamily.InterNetwork ? server.Address4 : server.Address6).OfType<IPAddress>();
+
     /// <returns>Null when the service has no address of that family.</returns>
     internal static CompiledService? Compile(VipService service, NfFamily family)
     {

@@ -211,7 +211,7 @@ public sealed class NftBalancer : IBalancer
                     continue;
                 var service = network.Services.FirstOrDefault(service => service.Addresses.Contains(pair.Vip));
                 if (service is not null && !service.RealServers.Any(
-                    server => server.Weight > 0 && (pair.Server.Equals(server.Address4) || pair.Server.Equals(server.Address6))))
+                    server => !server.Drains && (pair.Server.Equals(server.Address4) || pair.Server.Equals(server.Address6))))
                     _flows.Begin(network.Id, pair.Vip, pair.Server, service.DrainSeconds);
             }
         }

@@ -167,10 +167,10 @@ internal sealed class NftImage(NfFamily family, int vni, byte? published = null)
         }
         if (before is not null)
         {
-            var left = after is not null && after.Vip.Equals(before.Vip) ? after.Servers : [];
-            foreach (var server in before.Servers.Except(left))
+            var left = after is not null && after.Vip.Equals(before.Vip) ? after.Kept : [];
+            foreach (var server in before.Kept.Except(left))
                 delta.Gone.Add((before.Vip, server, (after ?? before).Source));
-            foreach (var server in left.Except(before.Servers))
+            foreach (var server in left.Except(before.Kept))
                 delta.Back.Add((before.Vip, server));
         }
         Describe(before, after, said);

@@ -1,0 +1,135 @@
+using System.Collections.Immutable;
+using System.Net;
+using System.Net.Sockets;
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Planners;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Sync;
+using OverlayNet.Kernel;
+using OverlayNet.Kernel.Loops;
+
+namespace OverlayNet.Daemon.Agent;
+
+/// <summary>
+/// Finds this node's way to each node of other data centres by echoes through the tunnel. Their kernels answer, so a way that works is
+/// used whatever their daemons and managers do. Silence is counted in rounds: a prober that got no processor has missed nothing.
+/// </summary>
+internal sealed class PeerProber(string nodeId, SnapshotFollower follower, Action changed, EventLogger events, TimeProvider time)
+{
+    private const int MostMissed = 4, ReceiveBufferBytes = 4 << 20;
+    private const byte EchoRequest = 128, EchoReply = 129;
+    private static readonly TimeSpan Round = TimeSpan.FromMilliseconds(500);
+    private Dictionary<(string Peer, string Node, ushort Way), Target> _targets = [];
+
+    /// <summary>A new object only when something is different.</summary>
+    public PeerWays Ways { get; private set; } = PeerWays.Untried;
+
+    public Task RunAsync(CancellationToken cancellation) => Supervisor.LoopAsync("ways to data centres", async stop =>
+    {
+        while (true)
+        {
+            var change = follower.Changed;
+            if (PeerWays.PeersOf(follower.Current, nodeId).Count == 0)
+                await change.WaitAsync(stop);
+            else if (TunnelIdentity() is { } tunnel)
+                await ProbeAsync(tunnel, stop);
+            else
+                await Task.Delay(Round / 5, time, stop);
+        }
+    }, cancellation, time);
+
+    private (ulong, long)? TunnelIdentity() => ObjectNames.TunnelNetns(nodeId) is var name && NamedNamespaces.Exists(name)
+        ? NetworkNamespace.Status(NamedNamespaces.PathOf(name))
+        : null;
+
+    /// <summary>For as long as the namespace is the same: the socket would keep a removed one alive.</summary>
+    private async Task ProbeAsync((ulong, long) tunnel, CancellationToken stop)
+    {
+        using var netns = NamedNamespaces.OpenPinned(ObjectNames.TunnelNetns(nodeId));
+        using var socket = netns.Run(() => new Socket(AddressFamily.InterNetworkV6, SocketType.Raw, ProtocolType.IcmpV6));
+        (socket.Blocking, socket.ReceiveBufferSize) = (false, ReceiveBufferBytes);
+        while (TunnelIdentity() == tunnel && follower.Current is var snapshot && PeerWays.PeersOf(snapshot, nodeId) is [_, ..] peers)
+        {
+            _targets = (
+                from peer in peers
+                from way in PeerWays.ByGateways(snapshot, peer).Select(way => way.Number).Prepend((ushort)0)
+                from node in peer.Site.Nodes
+                let key = (peer.Id, node.Id, way)
+                select (key, (_targets.GetValueOrDefault(key) ?? new Target(peer, node, way)) with { Peer = peer, Node = node }))
+                .ToDictionary();
+            await RoundAsync(socket, stop);
+            Choose(snapshot.Revision);
+        }
+    }
+
+    private async Task RoundAsync(Socket socket, CancellationToken stop)
+    {
+        var byAddress = _targets.Values.ToLookup(
+            target => TunnelAddresses.Of(target.Peer.Id, target.Node.Id, target.Node.Tunnel.Active.Generation, target.Way));
+        foreach (var target in _targets.Values)
+            target.Missed = Math.Min(target.Missed + 1, MostMissed);
+        foreach (var address in byAddress.Select(group => group.Key))
+        {
+            try
+            {
+                // The kernel fills in the checksum. The payload is the time, which comes back.
+                socket.SendTo([EchoRequest, 0, 0, 0, 0, 0, 0, 0, .. BitConverter.GetBytes(time.GetTimestamp())],
+                    new IPEndPoint(address, 0));
+            }
+            catch (SocketException)
+            {
+                // No device, route or key for it at the moment: an echo that is missed.
+            }
+        }
+        var (reply, anybody) = (new byte[64], new IPEndPoint(IPAddress.IPv6Any, 0));
+        using var over = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        over.CancelAfter(Round);
+        try
+        {
+            while (true)
+            {
+                var from = (IPEndPoint)(await socket.ReceiveFromAsync(reply, anybody, over.Token)).RemoteEndPoint;
+                foreach (var target in reply[0] == EchoReply ? byAddress[from.Address] : [])
+                    target.Answered(time.GetElapsedTime(BitConverter.ToInt64(reply, 8)).TotalMilliseconds);
+            }
+        }
+        catch (OperationCanceledException) when (!stop.IsCancellationRequested)
+        {
+            // The round is over.
+        }
+    }
+
+    private void Choose(long revision)
+    {
+        // Direct where that answers. Senders spread over the gateways, each in an order of its own.
+        var best = _targets.Values.GroupBy(target => (target.Peer.Id, target.Node.Id)).ToDictionary(node => node.Key, node => node
+            .OrderBy(target => (target.IsSilent, target.RoundTripMs is null, target.Way != 0, HashCode.Combine(node.Key, target.Way)))
+            .First());
+        var chosen = best.ToImmutableDictionary(entry => entry.Key, entry => entry.Value.IsSilent ? null : (ushort?)entry.Value.Way);
+        // A peer overtakes the one before it only by a clear margin, or jitter would move the traffic to and fro.
+        var nearest = best.Values.Where(target => target is { IsSilent: false, RoundTripMs: not null }).GroupBy(target => target.Peer.Name)
+            .OrderBy(peer => (peer.Min(target => target.RoundTripMs) + 10)
+                * Math.Pow(1.2, Ways.ByDistance.TakeWhile(n => n != peer.Key).Count()))
+            .Select(peer => peer.Key).ToImmutableList();
+        var different = best.Where(entry => chosen[entry.Key] != Ways.To(entry.Value.Peer, entry.Value.Node)).ToList();
+        if (different.Count == 0 && nearest.SequenceEqual(Ways.ByDistance))
+            return;
+        Ways = new PeerWays(chosen, nearest);
+        changed();
+        foreach (var (key, target) in different)
+            events(Kinds.Peer, "way", target.Peer.Name, $"to {target.Node.Name}: {PeerWays.Word(chosen[key])}", revision);
+    }
+
+    private sealed record Target(Peer Peer, PeerNode Node, ushort Way)
+    {
+        /// <summary>Rounds since the last answer. One that has never answered gets less credit.</summary>
+        public int Missed { get; set; } = MostMissed / 2;
+
+        public bool IsSilent => Missed >= MostMissed;
+
+        /// <summary>Follows a shorter time at once and a longer one slowly: queues only ever add to the distance.</summary>
+        public double? RoundTripMs { get; private set; }
+
+        public void Answered(double ms) => (Missed, RoundTripMs) = (0, Math.Clamp(ms, 0, (RoundTripMs * 1.1) + 0.1 ?? double.MaxValue));
+    }
+}

@@ -1,0 +1,141 @@
+using System.Net;
+using System.Text.Json.Serialization;
+
+namespace OverlayNet.Contracts;
+
+/// <summary>Another cluster that this one is joined with.</summary>
+public sealed record Peer
+{
+    /// <summary>A node with this label set to <c>true</c> forwards for nodes that do not reach each other.</summary>
+    public const string GatewayLabel = "overlaynet.gateway";
+
+    /// <summary>Its cluster's id.</summary>
+    public required string Id { get; init; }
+
+    /// <summary>This cluster's own word for it.</summary>
+    public required string Name { get; init; }
+
+    /// <summary>What it may do here by <c>--dc</c>: none, read or manage.</summary>
+    public required string Allow { get; init; }
+
+    /// <summary>The same on both sides: it chooses the addresses and the VXLAN port between the two.</summary>
+    public int Slot { get; init; }
+
+    /// <summary>This side made the token, and has the lower half of the slot's addresses.</summary>
+    public bool Invited { get; init; }
+
+    /// <summary>SHA-256 of the secret that its managers show.</summary>
+    public required string SecretHash { get; init; }
+
+    /// <summary>What it said of itself last.</summary>
+    public required PeerSite Site { get; init; }
+
+    /// <summary>Numbers of this cluster's nodes that take part, by id. Addresses are made of them.</summary>
+    public IReadOnlyDictionary<string, int> NodeNumbers { get; set; } = new Dictionary<string, int>();
+
+    /// <summary>The same of the services that are exported to it, and of the networks that export or import.</summary>
+    public IReadOnlyDictionary<string, int> Numbers { get; set; } = new Dictionary<string, int>();
+
+    /// <summary>Null while its managers are heard.</summary>
+    public PeerSilence? Silence { get; init; }
+
+    /// <summary>Fields of a later release.</summary>
+    [JsonExtensionData]
+    public UnreadFields? Unread { get; set; }
+}
+
+public sealed record PeerSilence(long SinceUnixMs, string Reason);
+
+/// <summary>What a cluster tells a peer of itself that seldom changes.</summary>
+/// <param name="Authorities">Its CAs, in PEM.</param>
+/// <param name="Managers">HOST:PORT.</param>
+public sealed record PeerSite(string Authorities, IReadOnlyList<string> Managers, IReadOnlyList<PeerNode> Nodes,
+    IReadOnlyList<PeerExport> Exports);
+
+/// <param name="Networks">Those on it that export or import.</param>
+public sealed record PeerNode(string Id, string Name, int Number, IPAddress Address, NodeTunnel Tunnel, bool Gateway,
+    IReadOnlyList<PeerNetwork> Networks);
+
+public sealed record PeerNetwork(int Number, int Vni);
+
+/// <param name="Name">NETWORK/SERVICE.</param>
+/// <param name="Ports">As <c>--port</c> takes them.</param>
+public sealed record PeerExport(string Name, int Number, int Vni, bool Ip4, bool Ip6, IReadOnlyList<string> Ports);
+
+/// <summary>One node's endpoints of an exported service, as one real server.</summary>
+/// <param name="Node">Its number.</param>
+/// <param name="Weight">The sum of theirs.</param>
+public sealed record PeerServer(int Node, int Weight);
+
+/// <summary>A peer's service that one of ours leads to.</summary>
+/// <param name="Peer">By name.</param>
+/// <param name="Export">NETWORK/SERVICE.</param>
+/// <param name="Servers">As last heard.</param>
+/// <param name="Panic">They fail their checks, and are used only for want of anything else.</param>
+public sealed record RemoteService(string Peer, string Export, IReadOnlyList<PeerServer> Servers, bool Panic = false);
+
+/// <summary>What a service has to do with other data centres.</summary>
+public sealed record ServicePeering
+{
+    /// <summary>Names of the peers that may use it.</summary>
+    public IReadOnlyList<string> ExportedTo { get; set; } = [];
+
+    /// <summary>Where it goes on while nothing here serves, the first that does.</summary>
+    public IReadOnlyList<RemoteService> Remotes { get; set; } = [];
+
+    /// <summary>It stands for its one remote service, and has that one's full name.</summary>
+    public bool Imported { get; init; }
+
+    /// <summary>Each node orders the remotes by round-trip time.</summary>
+    public bool Nearest { get; init; }
+
+    /// <summary>What lists count as the backends of an import.</summary>
+    public IReadOnlyList<PeerServer> ImportedServers() => Imported ? Remotes[0].Servers : [];
+
+    /// <summary>Fields of a later release.</summary>
+    [JsonExtensionData]
+    public UnreadFields? Unread { get; set; }
+}
+
+/// <summary>All that a cluster tells a peer.</summary>
+public sealed record PeerOffer(PeerSite Site, IReadOnlyList<OfferedService> Services);
+
+/// <inheritdoc cref="RemoteService"/>
+public sealed record OfferedService(string Export, IReadOnlyList<PeerServer> Servers, bool Panic);
+
+/// <summary>Request and answer of <c>POST /v1/peering/exchange</c>.</summary>
+/// <param name="Digest">Of the sender's offer.</param>
+/// <param name="Has">The digest of the receiver's offer that the sender knows.</param>
+/// <param name="Offer">Left out when the receiver has it.</param>
+public sealed record PeerExchange(string Digest, string Has, PeerOffer? Offer = null);
+
+public sealed record PeerTokenRequest(string Name, string Allow = "read");
+
+/// <param name="Host">A manager that takes it.</param>
+public sealed record PeerToken(string Token, string Host);
+
+public sealed record PeerAddRequest(string Name, string Token, string Host, string Allow = "read");
+
+/// <summary>From the cluster that was given a token to the one that made it.</summary>
+/// <param name="Secret">What both will show each other from now on.</param>
+public sealed record PeerAcceptRequest(string TokenSecret, string Secret, string ClusterId, IReadOnlyList<int> UsedSlots, PeerSite Site);
+
+public sealed record PeerAcceptResponse(string ClusterId, int Slot, PeerSite Site);
+
+/// <summary>A peer as one node sees it.</summary>
+/// <param name="Ways">For each of its nodes: direct, gateway or none. Empty where this node takes no part.</param>
+public sealed record PeerReport(string Name, string Allow, IReadOnlyList<string> Offers, IReadOnlyDictionary<string, string> Ways,
+    PeerSilence? Silence = null);
+
+/// <summary>Stricter than <see cref="OverlayNetJson"/>, as it reads what strangers send: nothing that is needed may be missing.</summary>
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull, RespectNullableAnnotations = true,
+    RespectRequiredConstructorParameters = true, Converters = [typeof(IPAddressConverter)])]
+[JsonSerializable(typeof(PeerExchange))]
+[JsonSerializable(typeof(PeerTokenRequest))]
+[JsonSerializable(typeof(PeerToken))]
+[JsonSerializable(typeof(PeerAddRequest))]
+[JsonSerializable(typeof(PeerAcceptRequest))]
+[JsonSerializable(typeof(PeerAcceptResponse))]
+[JsonSerializable(typeof(List<PeerReport>))]
+public sealed partial class FederationJson : JsonSerializerContext;

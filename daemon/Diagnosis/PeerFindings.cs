@@ -1,0 +1,77 @@
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Agent;
+using OverlayNet.Daemon.Planners;
+using OverlayNet.Daemon.Registry;
+
+namespace OverlayNet.Daemon.Diagnosis;
+
+/// <summary>What <c>peer ls</c>, status and doctor say of other data centres.</summary>
+internal static class PeerFindings
+{
+    public static List<PeerReport> Reports(NodeAgent agent) =>
+    [
+        .. agent.Follower.Current.Peers.Values.OrderBy(peer => peer.Name, StringComparer.Ordinal).Select(peer => new PeerReport(
+            peer.Name, peer.Allow, [.. peer.Site.Exports.Select(export => export.Name)],
+            peer.Site.Nodes.Where(_ => peer.NodeNumbers.ContainsKey(agent.Membership.NodeId)).DistinctBy(node => node.Name)
+                .ToDictionary(node => node.Name, node => PeerWays.Word(agent.PeerProber.Ways.To(peer, node))),
+            peer.Silence)),
+    ];
+
+    public static IEnumerable<PartStatus> Parts(NodeAgent agent, long revision) =>
+        from peer in Reports(agent)
+        let trouble = Of(peer).FirstOrDefault()
+        select new PartStatus
+        {
+            Name = $"peer {peer.Name}",
+            Revision = revision,
+            Ok = trouble is null,
+            LastError = trouble?.Message,
+            Detail = $"offers {peer.Offers.Count} services; {peer.Ways.Count - Lost(peer).Count} of {peer.Ways.Count} nodes reached",
+        };
+
+    public static IEnumerable<Finding> Of(NodeAgent agent)
+    {
+        var snapshot = agent.Follower.Current;
+        var remotes =
+            from service in snapshot.Services.Values
+            from remote in service.Peering?.Remotes ?? []
+            where !PeerPlanner.Servers(snapshot, remote, agent.PeerProber.Ways).Exists(server => server.Weight > 0)
+            let isImport = service.Peering!.Imported
+            select new Finding
+            {
+                Severity = isImport ? "error" : "warning",
+                Check = isImport ? "service.down" : "peer.failover",
+                Object = service.Name,
+                Message = $"service {service.Name} {(isImport ? "is down" : "cannot fail over")}: {remote.Export} of {remote.Peer} " +
+                    (PeeringRules.ExportOf(snapshot, remote) is null ? "is not exported any more" : "has no backend within reach"),
+                Remedy = $"see 'overlaynet peer ls', and 'overlaynet doctor' in {remote.Peer}",
+            };
+        return remotes.Concat(Reports(agent).SelectMany(Of));
+    }
+
+    private static IEnumerable<Finding> Of(PeerReport peer)
+    {
+        if (peer.Silence is { } silence)
+            yield return new Finding
+            {
+                Severity = "warning",
+                Check = "peer.silent",
+                Object = peer.Name,
+                Message = $"not heard since {DateTimeOffset.FromUnixTimeMilliseconds(silence.SinceUnixMs):u}; imports stay as they were",
+                Evidence = silence.Reason,
+                Remedy = $"let TCP pass between the managers; if it is gone for good: overlaynet peer rm {peer.Name}",
+            };
+        if (Lost(peer) is [_, ..] nodes)
+            yield return new Finding
+            {
+                Severity = "error",
+                Check = "peer.path",
+                Object = peer.Name,
+                Message = $"no way to {string.Join(", ", nodes)} of {peer.Name}: no connections are sent there",
+                Remedy = $"let WireGuard's two UDP ports (tunnel.port) pass, or give a node that both reach the label {Peer.GatewayLabel}=true",
+            };
+    }
+
+    private static List<string> Lost(PeerReport peer) =>
+        [.. peer.Ways.Where(way => way.Value == PeerWays.Word(null)).Select(way => way.Key)];
+}

@@ -1,0 +1,75 @@
+using System.Net;
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Http;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Security;
+
+namespace OverlayNet.Daemon.Federation;
+
+/// <summary>Requests to another cluster's managers. The one that answered last is asked first.</summary>
+/// <param name="name">For messages.</param>
+/// <param name="secret">Null: the two are no peers yet.</param>
+internal sealed class PeerClient(string name, HttpMessageHandler handler, IReadOnlyList<string> managers, string? secret) : IDisposable
+{
+    private const int MostAnswerBytes = 64 << 20;
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(3), PatienceWithCommands = TimeSpan.FromSeconds(40);
+    private readonly HttpClient _http = new(handler) { MaxResponseContentBufferSize = MostAnswerBytes };
+    private int _first;
+
+    /// <exception cref="RegistryException">502: no manager answers, or one refuses or says what cannot be read.</exception>
+    public async Task<TAnswer> PostAsync<TBody, TAnswer>(string path, TBody body, JsonTypeInfo<TBody> bodyType,
+        JsonTypeInfo<TAnswer> answerType, CancellationToken cancel)
+    {
+        var (status, answer) = await SendAsync(HttpMethod.Post, path, JsonSerializer.SerializeToUtf8Bytes(body, bodyType), false, cancel);
+        Limits.Check("answer", answer.Length, RequestBody.MaxBytes, "bytes");
+        if (status == HttpStatusCode.OK)
+            return RequestBody.Parse(answer, answerType, strict: false);
+        var error = RequestBody.Parse(answer, OverlayNetJson.Default.ErrorBody, strict: false);
+        throw Failure("peer-refuses", $"refuses: {Plain(error.Message)}", $"there: {Plain(error.Remedy)}");
+    }
+
+    /// <param name="isCommand">A person's request: it may take long, and is not sent again once it may have arrived.</param>
+    /// <exception cref="RegistryException">502: no manager answers.</exception>
+    public async Task<(HttpStatusCode Status, byte[] Body)> SendAsync(HttpMethod method, string path, byte[] body, bool isCommand,
+        CancellationToken cancel)
+    {
+        var (first, reason) = (_first, "");
+        foreach (var index in Enumerable.Range(first, managers.Count).Select(index => index % managers.Count))
+        {
+            using var request = new HttpRequestMessage(method, $"https://{managers[index]}{path}");
+            request.Content = body.Length > 0 ? JsonBody.Of(body) : null;
+            request.Headers.Authorization = secret is null ? null : new(PeerSecrets.Scheme, secret);
+            using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+            timeout.CancelAfter(isCommand ? PatienceWithCommands : Patience);
+            try
+            {
+                using var response = await _http.SendAsync(request, timeout.Token);
+                reason = "its managers have no majority";
+                if (response.StatusCode == HttpStatusCode.ServiceUnavailable)
+                    continue;
+                _first = index;
+                return (response.StatusCode, await response.Content.ReadAsByteArrayAsync(cancel));
+            }
+            catch (Exception e) when (e is HttpRequestException or OperationCanceledException or ObjectDisposedException
+                && !cancel.IsCancellationRequested)
+            {
+                reason = e is HttpRequestException ? e.GetBaseException().Message : "no answer in time";
+                if (isCommand && e is not HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError })
+                    break;
+            }
+        }
+        throw Failure("peer-silent", $"does not answer at {string.Join(", ", managers)}: {Plain(reason)}",
+            "check that its managers run, and that TCP passes to them");
+    }
+
+    public void Dispose() => _http.Dispose();
+
+    /// <summary>Never 503: a worker would take that for this manager's own failure.</summary>
+    public RegistryException Failure(string code, string what, string remedy) => new(StatusCodes.Status502BadGateway,
+        new ErrorBody { Code = code, Field = "peer", Value = name, Message = $"peer {name} {what}", Remedy = remedy });
+
+    /// <summary>A stranger's words end up on terminals.</summary>
+    private static string Plain(string? text) => string.Concat(Limits.Shown(text ?? "").Where(character => !char.IsControl(character)));
+}

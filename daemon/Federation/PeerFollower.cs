@@ -1,0 +1,176 @@
+using System.Collections.Concurrent;
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.Json;
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Http;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Registry.Store;
+using OverlayNet.Daemon.Security;
+using OverlayNet.Kernel.Loops;
+
+namespace OverlayNet.Daemon.Federation;
+
+/// <summary>
+/// Exchanges offers with each peer and writes theirs into this registry, so that agents only ever listen to their own managers. Question
+/// and answer both carry an offer: one side that reaches and trusts the other is enough, as behind NAT or after a CA was replaced.
+/// Nothing in this cluster waits for it.
+/// </summary>
+internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secrets, string nodeId, TimeProvider time)
+{
+    public const string ExchangePath = "/v1/peering/exchange";
+    private const string Name = "data centres";
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(500), Silent = TimeSpan.FromSeconds(5),
+        AfterFailure = TimeSpan.FromSeconds(2), ManagerSilent = TimeSpan.FromSeconds(3);
+
+    // By the hash of the secret: a cluster that is removed and added again begins anew.
+    private readonly ConcurrentDictionary<string, Contact> _contacts = [];
+
+    public async Task RunAsync(CancellationToken stop)
+    {
+        using var timer = new PeriodicTimer(Interval, time);
+        while (await timer.WaitForNextTickAsync(stop))
+        {
+            var peers = registry.Current.Peers.Values.ToList();
+            foreach (var gone in _contacts.Keys.Except(peers.Select(peer => peer.SecretHash)))
+            {
+                if (_contacts.TryRemove(gone, out var contact))
+                    contact.Client?.Dispose();
+            }
+            // Each by itself: a dead peer delays no other.
+            foreach (var peer in peers.Where(peer => ContactOf(peer).Asking.IsCompleted && IsThisManagersTurn()))
+                ContactOf(peer).Asking = Supervisor.GuardAsync(Name, peer.Name, () => AskAsync(peer, stop), stop);
+        }
+    }
+
+    /// <summary>A peer's manager asks.</summary>
+    public async Task<PeerExchange> AnswerAsync(Peer peer, PeerExchange question, CancellationToken cancel)
+    {
+        if (registry.IsStale)
+            throw Refuse.Unavailable("this manager has no majority");
+        await TakeAsync(peer, question, cancel);
+        return await SayAsync(peer, question.Has, cancel);
+    }
+
+    /// <summary>Passes a request with <see cref="Protocol.DcHeader"/> on, and its answer back.</summary>
+    public async Task PassOnAsync(ApiCall call, string name)
+    {
+        var (peer, request, response) = (PeeringRules.Named(registry.Current, name), call.Context.Request, call.Context.Response);
+        var client = await ClientOfAsync(peer, call.Aborted);
+        if (peer.Silence is { } silence)
+            throw client.Failure("peer-silent", $"is silent since {DateTimeOffset.FromUnixTimeMilliseconds(silence.SinceUnixMs):u}",
+                "'overlaynet peer ls' says why");
+        var (status, body) = await client.SendAsync(new HttpMethod(request.Method), request.Path + request.QueryString,
+            await RequestBody.BytesAsync(request, call.Aborted), request.Method != "GET" || request.Query.ContainsKey("wait"),
+            call.Aborted);
+        (response.StatusCode, response.ContentType) = ((int)status, "application/json");
+        await response.Body.WriteAsync(body, call.Aborted);
+    }
+
+    /// <summary>Exchanges at once, so that a command that follows an export in another cluster finds it.</summary>
+    public Task RefreshAsync(CancellationToken cancel) =>
+        Task.WhenAll(registry.Current.Peers.Values.Where(peer => peer.Silence is null).Select(peer => ExchangeAsync(peer, cancel)));
+
+    private Contact ContactOf(Peer peer) => _contacts.GetOrAdd(peer.SecretHash, _ => new Contact());
+
+    /// <summary>The first manager that is heard does it. Two at once do no harm.</summary>
+    private bool IsThisManagersTurn() => !registry.IsStale && !registry.Current.Nodes.Values.Any(node =>
+        node.Role == NodeRole.Manager && string.CompareOrdinal(node.Id, nodeId) < 0 && registry.SinceHeartbeat(node.Id) < ManagerSilent);
+
+    private async Task AskAsync(Peer peer, CancellationToken stop)
+    {
+        var (contact, began) = (ContactOf(peer), time.GetUtcNow());
+        if (await ExchangeAsync(peer, stop) is not { } reason)
+            return;
+        var since = contact.FailingSince ??= began;
+        if (peer.Silence is null && time.GetUtcNow() - since >= Silent && !registry.IsStale)
+            await registry.ChangePeerAsync(peer.Id,
+                (_, known) => known with { Silence = new(since.ToUnixTimeMilliseconds(), reason) }, stop);
+        await Task.Delay(AfterFailure, time, stop);
+    }
+
+    /// <returns>Why it failed; null: it did not.</returns>
+    private async Task<string?> ExchangeAsync(Peer peer, CancellationToken cancel)
+    {
+        try
+        {
+            var (contact, type) = (ContactOf(peer), FederationJson.Default.PeerExchange);
+            var question = await SayAsync(peer, contact.TheyHave, cancel);
+            var answer = await (await ClientOfAsync(peer, cancel)).PostAsync(ExchangePath, question, type, type, cancel);
+            contact.TheyHave = answer.Has;
+            await TakeAsync(peer, answer, cancel);
+            return null;
+        }
+        catch (Exception e) when (e is RegistryException or RegistryStoreException)
+        {
+            return e.Message;
+        }
+    }
+
+    private async Task<PeerExchange> SayAsync(Peer peer, string theyHave, CancellationToken cancel)
+    {
+        var (contact, authorities) = (ContactOf(peer), (await secrets.TrustAsync(cancel)).Pem);
+        // Now and then without a change, too: weights of endpoints that start slowly grow with the time.
+        if (contact.Ours is not { } ours || ours.Revision != registry.Current.Revision || ours.Offer.Site.Authorities != authorities
+            || time.GetElapsedTime(ours.At) > Silent)
+        {
+            if (Offers.Numbered(registry.Current, peer) != peer)
+                await registry.ChangePeerAsync(peer.Id, Offers.Numbered, cancel);
+            var snapshot = registry.Current;
+            var offer = Offers.For(snapshot, PeeringRules.Named(snapshot, peer.Name), authorities, time.GetUtcNow());
+            var digest = SHA256.HashData(JsonSerializer.SerializeToUtf8Bytes(offer, FederationJson.Default.PeerOffer));
+            contact.Ours = ours = new KnownOffer(offer, Convert.ToHexString(digest), snapshot.Revision, time.GetTimestamp());
+        }
+        return new PeerExchange(ours.Digest, contact.Theirs?.Digest ?? "", ours.Digest == theyHave ? null : ours.Offer);
+    }
+
+    private async Task TakeAsync(Peer peer, PeerExchange said, CancellationToken cancel)
+    {
+        var contact = ContactOf(peer);
+        if (said.Offer is not null)
+        {
+            Offers.Check(said.Offer);
+            contact.Theirs = new KnownOffer(said.Offer, said.Digest, Revision: -1, time.GetTimestamp());
+        }
+        contact.FailingSince = null;
+        // Again after each change here: a new import needs its servers, although the offer is the same.
+        var revision = registry.Current.Revision;
+        if (contact.Theirs is not { } theirs || theirs.Digest != said.Digest || theirs.Revision == revision)
+            return;
+        await registry.ChangePeerAsync(peer.Id, (_, known) => known with { Site = theirs.Offer.Site, Silence = null }, cancel);
+        await registry.FollowOfferAsync(peer.Name, theirs.Offer.Services, cancel);
+        contact.Theirs = theirs with { Revision = revision };
+    }
+
+    private async Task<PeerClient> ClientOfAsync(Peer peer, CancellationToken cancel)
+    {
+        var (contact, key) = (ContactOf(peer), Keys.PeerSecret(peer.Id));
+        var place = peer.Site.Authorities + string.Join(' ', peer.Site.Managers);
+        if (contact.Client is { } known && contact.Place == place)
+            return known;
+        var stored = (await registry.Store.RangeAsync(key, cancel: cancel)).Items.FirstOrDefault(item => item.Key == key)
+            ?? throw Refuse.NotFound(Kinds.Peer, peer.Name);
+        // The client before may be in use. Its connections are closed when they have been idle for a minute.
+        var client = new PeerClient(peer.Name, ClusterTls.CreateHandler(TrustBundle.Parse(peer.Site.Authorities)), peer.Site.Managers,
+            Encoding.ASCII.GetString(stored.Value.Span));
+        (contact.Client, contact.Place) = (client, place);
+        return client;
+    }
+
+    /// <param name="Revision">Of this registry, when the offer was made from it or written into it.</param>
+    private sealed record KnownOffer(PeerOffer Offer, string Digest, long Revision, long At);
+
+    /// <summary>What this manager remembers of a peer. If two exchanges overwrite each other, the next one puts it right.</summary>
+    private sealed class Contact
+    {
+        public Task Asking { get; set; } = Task.CompletedTask;
+        public PeerClient? Client { get; set; }
+
+        /// <summary>The CAs and managers that <see cref="Client"/> was made for.</summary>
+        public string Place { get; set; } = "";
+        public KnownOffer? Ours { get; set; }
+        public KnownOffer? Theirs { get; set; }
+        public string TheyHave { get; set; } = "";
+        public DateTimeOffset? FailingSince { get; set; }
+    }
+}

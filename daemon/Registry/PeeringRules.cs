@@ -1,0 +1,122 @@
+using OverlayNet.Contracts;
+
+namespace OverlayNet.Daemon.Registry;
+
+/// <summary>Which clusters may be peers, and what services may export, import and fail over to. Pure.</summary>
+internal static class PeeringRules
+{
+    /// <summary>What the addresses between two clusters have room for. Exported services and networks share the numbers.</summary>
+    public const int Slots = 31, MostNodes = 1023, MostNumbers = 2047, MostExports = 1000;
+    private const string Nearest = "nearest";
+
+    /// <exception cref="RegistryException">It could not be added under this name.</exception>
+    public static void CheckNew(Snapshot snapshot, string name, string allow)
+    {
+        Names.Label("name", name);
+        if (allow is not ("none" or "read" or "manage"))
+            throw Refuse.Invalid("invalid-allow", "allow", allow, "it is unknown", "use none, read or manage");
+        if (name is "all" or Nearest || snapshot.Nodes.Values.Any(node => node.Dc == name))
+            throw Refuse.Invalid("invalid-name", "name", name, "it is reserved, or this cluster's own data centre",
+                "choose another --name: it is only this cluster's word for the other one");
+        if (snapshot.PeerNamed(name) is not null)
+            throw Refuse.Conflict("name-taken", "name", name, "a peer has this name already", $"choose another, or 'overlaynet peer rm {name}'");
+        Limits.Check("peers", snapshot.Peers.Count + 1, Slots, "peers");
+        Limits.Check("nodes", snapshot.Nodes.Count, MostNodes, "nodes in a cluster with peers");
+        EncryptionRules.RequireTunnels(snapshot.Nodes.Values, "peer", name, withIp6: true);
+    }
+
+    public static Peer Named(Snapshot snapshot, string name) => snapshot.PeerNamed(name) ?? throw Refuse.NotFound(Kinds.Peer, name);
+
+    /// <summary>A service with what a request says of peers. Null leaves a setting as it is, an empty text ends it.</summary>
+    /// <exception cref="RegistryException">It could not be done.</exception>
+    public static Service With(Snapshot snapshot, Network network, Service service, string? export, string? import, string? failover)
+    {
+        var peering = service.Peering ?? new ServicePeering();
+        if (export is not null)
+            peering = peering with { ExportedTo = [.. List(export).Select(name => Named(snapshot, name).Name)] };
+        foreach (var name in peering.ExportedTo.Except(service.Peering?.ExportedTo ?? []))
+            Limits.Check("export", snapshot.Services.Values.Count(other => other.Peering?.ExportedTo.Contains(name) == true) + 1,
+                MostExports, "services for one peer");
+        if (import is not null || failover is not null)
+            peering = WithRemotes(snapshot, network, service, peering,
+                import ?? ImportOf(service) ?? "", failover ?? FailoverOf(service) ?? "");
+        if (peering.ExportedTo.Count + peering.Remotes.Count == 0)
+            return service with { Peering = null };
+        if (network.Internal)
+            throw Refuse.Invalid("network-internal", "network", network.Name, "nothing leaves or enters an internal network",
+                "use a network without --internal");
+        if (peering.Remotes.Count > 0 && (service.EndpointMode != EndpointMode.Vip || service.Balancer == BalancerKind.Ipvs))
+            throw Refuse.Invalid("peering-needs-vip", "service", service.Name, "other data centres are reached by a VIP of ebpf or nft",
+                "use --endpoint-mode vip and --balancer auto");
+        if (peering is { Imported: true, ExportedTo.Count: > 0 })
+            throw Refuse.Invalid("export-of-import", "service", service.Name, "what is imported is not passed on",
+                "export it in the cluster where it runs");
+        return service with
+        {
+            Peering = peering,
+            Ports = peering is { Imported: true, Remotes: [var remote] } && service.Ports.Count == 0
+                ? PortSpecs.Parse(ExportOf(snapshot, remote)?.Ports, PublishMode.Ingress)
+                : service.Ports,
+        };
+    }
+
+    /// <summary>As a request says it; null: it is no import.</summary>
+    public static string? ImportOf(Service service) =>
+        service.Peering is { Imported: true, Remotes: [var remote] } ? $"{remote.Peer}:{remote.Export}" : null;
+
+    /// <summary>As a request says it; null: it has none.</summary>
+    public static string? FailoverOf(Service service) => service.Peering switch
+    {
+        { Nearest: true } => Nearest,
+        { Imported: false, Remotes: [_, ..] remotes } => string.Join(',', remotes.Select(remote => remote.Peer)),
+        _ => null,
+    };
+
+    /// <returns>Null: it is not exported any more, or the peer is none.</returns>
+    public static PeerExport? ExportOf(Snapshot snapshot, RemoteService remote) =>
+        snapshot.PeerNamed(remote.Peer)?.Site.Exports.FirstOrDefault(export => export.Name == remote.Export);
+
+    public static bool Concerns(Service service, string peer) =>
+        service.Peering is { } peering && (peering.ExportedTo.Contains(peer) || peering.Remotes.Any(remote => remote.Peer == peer));
+
+    private static ServicePeering WithRemotes(Snapshot snapshot, Network network, Service service, ServicePeering peering, string import,
+        string failover)
+    {
+        if (import.Length > 0 && failover.Length > 0)
+            throw Refuse.Invalid("failover-of-import", "failover", failover, "an import stands for one peer's service",
+                "create a service of that name with --failover alone");
+        var own = $"{network.Name}/{service.Name}";
+        List<RemoteService> wanted = import.Split(':') switch
+        {
+            [""] when failover == Nearest => [.. snapshot.Peers.Values.Select(peer => new RemoteService(peer.Name, own, []))
+                .Where(remote => ExportOf(snapshot, remote) is not null).OrderBy(remote => remote.Peer, StringComparer.Ordinal)],
+            [""] => [.. List(failover).Select(peer => new RemoteService(peer, own, []))],
+            [var peer, var export] when export.Contains('/') => [new RemoteService(peer, export, [])],
+            _ => throw Refuse.Invalid("invalid-import", "import", import, "it is not PEER:NETWORK/SERVICE", "write it as dc2:app/web"),
+        };
+        if (failover == Nearest && wanted.Count == 0)
+            throw NotExported("failover", failover, "no peer exports", own);
+        if (snapshot.ServicesOf(network).FirstOrDefault(other => other.Id != service.Id && ImportOf(other) == import) is { } twin)
+            throw Refuse.Conflict("imported", "import", import, $"service '{twin.Name}' of this network stands for it", "use that one");
+        return peering with { Imported = import.Length > 0, Nearest = failover == Nearest, Remotes = wanted.ConvertAll(Checked) };
+
+        RemoteService Checked(RemoteService remote)
+        {
+            if (peering.Remotes.FirstOrDefault(known => known.Peer == remote.Peer && known.Export == remote.Export) is { } kept)
+                return kept;
+            var field = import.Length > 0 ? "import" : "failover";
+            Named(snapshot, remote.Peer);
+            var export = ExportOf(snapshot, remote) ?? throw NotExported(field, remote.Peer, "it does not export", remote.Export);
+            return (export.Ip4 && network.Subnet4 is not null) || (export.Ip6 && network.Subnet6 is not null)
+                ? remote
+                : throw Refuse.Invalid("no-common-family", field, remote.Peer, $"{remote.Export} there has no address family of this network",
+                    "use a network with a subnet of its family");
+        }
+    }
+
+    private static RegistryException NotExported(string field, string value, string who, string export) => Refuse.Conflict("not-exported",
+        field, value, $"{who} {export} to this cluster", "run 'overlaynet service export' there; 'overlaynet peer ls' shows what is offered");
+
+    private static IEnumerable<string> List(string names) =>
+        names.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries).Distinct();
+}

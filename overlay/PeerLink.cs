@@ -1,0 +1,26 @@
+using System.Net;
+using OverlayNet.Kernel;
+
+namespace OverlayNet.Overlay;
+
+/// <summary>A network's routed link to another cluster: a VXLAN device in the tunnel that is no port of the bridge.</summary>
+/// <param name="Port">Of VXLAN, inside the tunnel.</param>
+/// <param name="Addresses">What leaves by it comes from these, one for each family of the network.</param>
+/// <param name="Ours">This cluster's range on the link, IPv4 and IPv6.</param>
+/// <param name="Theirs">The other one's, in the same order.</param>
+public sealed record PeerLink(int Slot, int Port, MacAddress Mac, IReadOnlyList<IPAddress> Addresses, IReadOnlyList<IPNetwork> Ours,
+    IReadOnlyList<IPNetwork> Theirs, IReadOnlyList<PeerNeighbour> Neighbours)
+{
+    internal const string Prefix = "peer";
+
+    internal string Name => $"{Prefix}{Slot}";
+
+    public bool Equals(PeerLink? other) => other is not null && (Slot, Port, Mac) == (other.Slot, other.Port, other.Mac)
+        && Addresses.SequenceEqual(other.Addresses) && Ours.SequenceEqual(other.Ours) && Theirs.SequenceEqual(other.Theirs)
+        && Neighbours.SequenceEqual(other.Neighbours);
+
+    public override int GetHashCode() => Slot;
+}
+
+/// <param name="Vni">Of the other cluster's network: each side receives by its own.</param>
+public sealed record PeerNeighbour(IPAddress Address, MacAddress Mac, IPAddress Vtep, int Vni);

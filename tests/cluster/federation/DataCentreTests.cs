@@ -1,0 +1,91 @@
+using OverlayNet.ClusterTests.Harness;
+using OverlayNet.ClusterTests.Tunnel;
+
+namespace OverlayNet.ClusterTests.Federation;
+
+public sealed class DataCentreTests
+{
+    [Fact]
+    public void Three_sites_with_equal_addresses_share_services_and_sink_alone()
+    {
+        using var sites = new Sites(2, 2, 3);
+        Drills.Traffic(sites);
+        Drills.LossOfASite(sites);
+        Drills.Removal(sites);
+    }
+
+    [Fact]
+    public void A_connection_of_a_failover_outlives_it_and_commands_cross_as_allowed()
+    {
+        using var sites = new Sites(2, 2);
+        var (home, other) = (sites[1], sites[2]);
+        foreach (var balancer in new[] { "nft", "auto" })
+        {
+            home.Manager.Cli("service", "update", "--failover", "nearest", "--balancer", balancer, "web");
+            other.Manager.Cli("endpoint", "drain", "--dc", "dc1", "--detach", home.Server.Name);
+            home.UntilAnswered("web", other);
+            var steady = home.Client.AskSteadily("http://web/");
+            home.Manager.Cli("endpoint", "activate", home.Server.Name);
+            home.UntilAnswered("web", home);
+            // Takes longer than the service's drain time, and changes the way under the connection.
+            other.Manager.Cli("tunnel", "rotate", other.Server.Node.Name);
+            Drills.NothingFailed(steady);
+        }
+
+        Assert.Contains(other.Server.Name, home.Nodes[1].Cli("endpoint", "ls", "--dc", "dc2").Output, StringComparison.Ordinal);
+        Assert.Equal(["dc1", "dc2"], home.Manager.CliJson("node", "ls", "--dc", "all").AsObject().Select(entry => entry.Key));
+        Assert.Contains("--allow read", home.Manager.TryCli("network", "create", "--dc", "dc2", "db").Error, StringComparison.Ordinal);
+        Assert.NotEqual(0, other.Nodes[1].TryCli("endpoint", "set-weight", "--dc", "dc1", home.Server.Name, "2").Code);
+        Assert.NotEqual(0, other.Manager.TryCli("node", "promote", "--dc", "dc1", "node2").Code);
+        Assert.Contains("does not export", home.Manager.TryCli("service", "import", "dc2:app/db").Error, StringComparison.Ordinal);
+        Assert.Contains($"\"{home.Client.Exec("dig", "+short", "web-dc2").Text}\"", Commands.In(home.Manager.Netns, "curl", "-s",
+            "http://127.0.0.1:8500/v1/health/service/web?dc=dc2&passing").Output, StringComparison.Ordinal);
+        Assert.Contains("through WireGuard", home.Manager.TryCli("trace", "--json", home.Client.Name, "web-dc2").Output,
+            StringComparison.Ordinal);
+        foreach (var site in new[] { home, other })
+        {
+            var file = Path.Combine(sites.Cluster.Directory, $"{site.Name}.yaml");
+            File.WriteAllText(file, site.Manager.Cli("export").Output);
+            site.Manager.Cli("apply", "--dry-run", "-f", file);
+            // These clusters have no upstream name server.
+            Wait.Until("doctor finds no fault", () => site.Manager.TryCli("doctor").Lines
+                .Count(line => line.StartsWith("error", StringComparison.Ordinal)) == 1, seen: () => site.Manager.TryCli("doctor").Output);
+        }
+
+        var token = other.Manager.Cli("peer", "token", "create", "--name", "again", "--quiet").Text;
+        other.Manager.Cli("peer", "token", "revoke", "again");
+        home.Manager.Cli("peer", "rm", "dc2");
+        Assert.Contains("revoked", home.Manager.TryCli("peer", "add", "--name", "dc2", token, other.Manager.Address).Error,
+            StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Nodes_that_do_not_reach_each_other_go_by_gateways_of_which_either_may_die()
+    {
+        const string udp = "meta l4proto udp";
+        using var sites = new Sites(2, 4);
+        var (home, other) = (sites[1], sites[2]);
+        ClusterNode[] gateways = [other.Nodes[1], other.Nodes[2]];
+        Sites.Cut([home.Manager], [other.Server.Node], udp);
+        home.UntilWay(other, "none");
+        foreach (var gateway in gateways)
+            other.Manager.Cli("node", "update", "--label-add", "overlaynet.gateway=true", gateway.Name);
+        home.UntilWay(other, "gateway");
+
+        foreach (var gateway in gateways)
+        {
+            gateway.Kill();
+            EncryptedCluster.DeleteDevices(gateway);
+            home.UntilAnswered("web-dc2", other);
+            gateway.Start();
+        }
+
+        // Only gateways reach each other.
+        Sites.Cut([home.Manager], other.Nodes, udp);
+        Sites.Cut(home.Nodes, [other.Server.Node], udp);
+        home.Manager.Cli("node", "update", "--label-add", "overlaynet.gateway=true", home.Nodes[1].Name);
+        home.UntilAnswered("web-dc2", other);
+        sites.Heal();
+        home.UntilWay(other, "direct");
+    }
+}

@@ -1,0 +1,49 @@
+using System.CommandLine;
+using System.Text;
+using System.Text.Json.Nodes;
+using OverlayNet.Contracts;
+using OverlayNet.Tools.Api;
+using OverlayNet.Tools.Output;
+
+namespace OverlayNet.Tools.Cli;
+
+/// <summary><c>--dc all</c>: one read in this cluster and in each peer. One that fails is named, and stops no other.</summary>
+internal static class DataCentres
+{
+    public const string All = "all", PeersPath = "/v1/peering";
+
+    public static bool IsRead(Command command) => command.Name is "ls" or "inspect" or "backends";
+
+    /// <param name="asJson">The answers are one object, by the names of the data centres.</param>
+    /// <returns>The exit code: 0 if any has answered.</returns>
+    public static async Task<int> ReadAllAsync(ParseResult parsed, string socket, bool asJson,
+        Func<ParseResult, ApiClient, CancellationToken, Task> read, CancellationToken cancellation)
+    {
+        using var here = new ApiClient(socket);
+        var own = (await here.GetAsync("/v1/nodes", OverlayNetJson.Default.ListNode, cancellation))[0].Dc;
+        var peers = await here.GetAsync(PeersPath, FederationJson.Default.ListPeerReport, cancellation);
+        var (invocation, answers) = (parsed.InvocationConfiguration, new Dictionary<string, string>());
+        var output = invocation.Output;
+        foreach (var name in peers.Select(peer => peer.Name).Prepend(null))
+        {
+            using var api = new ApiClient(socket, dc: name);
+            using var text = new StringWriter();
+            invocation.Output = text;
+            try
+            {
+                await read(parsed, api, cancellation);
+                answers[name ?? own] = text.ToString();
+            }
+            catch (CommandFailure failure)
+            {
+                invocation.Error.WriteLine($"overlaynet: {name ?? own} is missing: {failure.Message}");
+            }
+        }
+        if (asJson)
+            Shell.WriteJson(output, Encoding.UTF8.GetBytes(
+                new JsonObject(answers.Select(answer => KeyValuePair.Create(answer.Key, JsonNode.Parse(answer.Value)))).ToJsonString()));
+        else
+            output.Write(string.Join('\n', answers.Select(answer => $"{answer.Key}:\n{answer.Value}")));
+        return answers.Count > 0 ? ExitCodes.Ok : ExitCodes.Failed;
+    }
+}

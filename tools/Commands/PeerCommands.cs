@@ -1,0 +1,127 @@
+using System.CommandLine;
+using OverlayNet.Contracts;
+using OverlayNet.Tools.Api;
+using OverlayNet.Tools.Cli;
+using OverlayNet.Tools.Output;
+
+namespace OverlayNet.Tools.Commands;
+
+/// <summary><c>overlaynet peer</c>, and the verbs of <c>service</c> that are about peers.</summary>
+internal static class PeerCommands
+{
+    private const string Path = DataCentres.PeersPath;
+
+    public static Command Create(Shell shell) => new CliCommand("peer", "Other data centres", "peer ls")
+    {
+        new CliCommand("token", "Invitations", "peer token create --name east") { CreateToken(shell), RevokeToken(shell) },
+        Add(shell),
+        List(shell),
+        Remove(shell),
+    };
+
+    public static CliCommand Export(Shell shell, Option<string?> network)
+    {
+        var reference = Objects.Reference("SERVICE", "service", ServiceCommands.ListPath, shell);
+        var to = new Option<string>("--to") { Description = "All of them, with commas; '' for none", HelpName = "PEERS", Required = true };
+        var command = new CliCommand("export", "Let peers use a service", "service export --to east web") { network, to, reference };
+        shell.Action(command, async (parsed, api, cancellation) => shell.WriteId(parsed,
+            await api.PatchAsync(Objects.PathOf(ServiceCommands.ListPath, parsed.GetValue(reference)!, parsed, network),
+                new ServiceUpdateRequest { Export = parsed.GetValue(to) }, OverlayNetJson.Default.ServiceUpdateRequest, cancellation),
+            OverlayNetJson.Default.Service, service => service.Id));
+        return command;
+    }
+
+    public static CliCommand Import(Shell shell)
+    {
+        var source = new Argument<string>("PEER:NETWORK/SERVICE") { Description = "As 'peer ls' offers it" };
+        var network = Objects.ReferenceOption("--network", "Default: of the same name", NetworkCommands.ListPath, shell);
+        var name = Inputs.Text("--name", "Default: SERVICE-PEER", "NAME");
+        var command = new CliCommand("import", "Give a peer's service a VIP here", "service import --network app west:app/web")
+        {
+            network, name, source,
+        };
+        shell.Action(command, async (parsed, api, cancellation) =>
+        {
+            var import = parsed.GetValue(source)!;
+            if (import.Split(':', '/') is not [var peer, var theirs, var service])
+                throw new CommandFailure(ExitCodes.BadInput, $"'{import}' is not PEER:NETWORK/SERVICE", "write it as dc2:app/web");
+            var request = new ServiceCreateRequest
+            {
+                Name = parsed.GetValue(name) ?? $"{service}-{peer}",
+                Network = parsed.GetValue(network) ?? theirs,
+                Import = import,
+            };
+            var body = await api.PostAsync(ServiceCommands.ListPath, request, OverlayNetJson.Default.ServiceCreateRequest, cancellation);
+            shell.WriteId(parsed, body, OverlayNetJson.Default.Service, made => made.Id);
+        });
+        return command;
+    }
+
+    private static Option<string> Name() => new("--name") { Description = "Your word for the other cluster", Required = true };
+
+    private static Option<string?> Allow() =>
+        Inputs.Word("--allow", "What it may do here by --dc; default: read", "none", "read", "manage");
+
+    private static string Allowed(ParseResult parsed, Option<string?> allow) => parsed.GetValue(allow)?.ToLowerInvariant() ?? "read";
+
+    private static CliCommand CreateToken(Shell shell)
+    {
+        var (name, allow, quiet) = (Name(), Allow(), new Option<bool>("--quiet", "-q") { Description = "Only the token" });
+        var command =
+            new CliCommand("create", "Invite one cluster, for ten minutes", "peer token create --name east") { name, allow, quiet };
+        shell.Action(command, async (parsed, api, cancellation) => shell.WriteId(parsed,
+            await api.PostAsync($"{Path}/tokens", new PeerTokenRequest(parsed.GetValue(name)!, Allowed(parsed, allow)),
+                FederationJson.Default.PeerTokenRequest, cancellation),
+            FederationJson.Default.PeerToken, token => parsed.GetValue(quiet) ? token.Token
+                : "On a manager of the other cluster, within ten minutes; --name is its word for this one:\n\n" +
+                    $"    overlaynet peer add --name {(parsed.GetValue(name) == "dc2" ? "main" : "dc2")} {token.Token} {token.Host}"));
+        return command;
+    }
+
+    private static CliCommand RevokeToken(Shell shell) => Removal(shell, "revoke", "End an unused one", "peer token revoke east", "tokens");
+
+    private static CliCommand Remove(Shell shell) => Removal(shell, "rm", "End everything with a peer", "peer rm west", "peers");
+
+    private static CliCommand Removal(Shell shell, string verb, string description, string example, string kind)
+    {
+        var name = new Argument<string>("NAME") { Description = "Of the peer" };
+        var command = new CliCommand(verb, description, example) { name };
+        shell.Action(command, async (parsed, api, cancellation) =>
+        {
+            await api.DeleteAsync($"{Path}/{kind}/{Text.Escape(parsed.GetValue(name)!)}", cancellation);
+            parsed.InvocationConfiguration.Output.WriteLine(parsed.GetValue(name));
+        });
+        return command;
+    }
+
+    private static CliCommand Add(Shell shell)
+    {
+        var (name, allow) = (Name(), Allow());
+        var token = new Argument<string>("TOKEN") { Description = "Of 'peer token create' in the other cluster" };
+        var host = new Argument<string>("HOST") { Description = "One of its managers" };
+        var command =
+            new CliCommand("add", "Take an invitation", "peer add --name west ONPEER-1-... 192.0.2.1") { name, allow, token, host };
+        shell.Action(command, async (parsed, api, cancellation) => shell.WriteId(parsed,
+            await api.PostAsync($"{Path}/peers",
+                new PeerAddRequest(parsed.GetValue(name)!, parsed.GetValue(token)!, parsed.GetValue(host)!, Allowed(parsed, allow)),
+                FederationJson.Default.PeerAddRequest, cancellation),
+            OverlayNetJson.Default.Peer, peer => peer.Name));
+        return command;
+    }
+
+    private static CliCommand List(Shell shell)
+    {
+        var command = new CliCommand("ls", "List peers, and the ways to their nodes", "peer ls") { Aliases = { "list" } };
+        shell.Read(command, _ => Path, (parsed, body) =>
+        {
+            var table = new Table("NAME", "MANAGERS", "WAYS", "ALLOWED", "OFFERS", "TROUBLE");
+            foreach (var peer in ApiClient.Parse(body, FederationJson.Default.ListPeerReport))
+                table.Add(peer.Name,
+                    peer.Silence is null ? "heard" : $"silent for {Text.Age(peer.Silence.SinceUnixMs, DateTimeOffset.UtcNow)}",
+                    Text.Or(string.Join(", ", peer.Ways.Values.CountBy(way => way).Select(way => $"{way.Key}: {way.Value}"))), peer.Allow,
+                    Text.Or(string.Join(", ", peer.Offers)), Text.Or(peer.Silence?.Reason));
+            table.Write(parsed.InvocationConfiguration.Output);
+        });
+        return command;
+    }
+}
