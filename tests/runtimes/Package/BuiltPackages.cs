@@ -11,7 +11,7 @@ public sealed class BuiltPackages : IDisposable
 
     public BuiltPackages(bool buildNewer)
     {
-        Older = Build();
+        Older = Build("--programs", Tree.Out);
         OlderVersion = Path.GetFileName(Older).Split('_')[1];
         Newer = buildNewer ? Build("--version", NewerVersion) : Repack();
     }
