@@ -1,10 +1,12 @@
 using System.Collections;
 using System.Runtime.InteropServices;
+using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Hosting;
 using OverlayNet.Daemon.Keeper;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Ui;
 
 namespace OverlayNet.Daemon;
 
@@ -23,6 +25,8 @@ internal static class Program
                 return await GuardAsync(() => ClearAsync(Load(settings)));
             case ["check", var file]:
                 return await GuardAsync(() => Task.FromResult(Check(file)));
+            case ["ui", var options]:
+                return await GuardAsync(() => UiServer.RunAsync(JsonSerializer.Deserialize(options, UiJson.Default.UiOptions)!));
             case ["--version"]:
                 Console.WriteLine($"overlaynetd {Protocol.Release}");
                 return 0;

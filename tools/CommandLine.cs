@@ -105,6 +105,7 @@ internal static class CommandLine
             CaptureCommand.Create(shell),
             TraceCommand.Create(shell),
             TopCommand.Create(shell),
+            UiCommand.Create(shell),
             BundleCommand.Create(shell),
             RecoveryCommands.Backup(shell),
             RecoveryCommands.Restore(shell),

@@ -23,7 +23,7 @@ internal static class ConfigCommand
         check.SetAction(parsed =>
         {
             using var process = Process.Start(
-                new ProcessStartInfo(Find(), ["check", Path.GetFullPath(parsed.GetValue(file)!)])
+                new ProcessStartInfo(FindDaemon(), ["check", Path.GetFullPath(parsed.GetValue(file)!)])
                 {
                     RedirectStandardOutput = true,
                     RedirectStandardError = true
@@ -40,11 +40,11 @@ internal static class ConfigCommand
     }
 
     /// <summary>Beside this program, as packages and builds have it, or in PATH.</summary>
-    private static string Find() =>
+    public static string FindDaemon() =>
         new[] { Path.GetDirectoryName(Environment.ProcessPath), "/usr/sbin" }.Concat(
             (Environment.GetEnvironmentVariable("PATH") ?? "").Split(':'))
             .Where(directory => directory is { Length: > 0 }).Select(directory => Path.Combine(directory!, Daemon))
             .FirstOrDefault(File.Exists)
-        ?? throw new CommandFailure(ExitCodes.Failed, $"{Daemon} is not installed here: it knows the settings",
+        ?? throw new CommandFailure(ExitCodes.Failed, $"{Daemon} is not installed here, and this command needs it",
             $"run this where {Daemon} is");
 }

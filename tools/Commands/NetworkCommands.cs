@@ -16,11 +16,11 @@ internal static class NetworkCommands
         new CliCommand("network", "Overlay networks", "network create --subnet 10.10.0.0/24 app", "network ls")
         {
             Make(shell),
-            Update(shell),
             List(shell),
             Objects.Inspect(shell, "network", ListPath, "network inspect app"),
             Objects.Remove(shell, "network", ListPath, "Remove networks that nothing is attached to", "network rm app"),
             Prune(shell),
+            Update(shell),
         };
 
     private static CliCommand Make(Shell shell)

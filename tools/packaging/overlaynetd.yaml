@@ -30,7 +30,7 @@
 #tunnel.port: 7374
 
 # Where others reach these ports, if NAT forwards them. Default: node.address.
-#tunnel.address:
+#tunnel.address: 203.0.113.1
 
 # Use wireguard-go where the kernel has no WireGuard. It takes about sixty times the CPU of a clear network.
 #tunnel.userspace: false

@@ -1,0 +1,98 @@
+using System.Diagnostics;
+using System.Text.Json;
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Http;
+
+namespace OverlayNet.Daemon.Ui;
+
+/// <summary>Runs the few commands that the page may ask for. What the page shows as the command is what is run.</summary>
+internal sealed class UiCommands(UiOptions options) : IDisposable
+{
+    private const string Any = "*", MostPackets = "2000", MostSeconds = "10";
+
+    private static readonly string[] Reads = ["doctor --json", "trace --json * *"], Changes =
+    [
+        "endpoint drain --detach --network * *", "endpoint activate --network * *", "endpoint set-weight --network * * *", "node drain *",
+        "node activate *", "vip move * *",
+    ];
+
+    private readonly DirectoryInfo _captures = Directory.CreateTempSubdirectory("overlaynet-ui-");
+    private readonly SemaphoreSlim _capturing = new(1);
+
+    private string CaptureFile => Path.Combine(_captures.FullName, "capture.pcapng");
+
+    public async Task RunAsync(HttpContext context)
+    {
+        var words = await WordsAsync(context);
+        if (!Fits(words, Reads) && !(options.AllowChanges && Fits(words, Changes)))
+        {
+            await UiGate.RefuseAsync(context.Response,
+                Fits(words, Changes) ? "this page is read-only: start it with --allow-changes" : "the page has no such command");
+            return;
+        }
+        using var process = Start(words);
+        var said = await Task.WhenAll(process.StandardOutput.ReadToEndAsync(), process.StandardError.ReadToEndAsync());
+        await process.WaitForExitAsync();
+        await ApiCall.WriteAsync(context.Response, new UiResult(process.ExitCode, said[0], said[1]), UiJson.Default.UiResult,
+            StatusCodes.Status200OK);
+    }
+
+    /// <summary>A line for each packet as it comes. It ends by itself, so that its file is whole.</summary>
+    public async Task CaptureAsync(HttpContext context)
+    {
+        var words = await WordsAsync(context);
+        if (!Fits(words, ["capture --network *", "capture --service *"]) || !_capturing.Wait(0))
+        {
+            await UiGate.RefuseAsync(context.Response, "one capture at a time, of a network or a service");
+            return;
+        }
+        try
+        {
+            File.Delete(CaptureFile);
+            using var process = Start([.. words, "--count", MostPackets, "--duration", MostSeconds, "--write", CaptureFile]);
+            var complaints = process.StandardError.ReadToEndAsync();
+            context.Response.ContentType = "text/plain; charset=utf-8";
+            await process.StandardOutput.BaseStream.CopyToAsync(context.Response.Body);
+            await context.Response.WriteAsync(await complaints);
+        }
+        finally
+        {
+            _capturing.Release();
+        }
+    }
+
+    public Task SendCaptureAsync(HttpContext context)
+    {
+        context.Response.ContentType = "application/x-pcapng";
+        return File.Exists(CaptureFile)
+            ? context.Response.SendFileAsync(CaptureFile)
+            : UiGate.RefuseAsync(context.Response, "nothing was captured", StatusCodes.Status404NotFound);
+    }
+
+    public void Dispose() => _captures.Delete(recursive: true);
+
+    /// <summary>A free word begins with a letter or digit: anything else could be an option, or name a file of further words.</summary>
+    private static bool Fits(string?[] words, string[] patterns) => patterns.Select(pattern => pattern.Split(' ')).Any(pattern =>
+        pattern.Length == words.Length && pattern.Zip(words).All(pair => pair.First == Any
+            ? pair.Second?.TrimStart('[') is [var first, ..] && char.IsAsciiLetterOrDigit(first)
+            : pair.First == pair.Second));
+
+    private static async Task<string[]> WordsAsync(HttpContext context)
+    {
+        try
+        {
+            return await JsonSerializer.DeserializeAsync(context.Request.Body, UiJson.Default.StringArray, context.RequestAborted) ?? [];
+        }
+        catch (JsonException)
+        {
+            return [];
+        }
+    }
+
+    private Process Start(string[] words) => Process.Start(new ProcessStartInfo(options.Program, ["--socket", options.Socket, .. words])
+    {
+        RedirectStandardInput = true,
+        RedirectStandardOutput = true,
+        RedirectStandardError = true,
+    })!;
+}

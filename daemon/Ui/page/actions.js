@@ -1,0 +1,49 @@
+// Buttons that change something. Each says first what it will do, and which command does the same.
+import { run } from './api.js';
+import { cluster, refresh } from './cluster.js';
+import { h } from './dom.js';
+import { choice, form, quiet } from './parts.js';
+
+// words: the command, from the value of the field if there is one.
+function action(verb, name, effect, words, field = () => null) {
+  function open() {
+    const dialog = document.querySelector('dialog');
+    const [command, outcome] = [h('code'), h('p', { class: 'bad', role: 'alert' })];
+    const controls = form(async ({ value }) => {
+      const { code, error } = await run(words(value));
+      outcome.textContent = error;
+      if (code === 0) dialog.close();
+      refresh();
+    }, field(), h('button', { type: 'button', onclick: () => dialog.close() }, 'Cancel'),
+    h('button', { type: 'submit', disabled: !cluster.allowChanges }, verb));
+    controls.oninput = () => { command.textContent = ['overlaynet', ...words(controls.elements.value?.value)].join(' '); };
+    controls.oninput();
+    dialog.replaceChildren(h('h2', { id: 'action' }, `${verb} ${name}`), h('p', {}, effect), h('p', {}, command),
+      cluster.allowChanges ? '' : quiet('This page is read-only. Type the command, or start the page with --allow-changes.'),
+      outcome, controls);
+    dialog.showModal();
+  }
+  return h('button', { 'aria-label': `${verb} ${name}`, onclick: open }, verb);
+}
+
+export function backendActions({ endpoint: name, state, weight }, service) {
+  const which = ['--network', cluster.byId.get(service.networkId).name, name];
+  return state !== 'gone' && [
+    ['draining', 'maintenance'].includes(state)
+      ? action('Activate', name, 'It gets new connections again.', () => ['endpoint', 'activate', ...which])
+      : action('Drain', name, `It gets no new connections. Open ones are ended after ${service.drainSeconds} s.`,
+        () => ['endpoint', 'drain', '--detach', ...which]),
+    action('Weigh', name, 'Its share of new connections is its weight divided by the sum of all weights.',
+      value => ['endpoint', 'set-weight', ...which, value],
+      () => h('label', {}, 'Weight ', h('input', { name: 'value', type: 'number', min: 0, max: 65535, value: weight, required: true }))),
+  ];
+}
+
+export const nodeAction = ({ name, availability }) => availability === 'active'
+  ? action('Drain', name, 'It takes no new containers, and its backends get no new connections.', () => ['node', 'drain', name])
+  : action('Activate', name, 'It takes containers and connections again.', () => ['node', 'activate', name]);
+
+export const moveAction = ({ name }, holder) =>
+  action('Move', name, 'The other node takes the address and keeps it, whatever the priorities say. Open connections end.',
+    node => ['vip', 'move', name, node],
+    () => choice('To', 'value', cluster.snapshot.nodes.filter(node => node.name !== holder).map(node => [node.name, node.name])));

@@ -1,0 +1,113 @@
+// What the page knows of the cluster, and how that is kept fresh.
+import { get, lines, report } from './api.js';
+import { changed } from './dom.js';
+
+const INTERVAL_MS = 2000, REST_PER_WORK = 50, MOST_INTERVAL_MS = 15000, GONE_SHOWN_MS = 60000;
+const MOST_EVENTS = 1000, MOST_POINTS = 240, MOST_WATCHED = 5, MOST_MOVES = 8;
+
+export const cluster = {
+  trouble: '', allowChanges: false, status: null, snapshot: null, byId: new Map(), doctor: null, events: [],
+  explained: [], tunnel: null, peers: [],
+  // By a service's id: its backends by name, each with its rates so far. The newest few that were looked at are followed.
+  backends: new Map(),
+  // By a VIP's id: its holders as seen by this page.
+  moves: new Map(),
+};
+
+export function watch(serviceId) {
+  if (cluster.backends.has(serviceId)) return;
+  cluster.backends.set(serviceId, new Map());
+  if (cluster.backends.size > MOST_WATCHED) cluster.backends.delete(cluster.backends.keys().next().value);
+  refresh();
+}
+
+export async function examine() {
+  cluster.doctor = null;
+  changed();
+  cluster.doctor = { ...await report(['doctor', '--json']), at: Date.now() };
+  changed();
+}
+
+let wake = () => {}, isAsked = false;
+
+export function refresh() {
+  isAsked = true;
+  wake();
+}
+
+// A large cluster is read less often, and none while the page is hidden.
+export async function follow() {
+  cluster.allowChanges = await get('allow-changes');
+  document.addEventListener('visibilitychange', refresh);
+  followEvents();
+  examine();
+  for (let shortest = Infinity; ;) {
+    const began = performance.now();
+    isAsked = false;
+    if (!document.hidden) {
+      cluster.trouble = await read().then(() => '', error => `Not up to date: ${error.message}`);
+      shortest = Math.min(1.5 * shortest + 1, performance.now() - began);
+      changed();
+    }
+    if (!isAsked) {
+      await new Promise(resolve => setTimeout(wake = resolve, Math.min(Math.max(INTERVAL_MS, REST_PER_WORK * shortest), MOST_INTERVAL_MS)));
+    }
+  }
+}
+
+async function read() {
+  const status = await get('v1/status');
+  if (status.registryRevision !== cluster.snapshot?.revision) take(await get('v1/snapshot'));
+  cluster.status = status;
+  if (location.hash.startsWith('#vips')) cluster.explained = await get('v1/vip-explain');
+  if (location.hash === '#sites') [cluster.tunnel, cluster.peers] = await Promise.all([get('v1/tunnel'), get('v1/peering')]);
+  for (const [id, known] of cluster.backends) {
+    if (cluster.byId.has(id)) sample(known, await get(`v1/services/${id}/backends`));
+  }
+}
+
+function take(snapshot) {
+  const kinds = [snapshot.nodes, snapshot.networks, snapshot.services, snapshot.endpoints, snapshot.vips];
+  const { compare } = new Intl.Collator('en', { numeric: true });
+  for (const objects of kinds) objects.sort((one, other) => compare(one.name, other.name));
+  if (!cluster.snapshot) snapshot.services.slice(0, MOST_WATCHED).forEach(service => watch(service.id));
+  cluster.snapshot = snapshot;
+  cluster.byId = new Map(kinds.flat().map(object => [object.id, object]));
+  for (const vip of snapshot.vips) {
+    const holder = snapshot.vipHolders.find(({ set }) => set === (vip.syncGroup ? `group-${vip.syncGroup}` : vip.id));
+    const moves = cluster.moves.get(vip.id) ?? [];
+    if (holder?.nodeId && holder.epoch !== moves.at(-1)?.epoch) cluster.moves.set(vip.id, [...moves, holder].slice(-MOST_MOVES));
+  }
+}
+
+// A container that has ended is out of the registry at once. It stays in sight for a while, or nobody would see what happened.
+function sample(known, reports) {
+  const at = Date.now();
+  for (const backend of reports) {
+    const before = known.get(backend.endpoint);
+    let rates = before?.rates ?? [];
+    if (before?.connections != null && backend.connections != null && at > before.at) {
+      rates.push(Math.max(0, 1000 * (backend.connections - before.connections) / (at - before.at)));
+    }
+    // Older points are thinned out, so that the line still begins where the page was opened.
+    if (rates.length > MOST_POINTS) rates = rates.filter((_, index) => index % 2 === 0);
+    known.set(backend.endpoint, { ...backend, at, rates });
+  }
+  for (const [name, backend] of known) {
+    if (at - backend.at > GONE_SHOWN_MS) known.delete(name);
+    else if (backend.at !== at) Object.assign(backend, { state: 'gone', share: 0 });
+  }
+}
+
+async function followEvents() {
+  try {
+    for await (const line of lines(`v1/events?follow=true&since=${cluster.events[0]?.sequence ?? '1h'}`)) {
+      const event = JSON.parse(line);
+      if (event.sequence !== cluster.events[0]?.sequence && cluster.events.unshift(event) > MOST_EVENTS) cluster.events.pop();
+      changed();
+    }
+  } catch {
+    // The next reading of the status says what is wrong.
+  }
+  setTimeout(followEvents, INTERVAL_MS);
+}

@@ -1,0 +1,172 @@
+// Each view is a function from what is known to elements.
+import { backendActions, moveAction, nodeAction } from './actions.js';
+import { cluster, examine, watch } from './cluster.js';
+import { h } from './dom.js';
+import { badge, clock, labels, link, list, long, quiet, sparkline, table, toneOf } from './parts.js';
+import { trace } from './trace.js';
+
+const MOST_FINDINGS = 20, VNI_MASK = 0xffffff;
+const find = id => cluster.byId.get(id);
+const containers = where => cluster.snapshot.endpoints.filter(endpoint => endpoint.kind === 'container' && where(endpoint));
+const addresses = object =>
+  list(object.address, object.address4, object.address6, object.vip4, object.vip6, object.subnet4, object.subnet6, object.addresses);
+const ports = service => list(service.ports.map(port => `${port.published ? `${port.published}:` : ''}${port.target}/${port.protocol}`));
+const faultsFirst = (rows, isFaulty) => [...rows.filter(isFaulty), ...rows.filter(row => !isFaulty(row))];
+const serving = ({ healthy, total }) => badge(`${healthy} of ${total}`, healthy === 0 ? 'bad' : healthy < total ? 'warn' : 'good');
+
+function findings(all) {
+  return h('ul', { class: 'findings' },
+    faultsFirst(all, ({ severity }) => severity === 'error').slice(0, MOST_FINDINGS).map(({ severity, object, message, remedy }) =>
+      h('li', {}, badge(severity), ' ', h('strong', {}, object), ': ', message, remedy && h('div', { class: 'quiet' }, remedy))),
+    all.length > MOST_FINDINGS && h('li', {}, `and ${all.length - MOST_FINDINGS} more`));
+}
+
+function servicesWithStatus() {
+  const status = new Map(cluster.status.services.map(service => [`${service.network}/${service.name}`, service]));
+  return cluster.snapshot.services.map(service =>
+    ({ ...service, status: status.get(`${find(service.networkId).name}/${service.name}`) ?? { healthy: 0, total: 0 } }));
+}
+
+export function overview() {
+  const { status, snapshot, doctor } = cluster;
+  const failing = new Set(containers(({ state }) => toneOf(state) === 'bad').map(({ serviceId }) => serviceId));
+  const wrong = [
+    ...servicesWithStatus().filter(({ id, status }) => failing.has(id) || status.healthy === 0).map(service => ({
+      severity: service.status.healthy === 0 && service.status.total > 0 ? 'error' : 'warning',
+      object: link('services', service),
+      message: `${service.status.healthy} of ${service.status.total} backends serve`,
+    })),
+    ...snapshot.nodes.filter(node => node.state !== 'ready' && node.availability !== 'drain')
+      .map(node => ({ severity: 'error', object: node.name, message: `is ${node.state}` })),
+    ...status.parts.filter(part => !part.ok).map(part => ({ severity: 'error', object: part.name, message: part.lastError ?? part.detail })),
+  ];
+  return [
+    h('h1', {}, 'Overview'),
+    quiet(`As ${status.nodeName} sees it. Nodes: ${snapshot.nodes.length}, networks: ${snapshot.networks.length}, `,
+      `services: ${snapshot.services.length}, containers: ${containers(() => true).length}.`),
+    h('div', { 'aria-live': 'polite' }, wrong.length > 0 ? findings(wrong) : badge('No node or service reports a fault.', 'good')),
+    h('h2', {}, 'Doctor'),
+    h('div', { class: 'controls' }, h('button', { onclick: examine, disabled: !doctor }, 'Examine again'),
+      !doctor ? 'Examining…' : doctor.failure ?? `Findings at ${clock(doctor.at)}: ${doctor.findings.length}`),
+    findings(doctor?.findings ?? []),
+    h('h2', {}, 'Nodes'),
+    table('Nodes', faultsFirst(snapshot.nodes, node => node.state !== 'ready'), {
+      Name: node => link('nodes', node), State: node => badge(node.state), Availability: node => badge(node.availability),
+      Role: node => node.role, Address: addresses, Version: node => node.version, Labels: labels, Actions: nodeAction,
+    }),
+  ];
+}
+
+// A node or a network, with what is on it.
+export const place = object => [
+  h('h1', {}, object.name),
+  quiet(list(addresses(object), `id ${object.id}`, labels(object))),
+  table('Containers', containers(({ nodeId, networkId }) => [nodeId, networkId].includes(object.id)), {
+    Container: one => one.name, State: one => badge(one.state), Addresses: addresses, Node: one => link('nodes', find(one.nodeId)),
+    Network: one => link('networks', find(one.networkId)), Service: one => link('services', find(one.serviceId)), Labels: labels,
+  }, 'No containers.'),
+];
+
+export const networks = () => [
+  h('h1', {}, 'Networks'),
+  table('Networks', cluster.snapshot.networks, {
+    Name: network => link('networks', network), Subnets: addresses, VNI: network => network.vni & VNI_MASK,
+    Containers: network => containers(({ networkId }) => networkId === network.id).length,
+    Traffic: network => list(network.encrypted ? 'encrypted' : 'not encrypted', network.internal && 'internal'), Labels: labels,
+  }, 'None yet: overlaynet network create app'),
+];
+
+export const services = () => [
+  h('h1', {}, 'Services'),
+  table('Services', faultsFirst(servicesWithStatus(), ({ status }) => status.healthy < Math.max(1, status.total)), {
+    Name: one => link('services', one), Serving: one => serving(one.status), Network: one => link('networks', find(one.networkId)),
+    VIP: addresses, Ports: ports, Labels: labels,
+  }, 'None yet: overlaynet service create --network app --port 80 web'),
+];
+
+export function service(one) {
+  watch(one.id);
+  const backends = [...cluster.backends.get(one.id).values()];
+  const top = backends.reduce((most, { rates }) => Math.max(most, ...rates), 0);
+  return [
+    h('h1', {}, one.name),
+    quiet('On ', link('networks', find(one.networkId)), ': ', list(addresses(one), ports(one), labels(one),
+      one.peering?.remotes.map(remote => `${one.peering.imported ? 'imported from' : 'fails over to'} ${remote.peer}`),
+      one.peering?.exportedTo.map(peer => `exported to ${peer}`))),
+    table('Backends', faultsFirst(backends, ({ state }) => toneOf(state) === 'bad'), {
+      Backend: backend => backend.endpoint, State: backend => badge(backend.state), Node: backend => backend.node,
+      Address: backend => backend.address4 ?? backend.address6,
+      Share: ({ share }) => [h('meter', { value: share, 'aria-hidden': 'true' }), ` ${Math.round(100 * share)} %`],
+      Open: backend => backend.liveFlows,
+      'Connections/s': ({ rates }) => rates.length > 0 ? [sparkline(rates, top), ` ${rates.at(-1).toFixed(1)}`] : null,
+      Check: ({ probers: [own] }) => own && (own.passing === false ? own.reason : `${own.latencyMs.toFixed(1)} ms`),
+      Actions: backend => backendActions(backend, one),
+    }, 'No backends in this cluster.'),
+    quiet(`Connections are those of clients on ${cluster.status.nodeName}.`),
+    h('h2', {}, 'The way of its name'),
+    trace(one),
+  ];
+}
+
+export function vips() {
+  const here = vip => cluster.explained.find(({ id }) => id === vip.id) ?? {};
+  return [
+    h('h1', {}, 'Floating VIPs'),
+    table('Floating VIPs', cluster.snapshot.vips, {
+      Name: vip => vip.name, Addresses: addresses, Mode: vip => vip.mode,
+      Holder: vip => here(vip).holder ? badge(here(vip).holder, 'good') : here(vip).mode === 'fenced' ? badge('nobody') : null,
+      Epoch: vip => here(vip).epoch, 'Lease left': vip => here(vip).leaseLeftMs && `${(here(vip).leaseLeftMs / 1000).toFixed(1)} s`,
+      [`On ${cluster.status.nodeName}`]: vip => long(list(here(vip).state, here(vip).reason, here(vip).alarms)),
+      Actions: vip => vip.mode === 'fenced' && moveAction(vip, here(vip).holder),
+    }, 'None yet: overlaynet vip create --help'),
+    cluster.snapshot.vips.filter(({ id }) => cluster.moves.has(id)).map(vip => [
+      h('h2', {}, `Holders of ${vip.name}`),
+      h('ol', { class: 'way' }, cluster.moves.get(vip.id).map(({ nodeId, epoch, sinceUnixMs }) => h('li', {}, h('div', { class: 'hop' },
+        h('strong', {}, find(nodeId)?.name ?? nodeId), h('div', { class: 'quiet' }, `epoch ${epoch}, from ${clock(sinceUnixMs)}`))))),
+    ]),
+    cluster.snapshot.vips.length > 0
+      && [h('h2', {}, 'Their events'), eventTable(cluster.events.filter(event => event.kind.startsWith('vip')))],
+  ];
+}
+
+export const sites = () => [
+  h('h1', {}, 'Data centres'),
+  table('Peers', cluster.peers, {
+    Peer: peer => peer.name, Managers: ({ silence }) => silence ? [badge('silent'), long(silence.reason)] : badge('heard'),
+    'Ways from here': peer => long(Object.entries(peer.ways).map(([node, way]) => [badge(`${node}: ${way}`, toneOf(way)), ' '])),
+    Offers: peer => long(list(peer.offers)), Allowed: peer => peer.allow,
+  }, 'No peers: overlaynet peer --help'),
+  h('h2', {}, `Tunnels of ${cluster.status.nodeName}`),
+  table('Tunnels', cluster.tunnel?.peers ?? [], {
+    To: peer => peer.node, State: peer => badge(peer.connected ? 'connected' : 'silent'), At: peer => peer.endpoint,
+    Handshake: peer => peer.handshakeAgeSeconds == null ? 'never' : `${peer.handshakeAgeSeconds} s ago`,
+    'Bytes in': peer => peer.receivedBytes.toLocaleString(), 'Bytes out': peer => peer.sentBytes.toLocaleString(),
+  }, 'This node shares no encrypted network with another.'),
+];
+
+const eventTable = rows => table('Events', rows, {
+  Time: event => clock(event.time), What: event => `${event.kind} ${event.action}`, Object: event => event.object,
+  Message: event => long(event.message),
+}, 'Nothing has happened in the last hour.');
+
+export const events = () => [h('h1', {}, 'Events'), quiet(`Of ${cluster.status.nodeName}, the newest first.`), eventTable(cluster.events)];
+
+export function search(text) {
+  const wanted = text.toLowerCase();
+  const fits = object => list(object.name, object.id, object.mac, object.aliases, addresses(object), labels(object),
+    object.backends?.map(({ host }) => host)).toLowerCase().includes(wanted);
+  const found = [
+    ...['service', 'network', 'node', 'vip'].flatMap(kind =>
+      cluster.snapshot[`${kind}s`].filter(fits).map(object => ({ kind, object, view: `${kind}s`, id: object.id }))),
+    ...containers(fits).map(object =>
+      ({ kind: 'container', object, view: object.serviceId ? 'services' : 'networks', id: object.serviceId ?? object.networkId })),
+  ];
+  return [
+    h('h1', {}, 'Search'),
+    h('p', { class: 'quiet', role: 'status' }, `Found: ${found.length}`),
+    table('Results', found, {
+      Name: ({ view, id, object }) => link(view, { id, name: object.name }), Kind: ({ kind }) => kind,
+      Addresses: ({ object }) => addresses(object), Id: ({ object }) => object.id, Labels: ({ object }) => labels(object),
+    }, ''),
+  ];
+}

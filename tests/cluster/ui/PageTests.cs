@@ -1,0 +1,142 @@
+using System.Text.RegularExpressions;
+using OverlayNet.ClusterTests.Harness;
+using OverlayNet.ClusterTests.MainJob;
+
+namespace OverlayNet.ClusterTests.Ui;
+
+/// <summary>The page of <c>overlaynet ui</c>. With OVERLAYNET_SCREENSHOTS=1 the first test makes the manual's pictures.</summary>
+public sealed class PageTests
+{
+    private const string Markup = "<img src=x onerror=alert(1)><b>bold", Enter = "\uE007";
+
+    [Fact]
+    public void Each_view_follows_the_cluster_and_actions_change_it()
+    {
+        using var web = new WebCluster();
+        var node = web.Cluster.Nodes[0];
+        node.Cli("service", "update", "--health", "tcp", "web");
+        node.Cli("vip", "create", "--address", "192.0.2.100/24", "--vrid", "51", "--interface", "eth0", "--priority", "node1=150",
+            "--priority", "node2=100", "front");
+        using var ui = Start(node, out var address, "--allow-changes");
+        using var browser = new Browser(node.Netns);
+        web.Clients[0].AskSteadily("http://web/");
+        browser.Open(address);
+        browser.Until("main", "Findings at.*node3.*ready");
+        Picture(browser, "overview");
+
+        browser.Click("a[href='#networks']");
+        browser.Click("main td a");
+        browser.Until("tr", $"web2.*{web.Backends[1].Address}");
+        browser.Click("a[href='#sites']");
+        browser.Until("main", "No peers");
+
+        browser.Click("a[href='#vips']");
+        browser.Until("td .good", "node1");
+        browser.Click("[aria-label='Move front']");
+        browser.Until("dialog code", "^overlaynet vip move front node2$");
+        browser.Click("dialog [type=submit]");
+        browser.Until("td .good", "node2");
+        browser.Until(".way", "node2epoch");
+        Picture(browser, "vips");
+
+        browser.Click("a[href='#capture']");
+        browser.Click("#start");
+        browser.Until("pre", "VXLAN");
+        browser.Until("a[download]");
+        Assert.Equal("10,13,13,10", browser.Evaluate("fetch('capture.pcapng').then(r => r.bytes()).then(b => b.slice(0, 4).join())"));
+
+        browser.Click("a[href='#services']");
+        browser.Click("main td a");
+        browser.Until("polyline");
+        // By the keyboard alone.
+        browser.Type("[aria-label='Drain web2']", Enter);
+        browser.Type("dialog [type=submit]", Enter);
+        browser.Until("tr:has(.warn)", "web2.*draining");
+        Assert.Contains("draining", node.Cli("endpoint", "inspect", "web2").Output, StringComparison.Ordinal);
+        browser.Until("dialog:not([open])");
+        browser.Click("[aria-label='Activate web2']");
+        browser.Click("dialog [type=submit]");
+        browser.Until("dialog:not([open])");
+        web.Backends[2].KillServer();
+        browser.Until("tr:has(.bad)", "web3.*unhealthy");
+        Commands.In(web.Backends[1].Netns, "nft", "add table ip wall; add chain ip wall in { type filter hook input priority 0; };" +
+            $"add rule ip wall in ip saddr {web.Clients[0].Address} drop").Succeeded();
+        browser.Until("tr:has(.good)", "web2.*healthy");
+        browser.Click("#trace");
+        browser.Until(".hop.broken", "web2");
+        Picture(browser, "service");
+        web.Backends[2].Remove();
+        browser.Until("tr:has(.bad)", "web3.*gone");
+
+        browser.Resize(400, dark: true);
+        node.Cli("service", "create", "--network", "app", "--label", $"note={Markup}", "marked");
+        foreach (var (view, text) in new[] { ("events", "service create.*marked"), ("nodes", "node3"), ("services", "<b>bold") })
+        {
+            browser.Click($"a[href='#{view}']");
+            browser.Until("main", text);
+            Assert.Equal("true", browser.Evaluate("document.documentElement.scrollWidth <= 400 && !document.querySelector('main img, b')"));
+        }
+        browser.Type("#search", web.Backends[0].EndpointId);
+        browser.Until("main", "Found: 1.*web1");
+        Assert.Empty(browser.Errors);
+        Assert.InRange(new DirectoryInfo($"{Tree.Root}/daemon/Ui/page").GetFiles().Sum(file => file.Length), 1, 300_000);
+    }
+
+    [Fact]
+    public void Nothing_is_done_without_the_token_for_another_origin_or_host_or_when_read_only()
+    {
+        using var cluster = Cluster.Start(1);
+        var (node, jar) = (cluster.Nodes[0], Path.Combine(cluster.Directory, "cookies"));
+        string Curl(string what, params string[] arguments) =>
+            Commands.In(node.Netns, "curl", ["-sk", "-o", "/dev/null", "-w", $"%{{{what}}}", .. arguments]).Text;
+        string Status(params string[] arguments) => Curl("http_code", arguments);
+        const string drain = """["node", "drain", "node1"]""";
+        Assert.Equal(2, node.TryCli("ui", "--listen", "8080").Code);
+
+        foreach (var options in new[] { ["--listen", $"{node.Address}:8443"], new[] { "--allow-changes" } })
+        {
+            using var ui = Start(node, out var address, options);
+            var (origin, mayChange) = ($"Origin: {new Uri(address).GetLeftPart(UriPartial.Authority)}", options.Length == 1);
+            Assert.StartsWith(mayChange ? "http://127.0.0.1:" : "https://", address, StringComparison.Ordinal);
+            Assert.Equal("403", Status(address + "0"));
+            Assert.Equal("403", Status("-H", "Host: other.example", address));
+            var root = Curl("redirect_url", "-c", jar, address);
+            var cookie = $"Cookie: overlaynet={File.ReadAllLines(jar).Single(line => line.Contains(new Uri(root).AbsolutePath))[^40..]}";
+
+            Assert.Equal("200", Status("-H", cookie, root + "v1/status"));
+            string[][] refused =
+            [
+                [address], [root], [root + "v1/status"], ["-H", origin, "-d", drain, root + "run"],
+                ["-H", cookie, root + "v1/tokens"],
+                ["-H", cookie, "-H", "Host: other.example", root + "v1/status"],
+                ["-H", cookie, "-H", "Sec-Fetch-Site: same-site", root + "v1/status"],
+                ["-H", cookie, "-d", drain, root + "run"],
+                ["-H", cookie, "-H", "Origin: http://127.0.0.1:1", "-d", drain, root + "run"],
+                ["-H", cookie, "-H", origin, "-d", """["leave", "--force"]""", root + "run"],
+                ["-H", cookie, "-H", origin, "-d", """["node", "drain", "--help"]""", root + "run"],
+            ];
+            Assert.All(refused, request => Assert.Equal("403", Status(request)));
+            Assert.Equal("active", (string?)node.CliJson("node", "ls")[0]!["availability"]);
+            Assert.Equal(mayChange ? "200" : "403", Status("-H", cookie, "-H", origin, "-d", drain, root + "run"));
+            Assert.Equal(mayChange ? "drain" : "active", (string?)node.CliJson("node", "ls")[0]!["availability"]);
+
+            ui.Kill();
+            Wait.Until("the server has ended with the command", () => Status(root) == "000");
+        }
+    }
+
+    private static BackgroundProcess Start(ClusterNode node, out string address, params string[] options)
+    {
+        // nsenter, not 'ip netns exec': doctor must see the host's mounts.
+        var ui = BackgroundProcess.InHost("nsenter",
+            [$"--net=/run/netns/{node.Netns}", Path.Combine(Tree.Out, "overlaynet"), "--socket", node.Socket, "ui", .. options]);
+        address = Regex.Match(ui.Says("token=").Output, @"http\S+").Value;
+        return ui;
+    }
+
+    private static void Picture(Browser browser, string name)
+    {
+        if (Environment.GetEnvironmentVariable("OVERLAYNET_SCREENSHOTS") == "1")
+            File.WriteAllBytes($"{Tree.Root}/docs/images/{name}.png", browser.Screenshot());
+    }
+}

@@ -1,0 +1,60 @@
+using System.CommandLine;
+using System.Diagnostics;
+using System.Text.Json;
+using OverlayNet.Contracts;
+using OverlayNet.Tools.Cli;
+using OverlayNet.Tools.Output;
+
+namespace OverlayNet.Tools.Commands;
+
+/// <summary><c>overlaynet ui</c>: starts the page's server, which is part of the daemon's program, and says where it is.</summary>
+internal static class UiCommand
+{
+    public static Command Create(Shell shell)
+    {
+        var listen = Inputs.Text("--listen", "With TLS; default: a free port of 127.0.0.1", "HOST:PORT");
+        var certificate = Inputs.Text("--certificate", "PEM, with its key; default: self-signed", "FILE");
+        var changes = new Option<bool>("--allow-changes") { Description = "Drain, activate, weigh, move VIPs" };
+        var command = new CliCommand("ui", "Show the cluster in a browser", "ui", "ui --allow-changes") { listen, certificate, changes };
+        shell.Action(command, async (parsed, api, cancellation) =>
+        {
+            // Whatever is wrong with the daemon or the membership is said here, not in the browser.
+            await api.GetAsync(NetworkCommands.ListPath, cancellation);
+            var options = new UiOptions(parsed.GetValue(shell.Socket)!, Environment.ProcessPath!, parsed.GetValue(listen),
+                parsed.GetValue(certificate), parsed.GetValue(changes));
+            using var server = Process.Start(
+                new ProcessStartInfo(ConfigCommand.FindDaemon(), ["ui", JsonSerializer.Serialize(options, UiJson.Default.UiOptions)])
+                {
+                    RedirectStandardInput = true,
+                    RedirectStandardOutput = true,
+                    RedirectStandardError = true,
+                })!;
+            var (output, isFirst) = (parsed.InvocationConfiguration.Output, true);
+            while (await server.StandardOutput.ReadLineAsync(cancellation) is { } line)
+            {
+                var isAddress = line.StartsWith("http", StringComparison.Ordinal);
+                output.WriteLine(!isAddress ? line
+                    : isFirst ? $"Open this address; it is good once. Ctrl-C ends the page.\n  {line}"
+                    : $"A browser has opened it. For another one:\n  {line}");
+                if (isAddress && isFirst)
+                    OpenBrowser(line);
+                isFirst &= !isAddress;
+            }
+            var complaint = (await server.StandardError.ReadToEndAsync(cancellation)).Trim().Split(": ", 2)[^1];
+            await server.WaitForExitAsync(cancellation);
+            throw new CommandFailure(server.ExitCode == ExitCodes.BadInput ? ExitCodes.BadInput : ExitCodes.Failed,
+                Text.Or(complaint, "the page's server has ended"), "see 'overlaynet ui --help'");
+        });
+        return command;
+    }
+
+    /// <summary>Where somebody sits at a screen, and as that person: browsers refuse to run as root.</summary>
+    private static void OpenBrowser(string address)
+    {
+        if (Console.IsOutputRedirected
+            || Environment.GetEnvironmentVariable("DISPLAY") + Environment.GetEnvironmentVariable("WAYLAND_DISPLAY") == "")
+            return;
+        const string script = "setsid ${SUDO_USER:+runuser -u \"$SUDO_USER\" --} xdg-open \"$0\" </dev/null >/dev/null 2>&1";
+        Process.Start("sh", ["-c", script, address]).Dispose();
+    }
+}
