@@ -74,8 +74,7 @@ public sealed class DataCentreTests
 
         foreach (var gateway in gateways)
         {
-            gateway.Kill();
-            EncryptedCluster.DeleteDevices(gateway);
+            EncryptedCluster.KillWithTunnel(gateway);
             home.UntilAnswered("web-dc2", other);
             gateway.Start();
         }

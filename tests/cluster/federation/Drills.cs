@@ -45,13 +45,14 @@ public static class Drills
         OnlyAnsweredBy(third);
         steady.ForEach(NothingFailed);
 
+        var tunnel = EncryptedCluster.TunnelOf(third.Server.Node);
         var across = home.Client.AskSteadily("http://web/");
         foreach (var node in third.Nodes)
             node.Kill();
         Wait.Until("dc3 is silent", () => home.Manager.Cli("peer", "ls").Output.Contains("silent", StringComparison.Ordinal));
         OnlyAnsweredBy(third);
         NothingFailed(across);
-        EncryptedCluster.DeleteDevices(third.Server.Node);
+        EncryptedCluster.DeleteDevicesIn(tunnel);
         OnlyAnsweredBy(second);
         foreach (var node in third.Nodes)
             node.Start();

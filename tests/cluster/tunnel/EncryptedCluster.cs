@@ -39,7 +39,17 @@ public sealed class EncryptedCluster : IDisposable
 
     public static string TunnelOf(ClusterNode node) => node.NetworkNamespace("_tunnel");
 
-    public static void DeleteDevices(ClusterNode node) => Commands.In(TunnelOf(node), "sh", "-c",
+    public static void DeleteDevices(ClusterNode node) => DeleteDevicesIn(TunnelOf(node));
+
+    /// <summary>As when the machine dies: the kernel forwards nothing either.</summary>
+    public static void KillWithTunnel(ClusterNode node)
+    {
+        var tunnel = TunnelOf(node);
+        node.Kill();
+        DeleteDevicesIn(tunnel);
+    }
+
+    public static void DeleteDevicesIn(string tunnel) => Commands.In(tunnel, "sh", "-c",
         "for link in /sys/class/net/ow*; do ip link del ${link##*/}; done");
 
     public void UntilEcho() => Eavesdropper.UntilEcho(Client, Server.Address!);

@@ -30,11 +30,12 @@ public sealed class EncryptedNetworkTests(ITestOutputHelper output)
             seen: () => world.Manager.TryCli("doctor").Output);
         Assert.Contains("inside WireGuard", world.Manager.TryCli("trace", "--json", "client", "web").Output, StringComparison.Ordinal);
         world.Send();
-        Assert.Matches("wireguard.*VXLAN", world.Manager.Cli("capture", "--network", "app", "--count", "200").Output);
+        Assert.Matches("wireguard.*VXLAN", Commands.In(world.Manager.Netns, Path.Combine(Tree.Out, "overlaynet"),
+            "--socket", world.Manager.Socket, "capture", "--network", "app", "--count", "200").Succeeded().Output);
         Assert.Equal(0, world.Judge.Readable);
 
         var backup = Path.Combine(world.Cluster.Directory, "backup");
-        world.Manager.Cli("backup", backup);
+        world.Manager.Cli("backup", "--output", backup);
         var stored = string.Concat(File.ReadLines(backup).Select(line => (string?)JsonNode.Parse(line)!["value"] ?? "")
             .Select(value => Encoding.UTF8.GetString(Convert.FromBase64String(value)))).Replace(@"\u002B", "+", StringComparison.Ordinal);
         var key = JsonNode.Parse(File.ReadAllText($"{world.Manager.State}/tunnel.json"))!["active"]!;

@@ -89,6 +89,9 @@ internal static class Pages
         },
         new("docs/cli.md") { Untyped = [("has bits set", Sample)] },
         new("docs/configuration.md") { Files = [("node:", Settings, Restart)] },
+        new("docs/encryption.md") { Untyped = [("--encrypted", "takes WireGuard: EncryptedNetworkTests and KernelTunnelTests")] },
+        new("docs/data-centres.md") { Untyped = [("overlaynet peer", "takes two clusters: DataCentreTests")] },
+        new("docs/ui.md") { Untyped = [("overlaynet ui", "takes a browser: PageTests")] },
         new("docs/security.md"),
         new("docs/runbooks") { Before = Served + "\n" + FloatingVip, Values = [("VIP", "front"), ("SERVICE", "web"), ("NAME", "web")] },
         new("docs/managers.md")

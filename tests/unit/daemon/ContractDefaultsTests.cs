@@ -27,7 +27,8 @@ public sealed class ContractDefaultsTests
             if (OverlayNetJson.Default.GetTypeInfo(type)!.Kind != System.Text.Json.Serialization.Metadata.JsonTypeInfoKind.Object)
                 continue;
             var fresh = System.Runtime.CompilerServices.RuntimeHelpers.GetUninitializedObject(type);
-            var created = Activator.CreateInstance(type)!;
+            var constructor = type.GetConstructors().MinBy(one => one.GetParameters().Length)!;
+            var created = constructor.Invoke(new object?[constructor.GetParameters().Length]);
             foreach (var property in type.GetProperties().Where(p => p.SetMethod is not null))
             {
                 var isInit = property.SetMethod!.ReturnParameter.GetRequiredCustomModifiers()

@@ -2,6 +2,7 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Federation;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
 using OverlayNet.UnitTests.Daemon.Api;
@@ -108,7 +109,8 @@ public sealed class JoinTests
             var (status, _, error) = await ApiFixture.SendAsync(http, new HttpMethod(route.Method), path, null, Default.Network);
             Assert.Equal((HttpStatusCode.Forbidden, "forbidden"), (status, error!.Code));
         }
-        Assert.Equal(2, OverlayNet.Daemon.Api.ManagerRoutes.All.Count(r => r.Access == OverlayNet.Daemon.Http.Access.Anyone));
+        Assert.Equal(["/v1/ca", "/v1/join", PeerInvitations.AcceptPath], OverlayNet.Daemon.Api.ManagerRoutes.All
+            .Where(r => r.Access == OverlayNet.Daemon.Http.Access.Anyone).Select(r => r.Path).Order(StringComparer.Ordinal));
     }
 
     [Fact]
