@@ -31,7 +31,6 @@ def show(table):
 def main():
     quick, as_json = "--quick" in sys.argv, "--json" in sys.argv
     only = next((argument[len("--only="):] for argument in sys.argv if argument.startswith("--only=")), None)
-    sys.path.insert(0, str(HERE))
     answer = {"benchmark": "size"}
     for file in sorted((HERE / "tables").glob("*.py")):
         if only not in (None, file.stem):

@@ -1,17 +1,48 @@
-"""What the tables share: clusters of tools/lib/cluster.sh, requests to a node's socket, and the CPU clock of its daemon."""
+"""What benchmarks of whole daemons share: clusters of tools/lib/cluster.sh, requests to a node's socket, and the CPU clock of its daemon."""
 import concurrent.futures
 import contextlib
 import http.client
 import json
 import os
 import secrets
+import shlex
 import socket
 import statistics
 import subprocess
+import sys
 import threading
 import time
 
 RUNS = "/run/overlaynet-clusters"
+
+
+def report(benchmark, figures):
+    """Prints figures by their names."""
+    if "--json" in sys.argv:
+        print(json.dumps({"benchmark": benchmark, **figures}))
+        return
+    for name, value in figures.items():
+        print(f"{name:70} {value:9.2f}")
+
+
+def until(what, condition, patience=120):
+    """Seconds until the condition holds."""
+    began = time.monotonic()
+    while not condition():
+        if time.monotonic() - began > patience:
+            raise RuntimeError(f"not within {patience} s: {what}")
+        time.sleep(0.05)
+    return time.monotonic() - began
+
+
+def spent(pid):
+    """CPU seconds that a process has used: the kernel's clock of it (CPUCLOCK_SCHED)."""
+    return time.clock_gettime((~pid << 3) | 2)
+
+
+def inside(namespace, command):
+    """What a shell's command prints in a network namespace, given by its path."""
+    return subprocess.check_output(["nsenter", f"--net={namespace}", "bash", "-ec", command], text=True).strip()
 
 
 class Table:
@@ -40,6 +71,7 @@ class Node:
 
     def __init__(self, cluster, number):
         self.cluster, self.number = cluster, number
+        self.namespace, self.address = f"/run/netns/{cluster.prefix}n{number}", f"192.0.2.{number}"
         self._local = threading.local()
 
     def request(self, method, path, body=None):
@@ -78,8 +110,10 @@ class Node:
             return int(file.read())
 
     def spent(self):
-        """CPU seconds that the daemon has used: the kernel's clock of that process (CPUCLOCK_SCHED)."""
-        return time.clock_gettime((~self.pid << 3) | 2)
+        return spent(self.pid)
+
+    def cli(self, *words):
+        return self.cluster.shell(f"cluster_cli {self.cluster.directory} {self.number} {shlex.join(words)}")
 
     def settle(self, patience=120):
         """Waits until the node has applied all that the registry has."""
@@ -114,23 +148,37 @@ class Node:
 
 
 class Cluster:
-    """Nodes made of namespaces; node 1 is the manager."""
+    """Nodes made of namespaces; node 1 is the manager. With apart, each is a cluster of its own: dc1, dc2, ..."""
 
-    def __init__(self, name, nodes):
+    def __init__(self, name, nodes, apart):
         self.prefix = f"{name}{os.getpid()}"
         self.directory = f"{RUNS}/{self.prefix}"
         os.makedirs(RUNS, exist_ok=True)
         self.shell(f"cluster_up {self.directory} {self.prefix} {nodes} --owner {os.getpid()}")
-        for node in range(1, nodes + 1):
-            self.shell(f"cluster_start {self.directory} {node}")
-        self.shell(f"cluster_form {self.directory}")
         self.nodes = [Node(self, node) for node in range(1, nodes + 1)]
+        for node in self.nodes:
+            if apart:
+                with open(f"{self.directory}/nodes/{node.number}/config.yaml", "a") as file:
+                    file.write(f"node.dc: dc{node.number}\ntunnel.userspace: true\n")
+            self.shell(f"cluster_start {self.directory} {node.number}")
+            if apart:
+                node.cli("init")
+        if not apart:
+            self.shell(f"cluster_form {self.directory}")
         self.ids = {node["name"]: node["id"] for node in self.nodes[0].get("/v1/nodes")}
 
     def shell(self, command):
         done = subprocess.run(["bash", "-c", f". tools/lib/cluster.sh; {command}"], capture_output=True, text=True)
         if done.returncode:
             raise RuntimeError(f"{command}: {done.stderr[-600:]}{done.stdout[-300:]}")
+        return done.stdout.strip()
+
+    def spawn(self, namespace, command):
+        """A program that ends with the cluster."""
+        self.shell(f"cluster_spawn {self.directory} {secrets.token_hex(4)} {os.path.basename(namespace)} {command}")
+
+    def await_keys(self):
+        until("every node has a tunnel key", lambda: all(one.get("tunnel") for node in self.nodes for one in node.get("/v1/nodes")))
 
     def container(self, name):
         """A namespace without a program. Its path."""
@@ -147,8 +195,8 @@ class Cluster:
 
 
 @contextlib.contextmanager
-def cluster(name, nodes):
-    made = Cluster(name, nodes)
+def cluster(name, nodes, apart=False):
+    made = Cluster(name, nodes, apart)
     try:
         yield made
     finally:
