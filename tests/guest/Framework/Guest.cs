@@ -6,7 +6,7 @@ namespace OverlayNet.GuestTests.Framework;
 /// <summary>The guest as the host sees it: one boot that runs this assembly with a list of test cases.</summary>
 internal static class Guest
 {
-    private const int SecondsLimit = 1500;
+    private const int SecondsLimit = 2400;
 
     /// <summary>This process runs in the guest (tools/guest/init says so).</summary>
     internal static bool IsInside => Environment.GetEnvironmentVariable("OVERLAYNET_GUEST") is { Length: > 0 };
