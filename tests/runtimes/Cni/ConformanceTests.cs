@@ -41,6 +41,17 @@ public sealed class ConformanceTests(CniCluster world) : IClassFixture<CniCluste
     }
 
     [Fact]
+    public void A_container_that_asks_for_encryption_gets_no_clear_network()
+    {
+        var (container, id) = world.AddContainer();
+
+        var answer = CniPlugin.Call("ADD", world.Config(more: ",\"encrypted\":true"), id, container.NetnsPath, "eth0");
+
+        Assert.Contains("is not encrypted", answer.Output, StringComparison.Ordinal);
+        Assert.False(world.Endpoints().ContainsKey(id));
+    }
+
+    [Fact]
     public void A_container_that_is_gone_already_is_deleted_without_a_namespace()
     {
         var (container, id) = world.AddContainer();
