@@ -54,7 +54,7 @@ public static class KernelFeatures
         var inKernel = GenericNetlink.Resolve(generic, KernelWireGuard.Kind) is not null;
         var userspace = !inKernel && mayUseUserspace && UserspaceWireGuard.IsInstalled;
         return (new KernelFeature(NodeTunnel.Feature, false, inKernel || userspace,
-            $"networks cannot be encrypted; {EncryptionRules.WireGuardRemedy}"), userspace);
+            "networks cannot be encrypted; load the kernel module wireguard, or see the setting tunnel.userspace"), userspace);
     }
 
     private static bool Tries(Action attempt)
