@@ -30,7 +30,7 @@ def failover(made):
         node.cli("service", "export", "--to", "dc2", "web")
     until("both offer web", lambda: offers(home) == 2)
     home.cli("service", "update", "--failover", "dc3,dc1", "web")
-    client, vip = made.container("client"), home.get("/v1/services/web")["vip"]
+    client, vip = made.container("client"), home.get("/v1/services/web")["vip4"]
     home.cli("attach", "--network", "app", "--netns", client)
 
     def answered(by):

@@ -5,6 +5,7 @@ import http.client
 import json
 import os
 import secrets
+import select
 import shlex
 import socket
 import statistics
@@ -78,6 +79,9 @@ class Node:
         if not hasattr(self._local, "connection"):
             self._local.connection = _Connection(f"{self.cluster.directory}/nodes/{self.number}/api.sock")
         connection = self._local.connection
+        # Readable between requests: the daemon has closed it, as it does with idle ones.
+        if connection.sock and select.select([connection.sock], [], [], 0)[0]:
+            connection.close()
         text = body if body is None or isinstance(body, str) else json.dumps(body)
         connection.request(method, path, text, {} if text is None else {"Content-Type": "application/json"})
         answer = connection.getresponse()
