@@ -63,6 +63,9 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
         var node = world.Server.Node;
         world.Server.Start(Eavesdropper.Datagrams, "send", world.Client.Address!).Says("running");
         node.Stop();
+        // That release does not know the setting.
+        var configuration = $"{node.Directory}/config.yaml";
+        File.WriteAllLines(configuration, File.ReadAllLines(configuration).Where(line => line != EncryptedCluster.Userspace));
         node.Programs = earlier;
         node.Start();
 
@@ -71,6 +74,7 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
             StringComparison.Ordinal);
         node.Stop();
         node.Programs = null;
+        node.Configure(EncryptedCluster.Userspace);
         node.Start();
         world.UntilEcho();
         Assert.Equal(0, world.Judge.Readable);
