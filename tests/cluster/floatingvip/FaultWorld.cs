@@ -93,13 +93,15 @@ public sealed partial class FaultWorld : IDisposable
         // Whoever was heard last may have fallen silent since, and its successor have an epoch that it has yet to speak by: that is no
         // fault if it does speak. What the old one says from then on is one.
         var (last, settling) = ("", Stopwatch.StartNew());
+        List<KeyValuePair<long, (string Node, double At)>> epochs = [];
         Wait.Until($"the owner after {plan} has the highest epoch, or is judged without", () =>
         {
             last = AwaitOwner($"an owner after {plan}");
-            return Epochs().Values.Last().Node == last || settling.Elapsed >= Settle;
+            // Read once: an epoch that is given after this moment belongs to the next run.
+            (_judgedUntil, epochs) = (UnderlayJudge.Now, [.. Epochs()]);
+            return epochs[^1].Value.Node == last || settling.Elapsed >= Settle;
         });
-        _judgedUntil = UnderlayJudge.Now;
-        return JudgeRun(plan, begin, healed, last);
+        return JudgeRun(plan, begin, healed, last, epochs);
     }
 
     /// <summary>For how long the VIP has run on the node on which it has run the shortest: holder or fenced.</summary>
@@ -134,11 +136,11 @@ public sealed partial class FaultWorld : IDisposable
         return epochs;
     }
 
-    private FaultRun JudgeRun(FaultPlan plan, double begin, double healed, string last)
+    private FaultRun JudgeRun(FaultPlan plan, double begin, double healed, string last,
+        List<KeyValuePair<long, (string Node, double At)>> epochs)
     {
         var sightings = _judge.Since(begin).Where(seen => seen.At <= _judgedUntil).ToList();
         var reigns = UnderlayJudge.Reigns(sightings);
-        var epochs = Epochs().ToList();
         var violation = FirstViolation(reigns, epochs, sightings, last);
         var silent = 0.0;
         for (var i = 1; i < sightings.Count; i++)
