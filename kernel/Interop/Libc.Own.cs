@@ -30,9 +30,6 @@ internal static unsafe partial class Libc
     [LibraryImport(Library, EntryPoint = "clock_gettime", SetLastError = true)]
     internal static partial int ClockGetTime(int clock, TimeSpec* time);
 
-    [LibraryImport(Library, EntryPoint = "sched_setscheduler", SetLastError = true)]
-    internal static partial int SetScheduler(int pid, int policy, int* priority);
-
     // The calls of every DNS answer follow. Their errno is read with Marshal.GetLastSystemError, straight after the call and on the same
     // thread: SetLastError would cost on every one.
 

@@ -40,17 +40,6 @@ public sealed unsafe class PollSet : IDisposable
             _ = Libc.ReadFd(_wake, &drained, sizeof(ulong));
     }
 
-    /// <summary>
-    /// Asks for the lowest real-time priority (SCHED_FIFO 1) for the calling thread: adverts must not wait behind work.
-    /// </summary>
-    /// <returns>False when the kernel refused (no CAP_SYS_NICE, or no real-time bandwidth in the cgroup).</returns>
-    public static bool TryRealTime()
-    {
-        const int fifo = 1, resetOnFork = 0x40000000;
-        var priority = 1;
-        return Libc.SetScheduler(0, fifo | resetOnFork, &priority) == 0;
-    }
-
     public void Dispose()
     {
         if (_wake >= 0)

@@ -17,7 +17,7 @@ public sealed class BpfGate : IFenceGate
     private readonly string _pins;
     private readonly BpfMap _map;
     private readonly BpfMappedArray<ulong> _deadline;
-    private readonly List<BpfObject> _objects = [];
+    private readonly List<(BpfAttachType Type, BpfLink Link)> _links = [];
 
     /// <summary>Builds the gate, shut, in the calling thread's network namespace; one of that name goes when this one is in
     /// place.</summary>
@@ -46,17 +46,16 @@ public sealed class BpfGate : IFenceGate
 
     public void Keep(FenceGateConfig config)
     {
-        // Both are there for a moment, with one deadline.
-        var before = _objects.Count;
-        Attach(config);
-        foreach (var item in _objects.Take(before))
-            item.Dispose();
-        _objects.RemoveRange(0, before);
+        // The links stay: making or closing one waits for an RCU grace period, during which the caller could not renew its lease.
+        using var ingress = Load(config, BpfAttachType.TcxIngress);
+        using var egress = Load(config, BpfAttachType.TcxEgress);
+        foreach (var (type, link) in _links)
+            link.Replace(type == BpfAttachType.TcxIngress ? ingress : egress);
     }
 
     public void Remove()
     {
-        foreach (var link in _objects.OfType<BpfLink>())
+        foreach (var (_, link) in _links)
             link.Detach();
         BpfFileSystem.RemoveDirectory(_pins);
     }
@@ -68,8 +67,8 @@ public sealed class BpfGate : IFenceGate
     {
         _deadline?.Dispose();
         _map.Dispose();
-        foreach (var item in _objects)
-            item.Dispose();
+        foreach (var (_, link) in _links)
+            link.Dispose();
     }
 
     private void Attach(FenceGateConfig config)
@@ -86,10 +85,12 @@ public sealed class BpfGate : IFenceGate
 
     private void Attach(FenceGateConfig config, int interfaceIndex, BpfAttachType type, string pin)
     {
-        var program = BpfProgram.Load(BpfProgramType.SchedulerClassifier, "on.vip.gate", BpfGateProgram.Build(config, _map, type), type);
-        _objects.Add(program);
+        using var program = Load(config, type);
         var link = BpfLink.AttachTcx(program, interfaceIndex, type, first: true);
-        _objects.Add(link);
+        _links.Add((type, link));
         BpfFileSystem.Pin(link, $"{_pins}/{pin}");
     }
+
+    private BpfProgram Load(FenceGateConfig config, BpfAttachType type) =>
+        BpfProgram.Load(BpfProgramType.SchedulerClassifier, "on.vip.gate", BpfGateProgram.Build(config, _map, type), type);
 }

@@ -21,7 +21,7 @@ public interface IVrrpCompanion
 }
 
 /// <summary>
-/// Drives virtual routers that move together (one, or a sync group) on a dedicated thread in real time, with the boot-time
+/// Drives virtual routers that move together (one, or a sync group) on a dedicated thread of raised priority, with the boot-time
 /// clock. All state is the thread's own; others send inputs and read snapshots.
 /// </summary>
 public sealed partial class VrrpRunner : IDisposable
@@ -168,8 +168,8 @@ public sealed partial class VrrpRunner : IDisposable
     {
         try
         {
-            if (!PollSet.TryRealTime())
-                Log.NoRealTime(_logger);
+            if (!Scheduling.TryRaisePriority())
+                Log.NormalPriority(_logger);
             var descriptors = _interfaces.Select(i => i.Socket.Fd).ToArray();
             while (!_stopping)
             {
@@ -304,8 +304,8 @@ public sealed partial class VrrpRunner : IDisposable
         [LoggerMessage(3, LogLevel.Debug, "VRID {Vrid}: an advertisement could not be sent")]
         public static partial void NotSent(ILogger logger, byte vrid);
 
-        [LoggerMessage(4, LogLevel.Information, "VRRP runs without real-time priority (no CAP_SYS_NICE, or no real-time bandwidth)")]
-        public static partial void NoRealTime(ILogger logger);
+        [LoggerMessage(4, LogLevel.Information, "VRRP runs at normal priority (no CAP_SYS_NICE)")]
+        public static partial void NormalPriority(ILogger logger);
 
         [LoggerMessage(6, LogLevel.Warning, "VRID {Vrid}: {Error}")]
         public static partial void Refused(ILogger logger, byte vrid, string error);

@@ -1,6 +1,6 @@
 namespace OverlayNet.ClusterTests.Harness;
 
-/// <summary>Processes with a part of one processor (cgroup v1: cpu.cfs_quota_us, and as much for their real-time threads).</summary>
+/// <summary>Processes with a part of one processor (cgroup v1: cpu.cfs_quota_us).</summary>
 public sealed class CpuQuota : IDisposable
 {
     private const string Root = "/sys/fs/cgroup/cpu";
@@ -18,9 +18,6 @@ public sealed class CpuQuota : IDisposable
         Directory.CreateDirectory(_directory);
         Write("cpu.cfs_period_us", "100000");
         Write("cpu.cfs_quota_us", $"{percent}000");
-        // Without a share of their own real-time threads cannot be moved at all.
-        if (File.Exists($"{_directory}/cpu.rt_runtime_us"))
-            TryWrite("cpu.rt_runtime_us", $"{percent}000");
         Move(_directory);
     }
 
@@ -53,22 +50,10 @@ public sealed class CpuQuota : IDisposable
             }
             catch (IOException)
             {
-                // It ended, or is real-time where the group has no share for that.
+                // It ended meanwhile.
             }
         }
     }
 
     private void Write(string file, string value) => File.WriteAllText($"{_directory}/{file}", value);
-
-    private void TryWrite(string file, string value)
-    {
-        try
-        {
-            Write(file, value);
-        }
-        catch (IOException)
-        {
-            // The parent has none to give: its real-time threads stay outside.
-        }
-    }
 }

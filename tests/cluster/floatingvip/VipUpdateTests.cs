@@ -19,6 +19,9 @@ public sealed class VipUpdateTests
     {
         using var cluster = Cluster.Start(3);
         var (manager, first, second) = (cluster.Nodes[0], cluster.Nodes[1], cluster.Nodes[2]);
+        // As on a machine with one processor: a VRRP thread that starves the daemon's other threads loses the lease there every time.
+        Commands.Run("taskset", "--all-tasks", "--cpu-list", "--pid", Cluster.Number(Thread.GetCurrentProcessorId()),
+            Cluster.Number(first.Pid)).Succeeded();
         string[] profile = mode == "fenced" ? ["--profile", "fast"] : [];
         manager.Cli(["vip", "create", "--mode", mode, "--address", $"{Vip4}/24", "--address", $"{Vip6}/64", "--vrid", "51", "--interface",
             "eth0",
@@ -26,8 +29,8 @@ public sealed class VipUpdateTests
             "front"]);
         using var judge = new UnderlayJudge(cluster.Lan, cluster.Outside, IPAddress.Parse(Vip4), IPAddress.Parse("192.0.2.254"),
             IPAddress.Parse(Vip6), IPAddress.Parse("2001:db8:2::fe"));
-        void AwaitOwner(string port) => Wait.Until($"{port} has the " +
-            $"VIP", () => judge.Since(UnderlayJudge.Now - 0.4) is { Count: > 10 } seen && seen.All(sighting => sighting.Port == port),
+        void AwaitOwner(string port) => Wait.Until($"{port} has the VIP",
+            () => judge.Since(UnderlayJudge.Now - 0.4) is { Count: > 10 } seen && seen.All(sighting => sighting.Port == port),
             TimeSpan.FromSeconds(60));
         bool Has(ClusterNode node, string address) =>
             Commands.Run("ip", "-n", node.Netns, "-br", "addr").Output.Contains($"{address}/", StringComparison.Ordinal);
@@ -94,8 +97,8 @@ public sealed class VipUpdateTests
 
         // The node's own default route must stay, now and afterwards.
         manager.Cli("vip", "update", "--rule", "", "--route", "0.0.0.0/0,via=192.0.2.254", "front");
-        Wait.Until("it says that the node has that " +
-            "route", () => other.CliJson("vip", "explain", "front")[0]!["alarms"]!.AsArray()
+        Wait.Until("it says that the node has that route",
+            () => other.CliJson("vip", "explain", "front")[0]!["alarms"]!.AsArray()
                 .Any(alarm => $"{alarm}".Contains("metric=50", StringComparison.Ordinal)));
         Wait.Until("the others are gone", () => Clean(other));
         manager.Cli("vip", "rm", "front");

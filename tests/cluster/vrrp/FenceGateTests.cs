@@ -79,6 +79,29 @@ public sealed class FenceGateTests(ITestOutputHelper output)
         Assert.Equal((true, true, true, true), Answers(lan[2]));
     }
 
+    [Theory]
+    [MemberData(nameof(Gates))]
+    public void A_gate_takes_other_addresses_and_keeps_its_deadline(string kind)
+    {
+        using var lan = Lan();
+        var other = Config with { Name = $"t{Environment.ProcessId}", Addresses = [IPAddress.Parse("10.77.0.101")] };
+        using var gate = Open(lan[1], kind, other);
+        try
+        {
+            Assert.Equal((true, true, true, true), Answers(lan[2]));
+            gate.Keep(other with { Addresses = Config.Addresses });
+            Assert.Equal((false, false, false, false), Answers(lan[2]));
+
+            gate.SetDeadline(TimeSpan.MaxValue);
+            gate.Keep(other with { Addresses = [.. other.Addresses, .. Config.Addresses] });
+            Assert.Equal((true, true, true, true), Answers(lan[2]));
+        }
+        finally
+        {
+            gate.Remove();
+        }
+    }
+
     [Fact]
     public void The_nft_gate_keeps_local_clients_and_other_interfaces_out()
     {
