@@ -76,8 +76,7 @@ public sealed class Cluster : IDisposable
 
     /// <summary>Nodes without daemons.</summary>
     public static Cluster Lay(int nodes, int underlayFamily = 4) =>
-        new(string.Create(CultureInfo.InvariantCulture,
-            $"ont{Environment.ProcessId}{(char)('a' + (Interlocked.Increment(ref _count) - 1) % 26)}"), nodes, underlayFamily);
+        new($"ont{Number(Environment.ProcessId)}c{Number(Interlocked.Increment(ref _count))}", nodes, underlayFamily);
 
     /// <summary>A namespace that is attached to nothing.</summary>
     public Container AddContainer(string name, ClusterNode node)
