@@ -178,6 +178,8 @@ public sealed partial class SnapshotFollower(
                 _assertedIncarnation = message.Incarnation;
                 return;
             }
+            // The time that this node needs for a large snapshot is not the manager's silence.
+            watchdog.CancelAfter(Timeout.InfiniteTimeSpan);
             var next = _registry.Apply(message);
             if (message.Snapshot is not null)
             {
@@ -192,6 +194,7 @@ public sealed partial class SnapshotFollower(
                 Log.Holding(logger, lost.Count, next.Incarnation, next.Revision);
             }
             Publish(next, held);
+            watchdog.CancelAfter(Silence);
             _wantsWhole = false;
             _confirmed.TrySetResult();
         }
