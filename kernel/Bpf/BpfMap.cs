@@ -81,7 +81,8 @@ public sealed unsafe class BpfMap : BpfObject
     {
         Check(Unsafe.SizeOf<TKey>(), Unsafe.SizeOf<TValue>());
         var request = Element(&key, &value, (ulong)mode);
-        BpfSystemCall.Call(BpfSystemCall.Command.MapUpdate, ref request, $"update BPF map {Name}");
+        for (var waits = 0; BpfSystemCall.TryCall(BpfSystemCall.Command.MapUpdate, ref request) < 0; waits++)
+            WaitForMemoryOrThrow(waits, $"update BPF map {Name}");
     }
 
     /// <returns>False when there was no such key.</returns>
@@ -201,7 +202,7 @@ public sealed unsafe class BpfMap : BpfObject
 
     private void Batch(BpfSystemCall.Command command, byte* keys, byte* values, int count, string what)
     {
-        for (var done = 0; done < count;)
+        for (int done = 0, waits = 0; done < count;)
         {
             var request = new BpfSystemCall.MapBatch
             {
@@ -210,9 +211,28 @@ public sealed unsafe class BpfMap : BpfObject
                 Count = (uint)(count - done),
                 MapFd = (uint)Fd,
             };
-            BpfSystemCall.Call(command, ref request, what);
+            if (BpfSystemCall.TryCall(command, ref request) < 0)
+            {
+                // The count says how many were written, unless the kernel failed before it began: then it is unchanged.
+                if (request.Count == count - done)
+                    request.Count = 0;
+                waits = request.Count > 0 ? 0 : waits + 1;
+                WaitForMemoryOrThrow(waits, what);
+            }
             done += (int)request.Count;
         }
+    }
+
+    /// <summary>
+    /// After a failed update. A hash map takes its entries from a small stock that the kernel refills in the background, on some
+    /// machines only at the next timer tick: ENOMEM may just mean that we were faster.
+    /// </summary>
+    private static void WaitForMemoryOrThrow(int waits, string what)
+    {
+        const int mostWaits = 50;
+        if (Marshal.GetLastPInvokeError() != Libc.ENOMEM || waits >= mostWaits)
+            throw Libc.Failure(what);
+        Thread.Sleep(1);
     }
 
     private void Check(int key, int value)

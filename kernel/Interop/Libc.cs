@@ -40,7 +40,7 @@ internal static unsafe partial class Libc
 
     internal const int EPERM = 1, ENOENT = 2, ESRCH = 3,
         EINTR = 4, EIO = 5, EAGAIN = 11, EACCES = 13, EBUSY = 16, EEXIST = 17, ENODEV = 19, EINVAL = 22,
-        ENFILE = 23, EMFILE = 24, ENOSPC = 28, EMSGSIZE = 90,
+        ENOMEM = 12, ENFILE = 23, EMFILE = 24, ENOSPC = 28, EMSGSIZE = 90,
         ENOPROTOOPT = 92, EOPNOTSUPP = 95, EADDRINUSE = 98, EADDRNOTAVAIL = 99, ENOBUFS = 105, ESTALE = 116;
 
     internal const int CLOCK_BOOTTIME = 7;
