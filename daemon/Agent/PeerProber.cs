@@ -48,6 +48,8 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, Actio
         using var netns = NamedNamespaces.OpenPinned(ObjectNames.TunnelNetns(nodeId));
         using var socket = netns.Run(() => new Socket(AddressFamily.InterNetworkV6, SocketType.Raw, ProtocolType.IcmpV6));
         (socket.Blocking, socket.ReceiveBufferSize) = (false, ReceiveBufferBytes);
+        // .NET refuses to receive on an unbound socket that has sent nothing, as when a peer has no nodes yet.
+        socket.Bind(new IPEndPoint(IPAddress.IPv6Any, 0));
         while (TunnelIdentity() == tunnel && follower.Current is var snapshot && PeerWays.PeersOf(snapshot, nodeId) is [_, ..] peers)
         {
             _targets = (
