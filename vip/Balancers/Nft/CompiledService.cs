@@ -15,6 +15,7 @@ internal sealed class CompiledService
         BucketServers = buckets;
         All = servers;
         Servers = [.. servers.Select(server => server.Address).Distinct()];
+        Elements = [.. MakeElements()];
     }
 
     /// <param name="Port">Its own, whatever port of the VIP is asked; 0: that port's target.</param>
@@ -66,8 +67,10 @@ internal sealed class CompiledService
             [.. buckets.Select(bucket => servers[bucket].Server)], [.. servers.Select(server => server.Server)]);
     }
 
-    /// <summary>What the service needs in the maps.</summary>
-    internal IEnumerable<KeyValuePair<NftKey, NftData>> Elements()
+    /// <summary>What the service needs in the maps. Kept, since each new container is given all of them.</summary>
+    internal KeyValuePair<NftKey, NftData>[] Elements { get; }
+
+    private IEnumerable<KeyValuePair<NftKey, NftData>> MakeElements()
     {
         yield return new(NftKey.Address(NftMap.Services, Vip), NftData.Number(Class.Id));
         foreach (var port in Source.Ports)

@@ -81,6 +81,8 @@ internal sealed class NftImage(NfFamily family, int vni, byte? published = null)
     /// <summary>All chains with their rules, base chains last: their rules refer to maps whose verdicts refer to the others.</summary>
     internal IEnumerable<ChainSpec> Chains(bool networkNamespace)
     {
+        foreach (var chain in Schema.ServerChains())
+            yield return chain;
         foreach (var buckets in _classes.Keys.Where(service => service.TurnChain is not null).Select(service => service.Buckets).Distinct())
             yield return Schema.TurnChain(buckets);
         foreach (var service in _classes.Keys)
@@ -91,18 +93,22 @@ internal sealed class NftImage(NfFamily family, int vni, byte? published = null)
 
     internal IEnumerable<ServiceClass> Classes => _classes.Keys;
 
-    /// <summary>All elements of the maps but the classes.</summary>
-    internal IEnumerable<KeyValuePair<NftKey, NftData>> Elements(bool networkNamespace)
+    internal IEnumerable<KeyValuePair<NftKey, NftData>> Elements(NftMap map, bool networkNamespace)
     {
+        if (map == NftMap.Local)
+        {
+            foreach (var address in networkNamespace ? Local : [])
+                yield return new(NftKey.Address(NftMap.Local, address), default);
+            yield break;
+        }
         foreach (var service in _services.Values)
         {
-            foreach (var element in service.Elements())
-                yield return element;
+            foreach (var element in service.Elements)
+            {
+                if (element.Key.Map == map)
+                    yield return element;
+            }
         }
-        if (!networkNamespace)
-            yield break;
-        foreach (var address in Local)
-            yield return new(NftKey.Address(NftMap.Local, address), default);
     }
 
     /// <summary>The usual case among thousands of services: the same ones in the same order, nearly all of them unchanged.</summary>
@@ -147,7 +153,7 @@ internal sealed class NftImage(NfFamily family, int vni, byte? published = null)
             return;
         if (before is not null)
         {
-            foreach (var (key, data) in before.Elements())
+            foreach (var (key, data) in before.Elements)
                 delta.Remove(key, data);
             Count(before.Class, -1, delta);
         }
@@ -155,7 +161,7 @@ internal sealed class NftImage(NfFamily family, int vni, byte? published = null)
         {
             if (delta.Records)
             {
-                foreach (var (key, data) in after.Elements())
+                foreach (var (key, data) in after.Elements)
                     delta.Add(key, data);
             }
             Count(after.Class, 1, delta);

@@ -44,7 +44,7 @@ internal enum NftMap
 
 /// <summary>
 /// What a table of the nft writer looks like: one for each network and family, the same in every namespace where connections begin.
-/// A VIP's class is looked up in one map for all services; the class's chain chooses a bucket and translates the destination.
+/// A VIP's class is looked up in one map for all services; the class's chain chooses a bucket, whose server is the destination.
 /// </summary>
 /// <param name="published">
 /// The services are reached by a port of the network's uplink, the same number as at the VIP's place in the maps; IPPROTO_TCP or
@@ -165,48 +165,61 @@ internal sealed class NftSchema(NfFamily family, int vni, byte? published = null
     internal ChainSpec TurnChain(int buckets) => new(new NfChain(ServiceClass.TurnChainOf(buckets)),
         [RuleSpec.Of("next turn", new NfExpressions().Number(0, (uint)buckets, random: false).CtSet(NfCt.Mark, 0))]);
 
-    internal ChainSpec ClassChain(ServiceClass service)
+    /// <summary>
+    /// From a bucket to its server, for all classes without affinity. The kernel walks a whole map when a new chain refers to it, and a
+    /// class comes with every new number of servers: so these rules stand apart from the classes.
+    /// </summary>
+    internal IEnumerable<ChainSpec> ServerChains() => new[] { false, true }.Select(ported =>
+        new ChainSpec(new NfChain(ServerChainOf(ported)), [.. ToServer(new ServiceClass(1, ported, false, 0))]));
+
+    internal ChainSpec ClassChain(ServiceClass service) => new(new NfChain(service.Chain), service switch
     {
-        var rules = new List<RuleSpec>();
-        if (service.Buckets > 0)
-        {
-            var sticky = service.AffinitySeconds > 0;
-            // The server may have gone since: then the slot is in no map, the rule does not match, and the choice is made anew.
-            var own = service.Ported && HasOwnPorts;
-            if (sticky && own)
-                rules.Add(RuleSpec.Of("a known client's server at its own port", TranslateToOwnPort(Known())));
-            if (sticky)
-                rules.Add(RuleSpec.Of("a known client's server", Translate(service, Known())));
-            rules.AddRange(Choose(service));
-            if (sticky)
-            {
-                rules.Add(RuleSpec.Of("the bucket's slot", Vip(new NfExpressions(), 0)
-                    .Ct(NfCt.Mark, _words).Map(NameOf(NftMap.Slots), 0, 8).CtSet(NfCt.Mark, 8)));
-                // An update leaves the data of an element that exists.
-                rules.Add(RuleSpec.Of("forget the last server",
-                    StickyKey(new NfExpressions()).Ct(NfCt.Mark, 8).Dynset(NfDynset.Delete, Sticky, 0, 8)));
-            }
-            if (own)
-                rules.Add(RuleSpec.Of("the bucket's server at its own port",
-                    TranslateToOwnPort(sticky ? Remember(new NfExpressions(), service) : new NfExpressions())));
-            rules.Add(RuleSpec.Of("the bucket's server",
-                Translate(service, sticky ? Remember(new NfExpressions(), service) : new NfExpressions())));
-            if (service.Ported)
-                rules.Add(
-                    RuleSpec.Of("ping",
-                        Server(new NfExpressions().MatchL4Protocol(family == NfFamily.IPv4 ? Icmp : Icmp6)).DestinationNat(family, 8)));
-        }
-        if (service.Buckets == 0 || service.Ported)
-        {
-            rules.Add(RuleSpec.Of("refuse", new NfExpressions().MatchL4Protocol(Tcp).Reject(NfReject.TcpReset)));
-            rules.Add(
-                RuleSpec.Of("refuse", new NfExpressions().Reject(
-                    NfReject.IcmpUnreachable, family == NfFamily.IPv4 ? IcmpPortUnreachable : Icmp6PortUnreachable)));
-        }
-        return new ChainSpec(new NfChain(service.Chain), rules);
+        { Buckets: 0 } => [.. Refusals()],
+        { AffinitySeconds: > 0 } => [.. ChooseWithAffinity(service), .. ToServer(service)],
+        _ => [.. Choose(service), RuleSpec.Of("to its server", new NfExpressions().Verdict(NfVerdict.Goto(ServerChainOf(service.Ported))))],
+    });
+
+    // Every release deletes chains named "turn-" after the classes that lead to them, so a downgrade can remove these.
+    private static string ServerChainOf(bool ported) => ported ? "turn-to-port" : "turn-to-server";
+
+    private IEnumerable<RuleSpec> ChooseWithAffinity(ServiceClass service)
+    {
+        // The server may have gone since: then the slot is in no map, the rule does not match, and the choice is made anew.
+        if (service.Ported && HasOwnPorts)
+            yield return RuleSpec.Of("a known client's server at its own port", TranslateToOwnPort(Known()));
+        yield return RuleSpec.Of("a known client's server", Translate(service, Known()));
+        foreach (var rule in Choose(service))
+            yield return rule;
+        yield return RuleSpec.Of("the bucket's slot", Vip(new NfExpressions(), 0)
+            .Ct(NfCt.Mark, _words).Map(NameOf(NftMap.Slots), 0, 8).CtSet(NfCt.Mark, 8));
+        // An update leaves the data of an element that exists.
+        yield return RuleSpec.Of("forget the last server",
+            StickyKey(new NfExpressions()).Ct(NfCt.Mark, 8).Dynset(NfDynset.Delete, Sticky, 0, 8));
 
         NfExpressions Known() => Remember(StickyKey(new NfExpressions()).Map(Sticky, 0, 8).CtSet(NfCt.Mark, 8), service);
     }
+
+    private IEnumerable<RuleSpec> ToServer(ServiceClass service)
+    {
+        if (service.Ported && HasOwnPorts)
+            yield return RuleSpec.Of("the bucket's server at its own port", TranslateToOwnPort(Begin()));
+        yield return RuleSpec.Of("the bucket's server", Translate(service, Begin()));
+        if (!service.Ported)
+            yield break;
+        yield return RuleSpec.Of("ping",
+            Server(new NfExpressions().MatchL4Protocol(family == NfFamily.IPv4 ? Icmp : Icmp6)).DestinationNat(family, 8));
+        foreach (var rule in Refusals())
+            yield return rule;
+
+        NfExpressions Begin() => service.AffinitySeconds > 0 ? Remember(new NfExpressions(), service) : new NfExpressions();
+    }
+
+    private IEnumerable<RuleSpec> Refusals() =>
+    [
+        RuleSpec.Of("refuse", new NfExpressions().MatchL4Protocol(Tcp).Reject(NfReject.TcpReset)),
+        RuleSpec.Of("refuse",
+            new NfExpressions().Reject(NfReject.IcmpUnreachable, family == NfFamily.IPv4 ? IcmpPortUnreachable : Icmp6PortUnreachable)),
+    ];
 
     /// <summary>Leaves the bucket in the connection's mark, which only the first packet needs.</summary>
     private IEnumerable<RuleSpec> Choose(ServiceClass service)

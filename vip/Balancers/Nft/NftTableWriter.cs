@@ -18,8 +18,12 @@ internal static class NftTableWriter
             AddChain(ref batch, schema, chain);
         foreach (var service in image.Classes)
             AddClass(ref batch, schema, service);
-        foreach (var (key, data) in image.Elements(networkNamespace))
-            AddElement(ref batch, schema, key, data);
+        // Map by map: elements of one map that follow each other share a netlink message.
+        foreach (var map in Enum.GetValues<NftMap>())
+        {
+            foreach (var (key, data) in image.Elements(map, networkNamespace))
+                AddElement(ref batch, schema, key, data);
+        }
     }
 
     /// <summary>What differs between two versions, for a table that holds the one before.</summary>
@@ -147,11 +151,11 @@ internal static class NftTableWriter
         bool networkNamespace, List<string> said)
     {
         var schema = image.Schema;
-        var wanted = new Dictionary<NftKey, NftData>(image.Elements(networkNamespace));
+        var wanted = new Dictionary<NftKey, NftData>(Enum.GetValues<NftMap>().SelectMany(map => image.Elements(map, networkNamespace)));
         Dictionary<NftKey, NftData> there = [];
         for (var attempt = 1; attempt <= SettleTries; attempt++)
         {
-            foreach (var map in new[] { NftMap.Services, NftMap.Ports, NftMap.Servers, NftMap.Slots, NftMap.OwnPorts, NftMap.Local })
+            foreach (var map in Enum.GetValues<NftMap>())
             {
                 if (!sets.ContainsKey(NftSchema.NameOf(map)) || map == NftMap.Local && !networkNamespace)
                     continue;
