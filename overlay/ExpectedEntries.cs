@@ -14,11 +14,18 @@ internal sealed class ExpectedEntries
     private readonly Dictionary<MacAddress, IPAddress?> _vteps = [];
     private readonly Dictionary<IPAddress, MacAddress> _neighbours = [];
 
-    internal ExpectedEntries(OverlayNetwork network)
+    /// <param name="before">Its tables, which may be large, are taken over while only this node's endpoints change.</param>
+    internal ExpectedEntries(OverlayNetwork network, ExpectedEntries? before = null)
     {
         Network = network;
         _local = [.. network.Endpoints.Select(endpoint => endpoint.Mac),
             .. new[] { network.Node, network.Ingress }.OfType<NodeEndpoint>().Select(own => own.Mac)];
+        if (ReferenceEquals(before?.Network.Remotes, network.Remotes)
+            && before.Network.ExtraNeighbours.SequenceEqual(network.ExtraNeighbours))
+        {
+            (_vteps, _neighbours) = (before._vteps, before._neighbours);
+            return;
+        }
         foreach (var remote in network.Remotes)
         {
             _vteps[remote.Mac] = remote.Vtep;

@@ -294,7 +294,7 @@ public sealed class OverlayMonitor : IDisposable
 
         /// <summary>Made when a notification needs it, on the listener's thread.</summary>
         internal ExpectedEntries Expected =>
-            ReferenceEquals(_expected?.Network, Network) ? _expected : _expected = new ExpectedEntries(Network);
+            ReferenceEquals(_expected?.Network, Network) ? _expected : _expected = new ExpectedEntries(Network, _expected);
 
         /// <summary>Index of the VXLAN device; 0 while there is none.</summary>
         internal int Vxlan => _vxlan;

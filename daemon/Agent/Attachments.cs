@@ -120,7 +120,7 @@ public sealed partial class Attachments(
     {
         var snapshot = follower.Current;
         return snapshot.FindNetwork(networkReference).Value is { } network
-            ? snapshot.EndpointsOf(network).FirstOrDefault(e => e.NodeId == nodeId && e.Netns == netns && netns.Length > 0)
+            ? snapshot.ContainersOn(nodeId).FirstOrDefault(endpoint => endpoint.NetworkId == network.Id && endpoint.Netns == netns)
             : null;
     }
 

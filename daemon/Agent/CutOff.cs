@@ -71,7 +71,7 @@ internal sealed class CutOff(string state, SnapshotFollower follower, Reconciler
     private void Remember(Snapshot snapshot, TimeSpan silence)
     {
         var remember = silence >= Remembered
-            && snapshot.Services.Values.Any(service => service.Disconnect is { StopOnClientAfterSeconds: > 0 });
+            && snapshot.WatchedServices.Any(service => service.Disconnect is { StopOnClientAfterSeconds: > 0 });
         if (remember == _written)
             return;
         try

@@ -32,7 +32,9 @@ internal static class Offers
         [.. snapshot.Nodes.Values.Where(node => node.Role == NodeRole.Manager)
             .Select(node => HostPort.Format(node.Tunnel?.Address ?? node.Address, node.ApiPort)).Order(StringComparer.Ordinal)], [], []);
 
-    public static PeerOffer For(Snapshot snapshot, Peer peer, string authorities, DateTimeOffset now)
+    /// <param name="last">The offer before and what it was made from: services whose endpoints are the same are taken from it.</param>
+    public static PeerOffer For(Snapshot snapshot, Peer peer, string authorities, DateTimeOffset now,
+        (Snapshot Snapshot, PeerOffer Offer)? last)
     {
         var networks = Of(peer.Numbers, snapshot.Networks);
         var nodes = Of(peer.NodeNumbers, snapshot.Nodes).FindAll(node => NodeTunnel.Of(node) is not null);
@@ -48,7 +50,13 @@ internal static class Offers
                 snapshot.Networks[service.NetworkId].Subnet6 is not null,
                 [.. service.Ports.DistinctBy(port => (port.Protocol, port.Target)).Select(Spec)])),
         };
-        return new PeerOffer(site, services.ConvertAll(Offered));
+        var touched = last is null ? null : snapshot.EndpointChangesSince(last.Value.Snapshot)
+            ?.SelectMany(change => change.Versions).SelectMany(endpoint => endpoint.Served()).ToHashSet();
+        return new PeerOffer(site,
+            [.. services.Select((service, place) => IsSame(service) ? last!.Value.Offer.Services[place] : Offered(service))]);
+
+        bool IsSame(Service service) =>
+            touched?.Contains(service.Id) == false && service.SlowStartSeconds == 0 && snapshot.ExternalsOf(service).Count == 0;
 
         string NameOf(Service service) => $"{snapshot.Networks[service.NetworkId].Name}/{service.Name}";
 

@@ -117,9 +117,10 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
             if (Offers.Numbered(registry.Current, peer) != peer)
                 await registry.ChangePeerAsync(peer.Id, Offers.Numbered, cancel);
             var snapshot = registry.Current;
-            var offer = Offers.For(snapshot, PeeringRules.Named(snapshot, peer.Name), authorities, time.GetUtcNow());
+            var offer = Offers.For(snapshot, PeeringRules.Named(snapshot, peer.Name), authorities, time.GetUtcNow(),
+                contact.Ours is { Source: { } source } last ? (source, last.Offer) : null);
             var digest = SHA256.HashData(JsonSerializer.SerializeToUtf8Bytes(offer, FederationJson.Default.PeerOffer));
-            contact.Ours = ours = new KnownOffer(offer, Convert.ToHexString(digest), snapshot.Revision, time.GetTimestamp());
+            contact.Ours = ours = new KnownOffer(offer, Convert.ToHexString(digest), snapshot.Revision, time.GetTimestamp(), snapshot);
         }
         return new PeerExchange(ours.Digest, contact.Theirs?.Digest ?? "", ours.Digest == theyHave ? null : ours.Offer);
     }
@@ -158,7 +159,8 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
     }
 
     /// <param name="Revision">Of this registry, when the offer was made from it or written into it.</param>
-    private sealed record KnownOffer(PeerOffer Offer, string Digest, long Revision, long At);
+    /// <param name="Source">What our own offer was made from.</param>
+    private sealed record KnownOffer(PeerOffer Offer, string Digest, long Revision, long At, Snapshot? Source = null);
 
     /// <summary>What this manager remembers of a peer. If two exchanges overwrite each other, the next one puts it right.</summary>
     private sealed class Contact

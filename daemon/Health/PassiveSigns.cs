@@ -20,7 +20,7 @@ internal static class PassiveSigns
 
     /// <summary>Services whose endpoints are looked at.</summary>
     public static IEnumerable<Service> Services(Snapshot snapshot) =>
-        snapshot.Services.Values.Where(service => service.Health is { EjectPercent: > 0 });
+        snapshot.WatchedServices.Where(service => service.Health is { EjectPercent: > 0 });
 
     /// <summary>Looks into the namespaces of this node's containers, one after another; those that cannot be read say nothing.</summary>
     public static IReadOnlyList<PassiveSign> Read(Snapshot snapshot, string nodeId)

@@ -64,7 +64,7 @@ internal sealed class BackendNames(ClusterRegistry registry, string nodeId, Func
 
     private List<string> Due(Snapshot snapshot)
     {
-        var named = snapshot.Services.Values.SelectMany(
+        var named = snapshot.WatchedServices.SelectMany(
             service => service.Backends.Where(backend => Prefixes.ParseAddress(backend.Host) is null)
                 .Select(backend => (service.Id, backend.Host))).ToHashSet();
         // Another service may name a host that is known already: it has no server of it yet.

@@ -53,19 +53,19 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
         var before = _networks.GetValueOrDefault(network.Id);
         if (before is not null && basis.IsSame(_basis, network) && !basis.DependsOnTime(network))
             return before;
-        var byId = new Dictionary<string, PlannedService>(before?.Services.Count ?? 0);
-        var services = new List<DnsService>();
-        foreach (var service in basis.Snapshot.ServicesOf(network).OrderBy(service => service.Id, StringComparer.Ordinal))
-            services.Add((byId[service.Id] = PlanService(basis, service, before?.Services.GetValueOrDefault(service.Id), now)).Planned);
-        var alone = PlanEndpoints(basis,
-            basis.Snapshot.EndpointsOf(network).Where(e => e is { Kind: EndpointKind.Container, ServiceId: null } && IsNamed(e)),
-            before?.Alone, panic: false, slowStart: TimeSpan.Zero, now);
+        var changed = before is null ? null : basis.ChangedEndpoints(_basis, network);
+        var planned = PlanServices(basis, network, before, changed, now);
+        var services = planned.ConvertAll(service => service.Planned);
+        var alone = changed?.Any(IsAlone) == false
+            ? before!.Alone
+            : PlanEndpoints(basis, basis.Snapshot.EndpointsOf(network).Where(endpoint => IsAlone(endpoint) && IsNamed(endpoint)),
+                before?.Alone, panic: false, slowStart: TimeSpan.Zero, now);
         var endpoints = alone.ConvertAll(endpoint => endpoint.Planned);
         if (ReferenceEquals(before?.Source, network)
             && before.Planned.Services.SequenceEqual(services, ReferenceEqualityComparer.Instance)
             && before.Planned.Endpoints.SequenceEqual(endpoints, ReferenceEqualityComparer.Instance))
             return before;
-        return new PlannedNetwork(network, byId, alone, new DnsNetwork
+        return new PlannedNetwork(network, planned, alone, new DnsNetwork
         {
             Id = network.Id,
             Name = network.Name,
@@ -75,6 +75,17 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
             Endpoints = endpoints,
             Internal = network.Internal,
         });
+    }
+
+    /// <param name="changed">All that differs from the plan before; null: anything may.</param>
+    private List<PlannedService> PlanServices(PlanBasis basis, Network network, PlannedNetwork? before, IReadOnlyList<Endpoint>? changed,
+        DateTimeOffset now)
+    {
+        if (before is not null && changed?.SelectMany(endpoint => endpoint.Served()).ToHashSet() is { } ids)
+            return before.Services.ConvertAll(old => ids.Contains(old.Source.Id) ? PlanService(basis, old.Source, old, now) : old);
+        var byId = before?.Services.ToDictionary(old => old.Source.Id);
+        return [.. basis.Snapshot.OrderedServicesOf(network)
+            .Select(service => PlanService(basis, service, byId?.GetValueOrDefault(service.Id), now))];
     }
 
     private PlannedService PlanService(PlanBasis basis, Service service, PlannedService? before, DateTimeOffset now)
@@ -169,6 +180,8 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
     private static string LabelOf(Endpoint external) =>
         external.Address4 is { } four ? four.ToString().Replace('.', '-') : Convert.ToHexStringLower(external.Address6!.GetAddressBytes());
 
+    private static bool IsAlone(Endpoint endpoint) => endpoint is { Kind: EndpointKind.Container, ServiceId: null };
+
     private static bool IsNamed(Endpoint endpoint) => endpoint.State != EndpointState.Starting;
 
     private sealed record PlannedEndpoint(Endpoint Source, Node? Node, bool Panic, int Eighths, DnsEndpoint Planned);
@@ -176,6 +189,5 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
     private sealed record PlannedService(Service Source, List<PlannedEndpoint> Members, DnsService Planned);
 
     /// <param name="Alone">Endpoints without a service.</param>
-    private sealed record PlannedNetwork(Network Source, Dictionary<string, PlannedService> Services, List<PlannedEndpoint> Alone,
-        DnsNetwork Planned);
+    private sealed record PlannedNetwork(Network Source, List<PlannedService> Services, List<PlannedEndpoint> Alone, DnsNetwork Planned);
 }

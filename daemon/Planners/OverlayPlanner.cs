@@ -31,14 +31,19 @@ public static class OverlayPlanner
         var ingress = new Lazy<IReadOnlyDictionary<string, IngressNode>>(() => IngressNodes.Of(snapshot));
         var containers = basis.ContainersOn(node.NodeId);
         var planned = last?.Plan.Networks.ToDictionary(network => network.Netns);
-        var changedOnlyHere = last?.Basis.Snapshot is { } before && snapshot.SharesOtherNodes(before, node.NodeId)
-            && snapshot.Networks == before.Networks && snapshot.Services == before.Services && snapshot.Vips == before.Vips;
+        var sameRemotes = last?.Basis.Snapshot is { } before && snapshot.EndpointChangesSince(before) is { } changes
+            && changes.All(change => change.Versions.All(endpoint => endpoint.NodeId == node.NodeId) || KeepsItsPlace(change));
         return Plan(snapshot, node, TunnelPlanner.Unchanged(last?.Plan.Tunnel, TunnelPlanner.Plan(snapshot, node)), network =>
             planned?.GetValueOrDefault(ObjectNames.Netns(node.NodeId, network)) is var old && old is not null
                 && basis.IsSame(last!.Value.Basis, network)
                 ? old
-                : PlanNetwork(snapshot, node, network, containers[network.Id], ingress, changedOnlyHere ? old : null));
+                : PlanNetwork(snapshot, node, network, containers[network.Id], ingress, sameRemotes ? old : null));
     }
+
+    /// <summary>Most changes are of an endpoint's state or weight, which do not alter the way to it.</summary>
+    private static bool KeepsItsPlace(EndpointChange change) => change is ({ } was, { } now)
+        && (was.NodeId, was.NetworkId, was.Mac) == (now.NodeId, now.NetworkId, now.Mac)
+        && Equals(was.Address4, now.Address4) && Equals(was.Address6, now.Address6) && was.Served().SequenceEqual(now.Served());
 
     private static OverlayConfig Plan(Snapshot snapshot, NodeFacts node, TunnelConfig? tunnel, Func<Network, OverlayNetwork> plan) => new()
     {
@@ -103,7 +108,7 @@ public static class OverlayPlanner
                         old.Remotes.Select(remote => (remote.Mac, remote.Vtep)), remote => (remote.Mac, remote.Vtep)).Any()))));
     }
 
-    /// <param name="sameElsewhere">A plan of the network since which only this node's endpoints have changed.</param>
+    /// <param name="sameElsewhere">A plan of the network since which no endpoint of another node has come, gone or moved.</param>
     private static OverlayNetwork PlanNetwork(
         Snapshot snapshot, NodeFacts node, Network network, IEnumerable<Endpoint> containers,
         Lazy<IReadOnlyDictionary<string, IngressNode>> ingressNodes, OverlayNetwork? sameElsewhere)

@@ -22,8 +22,18 @@ public sealed record PlanBasis(Snapshot Snapshot, IReadOnlySet<string> Suppresse
         && (Suppressed.Count + before.Suppressed.Count == 0
             || Snapshot.EndpointsOf(service).All(endpoint => Suppressed.Contains(endpoint.Id) == before.Suppressed.Contains(endpoint.Id)));
 
+    /// <summary>The endpoints of a network that differ from the basis before, in their old and new versions.</summary>
+    /// <returns>Null: a plan of the network may differ by more than endpoints.</returns>
+    public IReadOnlyList<Endpoint>? ChangedEndpoints(PlanBasis before, Network network) =>
+        Snapshot.EndpointChangesSince(before.Snapshot) is not { } changes || DependsOnTime(network) ? null :
+        [
+            .. Suppressed.Except(before.Suppressed).Concat(before.Suppressed.Except(Suppressed))
+                .Select(id => Snapshot.Endpoints.GetValueOrDefault(id)).OfType<Endpoint>()
+                .Concat(changes.SelectMany(change => change.Versions)).Where(endpoint => endpoint.NetworkId == network.Id),
+        ];
+
     /// <summary>Whether a plan of the network's services may differ by nothing but the time.</summary>
-    public bool DependsOnTime(Network network) => Snapshot.ServicesOf(network).Any(service => service.SlowStartSeconds > 0);
+    public bool DependsOnTime(Network network) => Snapshot.OrderedServicesOf(network).Any(service => service.SlowStartSeconds > 0);
 
     /// <summary>The containers that a node attaches, by the network's id, in the order of their own.</summary>
     public ILookup<string, Endpoint> ContainersOn(string nodeId) => Snapshot.ContainersOn(nodeId)

@@ -29,14 +29,27 @@ public static class VipPlanner
         {
             if (last?.Basis is not { } before || planned!.GetValueOrDefault(network.Id) is not { } old
                 || old.IngressOnly != (snapshot.NodeEndpoint(nodeId, network.Id) is null))
-                return PlanNetwork(basis, nodeId, network, containers[network.Id], now, ways, _ => []);
+                return PlanNetwork(snapshot, nodeId, network, containers[network.Id],
+                    PlanServices(basis, nodeId, network, snapshot.OrderedServicesOf(network), now, ways, _ => []));
             if (basis.IsSame(before, network) && !basis.DependsOnTime(network))
                 return old;
-            var services = old.Services.ToLookup(PeerPlanner.ServiceIdOf);
-            var next = PlanNetwork(basis, nodeId, network, containers[network.Id], now, ways,
-                service => basis.IsSame(before, service) ? services[service.Id] : []);
+            var next = PlanNetwork(snapshot, nodeId, network, containers[network.Id], ServicesSince(before, old, network));
             return next with { Tasks = old.Tasks, Services = old.Services } == old && next.Tasks.SequenceEqual(old.Tasks)
                 && next.Services.SequenceEqual(old.Services, ReferenceEqualityComparer.Instance) ? old : next;
+        }
+
+        List<VipService> ServicesSince(PlanBasis before, VipNetwork old, Network network)
+        {
+            if (basis.ChangedEndpoints(before, network) is not { } changed)
+            {
+                var known = old.Services.ToLookup(PeerPlanner.ServiceIdOf);
+                return PlanServices(basis, nodeId, network, snapshot.OrderedServicesOf(network), now, ways,
+                    service => basis.IsSame(before, service) ? known[service.Id] : []);
+            }
+            var touched = changed.SelectMany(endpoint => endpoint.Served()).Distinct().Select(id => snapshot.Services.GetValueOrDefault(id));
+            // Endpoints decide what is in a service and in its exports, not which of them there are.
+            var fresh = PlanServices(basis, nodeId, network, touched.OfType<Service>(), now, ways, _ => []).ToDictionary(one => one.Id);
+            return [.. old.Services.Select(service => fresh.GetValueOrDefault(service.Id, service))];
         }
     }
 
@@ -48,7 +61,7 @@ public static class VipPlanner
     {
         var before = previous.Networks.ToDictionary(network => network.Id);
         if (!next.Networks.Any(network => before.GetValueOrDefault(network.Id) is { } old && !ReferenceEquals(old, network)
-            && old.Services.ExceptBy(network.Services.Select(service => service.Id), service => service.Id).Any()))
+            && Differing(old, network).ExceptBy(Differing(network, old).Select(service => service.Id), service => service.Id).Any()))
             return next;
         return next with
         {
@@ -76,8 +89,12 @@ public static class VipPlanner
         return next.Networks.Any(network => !before.TryGetValue(network.Id, out var old)
             || (!ReferenceEquals(old, network)
                 && (network.Tasks.ExceptBy(old.Tasks.Select(task => task.EndpointId), task => task.EndpointId).Any()
-                    || Adds(old.Services.ToDictionary(service => service.Id), network.Services))));
+                    || Adds(Differing(old, network).ToDictionary(service => service.Id), Differing(network, old)))));
     }
+
+    /// <summary>The services of one plan, less those that the other has at the same place: usually few are left.</summary>
+    private static IEnumerable<VipService> Differing(VipNetwork one, VipNetwork other) =>
+        one.Services.Where((service, place) => place >= other.Services.Count || !ReferenceEquals(service, other.Services[place]));
 
     private static bool Adds(Dictionary<string, VipService> previous, IEnumerable<VipService> next) =>
         next.Any(service => !previous.TryGetValue(service.Id, out var was) || (!ReferenceEquals(was, service) && Adds(was, service)));
@@ -91,13 +108,10 @@ public static class VipPlanner
             || next.RealServers.Any(server => !weights.TryGetValue(server.EndpointId, out var weight) || server.Weight > weight);
     }
 
-    /// <param name="planned">What a service was planned as from the same basis, with its exports; none: it was not.</param>
-    private static VipNetwork PlanNetwork(PlanBasis basis, string nodeId, Network network, IEnumerable<Endpoint> containers,
-        DateTimeOffset now, PeerWays? ways, Func<Service, IEnumerable<VipService>> planned)
+    private static VipNetwork PlanNetwork(Snapshot snapshot, string nodeId, Network network, IEnumerable<Endpoint> containers,
+        List<VipService> services)
     {
-        var (snapshot, suppressed) = basis;
         var own = snapshot.NodeEndpoint(nodeId, network.Id);
-        var fronts = Fronts(snapshot, nodeId, network);
         return new VipNetwork
         {
             Id = network.Id,
@@ -123,18 +137,23 @@ public static class VipPlanner
                         Mac = MacAddress.Parse(endpoint.Mac),
                     }),
             ],
-            Services =
-            [
-                .. snapshot.ServicesOf(network)
-                    // Without a VIP a service has published ports all the same, on the nodes with a real server.
-                    .Where(service => own is null
-                        ? LocalNetworks.IsPublished(snapshot, service)
-                        : service.EndpointMode == EndpointMode.Vip || service.Ports.Any(port => port.Published != 0)
-                            || service.Peering is not null)
-                    .OrderBy(service => service.Id, StringComparer.Ordinal)
-                    .SelectMany(Of),
-            ],
+            Services = services,
         };
+    }
+
+    /// <param name="planned">What a service was planned as from the same basis, with its exports; none: it was not.</param>
+    private static List<VipService> PlanServices(PlanBasis basis, string nodeId, Network network, IEnumerable<Service> services,
+        DateTimeOffset now, PeerWays? ways, Func<Service, IEnumerable<VipService>> planned)
+    {
+        var (snapshot, suppressed) = basis;
+        var own = snapshot.NodeEndpoint(nodeId, network.Id);
+        var fronts = Fronts(snapshot, nodeId, network);
+        return [.. services.Where(IsBalancedHere).SelectMany(Of)];
+
+        // Without a VIP a service has published ports all the same, on the nodes with a real server.
+        bool IsBalancedHere(Service service) => own is null
+            ? LocalNetworks.IsPublished(snapshot, service)
+            : service.EndpointMode == EndpointMode.Vip || service.Ports.Any(port => port.Published != 0) || service.Peering is not null;
 
         IEnumerable<VipService> Of(Service service)
         {

@@ -46,7 +46,7 @@ public static class Disconnection
     /// <summary>Lost endpoints of services that want a replacement, in the order of their ids.</summary>
     public static IReadOnlyList<Endpoint> ToReplace(Snapshot registry, DateTimeOffset now) =>
     [
-        .. registry.Services.Values.Where(service => service.Disconnect is { LostAfterSeconds: > 0, OnReturn: OnReturn.Replace })
+        .. registry.WatchedServices.Where(service => service.Disconnect is { LostAfterSeconds: > 0, OnReturn: OnReturn.Replace })
             .SelectMany(registry.EndpointsOf).Where(endpoint => IsLost(registry, endpoint, now)).OrderBy(endpoint => endpoint.Id,
                 StringComparer.Ordinal),
     ];
@@ -54,7 +54,7 @@ public static class Disconnection
     /// <summary>Services that a node stops, having been without the word of a manager with a majority for so long.</summary>
     public static IReadOnlyList<Service> ToStop(Snapshot registry, TimeSpan cutOff) =>
     [
-        .. registry.Services.Values.Where(
+        .. registry.WatchedServices.Where(
             service => service.Disconnect is { StopOnClientAfterSeconds: > 0 and var after } && cutOff >= TimeSpan.FromSeconds(after))
             .OrderBy(service => service.Id, StringComparer.Ordinal),
     ];

@@ -14,6 +14,7 @@ public sealed partial class Snapshot
 
         public Builder(Snapshot from)
         {
+            Origin = from;
             ClusterId = from.ClusterId;
             ClusterDomain = from.ClusterDomain;
             Incarnation = from.Incarnation;
@@ -34,6 +35,9 @@ public sealed partial class Snapshot
             Ailing = from._ailing.ToBuilder();
         }
 
+        /// <summary>What is being changed; null: the snapshot is built from nothing.</summary>
+        public Snapshot? Origin { get; }
+        public List<string> ChangedEndpoints { get; } = [];
         public string ClusterId { get; init; } = "";
         public string ClusterDomain { get; init; } = "";
         public long Incarnation { get; init; }
@@ -132,6 +136,9 @@ public sealed partial class Snapshot
 
         private void Delete(string? kind, string id)
         {
+            // Each Put comes here too.
+            if (kind == Kinds.Endpoint && Origin is not null)
+                ChangedEndpoints.Add(id);
             switch (kind)
             {
                 case Kinds.Vip when Vips.Remove(id, out var vip):

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using OverlayNet.Contracts;
 
@@ -24,6 +25,10 @@ public sealed partial class Snapshot
     private readonly ImmutableDictionary<string, ImmutableHashSet<string>> _nodeEndpoints;
     private readonly ImmutableHashSet<string> _ailing;
 
+    // Both are made at first use, and shared by snapshots with the same services. The first is by network.
+    private readonly ConcurrentDictionary<string, Service[]> _orderedServices;
+    private readonly Lazy<Service[]> _watchedServices;
+
     private Snapshot(Builder from)
     {
         ClusterId = from.ClusterId;
@@ -45,6 +50,10 @@ public sealed partial class Snapshot
         _networkServices = from.NetworkServices.ToImmutable();
         _nodeEndpoints = from.NodeEndpoints.ToImmutable();
         _ailing = from.Ailing.ToImmutable();
+        var same = from.Origin?.Services == Services ? from.Origin : null;
+        _orderedServices = same?._orderedServices ?? new(concurrencyLevel: 1, capacity: 1);
+        _watchedServices = same?._watchedServices ?? Watched(Services);
+        _history = from.Origin?._history.Then(from.ChangedEndpoints) ?? new History();
     }
 
     /// <summary>A registry without any object, at revision 0 of incarnation 0.</summary>
@@ -79,6 +88,11 @@ public sealed partial class Snapshot
     /// <summary>Other clusters by id.</summary>
     public ImmutableDictionary<string, Peer> Peers { get; }
 
+    /// <summary>
+    /// The services that loops look at every second: those with external backends, passive ejection or rules for disconnection.
+    /// </summary>
+    public IReadOnlyList<Service> WatchedServices => _watchedServices.Value;
+
     public Peer? PeerNamed(string name) => Peers.Values.FirstOrDefault(peer => peer.Name == name);
 
     public static Snapshot From(RegistrySnapshot contract)
@@ -108,7 +122,10 @@ public sealed partial class Snapshot
     }
 
     /// <summary>Objects are ordered by id, so that equal registries give equal text.</summary>
-    public RegistrySnapshot ToContract() => new()
+    public RegistrySnapshot ToContract() => Outline() with { Services = Ordered(Services), Endpoints = Ordered(Endpoints) };
+
+    /// <summary><see cref="ToContract"/> without services and endpoints, which are the bulk of it.</summary>
+    public RegistrySnapshot Outline() => new()
     {
         ClusterId = ClusterId,
         ClusterDomain = ClusterDomain,
@@ -116,8 +133,6 @@ public sealed partial class Snapshot
         Revision = Revision,
         Nodes = Ordered(Nodes),
         Networks = Ordered(Networks),
-        Services = Ordered(Services),
-        Endpoints = Ordered(Endpoints),
         Vips = Ordered(Vips),
         VipHolders = Ordered(VipHolders),
         Peers = Peers.IsEmpty ? null : Ordered(Peers),
@@ -230,7 +245,13 @@ public sealed partial class Snapshot
     public IEnumerable<Endpoint> EndpointsNamed(string name, Network network) =>
         _byName.GetValueOrDefault(new NameKey(Kinds.Endpoint, network.Id, name)).All.Select(id => Endpoints[id]);
 
-    public IEnumerable<Service> ServicesOf(Network network) => Members(_networkServices, network.Id, Services);
+    /// <summary>In no particular order.</summary>
+    public IEnumerable<Service> ServicesOf(Network network) =>
+        _orderedServices.GetValueOrDefault(network.Id) ?? Members(_networkServices, network.Id, Services);
+
+    /// <summary>In the order of their ids.</summary>
+    public IReadOnlyList<Service> OrderedServicesOf(Network network) =>
+        _orderedServices.GetOrAdd(network.Id, _ => [.. ServicesOf(network).OrderBy(service => service.Id, StringComparer.Ordinal)]);
 
     /// <summary>The id of a node's own endpoint on a network.</summary>
     public static string NodeEndpointId(string nodeId, string networkId) => $"node-{nodeId}-{networkId}";
@@ -258,14 +279,12 @@ public sealed partial class Snapshot
         && (ReferenceEquals(Services, other.Services) || ReferenceEquals(service, other.Services.GetValueOrDefault(service.Id)))
         && ReferenceEquals(_serviceEndpoints.GetValueOrDefault(service.Id), other._serviceEndpoints.GetValueOrDefault(service.Id));
 
-    /// <summary>Whether nothing differs on the other nodes: they themselves, and their endpoints.</summary>
-    public bool SharesOtherNodes(Snapshot other, string nodeId) =>
-        ReferenceEquals(Nodes, other.Nodes) && Nodes.Keys.All(id => id == nodeId
-            || ReferenceEquals(_nodeEndpoints.GetValueOrDefault(id), other._nodeEndpoints.GetValueOrDefault(id)));
-
     /// <summary>Endpoints with a namespace on a node, in no particular order.</summary>
     public IEnumerable<Endpoint> ContainersOn(string nodeId) =>
         Members(_nodeEndpoints, nodeId, Endpoints).Where(endpoint => endpoint is { Kind: EndpointKind.Container, Netns.Length: > 0 });
+
+    private static Lazy<Service[]> Watched(ImmutableDictionary<string, Service> services) => new(() =>
+        [.. services.Values.Where(one => one.Backends.Count > 0 || one.Health is { EjectPercent: > 0 } || one.Disconnect is not null)]);
 
     private static IEnumerable<T> Members<T>(
         ImmutableDictionary<string, ImmutableHashSet<string>> index, string id, ImmutableDictionary<string, T> objects)

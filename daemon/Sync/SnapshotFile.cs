@@ -1,5 +1,7 @@
+using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Sync;
 
@@ -9,6 +11,8 @@ public sealed class SnapshotFile(string stateDirectory, TimeProvider? time = nul
     /// <summary>Raised when an older release would misread the file.</summary>
     private const int Format = 1;
     private readonly string _path = Path.Combine(stateDirectory, "snapshot.json");
+    private readonly SerializedObjects<Service> _services = new(OverlayNetJson.Default.Service);
+    private readonly SerializedObjects<Endpoint> _endpoints = new(OverlayNetJson.Default.Endpoint);
 
     /// <summary>Why the file could not be used, and where it is kept; null: it could, or there was none.</summary>
     public string? Damage { get; private set; }
@@ -35,6 +39,21 @@ public sealed class SnapshotFile(string stateDirectory, TimeProvider? time = nul
     }
 
     /// <summary>Replaces the file atomically: a crash leaves the old or the new one.</summary>
-    public void Save(Snapshot snapshot) =>
-        StateFile.Replace(_path, snapshot.ToContract() with { Format = Format }, OverlayNetJson.Default.RegistrySnapshot);
+    public void Save(Snapshot snapshot) => WholeFile.Replace(_path, file =>
+    {
+        using var outline =
+            JsonSerializer.SerializeToDocument(snapshot.Outline() with { Format = Format }, OverlayNetJson.Default.RegistrySnapshot);
+        using var writer = new Utf8JsonWriter(file);
+        writer.WriteStartObject();
+        foreach (var property in outline.RootElement.EnumerateObject())
+        {
+            if (property.NameEquals("services"))
+                _services.Write(writer, property.Name, snapshot.Services);
+            else if (property.NameEquals("endpoints"))
+                _endpoints.Write(writer, property.Name, snapshot.Endpoints);
+            else
+                property.WriteTo(writer);
+        }
+        writer.WriteEndObject();
+    });
 }

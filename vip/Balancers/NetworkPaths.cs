@@ -3,25 +3,25 @@ namespace OverlayNet.Vip.Balancers;
 /// <summary>Which writers serve each service of one network, and so each writer's share of the network.</summary>
 internal sealed class NetworkPaths
 {
-    private readonly Dictionary<VipService, ServicePath> _paths;
+    // In the order of the network's services. Null: without a VIP there is only what is published.
+    private readonly ServicePath?[] _paths;
     private readonly Dictionary<string, VipNetwork> _shares = [];
 
-    /// <param name="before">Services that are the same objects there keep their paths.</param>
+    /// <param name="before">A service that is the same object at the same place there keeps its path.</param>
     internal NetworkPaths(VipNetwork network, NetworkPaths? before, Func<VipService, ServicePath> choose)
     {
         Network = network;
-        _paths = new(network.Services.Count, ReferenceEqualityComparer.Instance);
-        // Without a VIP there is only what is published.
-        foreach (var service in network.Services.Where(service => service.Addresses.Count > 0))
-            _paths[service] = before?._paths.GetValueOrDefault(service) ?? choose(service);
+        _paths = [.. network.Services.Select((service, place) =>
+            place < before?._paths.Length && ReferenceEquals(before.Network.Services[place], service) ? before._paths[place]
+            : service.Addresses.Count > 0 ? choose(service) : null)];
     }
 
     internal VipNetwork Network { get; }
 
-    internal IEnumerable<ServicePath> Paths => _paths.Values;
+    internal IEnumerable<ServicePath> Paths => _paths.OfType<ServicePath>();
 
     internal VipNetwork ShareOf(string writer) => _shares.TryGetValue(writer, out var share) ? share : _shares[writer] = Network with
     {
-        Services = [.. Network.Services.Where(service => _paths.GetValueOrDefault(service)?.Balancers.Contains(writer) == true)],
+        Services = [.. Network.Services.Where((_, place) => _paths[place]?.Balancers.Contains(writer) == true)],
     };
 }

@@ -24,7 +24,8 @@ internal static class WaysIn
     });
 
     /// <summary>Whether any port of a network leads in from outside.</summary>
-    internal static bool Any(VipNetwork network) => network.Services.Any(service => PortsOf(service).Any());
+    internal static bool Any(VipNetwork network) => network.Services.Any(service =>
+        (service.Fronts.Count > 0 || service.Ports.Any(port => port.Published > 0)) && PortsOf(service).Any());
 
     /// <summary>By which ports of the uplink a service is reached here: with mode host only where a real server is.</summary>
     internal static IEnumerable<VipPort> PortsOf(VipService service) => service.Ports.Where(port => port.Published > 0)

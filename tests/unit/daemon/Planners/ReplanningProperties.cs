@@ -21,26 +21,38 @@ public sealed class ReplanningProperties
         var node = new NodeFacts(NodeA, IPAddress.Parse("192.0.2.1"), 1500, 4789, []);
         var dns = new DnsPlanner(NodeA, new DnsForwardConfig(), []);
         var snapshot = With([Own(NodeA, 2)]);
+        var second = snapshot.Services.Values.First() with { Id = "second", Name = "second", Vip4 = IPAddress.Parse("10.10.0.200") };
+        snapshot = snapshot.Apply(new WatchMessage { Revision = snapshot.Revision + 1, Changes = [new() { Service = second }] });
         (PlanBasis, OverlayConfig)? overlay = null;
         (PlanBasis, VipConfig)? vip = null;
-        for (var step = 0; step < 1000; step++)
+        for (var step = 0; step < 3000; step++)
         {
             now += TimeSpan.FromSeconds(1);
             var number = (byte)random.Next(10, 16);
             var endpoint = Endpoint($"e{number}", number % 2 == 0 ? NodeA : NodeB, number);
-            var change = random.Next(8) switch
+            var change = random.Next(14) switch
             {
                 0 => new RegistryChange { DeletedKind = "endpoint", DeletedId = endpoint.Id },
-                1 => new() { Service = snapshot.Services.Values.First() with { SlowStartSeconds = random.Next(2) * 6 } },
+                1 => new() { Service = second with { SlowStartSeconds = random.Next(2) * 6 } },
                 2 => new() { Node = snapshot.Nodes[NodeB] with { Availability = (NodeAvailability)random.Next(3) } },
                 3 => new() { Endpoint = endpoint with { ServiceId = null } },
                 4 => new(),
+                5 => new() { Endpoint = endpoint with { ServiceId = second.Id } },
+                6 => new() { Endpoint = endpoint with { FurtherServices = [new FurtherService { ServiceId = second.Id }] } },
+                7 => new() { Endpoint = Endpoint(endpoint.Id, NodeB, (byte)(number + 100)) },
                 _ => new()
                 {
-                    Endpoint = endpoint with { State = (EndpointState)random.Next(7), StateSinceUnixMs = now.ToUnixTimeMilliseconds() },
+                    Endpoint = snapshot.Endpoints.GetValueOrDefault(endpoint.Id, endpoint) with
+                    {
+                        State = (EndpointState)random.Next(7),
+                        StateSinceUnixMs = now.ToUnixTimeMilliseconds(),
+                    },
                 },
             };
             snapshot = snapshot.Apply(new WatchMessage { Revision = snapshot.Revision + 1, Changes = [change] });
+            // A busy node applies several revisions at once.
+            if (random.Next(3) == 0)
+                continue;
             HashSet<string> gone = random.Next(5) == 0 ? ["e12"] : [];
 
             overlay = (new PlanBasis(snapshot, gone), OverlayPlanner.Plan(snapshot, node, gone, overlay));

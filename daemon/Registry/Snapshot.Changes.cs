@@ -1,0 +1,48 @@
+namespace OverlayNet.Daemon.Registry;
+
+/// <summary>One endpoint in two snapshots; null where it does not exist.</summary>
+public readonly record struct EndpointChange(Endpoint? Before, Endpoint? After)
+{
+    public IEnumerable<Endpoint> Versions => new[] { Before, After }.OfType<Endpoint>();
+}
+
+public sealed partial class Snapshot
+{
+    private readonly History _history;
+
+    /// <summary>
+    /// What has changed since an earlier snapshot, in the commonest case: nothing but endpoints. It costs what has changed, however large
+    /// the registry is.
+    /// </summary>
+    /// <returns>Null: other objects have changed too, or this snapshot is not known to descend from that one.</returns>
+    public IReadOnlyList<EndpointChange>? EndpointChangesSince(Snapshot earlier)
+    {
+        if (Nodes != earlier.Nodes || Networks != earlier.Networks || Services != earlier.Services || Vips != earlier.Vips
+            || Peers != earlier.Peers)
+            return null;
+        var ids = new HashSet<string>();
+        for (var step = _history; step != earlier._history; step = step.Before)
+        {
+            if (step.Before is null)
+                return null;
+            ids.UnionWith(step.EndpointIds);
+        }
+        return [.. ids.Select(id => new EndpointChange(earlier.Endpoints.GetValueOrDefault(id), Endpoints.GetValueOrDefault(id)))];
+    }
+
+    /// <summary>Which endpoints each of the last revisions changed. It refers to no snapshot, and so keeps none in memory.</summary>
+    private sealed class History
+    {
+        private const int MostEntries = 1024;
+
+        public History? Before { get; private init; }
+
+        public List<string> EndpointIds { get; private init; } = [];
+
+        private int Entries { get; init; }
+
+        public History Then(List<string> endpointIds) => endpointIds.Count == 0 ? this
+            : Entries + endpointIds.Count > MostEntries ? new History()
+            : new History { Before = this, EndpointIds = endpointIds, Entries = Entries + endpointIds.Count };
+    }
+}
