@@ -11,6 +11,7 @@ public sealed class ExternalBackendTests : IDisposable
 {
     private const string Network = "app", OtherAddress = "198.51.100.2",
         OutsideAddress6 = "2001:db8:51::1", OtherAddress6 = "2001:db8:51::2", Host = "db.outside.example";
+    private const string Floating = "192.0.2.100", Floating6 = "2001:db8:2::100";
     private const int Published = 18432;
     private readonly Cluster _cluster = Cluster.Start(3);
     private readonly List<BackgroundProcess> _processes = [];
@@ -38,6 +39,8 @@ public sealed class ExternalBackendTests : IDisposable
         manager.Cli("service", "create", "--network", Network, "--port", $"{Published}:80", "--health", "tcp", "--health-option",
             "interval=500ms", "--health-option", "hold=1s",
             "--backend", $"{Cluster.OutsideAddress}:8081", "--backend", $"[{OutsideAddress6}]:8081", "--backend", $"{Host}:8082", "db");
+        manager.Cli("vip", "create", "--address", $"{Floating}/24", "--address", $"{Floating6}/64", "--vrid", "51", "--interface", "eth0",
+            "--priority", "node3=100", "--service", "db", "--port", "80", "front");
         var client = _cluster.Attach("client", _cluster.Nodes[1], Network);
         Clients(client, "one", "two");
 
@@ -73,6 +76,8 @@ public sealed class ExternalBackendTests : IDisposable
             Answered($"container to {vip}", client.Netns, $"http://{vip}/");
             Answered($"node to {vip}", client.Node.Netns, $"http://{vip}/");
         }
+        foreach (var floating in new[] { Floating, $"[{Floating6}]" })
+            Answered($"outside to the floating VIP {floating}", _cluster.Outside, $"http://{floating}/");
         // Node 1 only leads in; node 2 has a container of the network.
         foreach (var node in _cluster.Nodes.Take(2))
         {

@@ -19,7 +19,8 @@ public sealed class Keepalived : IDisposable
     /// <param name="netns">The namespace's path.</param>
     /// <param name="instances">Its configuration but for the global part.</param>
     /// <param name="root">Of another Debian whose keepalived it is to be; null: this machine's.</param>
-    public Keepalived(string netns, string instances, string? root = null)
+    /// <param name="part">Which of its two halves runs: <c>--vrrp</c>, or <c>--check</c> for virtual servers.</param>
+    public Keepalived(string netns, string instances, string? root = null, string part = "--vrrp")
     {
         if (!File.Exists($"{root}/usr/sbin/keepalived"))
             throw new InvalidOperationException("keepalived is not installed: apt-get install keepalived");
@@ -27,8 +28,8 @@ public sealed class Keepalived : IDisposable
             "global_defs {\n  vrrp_garp_master_delay 1\n  max_auto_priority 0\n}\n" + instances);
         var files = root is null ? _files : OtherRoot.Files;
         string[] command = ["stdbuf", "-oL", "/usr/sbin/keepalived", "--dont-fork", "--log-console", "--log-detail", "--dont-respawn",
-            "--vrrp",
-            "--use-file", $"{files}/keepalived.conf", "--pid", $"{files}/ka.pid", "--vrrp_pid", $"{files}/vrrp.pid"];
+            part, "--use-file", $"{files}/keepalived.conf", "--pid", $"{files}/ka.pid", "--vrrp_pid", $"{files}/vrrp.pid",
+            "--checkers_pid", $"{files}/checkers.pid"];
         _process = Process.Start(
             new ProcessStartInfo("nsenter", [$"--net={netns}", "--", .. root is null ? command : OtherRoot.Enter(root, _files, command)])
             {

@@ -14,6 +14,12 @@ internal sealed class KeepalivedImport(Imported into)
         "vrrp_track_file", "virtual_server", "virtual_server_group", "net_namespace", "instance", "SSL",
     ];
 
+    private static readonly string[] OfGroups =
+    [
+        "group", "track_interface", "track_script", "track_process", "track_file", "notify", "notify_master", "notify_backup",
+        "notify_fault", "notify_stop", "smtp_alert", "global_tracking", "sync_group_tracking_weight",
+    ];
+
     private readonly List<VirtualRouter> _routers = [];
     private readonly List<Statement> _trees = [];
 
@@ -27,6 +33,8 @@ internal sealed class KeepalivedImport(Imported into)
         _trees.Add(tree);
         foreach (var other in tree.Block.Where(statement => !Top.Contains(statement.Keyword)))
             into.Note(other.Place, $"'{other.Keyword}' is not carried over", Instead(other.Keyword));
+        foreach (var other in tree.In("vrrp_sync_group").Where(statement => !OfGroups.Contains(statement.Keyword)))
+            into.Note(other.Place, $"'{other.Keyword}' of a sync group is not carried over", "its instances belong in 'group { }'");
         var global = new Statement(new Place(file, 1, 1), ["global_defs"], [.. tree.In("global_defs")]);
         foreach (var instance in tree.All("vrrp_instance"))
         {

@@ -90,6 +90,9 @@ internal static class Tracking
             return $"process:{name[..Math.Min(name.Length, LongestProcess)]}";
         if (text.IndexOfAny(['<', '>', '|', ';', '&', '$', '`', ',']) >= 0 || words.Length == 0)
         {
+            // A track's arguments end at a space or a comma, so only a command without them can be handed to the shell.
+            if (words is [var command] && !command.Contains(',', StringComparison.Ordinal))
+                return $"script:/bin/sh -c {command}";
             into.Note(line.Place, $"'{text}' needs a shell", "put it into a script, and name that in 'tracks'");
             return null;
         }

@@ -80,7 +80,8 @@ internal sealed class VirtualRouter
             router._tracks.AddRange(Tracking.Of(group, all, networkInterface, into).Except(router._tracks).ToList());
         }
         router.ReadPrograms(instance, group, global, into);
-        router.ReadRoutes(instance, into);
+        router._routes.AddRange(Routing.Routes(instance, into));
+        router._rules.AddRange(Routing.Rules(instance, into));
         foreach (var statement in instance.Block.Where(
             statement => !Known.Contains(statement.Keyword) && !Needless.Contains(statement.Keyword)))
             into.Note(statement.Place, $"'{statement.Keyword}' is not carried over", Instead(statement.Keyword));
@@ -202,43 +203,6 @@ internal sealed class VirtualRouter
         foreach (var statement in group?.All("notify_fault", "notify_stop", "smtp_alert") ?? [])
             into.Note(statement.Place, $"'{statement.Keyword}' is not carried over", Instead(statement.Keyword));
     }
-
-    private void ReadRoutes(Statement instance, Imported into)
-    {
-        foreach (var route in instance.In("virtual_routes"))
-        {
-            var words = route.Words.SkipWhile(word => word is "to" or "unicast").ToList();
-            var to = route.Keyword == "src"
-                ? route.After("to")
-                : words.FirstOrDefault(
-                    word => word.Contains('/', StringComparison.Ordinal) || word == "default" || IPAddress.TryParse(word, out _));
-            if (to is null || route.Words.Any(word => word is "blackhole" or "unreachable" or "prohibit" or "nexthop" or "or"))
-            {
-                into.Note(route.Place, $"the route '{string.Join(' ', route.Words)}' cannot follow a VIP", "set it in a 'notify' program");
-                continue;
-            }
-            var source = route.Keyword == "src" ? route.Value : route.After("src");
-            var settings = new[] { ("via", route.After("via", "gw")), ("interface", route.After("dev", "oif")), ("source", source),
-                ("table", route.After("table")), ("metric", route.After("metric", "priority", "preference")) };
-            to = to == "default"
-                ? "0.0.0.0/0"
-                : to.Contains('/', StringComparison.Ordinal) ? to : $"{to}/{(to.Contains(':', StringComparison.Ordinal) ? "128" : "32")}";
-            _routes.Add(to + string.Concat(
-                settings.Where(setting => setting.Item2 is not null).Select(setting => $",{setting.Item1}={setting.Item2}")));
-        }
-        foreach (var rule in instance.In("virtual_rules"))
-        {
-            var (side, prefix) = rule.Words.Contains("from") ? ("from", All(rule, "from")) : ("to", All(rule, "to"));
-            if (prefix is null || All(rule, "table", "lookup") is not { } table || !int.TryParse(table, out _))
-                into.Note(rule.Place, $"the rule '{string.Join(' ', rule.Words)}' cannot follow a VIP", "set it in a 'notify' program");
-            else
-                _rules.Add(
-                    $"{side}:{(prefix.Contains('/', StringComparison.Ordinal) ? prefix : prefix + (prefix.Contains(':', StringComparison.Ordinal) ? "/128" : "/32"))},table={table}{(All(rule, "priority", "preference") is { } order ? $",priority={order}" : "")}");
-        }
-    }
-
-    /// <summary>As <see cref="Statement.After"/>, the first word included.</summary>
-    private static string? All(Statement line, params string[] words) => words.Contains(line.Keyword) ? line.Value : line.After(words);
 
     private static string Instead(string keyword) => keyword switch
     {

@@ -195,11 +195,39 @@ public sealed class KeepalivedImportTests
             Assert.Empty(problems);
             Assert.True(import.Objects.Count > 0 || import.Notes.Count > 0, "neither objects nor a reason");
             var written = Written(import);
-            // Services take external backends from the release on that has them.
-            var refused = ClusterFileTests.Read(written).Problems.Where(
-                problem => !problem.Message.Contains("'backends'", StringComparison.Ordinal)).ToList();
+            var refused = ClusterFileTests.Read(written).Problems;
             Assert.True(refused.Count == 0, $"{string.Join('\n', refused)}\n{written}");
         });
+    }
+
+    [Theory]
+    [InlineData("virtual_routes", "src 10.0.0.1 10.9.0.0/24 via 10.0.0.254", "10.9.0.0/24,via=10.0.0.254,source=10.0.0.1")]
+    [InlineData("virtual_routes", "via 10.0.0.254 to 10.9.0.1", "10.9.0.1/32,via=10.0.0.254")]
+    [InlineData("virtual_routes", "default via fd00::1 table 7", "::/0,via=fd00::1,table=7")]
+    [InlineData("virtual_routes", "10.9.0.0/24 dev eth1 table uplink", null)]
+    [InlineData("virtual_routes", "10.9.0.0/24 dev eth1 mtu 1400", null)]
+    [InlineData("virtual_rules", "from 10.0.0.1 lookup 2 priority 9", "from:10.0.0.1/32,table=2,priority=9")]
+    [InlineData("virtual_rules", "to 10.0.0./24 table 2", null)]
+    [InlineData("virtual_rules", "from 10.0.0.0/24 to 10.9.0.0/24 table 2", null)]
+    [InlineData("virtual_rules", "from 10.0.0.0/24 fwmark 1 table 2", null)]
+    public void A_route_or_rule_is_carried_over_whole_or_named(string block, string line, string? expected)
+    {
+        var import = Import(("host",
+            $"vrrp_instance a {{\ninterface eth0\nvirtual_router_id 1\nvirtual_ipaddress {{\n10.0.0.1\n}}\n{block} {{\n{line}\n}}\n}}\n"));
+
+        Assert.Equal(expected is null ? 1 : 0, import.Notes.Count);
+        if (expected is null)
+            Assert.DoesNotMatch("routes:|rules:", Written(import));
+        else
+            Assert.Contains($"[\"{expected}\"]", Written(import), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Instances_that_stand_in_a_sync_group_without_its_group_block_are_named()
+    {
+        var import = Import(("host", "vrrp_sync_group pair {\nVI_1\nVI_2\n}\n"));
+
+        Assert.Equal(2, import.Notes.Count);
     }
 
     private static IEnumerable<string> Lines(string text)
