@@ -209,7 +209,7 @@ internal sealed partial class Member : IAsyncDisposable
     {
         _remote = WebHost.Build(_loggers, kestrel => kestrel.Listen(
             _identity.Current.Membership.Address, _options.ApiPort,
-            listen => listen.UseHttps(ClusterTls.CreateServer(_identity, RefusedCertificate))));
+            listen => new HandshakeQueue(_time).UseHttps(listen, ClusterTls.CreateServer(_identity, RefusedCertificate))));
         map(_remote);
         PeerRoutes.Map(_remote, () => Services with { Starting = null }, Agent, _captures, _paths, _host);
         await _remote.StartAsync();

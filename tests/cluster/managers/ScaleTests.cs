@@ -30,6 +30,9 @@ public sealed class RegistryScale(Xunit.Abstractions.ITestOutputHelper output)
         var endpoints = Number("OVERLAYNET_ENDPOINTS") ?? 50_000;
         using var cluster = Cluster.Lay(1);
         var node = cluster.Nodes[0];
+        // The agents start only when the registry is filled. Until then they must not count as lost: the return of each would be told
+        // to all the others.
+        node.Configure("manager.unmanagedAfter: 900");
         node.Start();
         node.Cli("init", "--address", node.Address, "--name", "node1");
         node.Cli("network", "create", "--subnet", "10.128.0.0/15", "app");
