@@ -7,7 +7,7 @@ namespace OverlayNet.ClusterTests.Managers;
 /// <summary>Several managers: joining, losing one, losing most, coming back. Real etcd, real traffic.</summary>
 public sealed class ManagerTests
 {
-    // The figure, and what a machine shared with other test runs may add.
+    // The aim, and what a machine shared with other test runs may add.
     private static readonly TimeSpan ElectionGap = TimeSpan.FromSeconds(2.5), Busy = TimeSpan.FromSeconds(2.5);
 
     [Fact]

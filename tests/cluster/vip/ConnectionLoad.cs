@@ -12,7 +12,7 @@ namespace OverlayNet.ClusterTests.Vip;
 /// </summary>
 public sealed class ConnectionLoad : IDisposable
 {
-    /// <summary>What the issue asks to survive.</summary>
+    /// <summary>The load that a balancer must survive.</summary>
     public const int PerMinute = 10_000;
 
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(10);
