@@ -46,7 +46,7 @@ public static class VipPlanner
                 return PlanServices(basis, nodeId, network, snapshot.OrderedServicesOf(network), now, ways,
                     service => basis.IsSame(before, service) ? known[service.Id] : []);
             }
-            var touched = changed.SelectMany(endpoint => endpoint.Served()).Distinct().Select(id => snapshot.Services.GetValueOrDefault(id));
+            var touched = changed.SelectMany(endpoint => endpoint.Served()).Distinct().Select(snapshot.Services.GetValueOrDefault);
             // Endpoints decide what is in a service and in its exports, not which of them there are.
             var fresh = PlanServices(basis, nodeId, network, touched.OfType<Service>(), now, ways, _ => []).ToDictionary(one => one.Id);
             return [.. old.Services.Select(service => fresh.GetValueOrDefault(service.Id, service))];
