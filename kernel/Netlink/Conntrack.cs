@@ -33,7 +33,8 @@ public sealed record TrackedFlow(FlowTuple Original, FlowTuple Reply, uint Statu
 public sealed class Conntrack(NetlinkSocket socket) : IDisposable
 {
     private const ushort Subsystem = 1 << 8;
-    private const byte GetFlow = 1, DeleteFlow = 2;
+    private const byte GetFlow = 1, DeleteFlow = 2, GetStatistics = 5;
+    private const ushort StatisticsEntries = 1;
     private const ushort TupleOriginal = 1, TupleReply = 2, Status = 3, ProtocolInfo = 4, Mark = 8, FlowId = 12;
     private const ushort TupleIp = 1, TupleProtocol = 2;
     private const ushort SourceIPv4 = 1, DestinationIPv4 = 2, SourceIPv6 = 3, DestinationIPv6 = 4;
@@ -46,6 +47,8 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
     /// <summary>All flows of the namespace. The kernel walks one table for all namespaces: some milliseconds on a big machine.</summary>
     public List<TrackedFlow> List(NfFamily family = NfFamily.Unspecified)
     {
+        if (IsEmpty())
+            return [];
         var writer = new NetlinkMessageWriter(stackalloc byte[32]);
         writer.Begin(Subsystem | GetFlow, NetlinkFlags.Request);
         writer.Struct(new NfHeader(family, 0, 0));
@@ -121,6 +124,23 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
             }
         }
         return new TrackedFlow(original, reply, status, tcpState, mark, id);
+    }
+
+    /// <summary>By the namespace's own counter, which needs no walk.</summary>
+    private bool IsEmpty()
+    {
+        var writer = new NetlinkMessageWriter(stackalloc byte[32]);
+        writer.Begin(Subsystem | GetStatistics, NetlinkFlags.Request);
+        writer.Struct(new NfHeader(NfFamily.Unspecified, 0, 0));
+        return socket.Get(ref writer, static (in NetlinkMessage message) =>
+        {
+            foreach (var attribute in message.Attributes<NfHeader>())
+            {
+                if (attribute.Type == StatisticsEntries)
+                    return attribute.U32BigEndian == 0;
+            }
+            return false;
+        }, "count tracked flows");
     }
 
     private static void WriteDelete(ref NetlinkMessageWriter writer, TrackedFlow flow)
