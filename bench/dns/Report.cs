@@ -48,8 +48,8 @@ internal static class Report
         }
 
         Line($"");
-        Line($"one update at 10,000 names: Apply p50 {update.ApplyP50:F0} us, p99 {update.ApplyP99:F0} us; answered " +
-            $"p50 {update.VisibleP50:F0} us, p99 {update.VisibleP99:F0} us (goal 1000)");
+        Line($"one update at 10,000 names: Apply p50 {update.ApplyP50:F0} us, p99 {update.ApplyP99:F0} us");
+        Line($"  answered after p50 {update.VisibleP50:F0} us, p99 {update.VisibleP99:F0} us (goal 1000)");
         Line($"{load.Names:N0} names: {load.Seconds:F2} s (goal 1), {load.BytesPerName:F0} bytes a name (goal 120)");
     }
 
