@@ -46,6 +46,8 @@ public sealed class DaemonTests(ITestOutputHelper output)
                     ["network"] = Network,
                     ["ports"] = new JsonArray("80", "53/udp"),
                     ["drainSeconds"] = 86400,
+                    // With auto, eBPF would choose the server at connect, and IPVS would have nothing to count.
+                    ["balancer"] = "ipvs",
                 });
             endpoints.AddRange(Enumerable.Range(0, 2).Select(i => cluster.Attach($"{name}-{i}", node, Network, name).Name));
         }
