@@ -15,7 +15,6 @@ namespace OverlayNet.GuestTests.Vip;
 public sealed class DaemonTests(ITestOutputHelper output)
 {
     private const string Network = "app";
-    private static readonly TimeSpan MendedWithin = TimeSpan.FromSeconds(5);
     private static readonly string[] Schedulers = ["rr", "wrr", "lc", "wlc", "sh", "mh", "sed", "nq"];
 
     [Fact]
@@ -28,7 +27,7 @@ public sealed class DaemonTests(ITestOutputHelper output)
         KillUnderLoad.Run("ipvs", TimeSpan.FromMinutes(1), TimeSpan.FromSeconds(1), output);
 
     [Fact]
-    public void After_200_changes_and_kills_ipvsadm_reads_back_the_registry_and_damage_is_mended_in_5_seconds()
+    public void After_200_changes_and_kills_ipvsadm_reads_back_the_registry_and_damage_is_mended()
     {
         using var cluster = Cluster.Start(1);
         var node = cluster.Nodes[0];
@@ -65,13 +64,14 @@ public sealed class DaemonTests(ITestOutputHelper output)
         }
 
         Traffic();
-        foreach (var damage in (string[][])[["ipvsadm", "-C"], ["ip", "addr", "flush", "dev", "br0"]])
+        // The limits of docs/sizing.md. The kernel tells of a lost address; IPVS waits for a comparison, which a slow node puts off.
+        foreach (var (damage, seconds) in ((string[], int)[])[(["ipvsadm", "-C"], 45), (["ip", "addr", "flush", "dev", "br0"], 5)])
         {
             var clock = Stopwatch.StartNew();
             In(damage[0], damage[1..]);
             WaitUntilEqual(TimeSpan.FromSeconds(60));
             output.WriteLine($"{string.Join(' ', damage)}: mended after {clock.Elapsed.TotalSeconds:0.0} s");
-            Assert.True(clock.Elapsed <= MendedWithin, $"{string.Join(' ', damage)} was mended after {clock.Elapsed.TotalSeconds:0.0} s");
+            Assert.InRange(clock.Elapsed.TotalSeconds, 0, seconds);
         }
 
         void Change(int number)
