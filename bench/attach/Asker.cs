@@ -37,7 +37,9 @@ internal sealed class Asker : IDisposable
             if (name == 0 || balanced == 0)
                 Thread.Sleep(Pause);
         }
-        return name != 0 && balanced != 0 ? (name, balanced) : throw new TimeoutException($"{service} is not served in {_netns.Path}");
+        return name != 0 && balanced != 0
+            ? (name, balanced)
+            : throw new TimeoutException($"the {(name == 0 ? "name" : "VIP")} of {service} is not served in {_netns.Path}");
     }
 
     public void Dispose()
@@ -73,8 +75,11 @@ internal sealed class Asker : IDisposable
         var answer = new byte[512];
         try
         {
+            // Late answers to earlier questions are passed over, or every later question would be given its predecessor's answer.
             var length = _dns.Receive(answer);
-            return answer[0] == query[0] && answer[1] == query[1] && answer.AsSpan(0, length).IndexOf(address.GetAddressBytes()) > 0;
+            while (answer[0] != query[0] || answer[1] != query[1])
+                length = _dns.Receive(answer);
+            return answer.AsSpan(0, length).IndexOf(address.GetAddressBytes()) > 0;
         }
         catch (SocketException)
         {
