@@ -8,6 +8,9 @@ using OverlayNet.ClusterTests.Harness;
 
 var runs = args.Contains("--quick") ? 20 : 200;
 using var cluster = Cluster.Start();
+// A name that does not exist yet is asked upstream. Without a server there, the asker's own time-out would be measured.
+using var upstream = BackgroundProcess.In(cluster.Outside, "dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts",
+    "--bind-interfaces", $"--listen-address={Cluster.OutsideAddress}", "--address=/#/").Says("started");
 var manager = cluster.Nodes[0];
 manager.Cli("network", "create", "--subnet", "10.99.0.0/16", "--subnet6", "fd00:99::/64", "net");
 var gateway = new IPEndPoint(IPAddress.Parse("10.99.0.1"), 53);
