@@ -195,8 +195,7 @@ internal sealed partial class DataPlane(
 
     private (long, IReadOnlyDictionary<string, long>) CountDraining(VipConfig config)
     {
-        var flows = config.Networks.SelectMany(network => network.Services)
-            .Where(service => service.RealServers.Any(server => server.Drains)).SelectMany(service => service.RealServers)
+        var flows = config.Networks.SelectMany(network => network.Services).SelectMany(service => service.RealServers)
             .Where(server => server.Drains).Select(server => server.EndpointId).Distinct().ToDictionary(id => id, _ => 0L);
         if (flows.Count == 0)
             return (config.Revision, flows);
