@@ -20,8 +20,9 @@ public sealed class VipUpdateTests
         using var cluster = Cluster.Start(3);
         var (manager, first, second) = (cluster.Nodes[0], cluster.Nodes[1], cluster.Nodes[2]);
         // As on a machine with one processor: a VRRP thread that starves the daemon's other threads loses the lease there every time.
-        Commands.Run("taskset", "--all-tasks", "--cpu-list", "--pid", Cluster.Number(Thread.GetCurrentProcessorId()),
-            Cluster.Number(first.Pid)).Succeeded();
+        // taskset fails if a thread ends while it goes through them.
+        Wait.Until("the daemon is pinned", () => Commands.Run("taskset", "--all-tasks", "--cpu-list", "--pid",
+            Cluster.Number(Thread.GetCurrentProcessorId()), Cluster.Number(first.Pid)).Code == 0);
         string[] profile = mode == "fenced" ? ["--profile", "fast"] : [];
         manager.Cli(["vip", "create", "--mode", mode, "--address", $"{Vip4}/24", "--address", $"{Vip6}/64", "--vrid", "51", "--interface",
             "eth0",
