@@ -45,14 +45,15 @@ def main():
     url = urllib.parse.urlsplit(sys.argv[1])
     host, port = url.hostname, url.port or 80
     pause = float(sys.argv[2]) if len(sys.argv) > 2 else 0.002
-    stopped = threading.Event()
+    # No threading.Event: a handler that sets one while this thread is inside its wait() blocks for ever on the event's lock.
+    stopped = []
     for number in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(number, lambda *_: stopped.set())
+        signal.signal(number, lambda *_: stopped.append(True))
 
     held = Held(host, port)
     held.start()
     ok, errors, backends, slowest = 0, [], collections.Counter(), 0.0
-    while not stopped.is_set():
+    while not stopped:
         started = time.monotonic()
         try:
             connection = http.client.HTTPConnection(host, port, timeout=TIMEOUT)
@@ -66,7 +67,7 @@ def main():
         slowest = max(slowest, time.monotonic() - started)
         if ok == 1 and not errors:
             print("running", flush=True)
-        stopped.wait(pause)
+        time.sleep(pause)
     print(json.dumps({
         "ok": ok,
         "failed": len(errors),
