@@ -14,7 +14,8 @@ public sealed record CommandResult(string Command, int Code, string Output, stri
     /// <exception cref="InvalidOperationException">The program failed; the message has all it said.</exception>
     public CommandResult Succeeded() => Code == 0 ? this : throw new InvalidOperationException(ToString());
 
-    public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Command}: exit code {Code}\n{Output}{Error}");
+    /// <summary>The error comes first: a run's summary shows only the first lines of a failure.</summary>
+    public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Command}: exit code {Code}\n{Error}{Output}");
 }
 
 /// <summary>Programs run to their end.</summary>

@@ -12,7 +12,7 @@ public sealed class CaptureTests(WebCluster web, ITestOutputHelper output) : IDi
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("overlaynet-test-capture-").FullName;
 
-    public void Dispose() => Directory.Delete(_directory, recursive: true);
+    public void Dispose() => Scratch.Remove(_directory);
 
     /// <summary>By service, at every point of the client's node: name, request, and the tunnel, in one file that tshark reads without
     /// complaint.</summary>

@@ -475,7 +475,7 @@ public sealed class FaultGalleryTests(GalleryCluster world)
         {
             keepalived.End("TERM");
             keepalived.Dispose();
-            Directory.Delete(directory, recursive: true);
+            Scratch.Remove(directory);
         });
     }
 

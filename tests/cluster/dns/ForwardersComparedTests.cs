@@ -82,7 +82,7 @@ public sealed class ForwardersComparedTests : IDisposable
             running.Dispose();
         _sockets.Dispose();
         _namespaces.Dispose();
-        Directory.Delete(_directory, recursive: true);
+        Scratch.Remove(_directory);
     }
 
     [Fact]

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
+using OverlayNet.ClusterTests.Harness;
 using OverlayNet.Dns;
 
 namespace OverlayNet.ClusterTests.Dns;
@@ -62,7 +63,7 @@ public sealed class ForwardersInFrontTests : IDisposable
         _front?.WaitForExit();
         _front?.Dispose();
         _server.Dispose();
-        Directory.Delete(_directory, recursive: true);
+        Scratch.Remove(_directory);
     }
 
     [Theory]

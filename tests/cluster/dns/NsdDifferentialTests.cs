@@ -4,6 +4,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
+using OverlayNet.ClusterTests.Harness;
 using OverlayNet.Dns;
 
 namespace OverlayNet.ClusterTests.Dns;
@@ -41,7 +42,7 @@ public sealed class NsdDifferentialTests : IDisposable
             _nsd.Kill(entireProcessTree: true);
         _nsd.WaitForExit();
         _nsd.Dispose();
-        Directory.Delete(_directory, recursive: true);
+        Scratch.Remove(_directory);
     }
 
     [Fact]

@@ -152,7 +152,7 @@ public sealed class FloatingVipTests : IClassFixture<FloatingVipTests.Nodes>
         }
         finally
         {
-            Directory.Delete(directory, recursive: true);
+            Scratch.Remove(directory);
         }
     }
 
@@ -179,7 +179,7 @@ public sealed class FloatingVipTests : IClassFixture<FloatingVipTests.Nodes>
         }
         finally
         {
-            Directory.Delete(directory, recursive: true);
+            Scratch.Remove(directory);
         }
     }
 

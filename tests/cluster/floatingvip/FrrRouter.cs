@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
+using OverlayNet.ClusterTests.Harness;
 using OverlayNet.ClusterTests.Vip;
 using OverlayNet.ClusterTests.Vrrp;
 using OverlayNet.Vip.Vrrp;
@@ -72,7 +73,7 @@ internal sealed class FrrRouter : IDisposable
         _process.Dispose();
         Signal("-KILL", int.Parse(File.ReadAllText(Path.Combine(_files, "zebra.pid")), CultureInfo.InvariantCulture));
         _host.Run("ip", "link", "del", Macvlan);
-        Directory.Delete(_files, recursive: true);
+        Scratch.Remove(_files);
     }
 
     private static void Signal(string signal, int process) =>

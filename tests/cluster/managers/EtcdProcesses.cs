@@ -106,7 +106,7 @@ public sealed class EtcdProcesses : IDisposable
         for (var i = 0; i < Count; i++)
             Kill(i);
         if (Directory.Exists(_directory))
-            Directory.Delete(_directory, recursive: true);
+            Scratch.Remove(_directory);
     }
 
     private void Signal(int member, string signal)

@@ -168,7 +168,7 @@ public sealed class ManagerTests
         // The disk is lost: the backup makes an empty machine of that name the manager again.
         var id = (string)node.CliJson("status")["nodeId"]!;
         node.Kill();
-        Directory.Delete(node.State, recursive: true);
+        Scratch.Remove(node.State);
         Directory.CreateDirectory(node.State);
         node.Start();
         node.Cli("restore", file);
@@ -187,7 +187,7 @@ public sealed class ManagerTests
         var nodes = world.Nodes;
         ManagersCluster.UntilVoters(nodes[0], 3);
         ManagersCluster.KillManager(nodes[2]);
-        Directory.Delete(nodes[2].State, recursive: true);
+        Scratch.Remove(nodes[2].State);
         Directory.CreateDirectory(nodes[2].State);
         nodes[2].Start();
         Wait.Until("node3 may join " +

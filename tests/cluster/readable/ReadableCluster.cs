@@ -118,7 +118,7 @@ internal sealed class Prometheus : IDisposable
     public void Dispose()
     {
         _process.Dispose();
-        System.IO.Directory.Delete(_directory, recursive: true);
+        Scratch.Remove(_directory);
     }
 
     private JsonNode Get(string path) =>

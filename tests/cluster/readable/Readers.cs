@@ -34,7 +34,7 @@ internal sealed class VmAgent : IDisposable
     public void Dispose()
     {
         _process.Dispose();
-        Directory.Delete(_directory, recursive: true);
+        Scratch.Remove(_directory);
     }
 }
 
@@ -81,6 +81,6 @@ internal sealed class HaProxy : IDisposable
     public void Dispose()
     {
         _process.Dispose();
-        Directory.Delete(_directory, recursive: true);
+        Scratch.Remove(_directory);
     }
 }

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
+using OverlayNet.ClusterTests.Harness;
 using OverlayNet.ClusterTests.Vip;
 
 namespace OverlayNet.ClusterTests.Vrrp;
@@ -69,7 +70,7 @@ public sealed class Keepalived : IDisposable
         if (!_process.WaitForExit(10_000))
             _process.Kill(entireProcessTree: true);
         _process.Dispose();
-        Directory.Delete(_files, recursive: true);
+        Scratch.Remove(_files);
     }
 
     private void Keep(string? line)

@@ -47,6 +47,6 @@ public sealed class ContainerdHost : IDisposable
         _daemon.End("TERM");
         _daemon.Dispose();
         Wait.Until("containerd's shims have ended", () => Processes.Naming(_directory).Count == 0);
-        Directory.Delete(_directory, recursive: true);
+        Scratch.Remove(_directory);
     }
 }

@@ -120,7 +120,7 @@ public sealed class SystemdMachine : IDisposable
         _nspawn.Dispose();
         Commands.Run("umount", "--lazy", Root);
         Commands.Run("find", [.. _groups, "-depth", "-type", "d", "-exec", "rmdir", "{}", "+"]);
-        Directory.Delete(_directory, recursive: true);
+        Scratch.Remove(_directory);
     }
 
     private string[] Enter => ["--target", Leader!.Value.ToString(CultureInfo.InvariantCulture), "--mount", "--uts", "--ipc", "--net",

@@ -57,6 +57,6 @@ public sealed class PodmanHost : IDisposable
         Run("rm", "--all", "--force", "--time", "0");
         // A container's monitor starts 'podman container cleanup' at its end, which makes the store's locks anew.
         Wait.Until("podman's own cleaning has ended", () => Processes.Naming(_directory).Count == 0);
-        Directory.Delete(_directory, recursive: true);
+        Scratch.Remove(_directory);
     }
 }
