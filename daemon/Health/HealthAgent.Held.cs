@@ -17,6 +17,8 @@ internal sealed partial class HealthAgent
         while (!cancellation.IsCancellationRequested)
         {
             await Task.Delay(HeldEvery, _time, cancellation);
+            // The next restore may lose the same ones again.
+            _reasserted.IntersectWith(_follower.Held.Keys);
             foreach (var endpoint in _follower.Held.Values)
             {
                 if (endpoint.NodeId == _nodeId)

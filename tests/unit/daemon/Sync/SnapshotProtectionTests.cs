@@ -18,6 +18,16 @@ public sealed class SnapshotProtectionTests
         Assert.Equal(["e2", "e3", "e4", Snapshot.NodeEndpointId(NodeB, Net)], held.Keys.Order(StringComparer.Ordinal));
     }
 
+    [Theory]
+    [InlineData(EndpointState.Healthy, "e3 e4")]
+    [InlineData(EndpointState.Starting, "e2 e3 e4")]
+    public void One_that_is_registered_again_already_does_not_make_the_loss_credible(EndpointState state, string expected)
+    {
+        var again = Four[1] with { CreatedAtUnixMs = 1, State = state };
+        var held = SnapshotProtection.Held(With([.. Four, .. Own]), Restored([Four[0], again, .. Own]));
+        Assert.Equal(expected.Split(' '), held.Keys.Order(StringComparer.Ordinal));
+    }
+
     [Fact]
     public void The_only_one_with_a_tag_stays_although_most_others_are_there()
     {
