@@ -36,6 +36,12 @@ cluster_address() { if [ "$(cat "$1/underlay")" = 6 ]; then echo "2001:db8:2::$2
 # Field 22 of /proc/PID/stat: with the pid it names one process for ever.
 cluster_start_time() { sed 's/.*) //' "/proc/$1/stat" 2>/dev/null | cut -d' ' -f20; }
 
+# Writes a pid file, and beside it what tells that process from a later one with its pid.
+cluster_note_process() {
+    echo "$1 $(cluster_start_time "$1")" >"$2.start"
+    echo "$1" >"$2"
+}
+
 cluster_up() {
     local dir=$1 prefix=$2 nodes=$3 owner=- underlay=4 n
     shift 3
@@ -125,7 +131,7 @@ cluster_start() {
     [ ! -e "$node/programs" ] || out=$(cat "$node/programs")
     # nsenter, not 'ip netns exec': the daemon needs the host's mounts to pin namespaces in.
     setsid nsenter --net="/run/netns/${prefix}n$n" env "${environment[@]}" "$out/overlaynetd" --config "$node/config.yaml" >>"$node/daemon.log" 2>&1 </dev/null &
-    echo $! >"$node/daemon.pid"
+    cluster_note_process $! "$node/daemon.pid"
     # Its end is nothing for the shell to report.
     disown $!
     for i in $(seq 300); do
@@ -156,9 +162,12 @@ cluster_host() { if [ "$(cat "$1/underlay")" = 6 ]; then echo "[$(cluster_addres
 
 # Ends the process of a pid file with a signal and waits until it is gone; the pid file goes too.
 cluster_end() {
-    local file=$1 signal=$2 pid i
+    local file=$1 signal=$2 pid noted start i
     pid=$(cat "$file" 2>/dev/null) || return 0
-    rm -f "$file"
+    read -r noted start 2>/dev/null <"$file.start" || noted=
+    rm -f "$file" "$file.start"
+    # It may have ended long ago, and on a busy machine its pid is somebody else's within a minute.
+    [ "$noted" != "$pid" ] || [ "$(cluster_start_time "$pid")" = "$start" ] || return 0
     kill "-$signal" "$pid" 2>/dev/null || return 0
     for i in $(seq 200); do
         # A zombie whose other threads have not ended yet still holds its sockets.
@@ -185,7 +194,7 @@ cluster_spawn() {
     local dir=$1 name=$2 namespace=$3
     shift 3
     setsid ip netns exec "$namespace" "$@" >>"$dir/processes/$name.log" 2>&1 </dev/null &
-    echo $! >"$dir/processes/$name.pid"
+    cluster_note_process $! "$dir/processes/$name.pid"
     disown $!
 }
 

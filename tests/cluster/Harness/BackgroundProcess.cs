@@ -61,13 +61,16 @@ public sealed class BackgroundProcess : IDisposable
     {
         Wait.Until($"'{text}' from {string.Join(' ', _process.StartInfo.ArgumentList)}",
             () => Output.Contains(text, StringComparison.Ordinal) || (Ended && Output.Length > 0), seen: () => Output);
-        return Output.Contains(text, StringComparison.Ordinal) ? this : throw new InvalidOperationException(Output);
+        return Output.Contains(text, StringComparison.Ordinal) || End().Contains(text, StringComparison.Ordinal)
+            ? this
+            : throw new InvalidOperationException(Output);
     }
 
     /// <summary>Ends it as a person would (SIGINT by default) and gives all it said.</summary>
     public string End(string signal = "INT")
     {
-        Commands.Run("kill", $"-{signal}", _process.Id.ToString(CultureInfo.InvariantCulture));
+        if (!Ended)
+            Commands.Run("kill", $"-{signal}", _process.Id.ToString(CultureInfo.InvariantCulture));
         if (!_process.WaitForExit(EndTimeout))
             _process.Kill(entireProcessTree: true);
         // Without a limit it also waits for the last lines.
