@@ -37,6 +37,9 @@ internal static class Routing
             "priority" or "preference" => "metric",
             _ => null,
         });
+        // Ours get the scope that 'ip route' would give them.
+        if (settings?.GetValueOrDefault("scope") is { } scope && scope != (settings.ContainsKey("via") ? "global" : "link"))
+            return null;
         var to = settings?.GetValueOrDefault("to") switch
         {
             "default" when !line.Words.Any(word => word.Contains(':', StringComparison.Ordinal)) => "0.0.0.0/0",

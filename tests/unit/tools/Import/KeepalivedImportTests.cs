@@ -206,6 +206,8 @@ public sealed class KeepalivedImportTests
     [InlineData("virtual_routes", "default via fd00::1 table 7", "::/0,via=fd00::1,table=7")]
     [InlineData("virtual_routes", "10.9.0.0/24 dev eth1 table uplink", null)]
     [InlineData("virtual_routes", "10.9.0.0/24 dev eth1 mtu 1400", null)]
+    [InlineData("virtual_routes", "10.9.0.0/24 dev eth1 scope link", "10.9.0.0/24,interface=eth1")]
+    [InlineData("virtual_routes", "10.9.0.0/24 dev eth1 scope site", null)]
     [InlineData("virtual_rules", "from 10.0.0.1 lookup 2 priority 9", "from:10.0.0.1/32,table=2,priority=9")]
     [InlineData("virtual_rules", "to 10.0.0./24 table 2", null)]
     [InlineData("virtual_rules", "from 10.0.0.0/24 to 10.9.0.0/24 table 2", null)]
