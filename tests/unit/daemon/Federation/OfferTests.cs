@@ -3,11 +3,48 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Federation;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
+using static OverlayNet.UnitTests.Daemon.Registry.TestRegistry;
 
 namespace OverlayNet.UnitTests.Daemon.Federation;
 
 public sealed class OfferTests
 {
+    [Fact]
+    public void An_offer_made_from_the_last_one_says_what_a_fresh_one_says()
+    {
+        string[] ids = ["s0", "s1", "s2"];
+        var tunnel = new NodeTunnel { Active = new(1, Convert.ToBase64String(new byte[32]), 7374) };
+        var start = With([Own(NodeA, 2), Own(NodeB, 3)],
+            services: ids.Select(id => Service() with { Id = id, Name = id, Peering = new() { ExportedTo = ["west"] } })).ToContract();
+        var snapshot = Snapshot.From(
+            start with { Nodes = [.. start.Nodes.Select(node => node with { Features = [NodeTunnel.Feature], Tunnel = tunnel })] });
+        var peer = Offers.Numbered(snapshot, new Peer { Id = "p", Name = "west", Allow = "", SecretHash = "", Site = new("", [], [], []) });
+        var (random, reused) = (new Random(1), 0);
+        var offer = Offers.For(snapshot, peer, "", default, null);
+        for (var step = 0; step < 300; step++)
+        {
+            var (host, state) = (random.Next(11, 17), OneOf(Enum.GetValues<EndpointState>()));
+            RegistryChange change = random.Next(6) switch
+            {
+                0 => new() { DeletedKind = Kinds.Endpoint, DeletedId = $"e{host}" },
+                1 => new() { Node = snapshot.Nodes[NodeA] with { Availability = OneOf(Enum.GetValues<NodeAvailability>()) } },
+                _ => new() { Endpoint = Endpoint($"e{host}", OneOf(NodeA, NodeB), host, state, OneOf(ids)) },
+            };
+            var last = (snapshot, offer);
+            snapshot = snapshot.Apply(new WatchMessage { Revision = snapshot.Revision + 1, Changes = [change] });
+            offer = Offers.For(snapshot, peer, "", default, last);
+
+            Assert.Equal(Said(Offers.For(snapshot, peer, "", default, null)), Said(offer));
+            reused += offer.Services.Intersect(last.offer.Services).Count(service => service.Servers.Count > 0);
+        }
+        Assert.NotEqual(0, reused);
+
+        T OneOf<T>(params T[] choices) => choices[random.Next(choices.Length)];
+
+        static IEnumerable<string> Said(PeerOffer offer) =>
+            offer.Services.Select(service => $"{service} {string.Join(' ', service.Servers)}");
+    }
+
     [Fact]
     public void One_wrong_value_spoils_a_peers_whole_offer()
     {
