@@ -28,7 +28,7 @@ internal sealed class FloatingVipInstance : IDisposable
     private readonly Action<FloatingVipInstance, string, string> _record;
     private readonly VipNotifier _notifier;
     private readonly ImmutableArray<int> _interfaces;
-    private ImmutableList<string> _alarms = [];
+    private ImmutableList<(string Text, int? Member)> _alarms = [];
     private (int Priority, string Reason) _priority;
 
     // The routers take the configured priority with other settings, and hear of the one that counts afterwards.
@@ -118,7 +118,7 @@ internal sealed class FloatingVipInstance : IDisposable
     public (int Priority, string Reason) Priority => _priority;
 
     /// <summary>What an operator must mend, the newest last.</summary>
-    public IReadOnlyList<string> Alarms => Volatile.Read(ref _alarms);
+    public IReadOnlyList<string> Alarms => Volatile.Read(ref _alarms).ConvertAll(alarm => alarm.Text);
 
     /// <summary>The state in one word.</summary>
     public string State => (_fenced is { } fenced ? fenced.Node.State.ToString() : Routers()[0].State.ToString()).ToLowerInvariant();
@@ -272,11 +272,12 @@ internal sealed class FloatingVipInstance : IDisposable
             _plain!.Post(null, new VrrpInput.Healed(reason));
     }
 
-    public void Alarm(string text)
+    /// <param name="member">The router whose settings a peer disagrees with: the alarm lasts until they change.</param>
+    public void Alarm(string text, int? member = null)
     {
         if (Alarms.Contains(text))
             return;
-        ImmutableInterlocked.Update(ref _alarms, alarms => alarms.Count == MaxAlarms ? alarms.RemoveAt(0).Add(text) : alarms.Add(text));
+        ImmutableInterlocked.Update(ref _alarms, alarms => (alarms.Count == MaxAlarms ? alarms.RemoveAt(0) : alarms).Add((text, member)));
         foreach (var vip in Plan.Vips)
             DaemonInstruments.VipAlarms.Add(1, DaemonInstruments.Tag("vip", vip.Name));
         _record(this, "alarm", text);
@@ -308,13 +309,16 @@ internal sealed class FloatingVipInstance : IDisposable
     {
         switch (output)
         {
-            // That somebody is not the holder takes the registry's word, which may be on its way: JudgePeers.
             // About this node itself.
             case VrrpOutput.Alarm { Kind: VrrpAlarm.AddressesRemoved or VrrpAlarm.RouteMissing } alarm:
                 Alarm(alarm.Detail);
                 break;
+            // That somebody is not the holder takes the registry's word, which may be on its way: JudgePeers.
             case VrrpOutput.Alarm { Kind: not VrrpAlarm.UnfencedPeer } alarm:
-                Alarm($"{alarm.Kind} from {alarm.Peer}: {alarm.Detail}");
+                Alarm($"{alarm.Kind} from {alarm.Peer}: {alarm.Detail}", member);
+                break;
+            case VrrpOutput.AlarmsCleared:
+                ImmutableInterlocked.Update(ref _alarms, alarms => alarms.RemoveAll(alarm => alarm.Member == member));
                 break;
             case VrrpOutput.Transition transition when _fenced is null && !Plan.Fenced && member == 0:
                 Told(transition.To.ToString(), transition.Reason, "-");

@@ -78,6 +78,9 @@ public abstract record VrrpOutput
 
     /// <summary>Something an operator must mend; never changes the state.</summary>
     public sealed record Alarm(VrrpAlarm Kind, IPAddress Peer, string Detail) : VrrpOutput;
+
+    /// <summary>The alarms about peers were judged by settings that have changed; those that still hold are raised again.</summary>
+    public sealed record AlarmsCleared : VrrpOutput;
 }
 
 /// <summary>What a peer's advertisements can say about the configuration.</summary>

@@ -284,6 +284,8 @@ public static class VrrpStateMachine
         {
             var before = Config;
             var delta = Router.Priority == 0 ? 0 : Router.Priority - before.Priority;
+            if (!Router.Raised.IsEmpty)
+                Outputs.Add(new VrrpOutput.AlarmsCleared());
             Router = Router with { Config = config.Validate(), Raised = [], Former = (before, now + VrrpRouter.FormerFor) };
             if (Router.Priority != 0)
                 Router = Router with { Priority = config.IsOwner ? config.Priority : Math.Clamp(config.Priority + delta, 1, 254) };

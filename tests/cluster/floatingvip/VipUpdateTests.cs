@@ -1,4 +1,5 @@
 using System.Net;
+using System.Text.Json.Nodes;
 using OverlayNet.ClusterTests.Harness;
 
 namespace OverlayNet.ClusterTests.FloatingVip;
@@ -61,9 +62,27 @@ public sealed class VipUpdateTests
         var (last, next) = (seen.Last(sighting => sighting.Port == "n2").At, seen.First(sighting => sighting.Port == "n3").At);
         Assert.InRange((last - next) * 1000, double.NegativeInfinity, overlapMs);
         Assert.InRange(judge.LongestGapMs(begin), 0, failOverMs);
-        Assert.All(new[] { first, second },
-            node => Assert.Empty(
-                node.CliJson("vip", "explain", "front")[0]!["alarms"]!.AsArray().Select(alarm => (string?)alarm).Except(Remarks(node))));
+        Assert.All(new[] { first, second }, node => Assert.Empty(Alarms(node)));
+    }
+
+    [Fact]
+    public void A_node_that_gets_a_change_after_its_peer_keeps_no_alarm_about_it()
+    {
+        using var cluster = Cluster.Start(2);
+        var (manager, late) = (cluster.Nodes[0], cluster.Nodes[1]);
+        manager.Cli("vip", "create", "--mode", "vrrp", "--address", $"{Vip4}/24", "--vrid", "51", "--interface", "eth0",
+            "--priority", "node1=150", "--priority", "node2=100", "--advert", "100", "front");
+        Wait.Until("it hears its peer", () => late.TryCli("vip", "explain", "--json", "front") is { Code: 0 } result
+            && JsonNode.Parse(result.Output)![0]!["peers"]?.AsArray().Count > 0);
+
+        Commands.In(late.Netns, "nft",
+            "add table inet late; add chain inet late in { type filter hook input priority 0; }; add rule inet late in tcp sport 7373 drop")
+            .Succeeded();
+        manager.Cli("vip", "update", "--advert", "200", "front");
+        Wait.Until("the intervals differ", () => late.Log.Contains("IntervalMismatch", StringComparison.Ordinal));
+        Commands.In(late.Netns, "nft", "delete table inet late").Succeeded();
+
+        Wait.Until("the alarm is gone", () => !Alarms(late).Any(), seen: () => string.Join('\n', Alarms(late)));
     }
 
     [Theory]
@@ -107,6 +126,9 @@ public sealed class VipUpdateTests
         Assert.Equal(own, Ip(other, "route", "show", "default"));
     }
 
-    private static IEnumerable<string?> Remarks(ClusterNode node) =>
-        node.CliJson("vip", "explain", "front")[0]!["remarks"]!.AsArray().Select(remark => (string?)remark);
+    private static IEnumerable<string> Alarms(ClusterNode node)
+    {
+        var explained = node.CliJson("vip", "explain", "front")[0]!;
+        return explained["alarms"]!.AsArray().GetValues<string>().Except(explained["remarks"]!.AsArray().GetValues<string>());
+    }
 }

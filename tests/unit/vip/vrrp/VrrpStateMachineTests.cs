@@ -260,6 +260,20 @@ public sealed class VrrpStateMachineTests
         Assert.Contains(_said, said => said is VrrpOutput.Alarm { Kind: VrrpAlarm.VersionMismatch or VrrpAlarm.IntervalMismatch });
     }
 
+    [Theory]
+    [InlineData(50, false)]
+    [InlineData(70, true)]
+    public void New_settings_clear_an_alarm_and_it_comes_back_only_if_they_differ_too(int intervalCs, bool comesBack)
+    {
+        Given();
+        At(0, new VrrpInput.Startup());
+        At(1, Advert(Higher, 200, 50));
+        At(1.1, new VrrpInput.Reconfigured(Config with { AdvertisementIntervalCs = intervalCs }));
+        Assert.Contains(new VrrpOutput.AlarmsCleared(), _said);
+        At(7, Advert(Higher, 200, 50));
+        Assert.Equal(comesBack, _said.Any(said => said is VrrpOutput.Alarm { Kind: VrrpAlarm.IntervalMismatch }));
+    }
+
     [Fact]
     public void An_owner_that_changes_its_interval_advertises_once_more_at_the_old_pace()
     {
