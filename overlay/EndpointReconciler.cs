@@ -39,6 +39,8 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayNetwork 
         account.Try(network.Name, $"attach endpoint {endpoint.Id}", () => (outcome, @interface) = endpoint.RuntimeConfigured
             ? AttachByRuntime(endpoint, port, bridge, tables)
             : Attach(endpoint, port, bridge, tables));
+        if (outcome == EndpointOutcome.Gone && port is not null)
+            tables.Leaving(port.Index);
         account.Endpoint(endpoint.Id, outcome, @interface);
     }
 

@@ -16,6 +16,7 @@ internal sealed class ForwardingTables
     private readonly Dictionary<MacAddress, int> _ports = [];
     private readonly Dictionary<MacAddress, IPAddress> _vteps = [];
     private readonly Dictionary<IPAddress, MacAddress> _neighbours = [];
+    private readonly HashSet<int> _leaving = [];
 
     /// <param name="bridge">Index of the bridge.</param>
     /// <param name="vxlan">Index of the VXLAN device.</param>
@@ -28,6 +29,9 @@ internal sealed class ForwardingTables
     /// <summary>A MAC behind a port of this node.</summary>
     /// <param name="port">Index of the port.</param>
     internal void Local(MacAddress mac, int port) => _ports[mac] = port;
+
+    /// <summary>The port of a container that has ended. Its entries are no damage: they go with it.</summary>
+    internal void Leaving(int port) => _leaving.Add(port);
 
     internal void Remote(RemoteEndpoint remote)
     {
@@ -71,7 +75,7 @@ internal sealed class ForwardingTables
             {
                 if (_ports.TryGetValue(entry.Mac, out var port) && port == entry.Interface && entry.State.HasFlag(NeighbourState.NoArp))
                     bridged.Add(entry.Mac);
-                else if (!_ports.ContainsKey(entry.Mac))
+                else if (!_ports.ContainsKey(entry.Mac) && !_leaving.Contains(entry.Interface))
                     remove.Add(RouteFdb.Deleting(
                         new FdbEntry { Interface = entry.Interface, Mac = entry.Mac, Vlan = entry.Vlan, Flags = NeighbourFlags.Master }));
             }

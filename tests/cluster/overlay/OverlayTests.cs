@@ -270,6 +270,22 @@ public sealed class OverlayTests
         underlay.RemoveContainer(b);
     }
 
+    [Fact]
+    public void AnEndedContainerWhosePortIsStillThereIsNoDamage()
+    {
+        using var underlay = new Underlay(1);
+        var container = underlay.Container("a");
+        underlay.Apply(new TestNetwork("web", 5014).With(underlay.Hosts[0], container, 11));
+        // The kernel takes a while to clear a namespace away; this keeps it in that state.
+        using var lingering = NamedNamespaces.OpenPinned(container);
+        underlay.RemoveContainer(container);
+
+        var report = underlay.Hosts[0].Apply();
+
+        Assert.Equal(EndpointOutcome.Gone, report.Endpoints["web-11"].Outcome);
+        Assert.Empty(report.Changes);
+    }
+
     /// <summary>What a person would compare: links, addresses, routes, neighbours and FDB without indexes and counters.</summary>
     private static string State(string netns) => string.Join('\n',
         Sorted($"ip -n {netns} -br link", line => line.Split('@')[0]),
