@@ -76,8 +76,9 @@ public sealed class ManagersCluster : IDisposable
     /// <summary>The machine's end, as far as the registry goes: its daemon and its etcd are killed.</summary>
     public static void KillManager(ClusterNode node)
     {
-        Signal(EtcdPid(node), "KILL");
+        // The daemon first: it would start another etcd.
         node.Kill();
+        Signal(EtcdPid(node), "KILL");
     }
 
     /// <summary>Nothing comes in or goes out of a node on the underlay.</summary>

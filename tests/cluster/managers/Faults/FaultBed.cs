@@ -62,8 +62,8 @@ public sealed class FaultBed : IDisposable
                 node.Kill();
                 return () => Revive(node);
             case FaultKind.KillBoth:
-                KillEtcd(node);
                 node.Kill();
+                KillEtcd(node);
                 return () => Revive(node);
             case FaultKind.FreezeEtcd:
                 return Freeze(Etcd(node));
