@@ -4,6 +4,7 @@
 usage: echo_server.py NAME PORT ADDRESS...     bound to these addresses only, as a careful server would be
 """
 import http.server
+import os
 import socket
 import sys
 import threading
@@ -30,14 +31,14 @@ class Handler(http.server.BaseHTTPRequestHandler):
     disable_nagle_algorithm = True
 
     def do_GET(self):
-        line = f"{self.server.name} {self.client_address[0]}"
-        body = (line + "\n").encode()
+        body = f"{self.server.name} {self.client_address[0]}\n".encode()
         self.send_response(200)
         self.send_header("Content-Type", "text/plain")
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)
-        print(line, flush=True)
+        # One write: print() makes two, and the lines of several threads would mix.
+        os.write(sys.stdout.fileno(), body)
 
     def log_message(self, format, *args):
         pass

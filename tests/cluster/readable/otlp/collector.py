@@ -6,6 +6,7 @@ import os
 import subprocess
 import sys
 import tempfile
+import threading
 
 here = os.path.dirname(os.path.abspath(__file__))
 code = tempfile.TemporaryDirectory(prefix="overlaynet-otlp-")
@@ -22,6 +23,15 @@ def attributes(pairs):
     return {pair.key: getattr(pair.value, pair.value.WhichOneof("value")) for pair in pairs}
 
 
+printing = threading.Lock()
+
+
+def say(line):
+    """A line and its end are two writes, and nodes send at the same time."""
+    with printing:
+        print(line, flush=True)
+
+
 class Collector(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
 
@@ -32,11 +42,11 @@ class Collector(http.server.BaseHTTPRequestHandler):
         for resource in request.resource_spans:
             for scope in resource.scope_spans:
                 for span in scope.spans:
-                    print(json.dumps({
+                    say(json.dumps({
                         "path": self.path, "type": self.headers["Content-Type"], "unknown": len(request.UnknownFields()), "resource": attributes(resource.resource.attributes),
                         "scope": scope.scope.name, "name": span.name, "trace": span.trace_id.hex(), "span": span.span_id.hex(), "parent": span.parent_span_id.hex(),
                         "start": span.start_time_unix_nano, "end": span.end_time_unix_nano, "attributes": attributes(span.attributes),
-                    }), flush=True)
+                    }))
         answer = service.ExportTraceServiceResponse().SerializeToString()
         self.send_response(200)
         self.send_header("Content-Type", "application/x-protobuf")
