@@ -19,9 +19,9 @@ public sealed class TwoClustersTests(WebCluster web)
             Assert.Equal(web.Vip.Split('.')[..3], second.Vip.Split('.')[..3]);
             var first = web.Clients[0].Ask($"http://{web.Vip}/", 60);
             // Same names, same addresses even: told apart by what the servers of each have seen.
-            var seen = second.Backends.Sum(backend => backend.ServerLog.Length);
             Assert.Equal(60, first.Count);
-            Assert.Equal(seen, second.Backends.Sum(backend => backend.ServerLog.Length));
+            Assert.All(second.Backends,
+                backend => Assert.DoesNotContain($" {web.Clients[0].Address}\n", backend.ServerLog, StringComparison.Ordinal));
             foreach (var client in second.Clients)
             {
                 Assert.Equal(60, client.Ask("http://web/", 60).Count);
