@@ -1,6 +1,9 @@
 namespace OverlayNet.ClusterTests;
 
-/// <summary>For tests that judge each moment: they run when no other cluster does.</summary>
+/// <summary>
+/// These run when no other test does. For tests that judge each moment, and for those that count on a closed socket or BPF link being gone:
+/// a program that another test starts holds a copy of every descriptor between fork and exec.
+/// </summary>
 [CollectionDefinition(Name, DisableParallelization = true)]
 public sealed class Alone
 {
