@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Net;
 using System.Net.Sockets;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Vip.Vrrp;
 

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Net;
+using OverlayNet.Kernel;
 using OverlayNet.Vip.Vrrp;
 
 namespace OverlayNet.Tools.Capture.Decode;

@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
-using OverlayNet.Vip.Vrrp;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Tools.Capture.Decode;
 

@@ -1,10 +1,10 @@
 using System.Buffers.Binary;
 using System.Net;
 
-namespace OverlayNet.Vip.Vrrp;
+namespace OverlayNet.Kernel;
 
 /// <summary>The one's complement sum of RFC 1071, with the pseudo-headers of RFC 793 (IPv4) and RFC 8200 §8.1 (IPv6).</summary>
-internal static class InternetChecksum
+public static class InternetChecksum
 {
     public static ulong Add(ulong sum, ReadOnlySpan<byte> data)
     {

@@ -1,9 +1,8 @@
 using System.Buffers.Binary;
 using System.Net;
 using System.Net.Sockets;
-using OverlayNet.Kernel;
 
-namespace OverlayNet.Vip.Vrrp;
+namespace OverlayNet.Kernel;
 
 /// <summary>Frames that tell a link's neighbours and switches where an address is now.</summary>
 public static class LinkAnnouncement
