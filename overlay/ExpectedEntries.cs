@@ -20,8 +20,10 @@ internal sealed class ExpectedEntries
         Network = network;
         _local = [.. network.Endpoints.Select(endpoint => endpoint.Mac),
             .. new[] { network.Node, network.Ingress }.OfType<NodeEndpoint>().Select(own => own.Mac)];
+        if (network.VipMac is { } vipMac)
+            _local.Add(vipMac);
         if (ReferenceEquals(before?.Network.Remotes, network.Remotes)
-            && before.Network.ExtraNeighbours.SequenceEqual(network.ExtraNeighbours))
+            && ReferenceEquals(before.Network.ExtraNeighbours, network.ExtraNeighbours))
         {
             (_vteps, _neighbours) = (before._vteps, before._neighbours);
             return;

@@ -8,7 +8,7 @@ internal static class NamespaceSysctls
     /// <summary>Before links are made: what they inherit, and what forwards between them.</summary>
     internal static readonly (string Name, string Value)[] Network =
     [
-        // Ports of the bridge need no addresses of their own; the three links that do switch IPv6 on.
+        // Ports of the bridge need no addresses of their own; the links that need IPv6 switch it on.
         ("net/ipv6/conf/default/disable_ipv6", "1"),
         // Bridged frames must not pass the netfilter of the IP layer: it costs, and it would drop what it takes for martians.
         ("net/bridge/bridge-nf-call-iptables", "0"),

@@ -5,13 +5,14 @@ using OverlayNet.Kernel.Netlink;
 namespace OverlayNet.Overlay;
 
 /// <summary>
-/// The difference between two states of a network in endpoints alone: it is written without reading the tables back.
+/// The difference between two states of a network in endpoints and service VIPs alone: it is written without reading the tables back.
 /// </summary>
 internal sealed class NetworkChange
 {
     private readonly List<LocalEndpoint> _left = [], _arrived = [];
     private readonly List<RemoteEndpoint> _come = [];
     private readonly List<RemoteEndpoint> _gone = [];
+    private List<ExtraNeighbour> _vipsAdded = [], _vipsRemoved = [];
 
     private NetworkChange()
     {
@@ -23,10 +24,16 @@ internal sealed class NetworkChange
     /// <summary>Containers of this node that are new, or that their runtime has finished setting up.</summary>
     internal IReadOnlyList<LocalEndpoint> Arrived => _arrived;
 
-    /// <summary>Whether nothing but endpoints and links to other clusters differs.</summary>
+    /// <summary>Whether nothing but endpoints, service VIPs and links to other clusters differs.</summary>
     internal static bool IsOfEndpoints(OverlayNetwork before, OverlayNetwork after) =>
         ReferenceEquals(before, after)
-        || before with { Endpoints = after.Endpoints, Remotes = after.Remotes, PeerLinks = after.PeerLinks } == after;
+        || before with
+        {
+            Endpoints = after.Endpoints,
+            Remotes = after.Remotes,
+            ExtraNeighbours = after.ExtraNeighbours,
+            PeerLinks = after.PeerLinks,
+        } == after;
 
     /// <summary>Null when more differs: then the network has to be compared as a whole.</summary>
     internal static NetworkChange? Between(OverlayNetwork before, OverlayNetwork after)
@@ -44,6 +51,14 @@ internal sealed class NetworkChange
                 change._arrived.Add(endpoint);
         }
         change._left.AddRange(endpoints.Values);
+        if (!ReferenceEquals(before.ExtraNeighbours, after.ExtraNeighbours))
+        {
+            change._vipsAdded = [.. after.ExtraNeighbours.Except(before.ExtraNeighbours)];
+            change._vipsRemoved = [.. before.ExtraNeighbours.Except(after.ExtraNeighbours)];
+            // Any other MAC has FDB entries too.
+            if (change._vipsAdded.Concat(change._vipsRemoved).Any(extra => extra.Mac != after.VipMac))
+                return null;
+        }
         if (ReferenceEquals(before.Remotes, after.Remotes))
             return change;
         var remotes = new Dictionary<MacAddress, RemoteEndpoint>(before.Remotes.Count);
@@ -70,7 +85,7 @@ internal sealed class NetworkChange
     /// <returns>False when the network's own links are not there: it has to be compared as a whole.</returns>
     internal bool Write(Reconciliation account, OverlayNetwork network, NetworkNamespace netns)
     {
-        if (_come.Count + _gone.Count + _left.Count == 0)
+        if (_come.Count + _gone.Count + _left.Count + _vipsAdded.Count + _vipsRemoved.Count == 0)
             return true;
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
         var links = new RouteLinks(socket);
@@ -91,7 +106,7 @@ internal sealed class NetworkChange
     /// <param name="ingress">Index of the link to other nodes for what comes from outside; 0: nothing does.</param>
     internal List<RouteRequest> Additions(int bridge, int vxlan, int ingress = 0)
     {
-        var requests = new List<RouteRequest>();
+        var requests = _vipsAdded.ConvertAll(vip => RouteNeighbours.Replacing(new Neighbour(bridge, vip.Address, vip.Mac)));
         foreach (var remote in _come)
         {
             requests.Add(
@@ -113,8 +128,11 @@ internal sealed class NetworkChange
     internal List<RouteRequest> Removals(int bridge, int vxlan, int ingress = 0)
     {
         var requests = new List<RouteRequest>();
-        // An address that another endpoint has by now keeps its new entry.
-        var kept = _come.SelectMany(remote => remote.Addresses).ToHashSet<IPAddress>();
+        // An address that another endpoint or a service has by now keeps its new entry.
+        var routed = _come.SelectMany(remote => remote.Addresses).ToHashSet<IPAddress>();
+        var kept = routed.Concat(_vipsAdded.Select(vip => vip.Address)).ToHashSet();
+        requests.AddRange(_vipsRemoved.Where(vip => !kept.Contains(vip.Address))
+            .Select(vip => RouteNeighbours.Deleting(new Neighbour(bridge, vip.Address, vip.Mac))));
         foreach (var remote in _gone)
         {
             requests.AddRange(remote.Addresses.Where(address => !kept.Contains(address))
@@ -123,7 +141,7 @@ internal sealed class NetworkChange
                 RouteFdb.Deleting(new FdbEntry { Interface = vxlan, Mac = remote.Mac, Vtep = remote.Vtep, Flags = NeighbourFlags.Self }));
             requests.Add(RouteFdb.Deleting(new FdbEntry { Interface = vxlan, Mac = remote.Mac, Flags = NeighbourFlags.Master }));
             if (ingress != 0)
-                requests.AddRange(IngressRoutes.To(remote, ingress).Where(route => !kept.Contains(route.Destination.BaseAddress))
+                requests.AddRange(IngressRoutes.To(remote, ingress).Where(route => !routed.Contains(route.Destination.BaseAddress))
                     .Select(RouteRoutes.Deleting));
         }
         return requests;

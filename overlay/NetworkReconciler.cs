@@ -10,7 +10,8 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
     NetworkNamespace netns, NetworkNamespace? tunnel)
 {
     internal const string BridgeName = "br0", VxlanName = "vx0",
-        NodeName = "node0", NodePortName = "node0p", IngressName = "pub0", IngressPortName = "pub0p";
+        NodeName = "node0", NodePortName = "node0p", IngressName = "pub0", IngressPortName = "pub0p",
+        VipName = "vip0", VipPortName = "vip0p";
 
     /// <summary>A port of this node: nothing is learnt from it and nothing unknown is sent to it; broadcasts are.</summary>
     internal static readonly BridgePortOptions LocalPort = new()
@@ -33,6 +34,9 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
         NeighbourSuppress = true,
         Hairpin = false,
     };
+
+    // Isolated ports cannot send to each other: a packet for a VIP that no balancer translates would circle between these two.
+    private static readonly BridgePortOptions NodePort = LocalPort with { Isolated = true }, VipPort = TunnelPort with { Isolated = true };
 
     private static readonly BridgeOptions Bridge = new()
     {
@@ -60,11 +64,13 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
             || Ensure(socket, links, VxlanName, WantedTunnel(bridge.Index), () => AddVxlan(), "vxlan") is not { } vxlan)
             return;
         var tables = new ForwardingTables(bridge.Index, vxlan.Index);
-        var nodeLink = EnsureOwn(socket, links, bridge, tables, network.Node, NodeName, NodePortName);
-        var ingress = EnsureOwn(socket, links, bridge, tables, network.Ingress, IngressName, IngressPortName);
+        var nodeLink = EnsureOwn(socket, links, bridge, tables, network.Node?.Mac, NodeName, NodePortName, NodePort);
+        var ingress = EnsureOwn(socket, links, bridge, tables, network.Ingress?.Mac, IngressName, IngressPortName, LocalPort);
+        var vipLink = EnsureOwn(socket, links, bridge, tables, network.VipMac, VipName, VipPortName, VipPort);
         new EndpointReconciler(account, network, _mark, _mtu, socket).Run(bridge, tables, linksOnly);
         var transit = new TransitReconciler(account, config, network, _mark, host, netns).Run(socket, links);
-        string?[] addressed = [BridgeName, nodeLink?.Name, ingress?.Name, transit is null ? null : TransitReconciler.InsideName];
+        string?[] addressed =
+            [BridgeName, nodeLink?.Name, ingress?.Name, vipLink?.Name, transit is null ? null : TransitReconciler.InsideName];
         MendSysctls(addressed.OfType<string>().SelectMany(NamespaceSysctls.AddressedLink));
         EnsureAddresses(socket, bridge, nodeLink, ingress, transit);
         if (linksOnly)
@@ -159,23 +165,23 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
         return link;
     }
 
-    /// <summary>A link of the node's own: a pair of which one end is a port of the bridge and the other has the node's address.</summary>
-    private Link? EnsureOwn(NetlinkSocket socket, RouteLinks links, Link bridge, ForwardingTables tables, NodeEndpoint? node, string name,
-        string portName)
+    /// <summary>A link of the node's own: a pair of which one end is a port of the bridge and the other is the namespace's.</summary>
+    private Link? EnsureOwn(NetlinkSocket socket, RouteLinks links, Link bridge, ForwardingTables tables, MacAddress? wantedMac,
+        string name, string portName, BridgePortOptions portOptions)
     {
-        if (node is null)
+        if (wantedMac is not { } mac)
         {
             if (links.Get(name) is { } stale)
                 account.Mend(network.Name, $"delete link {name}", () => links.Delete(stale.Index));
             return null;
         }
-        var pair = new VethSpec { Name = name, Mac = node.Mac, Mtu = _mtu, PeerName = portName, PeerMtu = _mtu };
-        var link = Ensure(socket, links, name, new LinkChange { Mac = node.Mac, Mtu = _mtu, Up = true }, () => links.Add(pair), "veth");
+        var pair = new VethSpec { Name = name, Mac = mac, Mtu = _mtu, PeerName = portName, PeerMtu = _mtu };
+        var link = Ensure(socket, links, name, new LinkChange { Mac = mac, Mtu = _mtu, Up = true }, () => links.Add(pair), "veth");
         if (link is null || links.Get(portName) is not { Kind: "veth" } port)
             return null;
         account.Send(network.Name, socket,
-            [.. LinkDifference.Requests(port, new LinkChange { Master = bridge.Index, Mtu = _mtu, Up = true, Port = LocalPort })]);
-        tables.Local(node.Mac, port.Index);
+            [.. LinkDifference.Requests(port, new LinkChange { Master = bridge.Index, Mtu = _mtu, Up = true, Port = portOptions })]);
+        tables.Local(mac, port.Index);
         return link;
     }
 

@@ -17,6 +17,7 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null) 
 
     private const string HostScope = "host";
     private readonly Dictionary<string, NetworkNamespace> _held = [];
+    private readonly AddressAnnouncer _announcer = new();
 
     // The tunnel as it was applied last, and its namespace among the held ones; null: there is none that can be used.
     private TunnelConfig? _tunnel;
@@ -49,6 +50,7 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null) 
         foreach (var netns in _held.Values)
             netns.Dispose();
         _held.Clear();
+        _announcer.Dispose();
     }
 
     private ApplyReport Run(OverlayConfig config, bool dryRun)
@@ -67,9 +69,16 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null) 
         var desired = Accepted(config, account);
         RemoveStale(config, desired, account);
         MendHost(config, desired, host, account);
+        Announce(desired, account);
         foreach (var network in desired)
             account.Try(network.Name, $"apply network {network.Name}", () => Compare(account, config, network, host));
         return account.Report;
+    }
+
+    private void Announce(List<OverlayNetwork> networks, Reconciliation account)
+    {
+        foreach (var network in account.DryRun ? [] : networks)
+            account.Try(network.Name, "announce new addresses", () => _announcer.Announce(network, _held.GetValueOrDefault(network.Netns)));
     }
 
     private void Compare(Reconciliation account, OverlayConfig config, OverlayNetwork network, NetworkNamespace host)
@@ -93,6 +102,7 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null) 
             RemoveStale(after, desired, account);
             MendHost(after, desired, host, account);
         }
+        Announce(desired, account);
         foreach (var network in desired)
         {
             account.Try(network.Name, $"apply network {network.Name}", () =>
@@ -215,6 +225,7 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null) 
     private void Remove(string name)
     {
         Release(name);
+        _announcer.Forget(name);
         using (var netns = NamedNamespaces.OpenPinned(name))
         using (var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns))
         {

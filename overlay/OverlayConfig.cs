@@ -89,6 +89,12 @@ public sealed record OverlayNetwork
     /// <summary>Containers and nodes' own endpoints on other nodes.</summary>
     public IReadOnlyList<RemoteEndpoint> Remotes { get; init; } = [];
 
+    /// <summary>
+    /// MAC of the link by which the network's namespace receives packets for service VIPs that a container did not translate itself.
+    /// <see cref="ExtraNeighbours"/> with this MAC lead there. Null: there is no such link.
+    /// </summary>
+    public MacAddress? VipMac { get; init; }
+
     /// <summary>Further addresses that ARP and ND are answered for on this node, such as virtual IPs.</summary>
     public IReadOnlyList<ExtraNeighbour> ExtraNeighbours { get; init; } = [];
 }

@@ -12,13 +12,16 @@ public abstract record OverlayEvent;
 /// <summary>A container's namespace ended: its endpoint must be withdrawn. Said once for each endpoint.</summary>
 public sealed record EndpointVanished(string Network, string EndpointId) : OverlayEvent;
 
+/// <summary>A runtime has created the namespace of an endpoint that it is still setting up. May be reported more than once.</summary>
+public sealed record NamespaceAppeared : OverlayEvent;
+
 /// <summary>Something of ours changed (by hand, or by our own Apply), or changes were missed: apply again.</summary>
 /// <param name="Network">Name of the network; null: the host, or unknown.</param>
 /// <param name="LinksOnly">A link, an address or a route of the network: see <see cref="OverlayScope.Links"/>.</param>
 public sealed record OverlayChanged(string? Network, bool LinksOnly = false) : OverlayEvent;
 
 /// <summary>
-/// Hears within milliseconds when a container's namespace ends and when links, addresses, routes, neighbours or FDB
+/// Hears within milliseconds when a container's namespace appears or ends and when links, addresses, routes, neighbours or FDB
 /// entries of ours are changed. Sits in the networks' namespaces and the host's, never in a container's.
 /// </summary>
 public sealed class OverlayMonitor : IDisposable
@@ -30,6 +33,7 @@ public sealed class OverlayMonitor : IDisposable
     private readonly FileSystemWatcher _pins;
     private readonly NetlinkMonitor _host;
     private readonly ProcessWatch _processes;
+    private readonly MountWatch _mounts;
 
     // Names of the host's links by index: a notification about an address has only the index.
     private readonly ConcurrentDictionary<int, string> _hostLinks = [];
@@ -52,6 +56,7 @@ public sealed class OverlayMonitor : IDisposable
             _host = new NetlinkMonitor(netns, RouteGroups.Links | RouteGroups.Addresses, OnHost, () => Raise(new OverlayChanged(null)));
         _processes = new ProcessWatch(OnProcessEnded);
         _processes.Start();
+        _mounts = new MountWatch(OnMountsChanged);
         _pins = new FileSystemWatcher(NamedNamespaces.Directory) { NotifyFilter = NotifyFilters.FileName };
         _pins.Deleted += (_, file) => Supervisor.Guard("namespace files", file.Name ?? "", () => OnUnpinned(file.Name ?? ""));
         _pins.Error += (_, _) => Supervisor.Guard("namespace files", "", () => Raise(new OverlayChanged(null)));
@@ -110,6 +115,7 @@ public sealed class OverlayMonitor : IDisposable
         }
         _pins.Dispose();
         _processes.Dispose();
+        _mounts.Dispose();
         foreach (var monitor in stop)
             monitor.Dispose();
     }
@@ -216,6 +222,12 @@ public sealed class OverlayMonitor : IDisposable
         }
     }
 
+    private void OnMountsChanged()
+    {
+        if (Endpoints().Exists(pair => pair.Endpoint.HandOver is not null && Exists(pair.Endpoint)))
+            Raise(new NamespaceAppeared());
+    }
+
     private void OnUnpinned(string name)
     {
         var path = NamedNamespaces.PathOf(name);
@@ -233,21 +245,26 @@ public sealed class OverlayMonitor : IDisposable
     private bool Check(string network, LocalEndpoint endpoint)
     {
         // Still to come: what is lost meanwhile is made again.
-        if (endpoint.HandOver is not null)
+        if (endpoint.HandOver is not null || Exists(endpoint))
             return false;
+        bool first;
+        lock (_gate)
+            first = _vanished.Add(endpoint.Id);
+        if (first)
+            Raise(new EndpointVanished(network, endpoint.Id));
+        return true;
+    }
+
+    private static bool Exists(LocalEndpoint endpoint)
+    {
         try
         {
             NamespaceIdentity.Open(endpoint.Netns, endpoint.NetnsIdentity).Dispose();
-            return false;
+            return true;
         }
         catch (KernelException)
         {
-            bool first;
-            lock (_gate)
-                first = _vanished.Add(endpoint.Id);
-            if (first)
-                Raise(new EndpointVanished(network, endpoint.Id));
-            return true;
+            return false;
         }
     }
 

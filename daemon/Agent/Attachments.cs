@@ -10,12 +10,12 @@ using OverlayNet.Kernel;
 namespace OverlayNet.Daemon.Agent;
 
 /// <summary>
-/// Attaching a namespace to a network, and taking it off. Order: allocate in the registry, build on this node (every
-/// other node learns address, MAC and VTEP meanwhile), then let traffic come.
+/// Attaching a namespace to a network, and taking it off. Order: allocate in the registry, build on this node, wait until the
+/// network's other nodes have its address, MAC and VTEP, then let traffic come.
 /// </summary>
 public sealed partial class Attachments(
-    string nodeId, RegistryClient registry, SnapshotFollower follower, Reconciler reconciler, Func<Network, int> mtuOf,
-    ILogger<Attachments> logger)
+    string nodeId, RegistryClient registry, SnapshotFollower follower, Reconciler reconciler, RemoteReadiness remotes,
+    Func<Network, int> mtuOf, ILogger<Attachments> logger)
 {
     private static readonly TimeSpan BuildTimeout = TimeSpan.FromSeconds(15);
 
@@ -52,6 +52,7 @@ public sealed partial class Attachments(
         try
         {
             await BuildAsync(endpoint, revision, cancellation);
+            await remotes.WaitAsync(endpoint, revision);
             (endpoint, revision) = await registry.UpdateEndpointAsync(
                 endpoint.Id, new EndpointUpdateRequest { State = EndpointState.Healthy }, cancellation);
             // Whoever asked may use the name at once: wait until this node has it.

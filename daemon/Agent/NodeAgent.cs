@@ -102,7 +102,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         Reconciler = new Reconciler(Follower, Plane, options.ResyncInterval, time, loggers.CreateLogger<Reconciler>());
         Withdrawals = new Withdrawals(registry, Follower, Reconciler, Tell, time, loggers.CreateLogger<Withdrawals>());
         _monitor = new OverlayMonitor(null, Heard);
-        Attachments = new Attachments(membership.NodeId, registry, Follower, Reconciler, MtuOf,
+        RemoteReadiness = new RemoteReadiness(registry, Follower, loggers.CreateLogger<RemoteReadiness>());
+        Attachments = new Attachments(membership.NodeId, registry, Follower, Reconciler, RemoteReadiness, MtuOf,
             loggers.CreateLogger<Attachments>());
         Health = new HealthAgent(
             membership.NodeId, registry, Follower, Reconciler, () => Plane.Draining,
@@ -127,6 +128,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     public SnapshotFollower Follower { get; }
     public Reconciler Reconciler { get; }
     public DataPlane Plane { get; }
+    public RemoteReadiness RemoteReadiness { get; }
     public Attachments Attachments { get; }
     public Withdrawals Withdrawals { get; }
     public Heartbeat Heartbeat { get; }
@@ -223,6 +225,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     {
         if (what is EndpointVanished vanished)
             Withdrawals.Withdraw(vanished.EndpointId, "its network namespace is gone");
+        else if (what is NamespaceAppeared)
+            Reconciler.Wake();
         else
             Reconciler.Mend((OverlayChanged)what);
     }

@@ -26,6 +26,9 @@ internal static class ManagerRoutes
             UpdateNetworkAsync,
             Default.NetworkUpdateRequest, Default.Network),
         new(Delete, "/v1/networks/{ref}", Access.Manage, "Remove a network that nothing is on", RemoveNetworkAsync, null, Default.Network),
+        new(Get, "/v1/networks/{ref}/propagation", Access.Read, "Wait up to 5 s until a network's nodes have applied a revision",
+            PropagationAsync, null, Default.PropagationReport, Quiet: true,
+            Query: [("revision", "the revision to wait for; absent: the current one")]),
 
         new(Get, "/v1/services", Access.Read, "List services", ListServicesAsync, null, Default.ListService, Query: [InNetwork]),
         new(Post, "/v1/services", Access.Manage, "Create a service", CreateServiceAsync,
@@ -133,6 +136,16 @@ internal static class ManagerRoutes
     private static async Task RemoveNetworkAsync(ApiCall call) => await call.AnswerAsync(
         await call.Registry.RemoveNetworkAsync(call.Route("ref"), call.By, call.Aborted),
         Default.Network);
+
+    private static async Task PropagationAsync(ApiCall call)
+    {
+        var (registry, network) = (call.Registry, Resolve.Network(call.Current, call.Route("ref")));
+        var revision = call.Number("revision") ?? call.Current.Revision;
+        if (revision < 0)
+            throw Refuse.Invalid("invalid-query", "revision", Names.Text(revision), "it is negative", "give a revision, or leave it out");
+        var report = await call.Part.Propagation.WaitAsync(revision, () => registry.ProgressOn(network), call.Aborted);
+        await call.AnswerAsync(report, Default.PropagationReport);
+    }
 
     private static Service FindService(ApiCall call) => Resolve.Service(call.Current, call.Route("ref"), call.Query("network"));
 

@@ -262,7 +262,9 @@ internal sealed partial class DataPlane(
     private void ApplyVip(Pass pass, VipConfig? before, VipConfig config)
     {
         var revision = pass.Snapshot.Revision;
-        if (!pass.Compares && before is not null && before.Networks.SequenceEqual(config.Networks, ReferenceEqualityComparer.Instance))
+        // Docker creates a container's namespace after Join: one that was missing may be there now, although the plan is the same.
+        if (!pass.Compares && before is not null && Vip?.Errors.Any(error => error.NamespaceGone) != true
+            && before.Networks.SequenceEqual(config.Networks, ReferenceEqualityComparer.Instance))
         {
             _vipPart.Reached(revision);
             return;

@@ -69,6 +69,7 @@ namespace OverlayNet.Contracts;
 [JsonSerializable(typeof(StatusReport))]
 [JsonSerializable(typeof(PeerClock))]
 [JsonSerializable(typeof(ClockOffset))]
+[JsonSerializable(typeof(PropagationReport))]
 [JsonSerializable(typeof(PathProbeRequest))]
 [JsonSerializable(typeof(PathProbeStarted))]
 [JsonSerializable(typeof(PathProbeSeen))]

@@ -9,7 +9,11 @@ namespace OverlayNet.Contracts;
 public static class ObjectNames
 {
     /// <summary>Links inside a network's namespace, as <c>overlay/</c> makes them.</summary>
-    public const string Bridge = "br0", Tunnel = "vx0", NodeLink = "node0", NodePort = "node0p", IngressPort = "pub0p";
+    public const string Bridge = "br0", Tunnel = "vx0", NodeLink = "node0", NodePort = "node0p", IngressPort = "pub0p",
+        VipPort = "vip0p";
+
+    /// <summary>What ARP and ND answer for service VIPs: the same in every network and on every node.</summary>
+    public const string VipMac = "0e:76:69:70:00:00";
 
     /// <summary>MACs and addresses by which nodes hand each other connections from outside: in no registry, the same in all
     /// networks.</summary>

@@ -47,6 +47,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         { NewestElsewhere = NewestElsewhere };
         Health = new HealthSharing(() => Snapshot, NodeId, _http, time, _stop.Token);
         Peers = new ManagerPeers(() => Snapshot, Report, beats => Registry?.HeardElsewhere(beats), _http, time);
+        Propagation = new Propagation(() => Peers.ExchangeSoon(_stop.Token), time);
     }
 
     public ManagerStore Store { get; }
@@ -54,6 +55,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     public EventLog Events => _events;
 
     public ManagerPeers Peers { get; }
+
+    public Propagation Propagation { get; }
 
     /// <summary>Passes health reports on to the other managers.</summary>
     public HealthSharing Health { get; }

@@ -3,6 +3,7 @@ using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Managers;
 
@@ -15,6 +16,7 @@ internal sealed class ManagerPeers(Func<Snapshot> registry, Func<ManagerReport> 
 {
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(1), CallTimeout = TimeSpan.FromSeconds(1.5);
     private readonly ConcurrentDictionary<string, (long At, ManagerReport Report)> _reports = new();
+    private readonly ConcurrentDictionary<string, byte> _exchanging = new();
 
     /// <summary>How long a manager's word counts.</summary>
     public static readonly TimeSpan Fresh = TimeSpan.FromSeconds(4);
@@ -50,6 +52,29 @@ internal sealed class ManagerPeers(Func<Snapshot> registry, Func<ManagerReport> 
             {
                 return;
             }
+        }
+    }
+
+    /// <summary>Starts an extra exchange with each manager that answers and has none under way, to learn its newest heartbeats.</summary>
+    public void ExchangeSoon(CancellationToken cancel)
+    {
+        var nodes = registry().Nodes;
+        foreach (var other in Reports)
+        {
+            if (nodes.TryGetValue(other.NodeId, out var node) && _exchanging.TryAdd(node.Id, 0))
+                Supervisor.Begin("managers", node.Name, () => ExchangeOnceAsync(node, cancel));
+        }
+    }
+
+    private async Task ExchangeOnceAsync(Node node, CancellationToken cancel)
+    {
+        try
+        {
+            await ExchangeAsync(node, JsonSerializer.SerializeToUtf8Bytes(own(), ManagersJson.Default.ManagerReport), cancel);
+        }
+        finally
+        {
+            _exchanging.TryRemove(node.Id, out _);
         }
     }
 

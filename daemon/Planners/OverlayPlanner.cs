@@ -31,13 +31,16 @@ public static class OverlayPlanner
         var ingress = new Lazy<IReadOnlyDictionary<string, IngressNode>>(() => IngressNodes.Of(snapshot));
         var containers = basis.ContainersOn(node.NodeId);
         var planned = last?.Plan.Networks.ToDictionary(network => network.Netns);
-        var sameRemotes = last?.Basis.Snapshot is { } before && snapshot.EndpointChangesSince(before) is { } changes
+        // Null: more than endpoints may have changed.
+        var changes = last is null ? null : snapshot.EndpointChangesSince(last.Value.Basis.Snapshot);
+        var sameRemotes = changes is not null
             && changes.All(change => change.Versions.All(endpoint => endpoint.NodeId == node.NodeId) || KeepsItsPlace(change));
         return Plan(snapshot, node, TunnelPlanner.Unchanged(last?.Plan.Tunnel, TunnelPlanner.Plan(snapshot, node)), network =>
             planned?.GetValueOrDefault(ObjectNames.Netns(node.NodeId, network)) is var old && old is not null
                 && basis.IsSame(last!.Value.Basis, network)
                 ? old
-                : PlanNetwork(snapshot, node, network, containers[network.Id], ingress, sameRemotes ? old : null));
+                : PlanNetwork(snapshot, node, network, containers[network.Id], ingress, sameRemotes ? old : null,
+                    changes is null ? null : old));
     }
 
     /// <summary>Most changes are of an endpoint's state or weight, which do not alter the way to it.</summary>
@@ -88,6 +91,15 @@ public static class OverlayPlanner
     }
 
     private static readonly Dictionary<string, IngressNode> NoIngress = [];
+    private static readonly MacAddress VipMac = MacAddress.Parse(ObjectNames.VipMac);
+
+    /// <summary>The network's namespace answers for every service VIP, so that a container is served before it has rules of its
+    /// own.</summary>
+    private static List<ExtraNeighbour> Vips(Snapshot snapshot, Network network) =>
+    [
+        .. snapshot.OrderedServicesOf(network).SelectMany(service => new[] { service.Vip4, service.Vip6 }).OfType<IPAddress>()
+            .Select(address => new ExtraNeighbour(address, VipMac)),
+    ];
 
     /// <summary>The host can tell networks apart by their addresses only.</summary>
     private static bool SharesSubnet(Snapshot snapshot, Network network) => snapshot.Networks.Values.Any(other =>
@@ -109,9 +121,10 @@ public static class OverlayPlanner
     }
 
     /// <param name="sameElsewhere">A plan of the network since which no endpoint of another node has come, gone or moved.</param>
+    /// <param name="sameServices">A plan of the network since which no service has changed.</param>
     private static OverlayNetwork PlanNetwork(
         Snapshot snapshot, NodeFacts node, Network network, IEnumerable<Endpoint> containers,
-        Lazy<IReadOnlyDictionary<string, IngressNode>> ingressNodes, OverlayNetwork? sameElsewhere)
+        Lazy<IReadOnlyDictionary<string, IngressNode>> ingressNodes, OverlayNetwork? sameElsewhere, OverlayNetwork? sameServices)
     {
         // Null where it only leads connections into the network.
         var own = snapshot.NodeEndpoint(node.NodeId, network.Id);
@@ -143,6 +156,8 @@ public static class OverlayPlanner
                 Address6 = network.Subnet6 is null ? null : self.Address6,
                 Mac = self.Mac,
             },
+            VipMac = own is null ? null : VipMac,
+            ExtraNeighbours = own is null ? [] : sameServices?.VipMac is not null ? sameServices.ExtraNeighbours : Vips(snapshot, network),
             Mtu = network.Mtu,
             Internal = network.Internal,
             Encrypted = network.Encrypted,

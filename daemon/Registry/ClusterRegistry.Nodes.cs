@@ -122,6 +122,13 @@ public sealed partial class ClusterRegistry
         throw Refuse.Identity(verdict == SessionVerdict.Copy ? Refuse.IdentityCopied : Refuse.IdentityInUse, node);
     }
 
+    /// <summary>How far the nodes with containers on a network are, by their last heartbeats.</summary>
+    internal IEnumerable<NodeProgress> ProgressOn(Network network)
+    {
+        var current = Current;
+        return current.Nodes.Values.Where(node => current.NodeEndpoint(node.Id, network.Id) is not null).Select(_liveness.Progress);
+    }
+
     /// <summary>Every node with its lag, by name.</summary>
     public IReadOnlyList<NodeLag> NodeLags()
     {

@@ -53,6 +53,8 @@ internal static class MacAddresses
             throw Refuse.Invalid("invalid-mac", "mac", text, "it is not a unicast address", remedy);
         if (wanted == network.GatewayMac)
             throw Refuse.Conflict("mac-taken", "mac", text, $"the gateway of network '{network.Name}' has it", remedy);
+        if (wanted == ObjectNames.VipMac)
+            throw Refuse.Conflict("mac-taken", "mac", text, "service VIPs use it", remedy);
         var own = Derive(network.Id, address);
         if (wanted != own && (wanted.StartsWith(own[..PrefixLength], StringComparison.Ordinal)
             || wanted.StartsWith(OtherFamily(own), StringComparison.Ordinal)))

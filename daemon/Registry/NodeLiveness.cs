@@ -3,6 +3,11 @@ using OverlayNet.Contracts;
 
 namespace OverlayNet.Daemon.Registry;
 
+/// <summary>What a node's last heartbeat said about its progress.</summary>
+/// <param name="Age">Time since that heartbeat.</param>
+/// <param name="Direct">The node sends its heartbeats to this manager, not to another.</param>
+internal sealed record NodeProgress(Node Node, long AppliedRevision, TimeSpan Age, bool Direct);
+
 /// <summary>What heartbeats tell; kept in memory only.</summary>
 /// <remarks>
 /// Nobody is silent before this manager itself has listened for a whole period without a break: after its start, after
@@ -60,6 +65,11 @@ internal sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
     }
 
     public Beat? Last(string nodeId) => _beats.GetValueOrDefault(nodeId);
+
+    /// <summary>A node that this manager has not heard since its own start counts as heard then, unless it is known to be down.</summary>
+    public NodeProgress Progress(Node node) => Last(node.Id) is { } beat
+        ? new NodeProgress(node, beat.AppliedRevision, time.GetElapsedTime(beat.At), beat.Direct)
+        : new NodeProgress(node, 0, node.State == NodeState.Ready ? Silence(node.Id) : TimeSpan.MaxValue, Direct: false);
 
     public TimeSpan? SinceHeard(string nodeId) => Last(nodeId) is { } beat ? time.GetElapsedTime(beat.At) : null;
 

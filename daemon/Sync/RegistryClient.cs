@@ -70,6 +70,18 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
     /// <inheritdoc cref="CreateEndpointAsync"/>
     public Task<long> DeleteEndpointAsync(string id, CancellationToken cancellation) => DeleteAsync($"/v1/endpoints/{id}", cancellation);
 
+    /// <summary>Waits a few seconds at most until the other nodes with containers on a network have applied a revision.</summary>
+    /// <inheritdoc cref="CreateEndpointAsync"/>
+    public async Task<PropagationReport> WaitForPropagationAsync(string networkId, long revision, CancellationToken cancellation)
+    {
+        var path = string.Create(CultureInfo.InvariantCulture, $"/v1/networks/{networkId}/propagation?revision={revision}");
+        using var response = await AskAsync(() => new HttpRequestMessage(HttpMethod.Get, path), HttpCompletionOption.ResponseContentRead,
+            cancellation);
+        await ThrowIfRefusedAsync(response, cancellation);
+        return JsonSerializer.Deserialize(await response.Content.ReadAsByteArrayAsync(cancellation),
+            OverlayNetJson.Default.PropagationReport)!;
+    }
+
     /// <summary>Also asks for the node's session, where there is one to ask for.</summary>
     /// <inheritdoc cref="CreateEndpointAsync"/>
     public async Task<HeartbeatResponse> HeartbeatAsync(HeartbeatRequest request, CancellationToken cancellation)

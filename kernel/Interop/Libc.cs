@@ -33,7 +33,7 @@ internal static unsafe partial class Libc
     internal const int MNT_DETACH = 2;
     internal const int PROT_READ = 1, PROT_WRITE = 2, MAP_SHARED = 1;
     internal const nint MAP_FAILED = -1;
-    internal const short POLLIN = 1, POLLERR = 8, POLLHUP = 16;
+    internal const short POLLIN = 1, POLLPRI = 2, POLLERR = 8, POLLHUP = 16;
     internal const int EPOLL_CLOEXEC = 0x80000, EPOLL_CTL_ADD = 1, EPOLL_CTL_DEL = 2;
     internal const uint EPOLLIN = 1, EPOLLERR = 8, EPOLLHUP = 16;
     internal const int EFD_CLOEXEC = 0x80000, EFD_NONBLOCK = 0x800;

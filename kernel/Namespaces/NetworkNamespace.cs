@@ -45,6 +45,20 @@ public sealed unsafe class NetworkNamespace : IDisposable
         return new NetworkNamespace(handle, path);
     }
 
+    /// <summary>False also for the empty file that a runtime creates before it mounts a namespace there.</summary>
+    public static bool Exists(string path)
+    {
+        try
+        {
+            Open(path).Dispose();
+            return true;
+        }
+        catch (KernelException e)
+        {
+            return e.Errno is not (Libc.ENOENT or Libc.ESRCH or Libc.EINVAL);
+        }
+    }
+
     /// <summary>The namespace of the calling thread.</summary>
     public static NetworkNamespace OpenCurrent() => Open($"/proc/self/task/{Libc.GetTid()}/ns/net");
 

@@ -121,6 +121,7 @@ internal sealed partial class NetworkDriver(
             Labels = hasResolver ? new(endpoint.Labels) { [ResolverRouteLabel] = "yes" } : null,
         });
         await endpoints.BuiltAsync(endpoint, revision);
+        await agent.RemoteReadiness.WaitAsync(endpoint, revision);
         // Docker publishes ports only through docker_gwbridge, which it adds for want of another gateway.
         var leadsOutside = !network.Internal && !Publishes(request.Options);
         return new JoinEndpointResponse(

@@ -90,7 +90,9 @@ public sealed partial class DamageTests(WebCluster web)
     /// </summary>
     private static string Shape(string netns)
     {
-        static string Strip(string line) => Unstable().Replace(line, "").TrimEnd();
+        // Columns are padded by the width of the indexes.
+        static string Strip(string line) =>
+            string.Join(' ', Unstable().Replace(line, "").Split(' ', StringSplitOptions.RemoveEmptyEntries));
         var parts = new List<string>();
         foreach (var command in (string[][])[["ip", "-o", "-br", "link"], ["ip", "route"], ["ip", "-6", "route"], ["bridge", "fdb", "show"],
             ["ip", "neigh", "show", "nud", "permanent"], ["ip", "-o", "-br", "address"], ["nft", "-s", "list", "ruleset"]])

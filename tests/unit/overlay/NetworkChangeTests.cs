@@ -49,6 +49,47 @@ public sealed class NetworkChangeTests
     }
 
     [Fact]
+    public void OnlyAddressesThatAreNewOrHaveAnotherMacAreAnnounced()
+    {
+        var vip = new ExtraNeighbour(IPAddress.Parse("10.1.0.200"), Mac(200));
+        var after = Network with { Endpoints = [Near with { Mac = Mac(8) }], Remotes = [Far, Farther], ExtraNeighbours = [vip] };
+
+        Assert.Equal(
+            [(Near.Address4!, Mac(8)), (Farther.Addresses[0], Farther.Mac), (Farther.Addresses[1], Farther.Mac), (vip.Address, vip.Mac)],
+            AddressAnnouncer.NewAddresses(Network, after));
+        Assert.Empty(AddressAnnouncer.NewAddresses(Network, Network with { Endpoints = [Near with { Interface = "eth1" }], Remotes = [] }));
+    }
+
+    [Fact]
+    public void AServiceVipIsOneNeighbourEntry()
+    {
+        var vip = new ExtraNeighbour(IPAddress.Parse("10.1.0.200"), Mac(200));
+        var (without, with) = (Network with { VipMac = vip.Mac }, Network with { VipMac = vip.Mac, ExtraNeighbours = [vip] });
+
+        var added = NetworkChange.Between(without, with)!;
+        Assert.StartsWith("replace neighbour 10.1.0.200", Assert.Single(added.Additions(Bridge, Vxlan)).What);
+        Assert.Empty(added.Removals(Bridge, Vxlan));
+        var removed = NetworkChange.Between(with, without)!;
+        Assert.Empty(removed.Additions(Bridge, Vxlan));
+        Assert.StartsWith("delete neighbour 10.1.0.200", Assert.Single(removed.Removals(Bridge, Vxlan)).What);
+        Assert.Null(NetworkChange.Between(without, without with { ExtraNeighbours = [vip with { Mac = Mac(201) }] }));
+    }
+
+    [Fact]
+    public void AnAddressThatPassesBetweenAServiceAndAnEndpointKeepsItsNewEntry()
+    {
+        var vips = Far.Addresses.Select(address => new ExtraNeighbour(address, Mac(200))).ToList();
+        var endpoint = Network with { VipMac = Mac(200) };
+        var service = endpoint with { Remotes = [], ExtraNeighbours = vips };
+
+        foreach (var change in new[] { NetworkChange.Between(endpoint, service)!, NetworkChange.Between(service, endpoint)! })
+        {
+            Assert.Equal(2, change.Additions(Bridge, Vxlan).Count(request => request.What.StartsWith("replace neighbour")));
+            Assert.DoesNotContain(change.Removals(Bridge, Vxlan), request => request.What.StartsWith("delete neighbour"));
+        }
+    }
+
+    [Fact]
     public void AnAddressThatIsGivenToAnotherKeepsItsNewEntry()
     {
         var heir = Far with { Mac = Mac(7) };

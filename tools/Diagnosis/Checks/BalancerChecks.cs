@@ -62,7 +62,7 @@ internal static class BalancerChecks
         var @object = $"{service.Name} at {client.Name}";
         if (reading.Table.Length == 0)
             return Diagnosed.Error("balancer.table", @object,
-                $"{client.Netns} has no nftables table for {destination.Address}: connections to {service.Name} go nowhere",
+                $"{client.Netns} has no nftables table for {destination.Address}: {service.Name} does not see its address",
                 "there is no table overlaynet-vip-*", Remedy);
         if (!reading.Known)
             return Diagnosed.Error("balancer.element", @object, $"{reading.Table} in {client.Netns} does not know {destination.Address}",

@@ -22,7 +22,7 @@ internal static class ForwardingChecks
         var neighbours = reading.Neighbours.Where(entry => entry.Interface == bridge.Index && entry.State.HasFlag(NeighbourState.Permanent))
             .GroupBy(entry => entry.Address).ToDictionary(group => group.Key, group => group.First());
         var macs = new HashSet<MacAddress>();
-        var addresses = new HashSet<IPAddress>();
+        var addresses = new HashSet<IPAddress>(network.Vips);
         foreach (var endpoint in network.Remote)
         {
             var node = nodes.First(known => known.Id == endpoint.NodeId);

@@ -73,7 +73,8 @@ internal static class LinkChecks
         }
         foreach (var link in reading.Links.Where(
             link => reading.Link(ObjectNames.Bridge) is { } bridge && link.Master == bridge.Index
-                && link.Name is not (ObjectNames.Tunnel or ObjectNames.NodePort or ObjectNames.IngressPort) && !wanted.Contains(link.Name)))
+                && link.Name is not (ObjectNames.Tunnel or ObjectNames.NodePort or ObjectNames.IngressPort or ObjectNames.VipPort)
+                && !wanted.Contains(link.Name)))
             yield return Diagnosed.Warning("link.unwanted", link.Name,
                 $"port {link.Name} of network {network.Network.Name}'s bridge belongs to no endpoint of the registry", $"kind {link.Kind}",
                 $"ip -n {network.Netns} link del {link.Name}");

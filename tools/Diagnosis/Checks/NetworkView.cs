@@ -1,3 +1,4 @@
+using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Diagnosis.Firewall;
@@ -28,6 +29,9 @@ internal sealed record NetworkView
     /// <summary>Endpoints on other nodes, nodes' own among them.</summary>
     public IReadOnlyList<Endpoint> Remote { get; init; } = [];
 
+    /// <summary>Of the network's services.</summary>
+    public IReadOnlyList<IPAddress> Vips { get; init; } = [];
+
     /// <summary>Addresses in the tunnel follow from it.</summary>
     public string ClusterId { get; init; } = "";
 
@@ -52,6 +56,8 @@ internal sealed record NetworkView
             ],
             Remote = [.. endpoints.Where(
                 endpoint => endpoint.NodeId != node.NodeId && node.Snapshot.Nodes.Any(known => known.Id == endpoint.NodeId))],
+            Vips = [.. node.Snapshot.Services.Where(service => service.NetworkId == network.Id)
+                .SelectMany(service => new[] { service.Vip4, service.Vip6 }).OfType<IPAddress>()],
         };
     }
 

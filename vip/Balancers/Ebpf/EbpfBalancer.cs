@@ -246,7 +246,7 @@ public sealed class EbpfBalancer : IBalancer
                 }
                 catch (KernelException e)
                 {
-                    errors.Add(Error(network.Name, e.Message, task.NetnsPath, gone: !File.Exists(task.NetnsPath)));
+                    errors.Add(Error(network.Name, e.Message, task.NetnsPath, gone: !NetworkNamespace.Exists(task.NetnsPath)));
                 }
             }
         }
@@ -346,8 +346,8 @@ public sealed class EbpfBalancer : IBalancer
         }
 
         void Fail(SocketReaper reaper) =>
-            errors.AddRange(
-                reaper.Errors.Select(failure => Error("all", failure.Error.Message, failure.Path, gone: !File.Exists(failure.Path))));
+            errors.AddRange(reaper.Errors.Select(
+                failure => Error("all", failure.Error.Message, failure.Path, gone: !NetworkNamespace.Exists(failure.Path))));
     }
 
     private void Remove()

@@ -6,7 +6,8 @@ namespace OverlayNet.Vip.Balancers.Nft;
 
 /// <summary>
 /// Balances by translating the destination where a connection begins: in the client's own namespace, and in the network's for what the
-/// node itself originates or lets in. Servers see the client's address and their own; nothing is needed at their side.
+/// node itself originates or lets in, and for a container whose own table is not there yet. Servers see the client's address and
+/// their own; nothing is needed at their side.
 /// Design and figures: docs/internals/vip.md.
 /// </summary>
 public sealed class NftBalancer : IBalancer

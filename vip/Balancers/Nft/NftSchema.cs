@@ -56,6 +56,7 @@ internal sealed class NftSchema(NfFamily family, int vni, byte? published = null
         PublishedPrefix = "overlaynet-ingress-", Comment = "overlaynet", Classes = "classes", Sticky = "sticky";
     private const string Output = "output", Prerouting = "prerouting", Postrouting = "postrouting";
     private const byte IcmpPortUnreachable = 3, Icmp6PortUnreachable = 4, Tcp = 6, Icmp = 1, Icmp6 = 58;
+    private const byte TcpFlagsOffset = 13, Syn = 0x02;
     private const uint DestinationTranslated = 1 << 5;
 
     // Turns are counted for all services of one bucket count together. A caller that alternates between two of them would always meet
@@ -145,22 +146,35 @@ internal sealed class NftSchema(NfFamily family, int vni, byte? published = null
             : new NfExpressions();
         var dispatch = RuleSpec.Of("a VIP's class", Vip(first, 0)
             .Map(NameOf(NftMap.Services), 0, _words).CtSet(NfCt.Mark, _words).Ct(NfCt.Mark, 0).VerdictMap(Classes, 0));
+        RuleSpec[] rules = published is null && nodeAddress is null ? [KeepOlderConnections(), dispatch] : [dispatch];
         if (published is null)
-            yield return new ChainSpec(NfChain.Base(Output, "nat", NfHook.Output, NfPriority.DestinationNat), [dispatch]);
-        yield return new ChainSpec(NfChain.Base(Prerouting, "nat", NfHook.PreRouting, NfPriority.DestinationNat), [dispatch]);
+            yield return new ChainSpec(NfChain.Base(Output, "nat", NfHook.Output, NfPriority.DestinationNat), rules);
+        yield return new ChainSpec(NfChain.Base(Prerouting, "nat", NfHook.PreRouting, NfPriority.DestinationNat), rules);
         if (nodeAddress is null || subnet is not { } inside)
             yield break;
         // A server on another node would answer through its own node's gateway: it must see this node's address. One on this node
         // answers through us and may see the client.
-        var source = new NfExpressions()
-            .Ct(NfCt.Status, 0).Bitwise(0, 0, BitConverter.GetBytes(DestinationTranslated), [0, 0, 0, 0]).Compare(NfCompare.NotEqual, 0,
-                [0, 0, 0, 0])
-            .MatchSource(inside, inverted: true);
-        DestinationAddress(source, 0).Lookup(NameOf(NftMap.Local), 0, inverted: true)
-            .Immediate(0, nodeAddress.GetAddressBytes()).SourceNat(family, 0);
-        yield return new ChainSpec(NfChain.Base(Postrouting, "nat", NfHook.PostRouting, NfPriority.SourceNat),
-            [RuleSpec.Of("to servers on other nodes as this node", source)]);
+        var fromOutside = DestinationAddress(Translated().MatchSource(inside, inverted: true), 0)
+            .Lookup(NameOf(NftMap.Local), 0, inverted: true);
+        List<RuleSpec> sources = [RuleSpec.Of("to servers on other nodes as this node", AsNode(fromOutside))];
+        // A container without a table of its own yet. The server would answer it directly, from an address that it did not ask.
+        if (published is null)
+            sources.Add(RuleSpec.Of("from containers as this node", AsNode(Translated().MatchSource(inside).MatchDestination(inside))));
+        yield return new ChainSpec(NfChain.Base(Postrouting, "nat", NfHook.PostRouting, NfPriority.SourceNat), sources);
+
+        NfExpressions AsNode(NfExpressions match) => match.Immediate(0, nodeAddress.GetAddressBytes()).SourceNat(family, 0);
+
+        static NfExpressions Translated() => new NfExpressions().Ct(NfCt.Status, 0)
+            .Bitwise(0, 0, BitConverter.GetBytes(DestinationTranslated), [0, 0, 0, 0]).Compare(NfCompare.NotEqual, 0, [0, 0, 0, 0]);
     }
+
+    /// <summary>
+    /// A connection that a container opened before it had this table runs through the network's namespace. Conntrack picks it up
+    /// midway as a new one, and translating it then would send the rest to a server that does not know it.
+    /// </summary>
+    private static RuleSpec KeepOlderConnections() => RuleSpec.Of("connections older than this table", new NfExpressions()
+        .MatchL4Protocol(Tcp).Payload(NfPayloadBase.Transport, TcpFlagsOffset, 1, 0).Bitwise(0, 0, [Syn], [0])
+        .Compare(NfCompare.Equal, 0, [0]).Verdict(NfVerdict.Accept));
 
     internal ChainSpec TurnChain(int buckets) => new(new NfChain(ServiceClass.TurnChainOf(buckets)),
         [RuleSpec.Of("next turn", new NfExpressions().Number(0, (uint)buckets, random: false).CtSet(NfCt.Mark, 0))]);

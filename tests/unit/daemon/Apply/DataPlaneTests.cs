@@ -44,6 +44,25 @@ public sealed class DataPlaneTests
     }
 
     [Fact]
+    public void Balancers_are_applied_again_with_the_same_plan_until_a_missing_namespace_is_there()
+    {
+        var snapshot = With([Own(NodeA, 2), Here]);
+        int CallsOfOneApply()
+        {
+            _steps.BalancerCalls = 0;
+            Assert.Empty(_plane.Apply(snapshot, NoneGone, Comparison.None).Errors);
+            return _steps.BalancerCalls;
+        }
+
+        _steps.NamespaceMissing = true;
+        CallsOfOneApply();
+        _steps.NamespaceMissing = false;
+
+        Assert.Equal(1, CallsOfOneApply());
+        Assert.Equal(0, CallsOfOneApply());
+    }
+
+    [Fact]
     public void What_goes_loses_its_name_first_then_its_balancer_then_its_path()
     {
         Apply(Here, There);
@@ -97,6 +116,8 @@ public sealed class DataPlaneTests
 
         public List<string> Done { get; } = [];
         public Exception? Failure { get; set; }
+        public bool NamespaceMissing { get; set; }
+        public int BalancerCalls { get; set; }
 
         /// <summary>The last application of the overlay compared everything.</summary>
         public bool Whole { get; set; }
@@ -151,7 +172,10 @@ public sealed class DataPlaneTests
         {
             steps.Reach("balancer", config.Networks.SelectMany(network => network.Services).SelectMany(service => service.RealServers)
                 .Select(server => server.Address4));
-            return BalancerReport.Nothing;
+            steps.BalancerCalls++;
+            return steps.NamespaceMissing
+                ? new BalancerReport { Errors = [new VipError(Name, config.Networks[0].Name, null, "a container", "missing", true)] }
+                : BalancerReport.Nothing;
         }
 
         public BalancerReport Observe(VipConfig config) => BalancerReport.Nothing;

@@ -1,0 +1,44 @@
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Sync;
+
+namespace OverlayNet.Daemon.Agent;
+
+/// <summary>Holds back a container's start until the other nodes of its network can send to it, so that its first packet is
+/// answered.</summary>
+public sealed partial class RemoteReadiness(RegistryClient registry, SnapshotFollower follower, ILogger<RemoteReadiness> logger)
+{
+    // A manager gives up on slow nodes after 5 s. This bounds the wait for a manager that does not answer.
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(6);
+
+    /// <summary>Never fails: a container that reaches only some nodes at first is better than one that does not start.</summary>
+    /// <param name="revision">A revision that has the endpoint, and that this node has received.</param>
+    public async Task WaitAsync(Endpoint endpoint, long revision)
+    {
+        var snapshot = follower.Current;
+        if (!snapshot.Nodes.Keys.Any(id => id != endpoint.NodeId && snapshot.NodeEndpoint(id, endpoint.NetworkId) is not null))
+            return;
+        using var timeout = new CancellationTokenSource(Timeout);
+        try
+        {
+            var report = await registry.WaitForPropagationAsync(endpoint.NetworkId, revision, timeout.Token);
+            if (report.Behind.Count > 0)
+                Log.Behind(logger, endpoint.Name, string.Join(", ", report.Behind));
+        }
+        catch (Exception e) when (e is RegistryException or OperationCanceledException or IOException)
+        {
+            // Includes a manager of an earlier release, which has no such route.
+            Log.Unknown(logger, endpoint.Name, e is OperationCanceledException ? "no manager answered in time" : e.Message);
+        }
+    }
+
+    private static partial class Log
+    {
+        [LoggerMessage(1, LogLevel.Warning,
+            "endpoint {Name}: containers on {Nodes} cannot reach it yet: those nodes have not applied it; see 'overlaynet status'")]
+        public static partial void Behind(ILogger logger, string name, string nodes);
+
+        [LoggerMessage(2, LogLevel.Information, "endpoint {Name}: starting without waiting for other nodes: {Reason}")]
+        public static partial void Unknown(ILogger logger, string name, string reason);
+    }
+}
