@@ -130,6 +130,18 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayNetwork 
             PeerMtu = mtu,
             PeerNetnsFd = host.Fd,
         });
+        IntroduceToNode(endpoint);
+    }
+
+    /// <summary>
+    /// Lets the node send to a new container without a neighbour solicitation. The kernel finishes new IPv6 addresses on a work queue,
+    /// and until then the node cannot send one or the container cannot hear it; the next one follows a second later. The entry is an
+    /// ordinary one, which the kernel verifies and expires.
+    /// </summary>
+    private void IntroduceToNode(LocalEndpoint endpoint)
+    {
+        if (endpoint.Address6 is { } address && _links.Get(NetworkReconciler.NodeName) is { } node)
+            RouteNeighbours.Replacing(new Neighbour(node.Index, address, endpoint.Mac, NeighbourState.Stale)).TrySend(socket);
     }
 
     private bool MendPort(LocalEndpoint endpoint, Link port, Link bridge, ForwardingTables tables)
@@ -171,6 +183,7 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayNetwork 
             PeerMtu = mtu,
             PeerNetnsFd = container.Fd,
         });
+        IntroduceToNode(endpoint);
     }
 
     private bool MendInside(LocalEndpoint endpoint, NetworkNamespace container, NetlinkSocket inside, RouteLinks insideLinks, Link peer)
