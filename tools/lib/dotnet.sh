@@ -1,0 +1,25 @@
+# shellcheck shell=bash
+# How the build scripts run MSBuild. Source it, then: msbuild ARGUMENT...
+
+# No MSBuild process may outlive the build and hold files of a tree that goes away. No ICU: the SDK may be installed without it.
+export DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1 MSBUILDDISABLENODEREUSE=1 DOTNET_CLI_USE_MSBUILD_SERVER=0
+export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1
+
+# One compiler server compiles all projects, so the compiler and its analyzers are loaded and JIT-compiled once. It is this build's own
+# and is stopped afterwards. Profile-guided JIT and a background collector cost such a short-lived process more than they save.
+msbuild() {
+    local server=overlaynet-$$-$RANDOM code=0 sdk
+    DOTNET_TieredPGO=0 DOTNET_gcConcurrent=0 DOTNET_gcServer=0 DOTNET_GCgen0size=4000000 \
+        dotnet msbuild -nologo -p:UseSharedCompilation=true -p:SharedCompilationId="$server" "$@" || code=$?
+    sdk=$(dirname "$(readlink -f "$(command -v dotnet)")")/sdk/$(dotnet --version)
+    dotnet exec "$sdk/Roslyn/bincore/VBCSCompiler.dll" -shutdown -pipename:"$server" >/dev/null 2>&1 || true
+    return "$code"
+}
+
+# Runs find(1)'s actions on what builds make in the tree, which is the current directory.
+build_outputs() { find . -path ./.git -prune -o -type d \( -path ./out -o -name bin -o -name obj \) -prune "$@"; }
+
+# The first build often runs under sudo: at exit, what root made belongs to the tree's owner, who builds next.
+keep_owner() {
+    [ "$(id -u)" != 0 ] || [ "$(stat -c %u .)" = 0 ] || trap 'build_outputs -exec chown -R --reference=. {} +' EXIT
+}
