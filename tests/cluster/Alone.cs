@@ -1,10 +1,11 @@
 namespace OverlayNet.ClusterTests;
 
 /// <summary>
-/// These run when no other test does. For tests that judge each moment, and for those that count on a closed socket or BPF link being gone:
-/// a program that another test starts holds a copy of every descriptor between fork and exec.
+/// For tests that depend on timers firing on time, such as a lease of 700 ms. tools/test runs them last, one a processor and only beside
+/// each other; <c>dotnet test</c> runs them one after the other.
 /// </summary>
 [CollectionDefinition(Name, DisableParallelization = true)]
+[Trait("Category", "Timing")]
 public sealed class Alone
 {
     public const string Name = "alone";

@@ -1,2 +1,2 @@
-// Runtimes and whole clusters on two processors: side by side they would measure each other's load.
+// For 'dotnet test'. tools/test runs each class in a process of its own, and decides how many run at once.
 [assembly: CollectionBehavior(DisableTestParallelization = true)]

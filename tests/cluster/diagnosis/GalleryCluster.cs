@@ -88,6 +88,7 @@ public sealed class GalleryCluster : IDisposable
 
 /// <summary>Tests that share one cluster and leave it as they found it.</summary>
 [CollectionDefinition(Name, DisableParallelization = true)]
+[Trait("Category", "Timing")]
 public sealed class GalleryClusterTests : ICollectionFixture<GalleryCluster>
 {
     public const string Name = "gallery cluster";

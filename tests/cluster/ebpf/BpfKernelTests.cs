@@ -7,7 +7,7 @@ using static OverlayNet.Kernel.Bpf.BpfRegister;
 namespace OverlayNet.ClusterTests.Ebpf;
 
 /// <summary>The kernel's own opinion of <c>kernel/Bpf</c>. Needs root and Linux 6.6.</summary>
-[Collection(Alone.Name)]
+[Collection(OwnProcess.Name)]
 public class BpfKernelTests
 {
     [Theory]

@@ -7,7 +7,7 @@ using OverlayNet.Vip.Balancers.Ebpf;
 namespace OverlayNet.ClusterTests.Ebpf;
 
 /// <summary>Restarts, changes under load, drains, damage and removal.</summary>
-[Collection(Alone.Name)]
+[Collection(OwnProcess.Name)]
 public sealed class LifeTests : IDisposable
 {
     private readonly SocketWorld _world = new();

@@ -9,9 +9,8 @@ namespace OverlayNet.ClusterTests.Health;
 public sealed class DetectionTests(HealthCluster health, ITestOutputHelper output)
 {
     [Fact]
-    public void Default_checks_see_a_black_hole_within_16_s_and_a_one_sided_loss_as_such()
+    public void Default_checks_see_a_black_hole_after_three_failures_and_a_one_sided_loss_as_such()
     {
-        using var late = new Lateness();
         using var holed = health.Service("http:/");
         using var sided = health.Service("http:/");
         var own = OwnAddresses();
@@ -27,11 +26,11 @@ public sealed class DetectionTests(HealthCluster health, ITestOutputHelper outpu
             TimeSpan.FromSeconds(60));
         var alarm = Stopwatch.GetElapsedTime(lost);
         var took = holed.AwaitOut(holed.Backends[1], since, TimeSpan.FromSeconds(60));
-        output.WriteLine($"black hole out everywhere after {took.TotalSeconds:0.00} s, one-sided loss told " +
-            $"after {alarm.TotalSeconds:0.00} s, machine late by {late.Worst.TotalMilliseconds:0} ms");
+        Latency.Report(output, "unresponsive backend removed, default checks", took, 16);
+        Latency.Report(output, "one-sided loss reported, default checks", alarm, 16);
 
-        Assert.InRange(took, TimeSpan.FromSeconds(10), late.Allow(TimeSpan.FromSeconds(16)));
-        Assert.InRange(alarm, TimeSpan.Zero, late.Allow(TimeSpan.FromSeconds(16)));
+        // Load cannot shorten it: three checks, five seconds apart, have to fail. HealthRuleTests has the upper limit, without a clock.
+        Assert.True(took >= TimeSpan.FromSeconds(10), $"out after {took.TotalSeconds:0.0} s");
         // Those cut off from their own nodes serve everybody else: nothing is concentrated on the third.
         Assert.All(health.Apis[0].Backends(sided.Name), backend => Assert.Equal(1 / 3.0, (double)backend!["share"]!, 3));
         var answers = health.Clients[2].Ask($"http://{sided.Name}/", 90);
@@ -41,10 +40,10 @@ public sealed class DetectionTests(HealthCluster health, ITestOutputHelper outpu
     }
 
     [Fact]
-    public void Fast_checks_see_a_black_hole_within_a_second_and_one_lost_reply_changes_nothing()
+    public void Fast_checks_see_a_black_hole_before_default_ones_and_one_lost_reply_changes_nothing()
     {
-        using var late = new Lateness();
         using var service = health.Service("http:/", "--health-interval", "200ms");
+        using var slow = health.Service("http:/");
         var backend = service.Backends[1];
         // The next SYN is lost, and only that one: the limit's bucket holds one packet, and is refilled in an hour.
         backend.Exec("nft", "add table inet fault; add chain inet fault in { type filter hook input priority -200; }; add rule inet " +
@@ -59,11 +58,11 @@ public sealed class DetectionTests(HealthCluster health, ITestOutputHelper outpu
         });
         CheckedService.Mend(backend);
 
+        CheckedService.BlackHole(slow.Backends[1]);
         var since = CheckedService.BlackHole(backend);
         var took = service.AwaitOut(backend, since, TimeSpan.FromSeconds(30));
-        output.WriteLine($"out everywhere after {took.TotalMilliseconds:0} ms, machine late by {late.Worst.TotalMilliseconds:0} ms");
-        // Sooner than one check at the default interval; how soon is printed above, and measured by bench/withdrawal.
-        Assert.InRange(took, TimeSpan.Zero, late.Allow(TimeSpan.FromSeconds(5)));
+        Latency.Report(output, "unresponsive backend removed, checks every 200 ms", took, 5);
+        Assert.Equal("healthy", health.Apis[0].State(slow.Name, slow.Backends[1].Name));
         Assert.DoesNotContain(backend.Address!, health.Clients[0].Exec("dig", "+short", $"tasks.{service.Name}").Output,
             StringComparison.Ordinal);
 
@@ -72,9 +71,8 @@ public sealed class DetectionTests(HealthCluster health, ITestOutputHelper outpu
     }
 
     [Fact]
-    public void A_host_that_is_cut_off_is_out_within_six_seconds_and_one_whose_daemon_is_frozen_loses_nothing()
+    public void A_host_that_is_cut_off_is_out_and_one_whose_daemon_is_frozen_loses_nothing()
     {
-        using var late = new Lateness();
         using var service = health.Service("tcp", "--health-interval", "1s", "--health-option", "ramp=2s");
         var (frozen, dead) = (health.Cluster.Nodes[1], health.Cluster.Nodes[2]);
         try
@@ -95,10 +93,12 @@ public sealed class DetectionTests(HealthCluster health, ITestOutputHelper outpu
             var backend = service.Backends[2];
             Wait.Until("its endpoints are out",
                 () => health.Apis.Take(2).All(api => api.IsOut(service.Name, backend.Name, backend.Address!)));
-            var took = Stopwatch.GetElapsedTime(since);
-            output.WriteLine($"dead host out after {took.TotalSeconds:0.00} s, machine late by {late.Worst.TotalMilliseconds:0} ms");
+            // HealthDeskTests has the limit of six seconds, by a fake clock.
+            Latency.Report(output, "backends of a dead host removed", Stopwatch.GetElapsedTime(since), 6);
             Assert.Equal("unreachable", health.Apis[0].State(service.Name, backend.Name));
-            Assert.InRange(took, TimeSpan.Zero, late.Allow(TimeSpan.FromSeconds(6)));
+            // By what its peers found, not by the timeout of 30 s for its heartbeats.
+            Wait.Until("the event of the node's loss", () => health.Manager.Cli("events", "--since", "2m").Output
+                .Contains("no peer reaches anything on it", StringComparison.Ordinal));
         }
         finally
         {

@@ -23,13 +23,10 @@ public sealed class EjectionTests(HealthCluster health, ITestOutputHelper output
             service.AwaitState(backend.Name, "healthy");
         var bad = service.Backends[4];
         using var clients = health.Clients[2].Start(Tree.Library("paced_client.py"), service.Name, "80", "60").Says("running");
-        using var late = new Lateness();
         var since = CheckedService.BlackHole(bad);
         var took = service.AwaitOut(bad, since, TimeSpan.FromSeconds(30));
-        output.WriteLine(
-            $"{balancer}: out everywhere after {took.TotalSeconds:0.00} s, machine late by {late.Worst.TotalMilliseconds:0} ms");
         Assert.Contains("ejected: clients have trouble", health.Manager.Cli("events", "--since", "1m").Output, StringComparison.Ordinal);
         // A look of 3 s at clients and one check of 5 s; three failures alone take 10 s at least.
-        Assert.InRange(took, TimeSpan.Zero, late.Allow(TimeSpan.FromSeconds(9)));
+        Latency.Report(output, $"outlier ejected, balancer {balancer}", took, 9);
     }
 }

@@ -42,17 +42,9 @@ public sealed class KilledProcessTests(HealthCluster health, ITestOutputHelper o
         using var service = health.Service("http:/");
         var backend = service.Backends[1];
         service.AwaitWatched(backend.Name);
-        using var late = new Lateness();
         var since = Stopwatch.GetTimestamp();
         backend.KillServer();
-        var took = service.AwaitOut(backend, since, TimeSpan.FromSeconds(30));
-        output.WriteLine($"out everywhere after {took.TotalMilliseconds:0} ms, machine late by {late.Worst.TotalMilliseconds:0} ms");
-        if (took > TimeSpan.FromSeconds(1))
-            output.WriteLine($"so late that it is of interest when what was decided: killed " +
-                $"at {DateTime.UtcNow - Stopwatch.GetElapsedTime(since):HH:mm:ss.fff}\n{health.Manager.Cli("events", "--since", "30s").Output}");
-        // Long before three checks, five seconds apart, could have failed: the end itself was heard. How soon is printed above.
-        Assert.InRange(took, TimeSpan.Zero, TimeSpan.FromSeconds(2));
-        Assert.Contains("its process has ended", health.Manager.Cli("service", "backends", service.Name).Output, StringComparison.Ordinal);
+        AssertOutByItsEnd(service, backend, since, "killed server removed");
     }
 
     [Fact]
@@ -70,7 +62,7 @@ public sealed class KilledProcessTests(HealthCluster health, ITestOutputHelper o
         Assert.Equal("healthy", health.Apis[1].State(service.Name, backend.Name));
         var since = Stopwatch.GetTimestamp();
         Commands.Run("kill", "-KILL", child).Succeeded();
-        Assert.InRange(service.AwaitOut(backend, since, TimeSpan.FromSeconds(30)), TimeSpan.Zero, TimeSpan.FromSeconds(2));
+        AssertOutByItsEnd(service, backend, since, "killed server removed, two processes");
     }
 
     [Fact]
@@ -89,8 +81,7 @@ public sealed class KilledProcessTests(HealthCluster health, ITestOutputHelper o
         {
             Commands.Run("kill", "-KILL", server).Succeeded();
         }
-        Assert.InRange(service.AwaitOut(backend, Stopwatch.GetTimestamp(), TimeSpan.FromSeconds(30)), TimeSpan.Zero,
-            TimeSpan.FromSeconds(2));
+        AssertOutByItsEnd(service, backend, Stopwatch.GetTimestamp(), "killed server removed, outside its namespace");
     }
 
     /// <summary>Often enough that one miss in fifty would be seen. How soon it is on a machine with nothing else to do, <c>bench/run
@@ -122,6 +113,13 @@ public sealed class KilledProcessTests(HealthCluster health, ITestOutputHelper o
         output.WriteLine($"{times.Count} rounds: first {first:0} ms, median {times[times.Count / 2]:0} ms, " +
             $"p90 {times[times.Count * 9 / 10]:0} ms, slowest {times[^1]:0} ms; above 100 ms: {times.Count(time => time > 100)}");
         Assert.Empty(misses);
+    }
+
+    /// <summary>The end of the process took the backend out, not failed checks.</summary>
+    private void AssertOutByItsEnd(CheckedService service, Container backend, long since, string what)
+    {
+        Latency.Report(output, what, service.AwaitOut(backend, since, TimeSpan.FromSeconds(30)), 2);
+        Assert.Contains("its process has ended", health.Manager.Cli("service", "backends", service.Name).Output, StringComparison.Ordinal);
     }
 
     private static string Number(string text, string before) =>

@@ -34,11 +34,11 @@ public sealed class HealthOfSeveralTests(ITestOutputHelper output)
             Assert.Single(told, message => message.StartsWith("healthy to unhealthy", StringComparison.Ordinal)), StringComparison.Ordinal);
 
         // A drain waits for flows of nodes that other managers hear of, and not for its deadline when there are none.
+        // The deadline is far beyond the minute that a command may take.
+        nodes[0].Cli("service", "update", "--drain", "3600", "web");
         var since = Stopwatch.GetTimestamp();
         nodes[0].Cli("endpoint", "drain", "web3");
-        var took = Stopwatch.GetElapsedTime(since);
-        output.WriteLine($"drained after {took.TotalSeconds:0.0} s");
-        Assert.InRange(took, TimeSpan.Zero, TimeSpan.FromSeconds(20));
+        Latency.Report(output, "drain without flows, three managers", Stopwatch.GetElapsedTime(since), 20);
 
         // A one-sided loss is held by every manager; the leader's death changes nothing about that.
         var own = nodes[0].CliJson("endpoint", "ls", "--network", ManagersCluster.Network).AsArray()

@@ -7,7 +7,7 @@ using OverlayNet.Vip.Ingress;
 namespace OverlayNet.ClusterTests.Vip;
 
 /// <summary>Published ports: a client outside, a host, and behind it the network's namespace.</summary>
-[Collection(Alone.Name)]
+[Collection(OwnProcess.Name)]
 public sealed class PublishedPortsTests : IDisposable
 {
     private readonly VipTopology _net = new(4713);

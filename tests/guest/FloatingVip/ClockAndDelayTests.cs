@@ -3,6 +3,7 @@ using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using OverlayNet.ClusterTests.FloatingVip;
 using OverlayNet.ClusterTests.Vrrp;
+using OverlayNet.GuestTests.Framework;
 using OverlayNet.Kernel;
 using OverlayNet.Vip.Fence;
 using OverlayNet.Vip.Vrrp;
@@ -16,10 +17,17 @@ public sealed class ClockAndDelayTests
     private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
 
     [Theory]
-    [InlineData(true, -1, false)]
-    [InlineData(true, 1, false)]
-    [InlineData(false, -1, true)]
-    public void A_step_of_the_wall_clock_never_opens_the_pair_of_gates(bool bpfToo, int hours, bool openAfterDeadline)
+    [Trait(GuestKernel.Needs, GuestKernel.Tcx)]
+    [InlineData(-1)]
+    [InlineData(1)]
+    public void A_step_of_the_wall_clock_never_opens_the_pair_of_gates(int hours) =>
+        StepAcrossDeadline(bpfToo: true, hours, openAfterDeadline: false);
+
+    [Fact]
+    public void The_nft_gate_alone_stays_open_when_the_wall_clock_is_set_back() =>
+        StepAcrossDeadline(bpfToo: false, hours: -1, openAfterDeadline: true);
+
+    private static void StepAcrossDeadline(bool bpfToo, int hours, bool openAfterDeadline)
     {
         using var lan = new VrrpLan(2);
         lan[1].Run("ip", "addr", "add", $"{Vip}/24", "dev", "eth0");
@@ -63,6 +71,8 @@ public sealed class ClockAndDelayTests
     /// judge stands at the switch, where a frame is seen as it was sent.
     /// </summary>
     [Theory]
+    [Trait(GuestKernel.Needs, GuestKernel.Tcx)]
+    [Trait(GuestKernel.Needs, GuestKernel.Speed)]
     [InlineData(1)]
     [InlineData(2)]
     public void Delay_duplication_and_clock_steps_show_one_owner_at_a_time(int seed)

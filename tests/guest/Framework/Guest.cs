@@ -1,9 +1,10 @@
 using System.Diagnostics;
-using System.Text.Json;
+using OverlayNet.ClusterTests.Harness;
+using OverlayNet.TestRunner.Host;
 
 namespace OverlayNet.GuestTests.Framework;
 
-/// <summary>The guest as the host sees it: one boot that runs this assembly with a list of test cases.</summary>
+/// <summary>The guest as the host sees it: one boot that runs this assembly with a list of test methods.</summary>
 internal static class Guest
 {
     private const int SecondsLimit = 2400;
@@ -11,20 +12,17 @@ internal static class Guest
     /// <summary>This process runs in the guest (tools/guest/init says so).</summary>
     internal static bool IsInside => Environment.GetEnvironmentVariable("OVERLAYNET_GUEST") is { Length: > 0 };
 
-    /// <summary>The source tree: where tools/guest-run is.</summary>
-    internal static string Root { get; } = FindRoot();
-
-    /// <summary>Boots the guest, runs the cases and hands over every line they report when it comes.</summary>
+    /// <summary>Boots the guest, runs the methods and hands over every line they report when it comes.</summary>
     /// <returns>What the guest itself printed.</returns>
-    internal static string Run(IEnumerable<string> caseIds, Action<GuestResult> report)
+    internal static string Run(IEnumerable<string> methods, Action<TestEvent> report)
     {
         var share = Directory.CreateTempSubdirectory("overlaynet-guest-share.");
         try
         {
-            var list = Path.Combine(share.FullName, "cases");
+            var list = Path.Combine(share.FullName, "methods");
             var results = Path.Combine(share.FullName, "results");
-            File.WriteAllLines(list, caseIds);
-            var start = new ProcessStartInfo(Path.Combine(Root, "tools", "guest-run"))
+            File.WriteAllLines(list, methods);
+            var start = new ProcessStartInfo(Path.Combine(Tree.Root, "tools", "guest-run"))
             {
                 RedirectStandardOutput = true,
                 RedirectStandardError = true,
@@ -33,7 +31,7 @@ internal static class Guest
             foreach (var argument in (string[])[
                 "--timeout", SecondsLimit.ToString(), "--share", share.FullName, "--",
                 Environment.ProcessPath is { } host && Path.GetFileName(host) == "dotnet" ? host : "dotnet",
-                "exec", typeof(Guest).Assembly.Location, list, results])
+                "exec", typeof(Guest).Assembly.Location, "run", list, results])
                 start.ArgumentList.Add(argument);
             var log = new System.Text.StringBuilder();
             using var process = new Process { StartInfo = start };
@@ -47,12 +45,12 @@ internal static class Guest
             process.Start();
             process.BeginOutputReadLine();
             process.BeginErrorReadLine();
-            using (var lines = new ResultLines(results))
+            using (var lines = new ResultsFile(results))
             {
                 while (!process.WaitForExit(200))
-                    lines.Read(report);
+                    lines.ReadNew().ForEach(report);
                 process.WaitForExit();
-                lines.Read(report);
+                lines.ReadNew().ForEach(report);
             }
             var text = log.ToString().TrimEnd() + $"\nguest-run exited with {process.ExitCode}";
             if (Environment.GetEnvironmentVariable("OVERLAYNET_GUEST_LOG") is { Length: > 0 } path)
@@ -63,39 +61,5 @@ internal static class Guest
         {
             share.Delete(recursive: true);
         }
-    }
-
-    private static string FindRoot()
-    {
-        var folder = new DirectoryInfo(AppContext.BaseDirectory);
-        while (folder is not null && !File.Exists(Path.Combine(folder.FullName, "OverlayNet.sln")))
-            folder = folder.Parent;
-        return folder?.FullName ?? throw new InvalidOperationException($"no OverlayNet.sln above {AppContext.BaseDirectory}");
-    }
-
-    /// <summary>Follows a file that the guest appends lines to.</summary>
-    private sealed class ResultLines(string path) : IDisposable
-    {
-        private readonly System.Text.StringBuilder _line = new();
-        private StreamReader? _reader;
-
-        internal void Read(Action<GuestResult> report)
-        {
-            if (_reader is null && File.Exists(path))
-                _reader = new StreamReader(new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite));
-            while (_reader?.Read() is >= 0 and var character)
-            {
-                if (character != '\n')
-                {
-                    _line.Append((char)character);
-                    continue;
-                }
-                if (JsonSerializer.Deserialize(_line.ToString(), GuestJson.Default.GuestResult) is { } result)
-                    report(result);
-                _line.Clear();
-            }
-        }
-
-        public void Dispose() => _reader?.Dispose();
     }
 }

@@ -1,3 +1,4 @@
+using OverlayNet.TestRunner.Host;
 using Xunit.Abstractions;
 using Xunit.Sdk;
 
@@ -9,7 +10,7 @@ internal sealed class HostReport(ITestAssembly assembly, IMessageSink sink)
     private readonly Dictionary<ITestCollection, RunSummary> _collections = new(TestCollectionComparer.Instance);
     private readonly Dictionary<ITestClass, RunSummary> _classes = new(TestClassComparer.Instance);
     private readonly Dictionary<ITestMethod, RunSummary> _methods = new(TestMethodComparer.Instance);
-    private readonly Dictionary<string, List<GuestResult>> _pending = [];
+    private readonly Dictionary<string, List<TestEvent>> _pending = [];
     private IReadOnlyList<IXunitTestCase> _all = [];
 
     internal void Run(IReadOnlyList<IXunitTestCase> cases)
@@ -19,12 +20,23 @@ internal sealed class HostReport(ITestAssembly assembly, IMessageSink sink)
         var total = new RunSummary();
         if (cases.Count > 0)
         {
-            var open = cases.ToDictionary(one => one.UniqueID);
-            var log = Guest.Run(open.Keys.ToList(), result =>
+            var kernel = GuestKernel.Describe();
+            var open = new Dictionary<string, IXunitTestCase>();
+            foreach (var one in cases)
             {
+                if (kernel.SkipReason(one) is { } reason)
+                    Case(one, [new TestEvent { Name = one.DisplayName, Outcome = Outcome.Skipped, SkipReason = reason }], "");
+                else
+                    open[one.UniqueID] = one;
+            }
+            var log = open.Count == 0 ? "" : Guest.Run([.. open.Values.Select(TestHost.FullNameOf).Distinct()], result =>
+            {
+                if (result is { Outcome: Outcome.Failed, CaseId: "" })
+                    sink.OnMessage(
+                        new ErrorMessage(cases, result.ExceptionTypes, result.Messages, result.StackTraces, result.ParentIndices));
                 if (!_pending.TryGetValue(result.CaseId, out var results))
                     _pending[result.CaseId] = results = [];
-                if (result.Outcome != "ended")
+                if (result.Outcome != Outcome.CaseEnded)
                     results.Add(result);
                 else if (open.Remove(result.CaseId, out var one))
                     Case(one, results, "");
@@ -36,13 +48,13 @@ internal sealed class HostReport(ITestAssembly assembly, IMessageSink sink)
         sink.OnMessage(new TestAssemblyFinished(cases, assembly, total.Time, total.Total, total.Failed, total.Skipped));
     }
 
-    private void Case(IXunitTestCase one, List<GuestResult> results, string log)
+    private void Case(IXunitTestCase one, List<TestEvent> results, string log)
     {
         var total = new RunSummary();
         Begin(one);
         sink.OnMessage(new TestCaseStarting(one));
-        var ended = results.Where(result => result.Outcome != "started").ToList();
-        foreach (var name in results.Where(result => result.Outcome == "started").Select(result => result.Name)
+        var ended = results.Where(result => result.Outcome != Outcome.Started).ToList();
+        foreach (var name in results.Where(result => result.Outcome == Outcome.Started).Select(result => result.Name)
             .Except(ended.Select(result => result.Name)))
             ended.Add(Lost(one, name, $"the guest ended during this test\n{log}"));
         if (ended.Count == 0)
@@ -53,8 +65,8 @@ internal sealed class HostReport(ITestAssembly assembly, IMessageSink sink)
             sink.OnMessage(new TestStarting(test));
             sink.OnMessage(result.Outcome switch
             {
-                "passed" => new TestPassed(test, result.Seconds, result.Output),
-                "skipped" => new TestSkipped(test, result.SkipReason),
+                Outcome.Passed => new TestPassed(test, result.Seconds, result.Output),
+                Outcome.Skipped => new TestSkipped(test, result.SkipReason),
                 _ => new TestFailed(test, result.Seconds, result.Output, result.ExceptionTypes, result.Messages, result.StackTraces,
                     result.ParentIndices),
             });
@@ -62,8 +74,8 @@ internal sealed class HostReport(ITestAssembly assembly, IMessageSink sink)
             total.Aggregate(new RunSummary
             {
                 Total = 1,
-                Failed = result.Outcome == "failed" ? 1 : 0,
-                Skipped = result.Outcome == "skipped" ? 1 : 0,
+                Failed = result.Outcome == Outcome.Failed ? 1 : 0,
+                Skipped = result.Outcome == Outcome.Skipped ? 1 : 0,
                 Time = result.Seconds,
             });
         }
@@ -110,11 +122,11 @@ internal sealed class HostReport(ITestAssembly assembly, IMessageSink sink)
     private IEnumerable<ITestCase> CasesOf(ITestMethod method) =>
         _all.Where(one => TestMethodComparer.Instance.Equals(one.TestMethod, method));
 
-    private static GuestResult Lost(IXunitTestCase one, string name, string why) => new()
+    private static TestEvent Lost(IXunitTestCase one, string name, string why) => new()
     {
         CaseId = one.UniqueID,
         Name = name,
-        Outcome = "failed",
+        Outcome = Outcome.Failed,
         ExceptionTypes = [typeof(InvalidOperationException).FullName!],
         Messages = [why],
         StackTraces = [null],

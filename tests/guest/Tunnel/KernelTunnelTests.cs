@@ -1,6 +1,7 @@
 using OverlayNet.ClusterTests.Federation;
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.ClusterTests.Tunnel;
+using OverlayNet.GuestTests.Framework;
 using Xunit.Abstractions;
 
 namespace OverlayNet.GuestTests.Tunnel;
@@ -8,6 +9,7 @@ namespace OverlayNet.GuestTests.Tunnel;
 public sealed class KernelTunnelTests(ITestOutputHelper output)
 {
     [Fact]
+    [Trait(GuestKernel.Needs, GuestKernel.Speed)]
     public void Ten_schedules_of_faults_leave_nothing_readable() => output.WriteLine(TunnelFaults.Run(10, seed: 25));
 
     [Fact]
@@ -25,6 +27,7 @@ public sealed class KernelTunnelTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Category", "Soak")]
+    [Trait(GuestKernel.Needs, GuestKernel.Speed)]
     public void Three_sites_share_services_and_sink_alone_by_the_kernels_tunnel()
     {
         using var sites = new Sites(2, 2, 3);

@@ -6,12 +6,14 @@ using System.Text;
 using System.Text.Json.Nodes;
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.ClusterTests.Vip;
+using OverlayNet.GuestTests.Framework;
 using OverlayNet.Vip;
 using Xunit.Abstractions;
 
 namespace OverlayNet.GuestTests.Vip;
 
 /// <summary>The ipvs path through the daemon: what <c>ipvsadm</c> reads back is what the registry says.</summary>
+[Trait(GuestKernel.Needs, GuestKernel.Speed)]
 public sealed class DaemonTests(ITestOutputHelper output)
 {
     private const string Network = "app";
@@ -70,8 +72,7 @@ public sealed class DaemonTests(ITestOutputHelper output)
             var clock = Stopwatch.StartNew();
             In(damage[0], damage[1..]);
             WaitUntilEqual(TimeSpan.FromSeconds(60));
-            output.WriteLine($"{string.Join(' ', damage)}: mended after {clock.Elapsed.TotalSeconds:0.0} s");
-            Assert.InRange(clock.Elapsed.TotalSeconds, 0, seconds);
+            Latency.Report(output, $"repaired after '{string.Join(' ', damage)}'", clock.Elapsed, seconds);
         }
 
         void Change(int number)

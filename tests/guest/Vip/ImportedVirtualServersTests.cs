@@ -1,6 +1,7 @@
 using System.Net;
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.ClusterTests.Vrrp;
+using OverlayNet.GuestTests.Framework;
 using Xunit.Abstractions;
 
 namespace OverlayNet.GuestTests.Vip;
@@ -9,6 +10,7 @@ namespace OverlayNet.GuestTests.Vip;
 /// keepalived's own samples with a <c>virtual_server</c>. What keepalived writes into IPVS, as ipvsadm reads it, says which servers must
 /// answer which addresses once a node runs the file's import.
 /// </summary>
+[Trait(GuestKernel.Needs, GuestKernel.Speed)]
 public sealed class ImportedVirtualServersTests(ITestOutputHelper output)
 {
     private static readonly string Servers = Tree.Library("real_servers.py");

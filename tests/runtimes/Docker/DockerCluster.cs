@@ -46,6 +46,12 @@ public class DockerCluster : IDisposable
     public void CreateNetwork(string name, params string[] options)
     {
         Manager.Cli(["network", "create", .. options, name]);
+        AwaitNetwork(name);
+    }
+
+    /// <summary>Returns once every Docker has a network of the cluster.</summary>
+    public void AwaitNetwork(string name)
+    {
         foreach (var host in Hosts)
             Wait.Until($"network {name} in the Docker of {host.Node.Name}", () => host.TryRun("network", "inspect", name).Code == 0,
                 seen: () => host.Node.TryCli("doctor", "--quick").Output);

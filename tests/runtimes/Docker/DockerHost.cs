@@ -13,6 +13,9 @@ namespace OverlayNet.RuntimeTests.Docker;
 /// </summary>
 public sealed class DockerHost : IDisposable
 {
+    /// <summary>For <c>docker run --runtime</c>: runc, after the command of <see cref="BeforeRuntime"/>.</summary>
+    public const string HookedRuntime = "hooked";
+
     private const string Package = "docker.io";
     private static readonly TimeSpan StartPatience = TimeSpan.FromSeconds(60);
     private readonly Process _holder;
@@ -65,13 +68,24 @@ public sealed class DockerHost : IDisposable
             "exec", _root is null
                 ? Programs.Require("dockerd", Package)
                 : "dockerd", "--data-root", $"{Directory}/data", "--exec-root", $"{Directory}/exec", "--pidfile", $"{Directory}/docker.pid",
-            "-H", $"unix://{Socket}", "--dns", "169.254.53.53", "--log-level", "warn", .. _options, $">>{LogFile}", "2>&1",
+            "-H", $"unix://{Socket}", "--dns", "169.254.53.53", "--log-level", "warn",
+            "--add-runtime", $"{HookedRuntime}={Directory}/{HookedRuntime}", .. _options, $">>{LogFile}", "2>&1",
         ]);
         _dockerd = Start("nsenter", $"--mount=/proc/{Pid(_holder)}/ns/mnt", $"--net=/run/netns/{Node.Netns}", "sh", "-c", script);
         Wait.Until($"dockerd of {Node.Name} answers", () => _dockerd.HasExited || TryRun("version").Code == 0, StartPatience,
             () => LogTail());
         if (_dockerd.HasExited)
             throw new InvalidOperationException($"dockerd of {Node.Name} ended at once: {LogTail()}");
+    }
+
+    /// <summary>Sets the shell command that runs before <see cref="HookedRuntime"/> creates a container.</summary>
+    public void BeforeRuntime(string command)
+    {
+        // /run may be mounted noexec, so the script lies beside the tests and this is a link.
+        var script = Path.Combine(AppContext.BaseDirectory, $"{HookedRuntime}-{Node.Name}");
+        File.WriteAllText(script, $"#!/bin/sh\ncase \" $* \" in *\" create \"*) {command} ;; esac\nexec runc \"$@\"\n");
+        File.SetUnixFileMode(script, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+        File.CreateSymbolicLink(Path.Combine(Directory, HookedRuntime), script);
     }
 
     /// <summary>Ends dockerd as its service manager does.</summary>

@@ -1,14 +1,15 @@
+using OverlayNet.TestRunner.Host;
 using OverlayNet.UnitTests.Daemon.Registry.Store;
 
 namespace OverlayNet.UnitTests.Processes;
 
-/// <summary>The entry points of child processes that tests start; the test runner does not come this way.</summary>
+/// <summary>The entry points of child processes that tests start, and that of tools/test.</summary>
 internal static class Program
 {
     private static Task<int> Main(string[] args) => args switch
     {
         ["store-writer", var path] => StoreWriterProcess.RunAsync(path),
         ["state-lock", var directory] => StateLockProcess.RunAsync(directory),
-        _ => Task.FromResult(2),
+        _ => Task.FromResult(TestHost.Execute(typeof(Program).Assembly, args)),
     };
 }

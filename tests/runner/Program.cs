@@ -1,0 +1,86 @@
+using System.Globalization;
+using System.Runtime.InteropServices;
+using OverlayNet.TestRunner.Scheduling;
+
+namespace OverlayNet.TestRunner;
+
+/// <summary>
+/// Started by tools/test in the source tree, which has checked the command line and compiled the tests. Arguments: the seconds spent on
+/// packages and on compiling, a directory for results, then <c>default</c>, <c>all [SELECTOR...]</c> or <c>soak NAME</c>, with
+/// <c>--list</c> or <c>--resume</c>.
+/// </summary>
+internal static class Program
+{
+    private static readonly TimeSpan MaxSilence = TimeSpan.FromMinutes(10);
+
+    private static int Main(string[] arguments)
+    {
+        var (packages, compiling, directory) = (Seconds(arguments[0]), Seconds(arguments[1]), Path.GetFullPath(arguments[2]));
+        var (mode, selectors) = (arguments[3], arguments[4..].Where(word => !word.StartsWith('-')).ToArray());
+        var assemblies = new TestAssemblies(Environment.CurrentDirectory);
+        List<Test> tests;
+        try
+        {
+            tests = Select(assemblies, mode, selectors);
+        }
+        catch (UsageException e)
+        {
+            Console.Error.WriteLine($"test: {e.Message}\nremedy: {e.Remedy}");
+            return 2;
+        }
+        if (arguments.Contains("--list"))
+        {
+            tests.ForEach(test => Console.WriteLine(test.Path));
+            return 0;
+        }
+
+        var reporter = new Reporter(Console.Out, TimeProvider.System, packages + compiling);
+        var journal = new Journal(Path.Combine(directory, "passed.jsonl"), arguments.Contains("--resume"));
+        var jobs = Job.Group(SkipPassed(tests, journal, reporter));
+        // The default tier has its order. Elsewhere a large group that starts late would be the last to end.
+        if (mode != "default")
+            jobs = [.. jobs.OrderByDescending(job => job.Cases)];
+        reporter.Line($"running {jobs.Sum(job => job.Cases)} tests in {jobs.Count} groups");
+        // A soak test may well be silent for hours.
+        var scheduler = new Scheduler(assemblies.CommandOf, directory, mode == "soak" ? null : MaxSilence, journal, reporter,
+            TimeProvider.System);
+        using var interrupted = new CancellationTokenSource();
+        using var onInterrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Interrupt);
+        using var onTerminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Interrupt);
+        scheduler.Run(jobs, jobs.Exists(job => job.Kind != Test.Unit) ? ["tools/build", "--strict"] : null, interrupted.Token);
+        if (mode == "soak")
+            File.WriteAllLines(Path.Combine(directory, "soak.md"), SoakReport.Lines(reporter.Results));
+        reporter.Summary([("packages", packages), ("compiling", compiling), .. scheduler.Phases], directory);
+        return reporter.Succeeded ? 0 : 1;
+
+        void Interrupt(PosixSignalContext context)
+        {
+            context.Cancel = true;
+            interrupted.Cancel();
+        }
+    }
+
+    private static List<Test> Select(TestAssemblies assemblies, string mode, string[] selectors) => (mode, selectors) switch
+    {
+        ("default", _) => Selection.Of(assemblies.List(TestAssemblies.Kinds), Selection.ReadTier(File.ReadLines("tests/default-tier.txt"))),
+        ("soak", _) => Selection.OfSoak(assemblies.List(TestAssemblies.Kinds), selectors[0]),
+        // Then only that project was compiled.
+        (_, [_, ..]) when selectors.All(selector => selector.Split('/')[0] == Test.Unit) =>
+            Selection.Of(assemblies.List([Test.Unit]), selectors),
+        _ => Selection.Of(assemblies.List(TestAssemblies.Kinds), selectors),
+    };
+
+    /// <summary>Counts what passed in the run that is resumed.</summary>
+    /// <returns>The tests that are left.</returns>
+    private static List<Test> SkipPassed(List<Test> tests, Journal journal, Reporter reporter)
+    {
+        var earlier = journal.Earlier.ToLookup(result => result.Method);
+        foreach (var result in tests.SelectMany(test => earlier[test.Method.FullName]))
+            reporter.Add("an earlier run", result);
+        if (reporter.Results.Count > 0)
+            reporter.Line($"resuming: {reporter.Results.Count} tests passed earlier and are counted, not run again");
+        return tests.FindAll(test => !earlier.Contains(test.Method.FullName));
+    }
+
+    private static TimeSpan Seconds(string text) => TimeSpan.FromSeconds(int.Parse(text, CultureInfo.InvariantCulture));
+}

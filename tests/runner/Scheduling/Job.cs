@@ -1,0 +1,32 @@
+namespace OverlayNet.TestRunner.Scheduling;
+
+/// <summary>Tests that run in one process: a class, the classes that share a fixture, or the unit tests.</summary>
+internal sealed record Job(string Name, IReadOnlyList<Test> Tests)
+{
+    public string Kind => Tests[0].Kind;
+
+    public bool Timing => Tests.Any(test => test.Method.Timing);
+
+    public int Cases => Tests.Sum(test => test.Method.Cases);
+
+    /// <summary>In the order of their first tests.</summary>
+    public static List<Job> Group(IEnumerable<Test> tests) => [.. tests.GroupBy(NameOf).Select(group => new Job(group.Key, [.. group]))];
+
+    /// <summary>
+    /// The first of the waiting jobs that may start beside the running ones. Most jobs wait more than they compute, so two share a
+    /// processor. Those that depend on timers come last, one a processor, and only beside each other.
+    /// </summary>
+    /// <param name="programsBuilt">Only unit tests run without the native programs.</param>
+    /// <returns>Null: none may.</returns>
+    public static Job? Next(IReadOnlyList<Job> waiting, IReadOnlyCollection<Job> running, int processors, bool programsBuilt)
+    {
+        if (!programsBuilt)
+            return waiting.FirstOrDefault(job => job.Kind == Test.Unit);
+        if (waiting.FirstOrDefault(job => !job.Timing) is { } ordinary)
+            return running.Count < 2 * processors ? ordinary : null;
+        return waiting.Count > 0 && running.Count < processors && running.All(job => job.Timing) ? waiting[0] : null;
+    }
+
+    private static string NameOf(Test test) =>
+        test.Kind == Test.Unit ? Test.Unit : test.Method.Collection is { } shared ? $"{test.Kind}/{shared}" : test.ClassPath;
+}
