@@ -141,8 +141,10 @@ internal static class ManagerRoutes
     {
         var (registry, network) = (call.Registry, Resolve.Network(call.Current, call.Route("ref")));
         var revision = call.Number("revision") ?? call.Current.Revision;
-        if (revision < 0)
-            throw Refuse.Invalid("invalid-query", "revision", Names.Text(revision), "it is negative", "give a revision, or leave it out");
+        // No node could reach a revision that does not exist, and all of them would count as stuck.
+        if (revision < 0 || revision > call.Current.Revision)
+            throw Refuse.Invalid("invalid-query", "revision", Names.Text(revision), $"the registry is at revision {call.Current.Revision}",
+                "give the revision of a write that was answered, or leave it out");
         var report = await call.Part.Propagation.WaitAsync(revision, () => registry.ProgressOn(network), call.Aborted);
         await call.AnswerAsync(report, Default.PropagationReport);
     }
