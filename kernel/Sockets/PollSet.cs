@@ -22,11 +22,12 @@ public sealed unsafe class PollSet : IDisposable
 
     /// <summary>Returns when a descriptor is readable, when woken, when the time is over, or on a signal.</summary>
     /// <param name="timeout">Null: no limit. Counted in nanoseconds by the monotonic clock.</param>
-    public void Wait(ReadOnlySpan<int> descriptors, TimeSpan? timeout)
+    /// <param name="exceptional">Waits for POLLPRI instead, by which files in /proc that are always readable report a change.</param>
+    public void Wait(ReadOnlySpan<int> descriptors, TimeSpan? timeout, bool exceptional = false)
     {
         var fds = stackalloc Libc.PollFd[descriptors.Length + 1];
         for (var i = 0; i < descriptors.Length; i++)
-            fds[i] = new Libc.PollFd { Fd = descriptors[i], Events = Libc.POLLIN };
+            fds[i] = new Libc.PollFd { Fd = descriptors[i], Events = exceptional ? Libc.POLLPRI : Libc.POLLIN };
         fds[descriptors.Length] = new Libc.PollFd { Fd = _wake, Events = Libc.POLLIN };
         var left = timeout is { } limit && limit > TimeSpan.Zero ? limit : TimeSpan.Zero;
         var time = new Libc.TimeSpec

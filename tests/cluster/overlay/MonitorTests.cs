@@ -56,6 +56,22 @@ public sealed class MonitorTests : IDisposable
     }
 
     [Fact]
+    public void ANamespaceThatARuntimeCreatesAfterItAskedForTheNetworkIsHeard()
+    {
+        var host = _underlay.Hosts[0];
+        var name = _underlay.Container("late");
+        _underlay.RemoveContainer(name);
+        var network = new TestNetwork("web", 5203).With(host, name, 11).For(host, _underlay.Hosts);
+        var pending = network.Endpoints[0] with { RuntimeConfigured = true, HandOver = "vc11" };
+        _monitor.Watch(host.Config with { Networks = [network with { Endpoints = [pending] }] });
+        Assert.Empty(_events.OfType<NamespaceAppeared>());
+
+        NamedNamespaces.Create(name);
+
+        Assert.Equal(new NamespaceAppeared(), Wait<NamespaceAppeared>());
+    }
+
+    [Fact]
     public void ChangesByHandAreHeardAndMended()
     {
         var host = _underlay.Hosts[0];
