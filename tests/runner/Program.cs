@@ -40,7 +40,7 @@ internal static class Program
         // The default tier has its order. Elsewhere a large group that starts late would be the last to end.
         if (mode != "default")
             jobs = [.. jobs.OrderByDescending(job => job.Cases)];
-        reporter.Line($"running {jobs.Sum(job => job.Cases)} tests in {jobs.Count} groups");
+        reporter.Line($"running {jobs.Sum(job => job.Cases)} test cases in {jobs.Count} groups");
         // A soak test may well be silent for hours.
         var scheduler = new Scheduler(assemblies.CommandOf, directory, mode == "soak" ? null : MaxSilence, journal, reporter,
             TimeProvider.System);

@@ -140,6 +140,7 @@ internal sealed class CheckedService(HealthCluster health, string name) : IDispo
 }
 
 [CollectionDefinition(Name, DisableParallelization = true)]
+[Trait("Category", "Timing")]
 public sealed class HealthClusterTests : ICollectionFixture<HealthCluster>
 {
     public const string Name = "health cluster";

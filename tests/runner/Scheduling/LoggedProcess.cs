@@ -33,7 +33,13 @@ internal sealed class LoggedProcess : IDisposable
         using (var kill = Process.Start("sh", ["-c", "kill $0 2>/dev/null", _process.Id.ToString(CultureInfo.InvariantCulture)]))
             kill.WaitForExit();
         if (!_process.WaitForExit(CleanUpTimeout))
-            _process.Kill(entireProcessTree: true);
+            Kill();
+    }
+
+    /// <summary>SIGKILL to it and all that it has started.</summary>
+    public void Kill()
+    {
+        _process.Kill(entireProcessTree: true);
         _process.WaitForExit();
     }
 

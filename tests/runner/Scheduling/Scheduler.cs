@@ -52,8 +52,10 @@ internal sealed class Scheduler(Func<string, IReadOnlyList<string>> commandOf, s
             interrupted.WaitHandle.WaitOne(PollInterval);
         }
         _phases.Add(("tests", time.GetElapsedTime(phaseStarted)));
-        if (interrupted.IsCancellationRequested)
-            Interrupt(waiting.Count);
+        if (!interrupted.IsCancellationRequested)
+            return;
+        build?.Kill();
+        Interrupt(waiting.Count);
     }
 
     private void Collect()
