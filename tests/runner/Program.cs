@@ -47,6 +47,7 @@ internal static class Program
         using var interrupted = new CancellationTokenSource();
         using var onInterrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Interrupt);
         using var onTerminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Interrupt);
+        using var onHangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Interrupt);
         scheduler.Run(jobs, jobs.Exists(job => job.Kind != Test.Unit) ? ["tools/build", "--strict"] : null, interrupted.Token);
         if (mode == "soak")
             File.WriteAllLines(Path.Combine(directory, "soak.md"), SoakReport.Lines(reporter.Results));
@@ -65,7 +66,7 @@ internal static class Program
         ("default", _) => Selection.Of(assemblies.List(TestAssemblies.Kinds), Selection.ReadTier(File.ReadLines("tests/default-tier.txt"))),
         ("soak", _) => Selection.OfSoak(assemblies.List(TestAssemblies.Kinds), selectors[0]),
         // Then only that project was compiled.
-        (_, [_, ..]) when selectors.All(selector => selector.Split('/')[0] == Test.Unit) =>
+        (_, [_, ..]) when selectors.All(selector => selector.Split('/')[0].Equals(Test.Unit, StringComparison.OrdinalIgnoreCase)) =>
             Selection.Of(assemblies.List([Test.Unit]), selectors),
         _ => Selection.Of(assemblies.List(TestAssemblies.Kinds), selectors),
     };

@@ -67,6 +67,8 @@ internal sealed class Reporter(TextWriter output, TimeProvider time, TimeSpan be
             output.WriteLine($"and {_failures.Count - RepeatedFailures} more failures, printed above");
         if (_failures.Count > 0)
             output.WriteLine($"logs: {logs}");
+        else if (!Succeeded)
+            output.WriteLine("every selected test was skipped, which does not count as a pass");
         output.WriteLine(Counts(_results));
     }
 
