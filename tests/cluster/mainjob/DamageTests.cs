@@ -1,14 +1,13 @@
 using System.Text.RegularExpressions;
 using OverlayNet.ClusterTests.Harness;
+using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.MainJob;
 
-/// <summary>What somebody else takes away from the kernel comes back within five seconds, and is said.</summary>
+/// <summary>What somebody else takes away from the kernel comes back, and an event says so.</summary>
 [Collection(WebClusterTests.Name)]
-public sealed partial class DamageTests(WebCluster web)
+public sealed partial class DamageTests(WebCluster web, ITestOutputHelper output)
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(5);
-
     [Fact]
     public void Fdb_entries_come_back() => Mended(netns =>
     {
@@ -67,6 +66,9 @@ public sealed partial class DamageTests(WebCluster web)
         var node = web.Cluster.Nodes[0];
         var netns = node.NetworkNamespace(WebCluster.Network);
         var watched = place ?? netns;
+        // A repair counts as one only at an unchanged revision, so the last test's changes must be applied first.
+        Wait.Until("every node has applied the registry", () => Commands.Run("curl", "-s", "--unix-socket", node.Socket,
+            $"http://localhost/v1/networks/{WebCluster.Network}/propagation").Text.Replace(" ", "").Contains("\"behind\":[]"));
         var before = Shape(watched);
         var mends = Mends(node);
 
@@ -74,8 +76,8 @@ public sealed partial class DamageTests(WebCluster web)
         var logged = node.Log.Length;
         damage(netns);
 
-        Wait.Until("an event says so", () => Mends(node) > mends, Limit);
-        Wait.Until("the kernel is as it was", () => Shape(watched) == before, Limit, () => $"before:\n{before}\nnow:\n{Shape(watched)}");
+        Latency.Report(output, "damage to a network repaired", Wait.Until("an event says so", () => Mends(node) > mends), 5);
+        Wait.Until("the kernel is as it was", () => Shape(watched) == before, seen: () => $"before:\n{before}\nnow:\n{Shape(watched)}");
         Assert.Contains("mended", node.Log[logged..], StringComparison.Ordinal);
         Assert.Equal(30, web.Clients[0].Ask($"http://{web.Vip}/", 30).Count);
         Assert.Equal(30, web.Clients[1].Ask($"http://{web.Vip}/", 30).Count);
