@@ -20,7 +20,8 @@ internal sealed record Job(string Name, IReadOnlyList<Test> Tests)
     /// <returns>Null: none may.</returns>
     public static Job? Next(IReadOnlyList<Job> waiting, IReadOnlyCollection<Job> running, int processors, bool programsBuilt)
     {
-        if (!programsBuilt)
+        // Unit tests keep all processors busy by themselves.
+        if (!programsBuilt || running.Any(job => job.Kind == Test.Unit))
             return waiting.FirstOrDefault(job => job.Kind == Test.Unit);
         if (waiting.FirstOrDefault(job => !job.Timing) is { } ordinary)
             return running.Count < 2 * processors ? ordinary : null;

@@ -164,10 +164,15 @@ public sealed class ForwardingTests : IDisposable
         for (var i = 0; i < 3; i++)
             Assert.Equal(["192.0.2.80"], server.Ask($"a{i}.example", RrType.A).Data);
         Assert.Equal("down", server.Server.GetMetrics().Upstreams[0].State);
-        var before = _upstream.Queries;
+        // The clock has to stand still from here on, but a health probe that meets Silence would move it. The upstream reads one query
+        // after the other, so when it has counted one more, no Silence is under way.
+        _upstream.Script = _ => [];
+        AwaitOneMoreQuery();
         for (var i = 0; i < 20; i++)
             server.Ask($"b{i}.example", RrType.A);
-        Assert.Equal(before, _upstream.Queries);
+        AwaitOneMoreQuery();
+        lock (_upstream.Seen)
+            Assert.DoesNotContain(_upstream.Seen, query => FakeUpstream.Name(query).StartsWith("b", StringComparison.OrdinalIgnoreCase));
         _upstream.Script = query => [FakeUpstream.Answer(query, "192.0.2.99")];
         for (var waited = Stopwatch.StartNew(); server.Server.GetMetrics().Upstreams[0].State != "up"; Thread.Sleep(20))
         {
@@ -177,6 +182,15 @@ public sealed class ForwardingTests : IDisposable
         }
 
         Assert.Equal(["192.0.2.99"], server.Ask("c.example", RrType.A).Data);
+
+        void AwaitOneMoreQuery()
+        {
+            var before = _upstream.Queries;
+            using var client = new UdpClient();
+            lock (_upstream.Seen)
+                client.Send(_upstream.Seen[0], _upstream.Endpoint);
+            Assert.True(SpinWait.SpinUntil(() => _upstream.Queries > before, DnsTestServer.Patience));
+        }
     }
 
     /// <summary>As when a machine joins a VPN: who waits for a server that is gone is served by the one that came.</summary>

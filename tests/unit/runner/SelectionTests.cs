@@ -50,12 +50,14 @@ public sealed class SelectionTests
         Job.Group(Selection.Of(All, [])).Select(job => $"{job.Name} {job.Cases}"));
 
     [Fact]
-    public void Only_unit_tests_start_before_the_programs_are_built()
+    public void Other_jobs_wait_for_the_programs_and_for_the_unit_tests()
     {
         var jobs = Job.Group([Answers, UnitDns]);
 
         Assert.Same(jobs[1], Job.Next(jobs, [], processors: 2, programsBuilt: false));
         Assert.Null(Job.Next([jobs[0]], [], processors: 2, programsBuilt: false));
+        Assert.Null(Job.Next([jobs[0]], [jobs[1]], processors: 2, programsBuilt: true));
+        Assert.Same(jobs[0], Job.Next([jobs[0]], [], processors: 2, programsBuilt: true));
     }
 
     [Fact]
