@@ -10,7 +10,7 @@ public sealed record GuestKernel(bool Emulated, Version Release)
     /// <summary>Name of the trait by which a test says what it needs: <see cref="Speed"/> or <see cref="Tcx"/>.</summary>
     public const string Needs = "Needs";
 
-    /// <summary>The test keeps daemons under load, which an emulated processor cannot do within their timeouts.</summary>
+    /// <summary>The test runs daemons or makes thousands of connections, which run into timeouts on an emulated processor.</summary>
     public const string Speed = "Speed";
 
     /// <summary>The test attaches BPF programs by TCX.</summary>

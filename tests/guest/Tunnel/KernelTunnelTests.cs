@@ -6,10 +6,10 @@ using Xunit.Abstractions;
 
 namespace OverlayNet.GuestTests.Tunnel;
 
+[Trait(GuestKernel.Needs, GuestKernel.Speed)]
 public sealed class KernelTunnelTests(ITestOutputHelper output)
 {
     [Fact]
-    [Trait(GuestKernel.Needs, GuestKernel.Speed)]
     public void Ten_schedules_of_faults_leave_nothing_readable() => output.WriteLine(TunnelFaults.Run(10, seed: 25));
 
     [Fact]
@@ -27,7 +27,6 @@ public sealed class KernelTunnelTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Category", "Soak")]
-    [Trait(GuestKernel.Needs, GuestKernel.Speed)]
     public void Three_sites_share_services_and_sink_alone_by_the_kernels_tunnel()
     {
         using var sites = new Sites(2, 2, 3);

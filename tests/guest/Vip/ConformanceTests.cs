@@ -1,10 +1,12 @@
 using OverlayNet.ClusterTests.Vip;
+using OverlayNet.GuestTests.Framework;
 using OverlayNet.Vip.Balancers.Ipvs;
 using OverlayNet.Vip.Balancers.Nft;
 
 namespace OverlayNet.GuestTests.Vip;
 
 /// <summary>The one suite for all writers.</summary>
+[Trait(GuestKernel.Needs, GuestKernel.Speed)]
 public sealed class IpvsConformanceTests() : BalancerConformance(new IpvsBalancer(TimeProvider.System))
 {
     /// <summary>
@@ -40,4 +42,5 @@ public sealed class IpvsConformanceTests() : BalancerConformance(new IpvsBalance
 }
 
 /// <inheritdoc cref="IpvsConformanceTests"/>
+[Trait(GuestKernel.Needs, GuestKernel.Speed)]
 public sealed class NftConformanceTests() : BalancerConformance(new NftBalancer());
