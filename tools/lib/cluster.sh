@@ -2,7 +2,9 @@
 # Clusters made of network namespaces on one machine: the one layout that quick start, tests and benchmarks share.
 # Run it (cluster.sh VERB ...) or source it (cluster_VERB ...).
 #
-#   up DIR PREFIX NODES [--owner PID] [--underlay 4|6]   underlay, outside host and nodes; daemons are not started
+#   up DIR PREFIX NODES [--owner PID] [--underlay 4|6] [--profile NAME]...
+#                                                underlay, outside host and nodes; daemons are not started.
+#                                                Profiles: public-nic, default-drop, docker, no-ipv6 (host-profiles.sh)
 #   start DIR N | stop DIR N | kill DIR N        node N's daemon: start and wait for its socket, end with TERM, with KILL
 #   form DIR                                     init on node 1, join on the others
 #   container DIR NAME                           a namespace PREFIX+NAME with its loopback up
@@ -21,10 +23,13 @@
 #   it is another release; optional),
 #   DIR/processes/NAME.{pid,log}, DIR/containers.
 # OVERLAYNET_OUT is where overlaynetd and overlaynet are (default: out/ of this tree).
+# Daemons run with the umask, capabilities and environment of the package's unit (unit-exec). PATH is systemd's, or the caller's when
+# this file is sourced.
 
 CLUSTER_ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 CLUSTER_OUT=${OVERLAYNET_OUT:-$CLUSTER_ROOT/out}
 CLUSTER_RUNS=/run/overlaynet-clusters
+. "$CLUSTER_ROOT/tools/lib/host-profiles.sh"
 
 cluster_prefix() { cat "$1/prefix"; }
 cluster_socket() { echo "$1/nodes/$2/api.sock"; }
@@ -43,16 +48,18 @@ cluster_note_process() {
 }
 
 cluster_up() {
-    local dir=$1 prefix=$2 nodes=$3 owner=- underlay=4 n
+    local dir=$1 prefix=$2 nodes=$3 owner=- underlay=4 profiles=() n
     shift 3
     while [ $# -gt 0 ]; do
         case $1 in
             --owner) owner="$2 $(cluster_start_time "$2")" ;;
             --underlay) underlay=$2 ;;
+            --profile) profiles+=("${2:-}") ;;
             *) echo "cluster.sh: up: unknown option $1" >&2; return 2 ;;
         esac
-        shift 2
+        shift 2 || break
     done
+    cluster_check_profiles "$underlay" "${profiles[@]}" || return
     [ ! -e "$dir" ] || { echo "cluster.sh: $dir exists: 'down' it first" >&2; return 1; }
     # All at once: a sweep must never find a cluster without its owner and prefix.
     rm -rf "$dir.new"
@@ -82,6 +89,7 @@ route add default via 192.0.2.254
 route add default via 2001:db8:2::fe
 BATCH
         cluster_configure "$dir" "$n"
+        cluster_apply_profiles "$dir" "$n" "${profiles[@]}" || return 1
     done
 }
 
@@ -130,7 +138,8 @@ cluster_start() {
     [ ! -e "$node/environment" ] || mapfile -t environment <"$node/environment"
     [ ! -e "$node/programs" ] || out=$(cat "$node/programs")
     # nsenter, not 'ip netns exec': the daemon needs the host's mounts to pin namespaces in.
-    setsid nsenter --net="/run/netns/${prefix}n$n" env "${environment[@]}" "$out/overlaynetd" --config "$node/config.yaml" >>"$node/daemon.log" 2>&1 </dev/null &
+    setsid nsenter --net="/run/netns/${prefix}n$n" "$CLUSTER_ROOT/tools/lib/unit-exec" "$CLUSTER_ROOT/tools/packaging/overlaynetd.service" \
+        "${environment[@]}" "$(realpath "$out")/overlaynetd" --config "$node/config.yaml" >>"$node/daemon.log" 2>&1 </dev/null &
     cluster_note_process $! "$node/daemon.pid"
     # Its end is nothing for the shell to report.
     disown $!
@@ -187,7 +196,8 @@ cluster_container() {
     # Noted before it is there, so that nobody who dies in between leaves it behind.
     grep -qx "$name" "$dir/containers" || echo "$name" >>"$dir/containers"
     ip netns add "$prefix$name" || return 1
-    ip -n "$prefix$name" link set lo up
+    # As in Docker's containers, every user may bind low ports and ping.
+    ip netns exec "$prefix$name" sh -c 'ip link set lo up && cd /proc/sys/net/ipv4 && echo 0 >ip_unprivileged_port_start && echo 0 65535 >ping_group_range'
 }
 
 cluster_spawn() {
@@ -266,6 +276,7 @@ cluster_sweep() {
 
 if [ "${BASH_SOURCE[0]}" = "$0" ]; then
     set -uo pipefail
+    PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
     verb=${1:-}
     case $verb in
         up | start | stop | kill | form | container | spawn | reap | down | sweep) shift; "cluster_$verb" "$@" ;;

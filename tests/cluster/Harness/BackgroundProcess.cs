@@ -39,7 +39,7 @@ public sealed class BackgroundProcess : IDisposable
     }
 
     public static BackgroundProcess In(string netns, string program, params IEnumerable<string> arguments) =>
-        InHost("ip", ["netns", "exec", netns, program, .. arguments]);
+        InHost("ip", ["netns", "exec", netns, .. ClientUser.Command(program, arguments)]);
 
     /// <summary>A program where the tests themselves run.</summary>
     public static BackgroundProcess InHost(string program, params IEnumerable<string> arguments)

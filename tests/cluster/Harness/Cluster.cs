@@ -17,7 +17,7 @@ public sealed class Cluster : IDisposable
 
     static Cluster() => Script("sweep");
 
-    private Cluster(string name, int nodes, int underlayFamily)
+    private Cluster(string name, int nodes, int underlayFamily, HostProfile[] profiles)
     {
         Prefix = $"{name}-";
         Directory = $"{Runs}/{name}";
@@ -26,7 +26,8 @@ public sealed class Cluster : IDisposable
         _onTerm = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => Dispose());
         try
         {
-            Script("up", Directory, Prefix, Number(nodes), "--owner", Number(Environment.ProcessId), "--underlay", Number(underlayFamily));
+            Script(["up", Directory, Prefix, Number(nodes), "--owner", Number(Environment.ProcessId), "--underlay", Number(underlayFamily),
+                .. profiles.SelectMany(profile => (string[])["--profile", profile.Name])]);
             Nodes = [.. Enumerable.Range(1, nodes).Select(index => new ClusterNode(this, index))];
         }
         catch
@@ -50,14 +51,22 @@ public sealed class Cluster : IDisposable
     /// <see cref="OutsideAddress"/>.</summary>
     public string Outside => $"{Prefix}out";
 
+    /// <summary>The untrusted router beside the public interfaces of <see cref="HostProfile.PublicNic"/>.</summary>
+    public string Public => $"{Prefix}pub";
+
     public static string OutsideAddress => "198.51.100.1";
 
     /// <summary>Nodes whose daemons run and form a cluster (node 1 is its manager).</summary>
     /// <param name="underlayFamily">4 or 6: the VTEPs' family.</param>
-    /// <param name="settings">Lines for every node's configuration, such as <c>metrics.listen: 0.0.0.0:7374</c>.</param>
-    public static Cluster Start(int nodes = 3, int underlayFamily = 4, params string[] settings)
+    /// <param name="settings">Lines for every node's configuration, such as <c>metrics.listen: 0.0.0.0:7376</c>.</param>
+    public static Cluster Start(int nodes = 3, int underlayFamily = 4, params string[] settings) =>
+        Form(Lay(nodes, underlayFamily), settings);
+
+    /// <summary>A cluster whose hosts have those profiles.</summary>
+    public static Cluster StartOn(int nodes, params HostProfile[] profiles) => Form(Lay(nodes, 4, profiles), []);
+
+    private static Cluster Form(Cluster cluster, string[] settings)
     {
-        var cluster = Lay(nodes, underlayFamily);
         try
         {
             foreach (var node in cluster.Nodes)
@@ -75,8 +84,8 @@ public sealed class Cluster : IDisposable
     }
 
     /// <summary>Nodes without daemons.</summary>
-    public static Cluster Lay(int nodes, int underlayFamily = 4) =>
-        new($"ont{Number(Environment.ProcessId)}c{Number(Interlocked.Increment(ref _count))}", nodes, underlayFamily);
+    public static Cluster Lay(int nodes, int underlayFamily = 4, params HostProfile[] profiles) =>
+        new($"ont{Number(Environment.ProcessId)}c{Number(Interlocked.Increment(ref _count))}", nodes, underlayFamily, profiles);
 
     /// <summary>A namespace that is attached to nothing.</summary>
     public Container AddContainer(string name, ClusterNode node)

@@ -53,14 +53,17 @@ public static class Commands
         return new CommandResult(command, process.ExitCode, output.GetAwaiter().GetResult(), error.GetAwaiter().GetResult());
     }
 
-    /// <summary>Inside a named namespace, with the resolv.conf that is its own.</summary>
+    /// <summary>Inside a named namespace, with the resolv.conf that is its own. Clients run as <see cref="ClientUser"/>.</summary>
     public static CommandResult In(string netns, string program, params IEnumerable<string> arguments) =>
-        Run("ip", ["netns", "exec", netns, program, .. arguments]);
+        Run("ip", ["netns", "exec", netns, .. ClientUser.Command(program, arguments)]);
 }
 
 /// <summary>Where things are in the source tree.</summary>
 public static class Tree
 {
+    /// <summary>The PATH that systemd gives to services.</summary>
+    public const string SystemPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
     public static string Root { get; } = FindRoot();
 
     /// <summary>The programs under test: those of OVERLAYNET_OUT, else the ones built along with the tests.</summary>
