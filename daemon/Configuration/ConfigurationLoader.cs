@@ -8,6 +8,7 @@ public static class ConfigurationLoader
 {
     public const string DefaultFile = "/etc/overlaynet/overlaynetd.yaml";
     private const string EnvironmentPrefix = "OVERLAYNET_";
+    private const string ConfigVariable = EnvironmentPrefix + "CONFIG";
 
     /// <param name="arguments">The command line without the program's name.</param>
     /// <param name="environment">By variable name.</param>
@@ -17,7 +18,7 @@ public static class ConfigurationLoader
         var flags = ReadFlags(arguments);
         var options = new DaemonOptions();
         var named = flags.Remove("config", out var file);
-        file ??= environment.GetValueOrDefault(EnvironmentPrefix + "CONFIG") ?? DefaultFile;
+        file ??= environment.GetValueOrDefault(ConfigVariable) ?? DefaultFile;
         if (File.Exists(file))
         {
             var lines = new Dictionary<string, long>();
@@ -31,6 +32,11 @@ public static class ConfigurationLoader
         else if (named)
         {
             throw new ConfigurationException($"--config {file}: there is no such file; name one, or leave the flag out for the defaults");
+        }
+        else if (environment.GetValueOrDefault(ConfigVariable) is { Length: > 0 })
+        {
+            throw new ConfigurationException(
+                $"{ConfigVariable}={file}: there is no such file; name one, or unset the variable for the defaults");
         }
         foreach (var option in OptionKeys.All)
         {

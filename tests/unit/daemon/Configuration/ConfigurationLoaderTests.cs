@@ -22,6 +22,17 @@ public sealed class ConfigurationLoaderTests : IDisposable
     }
 
     [Fact]
+    public void A_file_that_the_environment_names_must_exist_unless_a_flag_names_another()
+    {
+        var environment = new Dictionary<string, string> { ["OVERLAYNET_CONFIG"] = "/does/not/exist" };
+        File.WriteAllText(_file, "state: /from/file\n");
+
+        Assert.StartsWith("OVERLAYNET_CONFIG=/does/not/exist: there is no such file",
+            Assert.Throws<ConfigurationException>(() => ConfigurationLoader.Load([], environment)).Message, StringComparison.Ordinal);
+        Assert.Equal("/from/file", ConfigurationLoader.Load(["--config", _file], environment).State);
+    }
+
+    [Fact]
     public void Lists_are_read_from_yaml_sequences()
     {
         File.WriteAllText(_file, "dns:\n  upstreams: [10.0.0.53, '[2001:db8::1]:5353']\n  domains: [corp.example=10.0.0.54]\n");
