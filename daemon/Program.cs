@@ -23,6 +23,8 @@ internal static class Program
                 return KeeperProcess.Run(socket);
             case ["clear", .. var settings]:
                 return await GuardAsync(() => ClearAsync(Load(settings)));
+            case ["stop-children"]:
+                return await GuardAsync(StopChildrenAsync);
             case ["check", var file]:
                 return await GuardAsync(() => Task.FromResult(Check(file)));
             case ["ui", var options]:
@@ -45,7 +47,8 @@ internal static class Program
 
     private static int Check(string file)
     {
-        ConfigurationLoader.Load(["--config", file], new Dictionary<string, string>());
+        foreach (var clash in PortClashes.Of(ConfigurationLoader.Load(["--config", file], new Dictionary<string, string>())))
+            Console.WriteLine($"{file}: warning: {clash}");
         Console.WriteLine($"{file}: every setting can be taken");
         return 0;
     }
@@ -58,40 +61,33 @@ internal static class Program
         }
         catch (ConfigurationException e)
         {
-            Console.Error.WriteLine($"overlaynetd: {e.Message}");
+            DaemonLogging.Fatal(e.Message);
             return BadInput;
         }
         catch (Exception e) when (e is StateLockedException or InvalidDataException or IOException or UnauthorizedAccessException
             or RegistryException or Registry.Store.RegistryStoreException)
         {
-            Console.Error.WriteLine($"overlaynetd: {e.Message}");
+            DaemonLogging.Fatal(e.Message);
             return Failed;
         }
     }
 
-    private static ILoggerFactory Loggers(DaemonOptions options) => LoggerFactory.Create(logging =>
+    private static async Task<int> StopChildrenAsync()
     {
-        logging.SetMinimumLevel(options.LogLevel).AddFilter("Microsoft", LogLevel.Warning)
-            // A handshake that fails is said at 'debug' there, and nowhere else.
-            .AddFilter("Microsoft.AspNetCore.Server.Kestrel.Https", options.LogLevel);
-        if (options.LogJson)
-            logging.AddJsonConsole(console => console.UseUtcTimestamp = true);
-        else
-            logging.AddSimpleConsole(
-                console => (console.SingleLine, console.UseUtcTimestamp, console.TimestampFormat) = (true, true,
-                    "yyyy-MM-ddTHH:mm:ss.fffZ "));
-    });
+        await ServiceChildren.StopAsync();
+        return 0;
+    }
 
     private static async Task<int> ClearAsync(DaemonOptions options)
     {
-        using var loggers = Loggers(options);
+        using var loggers = DaemonLogging.Create(options);
         await KernelClearing.RunAsync(options, TimeProvider.System, loggers);
         return 0;
     }
 
     private static async Task<int> RunAsync(DaemonOptions options)
     {
-        using var loggers = Loggers(options);
+        using var loggers = DaemonLogging.Create(options);
         using var manager = new ServiceManager(Environment.GetEnvironmentVariable);
         using var stopped = new CancellationTokenSource();
         var stop = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
 
@@ -12,6 +11,7 @@ namespace OverlayNet.Overlay;
 internal static class ForwardingPolicy
 {
     private const string Filter = "filter", Forward = "FORWARD", DockerUser = "DOCKER-USER";
+    private static readonly TimeSpan ToolTimeout = TimeSpan.FromSeconds(10);
 
     internal static void Mend(Reconciliation account, OverlayConfig config, bool egress, NfTables kernel, NetworkNamespace host,
         string scope)
@@ -71,7 +71,7 @@ internal static class ForwardingPolicy
     /// it.</summary>
     private static void MendLegacy(Reconciliation account, bool egress, NetworkNamespace host, string mark, string transit, string scope)
     {
-        foreach (var (tool, names) in new[] { ("iptables-legacy", "ip_tables_names"), ("ip6tables-legacy", "ip6_tables_names") })
+        foreach (var (tool, names) in new[] { (Tool.IptablesLegacy, "ip_tables_names"), (Tool.Ip6tablesLegacy, "ip6_tables_names") })
         {
             var inUse = host.Run(
                 () => File.Exists($"/proc/thread-self/net/{names}") && File.ReadLines($"/proc/thread-self/net/{names}").Contains(Filter));
@@ -86,10 +86,11 @@ internal static class ForwardingPolicy
                     string[] spec = [chain, option, $"{transit}+", "-m", "comment", "--comment", $"{mark} {direction}", "-j", "ACCEPT"];
                     var wanted = egress && chain == place;
                     if (wanted != listing.Contains(rule))
-                        account.Mend(scope, $"{(wanted ? "insert" : "delete")} {tool} rule '{rule}'", () =>
+                        account.Mend(scope, $"{(wanted ? "insert" : "delete")} {tool.Name} rule '{rule}'", () =>
                         {
                             if (Execute(host, tool, [wanted ? "-I" : "-D", .. spec]) is null)
-                                throw new IOException($"{tool} refused; run 'journalctl -k' and '{tool} -S {chain}' to see why");
+                                throw new IOException(
+                                    $"{tool.Name} refused; run 'journalctl -k' and '{tool.Name} -S {chain}' to see why");
                         });
                 }
             }
@@ -97,20 +98,16 @@ internal static class ForwardingPolicy
     }
 
     /// <summary>Runs a tool in the host's namespace: the child starts in that of the thread that starts it.</summary>
-    /// <returns>The lines it printed; null when it is not installed or failed.</returns>
-    private static List<string>? Execute(NetworkNamespace host, string tool, params string[] arguments) => host.Run(() =>
+    /// <returns>The lines it printed; null when it is not installed, failed or timed out.</returns>
+    private static List<string>? Execute(NetworkNamespace host, Tool tool, params string[] arguments) => host.Run(() =>
     {
         try
         {
-            using var process = Process.Start(
-                new ProcessStartInfo(tool, arguments) { RedirectStandardOutput = true, RedirectStandardError = true })!;
-            var errors = process.StandardError.ReadToEndAsync();
-            var output = process.StandardOutput.ReadToEnd();
-            process.WaitForExit();
-            errors.Wait();
-            return process.ExitCode == 0 ? output.Split('\n').Select(line => line.Trim()).ToList() : null;
+            return Launcher.Run(tool, arguments, ToolTimeout) is { ExitCode: 0 } result
+                ? result.Output.Split('\n').Select(line => line.Trim()).ToList()
+                : null;
         }
-        catch (System.ComponentModel.Win32Exception)
+        catch (IOException)
         {
             return null;
         }

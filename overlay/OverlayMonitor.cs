@@ -51,7 +51,7 @@ public sealed class OverlayMonitor : IDisposable
     public OverlayMonitor(string? hostPath, Action<OverlayEvent> heard)
     {
         _heard = heard;
-        Directory.CreateDirectory(NamedNamespaces.Directory);
+        FileOps.CreateDirectory(NamedNamespaces.Directory, FileOps.PublicDirectory);
         using (var netns = hostPath is null ? NetworkNamespace.OpenHost() : NetworkNamespace.Open(hostPath))
             _host = new NetlinkMonitor(netns, RouteGroups.Links | RouteGroups.Addresses, OnHost, () => Raise(new OverlayChanged(null)));
         _processes = new ProcessWatch(OnProcessEnded);

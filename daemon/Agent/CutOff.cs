@@ -1,9 +1,11 @@
 using System.Collections.Immutable;
 using System.Globalization;
+using System.Text;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Sync;
+using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Agent;
@@ -77,9 +79,10 @@ internal sealed class CutOff(string state, SnapshotFollower follower, Reconciler
         try
         {
             if (remember)
-                File.WriteAllText(_file, (time.GetUtcNow() - silence).ToUnixTimeMilliseconds().ToString(CultureInfo.InvariantCulture));
+                WholeFile.Replace(_file,
+                    Encoding.ASCII.GetBytes((time.GetUtcNow() - silence).ToUnixTimeMilliseconds().ToString(CultureInfo.InvariantCulture)));
             else
-                File.Delete(_file);
+                FileOps.Delete(_file);
             _written = remember;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -350,13 +350,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         if (File.Exists(path) && File.ReadAllBytes(path) is { Length: CookieSecretLength } kept)
             return kept;
         var secret = RandomNumberGenerator.GetBytes(CookieSecretLength);
-        using var file = new FileStream(path, new FileStreamOptions
-        {
-            Mode = FileMode.Create,
-            Access = FileAccess.Write,
-            UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite,
-        });
-        file.Write(secret);
+        WholeFile.Replace(path, secret);
         return secret;
     }
 

@@ -61,7 +61,7 @@ internal sealed class TunnelKeys
 
     public void Replace(StoredKeys keys)
     {
-        WholeFile.Replace(_path, JsonSerializer.SerializeToUtf8Bytes(keys, TunnelKeysJson.Default.StoredKeys), WholeFile.OwnerOnly);
+        WholeFile.Replace(_path, JsonSerializer.SerializeToUtf8Bytes(keys, TunnelKeysJson.Default.StoredKeys));
         _current = keys;
     }
 

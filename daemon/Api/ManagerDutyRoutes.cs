@@ -4,6 +4,7 @@ using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Kernel;
 using static OverlayNet.Contracts.ManagersJson;
 
 namespace OverlayNet.Daemon.Api;
@@ -58,7 +59,7 @@ internal static class ManagerDutyRoutes
         var node = Resolve.Node(call.Current, call.Route("ref"));
         if (role == NodeRole.Worker)
             await call.Part.CheckDemotionAsync(node, call.Aborted);
-        else if (!call.Part.Store.IsExternal && EtcdProgram.Find() is null)
+        else if (!call.Part.Store.IsExternal && !Tool.Etcd.IsInstalled)
             throw Refuse.Conflict("no-etcd", "node", node.Name,
                 "there is no etcd on this manager's machine, and every one of several managers runs a member",
                 "install it: apt-get install etcd-server");

@@ -16,6 +16,7 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
     ILogger<Reconciler> logger) : IDisposable
 {
     private const string Name = "reconciler";
+    private const long Idle = long.MinValue;
 
     // Most of what is heard of the kernel is what we or a container's end have just done: let the rest of it come, and a
     // withdrawal go first.
@@ -30,7 +31,7 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
     private volatile bool _stopping;
     private long _periodicAt, _mendAt = long.MaxValue;
     private Comparison _toMend = Comparison.None;
-    private long _comparedRevision = -1;
+    private long _comparedRevision = -1, _busySince = Idle;
 
     /// <summary>The newest application's result.</summary>
     public ApplyOutcome Last => Volatile.Read(ref _last);
@@ -40,6 +41,12 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
 
     /// <summary>The newest revision for which everything was compared with the kernel.</summary>
     public long ComparedRevision => Interlocked.Read(ref _comparedRevision);
+
+    /// <summary>
+    /// How long the current application has been running. Zero while the loop waits, however long that is, and during the first one,
+    /// which may have a whole node to set up.
+    /// </summary>
+    public TimeSpan BusyFor => Volatile.Read(ref _busySince) is var since and not Idle ? time.GetElapsedTime(since) : TimeSpan.Zero;
 
     /// <summary>Endpoints that the registry has and that are planned without.</summary>
     public IReadOnlySet<string> Suppressed => Volatile.Read(ref _stopped).Union(_suppressed.Keys);
@@ -127,14 +134,19 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
 
     private void Loop()
     {
+        var first = true;
         while (!_stopping)
         {
+            Volatile.Write(ref _busySince, Idle);
             var asked = _wake.Wait(follower.Synced ? UntilComparison() : resync);
             if (_stopping || !follower.Synced)
                 continue;
             var comparison = TakeComparison();
             if (!asked && comparison == Comparison.None)
                 continue;
+            if (!first)
+                Volatile.Write(ref _busySince, time.GetTimestamp());
+            first = false;
             var snapshot = follower.Current;
             ForgetSuppressed(snapshot);
             ApplyOutcome outcome;

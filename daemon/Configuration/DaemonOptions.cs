@@ -119,6 +119,9 @@ public sealed class DaemonOptions
     public LogLevel LogLevel { get; set; } = LogLevel.Information;
     public bool LogJson { get; set; }
 
+    /// <summary>The TCP port on which members of a floating VIP with <c>--store-loss hold-all</c> talk to each other.</summary>
+    public static int HoldAllPort(int apiPort) => apiPort + 1;
+
     private static class Dns
     {
         /// <summary>The host's first label in lower case, as a node's name must be one DNS label.</summary>

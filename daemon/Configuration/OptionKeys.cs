@@ -157,7 +157,7 @@ public static class OptionKeys
     private static IPEndPoint? Listen(string value) => value == "off" ? null
         : IPEndPoint.TryParse(value, out var endPoint) && endPoint.Port != 0
             ? endPoint
-            : throw new FormatException("give address:port, such as 127.0.0.1:7374 or [::1]:7374, or off");
+            : throw new FormatException("give address:port, such as 127.0.0.1:7376 or [::1]:7376, or off");
 
     private static List<DnsDomainUpstreams> Domains(string value)
     {

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Diagnosis;
 
@@ -21,8 +22,14 @@ internal static class DiskAndClock
         var watch = Stopwatch.StartNew();
         try
         {
-            using var stream = new FileStream(file, FileMode.Create, FileAccess.Write, FileShare.None, bufferSize: 0,
-                FileOptions.DeleteOnClose);
+            using var stream = new FileStream(file, new FileStreamOptions
+            {
+                Mode = FileMode.Create,
+                Access = FileAccess.Write,
+                BufferSize = 0,
+                Options = FileOptions.DeleteOnClose,
+                UnixCreateMode = FileOps.Private,
+            });
             stream.Write("doctor"u8);
             stream.Flush(flushToDisk: true);
         }

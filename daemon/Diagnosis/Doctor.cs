@@ -14,7 +14,8 @@ namespace OverlayNet.Daemon.Diagnosis;
 /// nothing. All that can be seen from outside is checked by <c>overlaynet doctor</c>, which works without a daemon too.
 /// </summary>
 /// <param name="state">The daemon's state directory.</param>
-internal sealed class Doctor(NodeAgent agent, string state, TimeProvider time, DockerRuntime? docker, string? dockerPluginError)
+internal sealed class Doctor(NodeAgent agent, string state, TimeProvider time, DockerRuntime? docker, string? dockerPluginError,
+    IReadOnlyList<ListenerFailure> listeners)
 {
     private const int MostNames = 5;
     private static readonly TimeSpan PatienceWithWithdrawals = TimeSpan.FromSeconds(5), PatienceWithManagers = TimeSpan.FromSeconds(5);
@@ -34,6 +35,7 @@ internal sealed class Doctor(NodeAgent agent, string state, TimeProvider time, D
             ("clock.certificate", () => DiskAndClock.Clock(state, time.GetUtcNow())),
             ("withdrawals", Withdrawals),
             ("daemon.loops", LoopHealth.Examine),
+            (ListenerFailure.Check, () => listeners.Select(failure => failure.Finding)),
             ("docker", () => docker?.Examine(dockerPluginError) ?? []),
         ];
         var findings = new List<Finding>();

@@ -14,7 +14,8 @@ internal static class StatusBuilder
 {
     /// <param name="lags">What the managers know of the nodes; null on a worker.</param>
     /// <param name="docker">Null when Docker is not served.</param>
-    public static StatusReport Build(NodeAgent agent, IReadOnlyList<NodeLag>? lags, PartStatus? docker)
+    public static StatusReport Build(NodeAgent agent, IReadOnlyList<NodeLag>? lags, PartStatus? docker,
+        IReadOnlyList<ListenerFailure> listeners)
     {
         var snapshot = agent.Follower.Current;
         var applied = agent.Reconciler.AppliedRevision;
@@ -60,6 +61,7 @@ internal static class StatusBuilder
                 .. PeerFindings.Parts(agent, applied),
                 LoopHealth.Part(applied),
                 .. docker is null ? [] : new[] { docker },
+                .. listeners.Select(failure => failure.Part with { Revision = applied }),
                 .. DamagedFiles.Parts(agent.Events.StateDirectory),
             ],
             Nodes = lags ?? [.. snapshot.Nodes.Values.OrderBy(node => node.Name, StringComparer.Ordinal).Select(node => new NodeLag

@@ -1,6 +1,8 @@
 using System.Net;
+using System.Net.Sockets;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
@@ -31,9 +33,6 @@ internal sealed partial class PromisePeers : IPromisePeers, IAsyncDisposable
         _http = new HttpClient(ClusterTls.CreatePeerHandler(identity)) { Timeout = Timeout.InfiniteTimeSpan };
     }
 
-    /// <summary>The port of a node's listener.</summary>
-    public static int PortOf(int apiPort) => apiPort + 1;
-
     /// <summary>Listens, once.</summary>
     /// <param name="vips">The fence of a set that runs here; null: none.</param>
     /// <exception cref="IOException">The port is taken.</exception>
@@ -42,11 +41,20 @@ internal sealed partial class PromisePeers : IPromisePeers, IAsyncDisposable
         if (_listener is not null)
             return;
         _vips = vips;
-        var port = PortOf(_identity.Current.Membership.ApiPort);
+        var port = DaemonOptions.HoldAllPort(_identity.Current.Membership.ApiPort);
         var listener = WebHost.Build(_loggers, kestrel => kestrel.Listen(
             _identity.Current.Membership.Address, port, listen => listen.UseHttps(ClusterTls.CreateServer(_identity))));
         listener.MapPost(Path, AnswerAsync);
-        listener.StartAsync().GetAwaiter().GetResult();
+        try
+        {
+            listener.StartAsync().GetAwaiter().GetResult();
+        }
+        catch (Exception e) when (e is IOException or SocketException)
+        {
+            ((IDisposable)listener).Dispose();
+            throw new IOException($"--store-loss hold-all needs TCP port {port} on this node: {e.GetBaseException().Message}; "
+                + "move what listens there (see 'ss -ltnp' and the setting metrics.listen) to another port", e);
+        }
         _listener = listener;
         Log.Listening(_logger, port);
     }
@@ -57,7 +65,7 @@ internal sealed partial class PromisePeers : IPromisePeers, IAsyncDisposable
         if (!_follower.Current.Nodes.TryGetValue(peer, out var node))
             throw Refuse.NodeUnknown(peer);
         using var request = new HttpRequestMessage(HttpMethod.Post,
-            new UriBuilder("https", node.Address.ToString(), PortOf(node.ApiPort), Path).Uri)
+            new UriBuilder("https", node.Address.ToString(), DaemonOptions.HoldAllPort(node.ApiPort), Path).Uri)
         { Version = HttpVersion.Version11 };
         request.Content = JsonBody.Of(new VipPromiseQuestion
         {

@@ -1,18 +1,18 @@
-using System.ComponentModel;
 using System.Globalization;
 using System.Threading.Channels;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.FloatingVips;
 
 /// <summary>
 /// Runs notify programs, one after the other in the order of the changes: <c>PROGRAM NAME STATE PRIORITY EPOCH</c>. One that does
-/// not end within <see cref="Patience"/> is killed, so that the newest state is always told in the end.
+/// not end within <see cref="Timeout"/> is killed, so that the newest state is always told in the end.
 /// </summary>
 internal sealed partial class VipNotifier(ILogger<VipNotifier> logger) : IDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
     private readonly Channel<Change> _changes = Channel.CreateUnbounded<Change>(new UnboundedChannelOptions { SingleReader = true });
 
     public void Start() => _ = Supervisor.JobAsync("vip notifications", "", _ => RunAsync(), CancellationToken.None);
@@ -33,23 +33,22 @@ internal sealed partial class VipNotifier(ILogger<VipNotifier> logger) : IDispos
         {
             try
             {
-                using var process = VipProgram.Start(program, [vip, state, priority.ToString(CultureInfo.InvariantCulture), epoch], user);
-                if (process is null)
-                    continue;
-                using var patience = new CancellationTokenSource(Patience);
+                using var process = Launcher.StartUserProgram(program,
+                    [vip, state, priority.ToString(CultureInfo.InvariantCulture), epoch], user);
+                using var timeout = new CancellationTokenSource(Timeout);
                 try
                 {
-                    await process.WaitForExitAsync(patience.Token);
+                    await process.WaitForExitAsync(timeout.Token);
                     if (process.ExitCode != 0)
                         Log.Failed(logger, vip, program, state, $"it ended with {process.ExitCode}");
                 }
                 catch (OperationCanceledException)
                 {
                     process.Kill(entireProcessTree: true);
-                    Log.Failed(logger, vip, program, state, $"it did not end within {Patience.TotalSeconds:0} s and was killed");
+                    Log.Failed(logger, vip, program, state, $"it did not end within {Timeout.TotalSeconds:0} s and was killed");
                 }
             }
-            catch (Exception e) when (e is Win32Exception or InvalidOperationException)
+            catch (IOException e)
             {
                 Log.Failed(logger, vip, program, state, e.Message);
             }

@@ -1,9 +1,9 @@
 using System.Collections.Immutable;
-using System.ComponentModel;
 using System.Diagnostics;
 using System.Globalization;
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
 using OverlayNet.Vip.Vrrp;
 
@@ -166,9 +166,9 @@ internal sealed class VipTracker : IDisposable
             try
             {
                 var words = track.Target.Split(' ', StringSplitOptions.RemoveEmptyEntries);
-                _script = VipProgram.Start(words[0], words[1..], user);
+                _script = Launcher.StartUserProgram(words[0], words[1..], user);
             }
-            catch (Exception e) when (e is Win32Exception or InvalidOperationException)
+            catch (IOException)
             {
                 Observe(false);
             }

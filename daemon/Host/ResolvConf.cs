@@ -1,6 +1,7 @@
 using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Host;
 
@@ -8,16 +9,35 @@ namespace OverlayNet.Daemon.Host;
 /// name.</summary>
 public static class ResolvConf
 {
-    private const string Root = "/etc/netns";
+    private const string Root = "/etc/netns", FileName = "resolv.conf";
     private const string Mark = "# written by overlaynetd";
 
     public static void Write(string netnsPath, Network network, Snapshot snapshot)
     {
         if (PathFor(netnsPath) is not { } path)
             return;
-        Directory.CreateDirectory(Path.GetDirectoryName(path)!);
+        FileOps.CreateDirectory(Path.GetDirectoryName(path)!, FileOps.PublicDirectory);
         var servers = new[] { network.Gateway4, network.Gateway6 }.OfType<IPAddress>().Select(address => $"nameserver {address}");
-        File.WriteAllLines(path, [Mark, .. servers, $"search {network.Name}.{snapshot.ClusterDomain}", ResolverOptions.Line]);
+        string[] lines = [Mark, .. servers, $"search {network.Name}.{snapshot.ClusterDomain}", ResolverOptions.Line];
+        FileOps.Write(path, string.Join('\n', lines) + "\n", FileOps.Public);
+    }
+
+    /// <summary>Makes the files readable that earlier releases wrote with mode 0600, which let only root resolve names.</summary>
+    public static void RepairModes(string root = Root)
+    {
+        foreach (var directory in Directory.Exists(root) ? Directory.GetDirectories(root) : [])
+        {
+            var path = Path.Combine(directory, FileName);
+            try
+            {
+                if (File.GetUnixFileMode(path) == FileOps.Private && File.ReadLines(path).FirstOrDefault() == Mark)
+                    File.SetUnixFileMode(path, FileOps.Public);
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+            {
+                // This namespace has no such file, or /etc is read-only.
+            }
+        }
     }
 
     /// <summary>Removes the file if it is ours. Whoever removes the namespace may remove its directory in the same moment.</summary>
@@ -47,6 +67,6 @@ public static class ResolvConf
 
     private static string? PathFor(string netnsPath) =>
         Path.GetDirectoryName(netnsPath) is "/run/netns" or "/var/run/netns"
-            ? Path.Combine(Root, Path.GetFileName(netnsPath), "resolv.conf")
+            ? Path.Combine(Root, Path.GetFileName(netnsPath), FileName)
             : null;
 }

@@ -4,6 +4,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Hosting;
 
@@ -31,12 +32,11 @@ internal sealed partial class NodeDaemon
             await member.Agent.RemoveAsync();
             await member.DisposeAsync();
             _member = null;
-            _liveness.Rest();
             _events?.Dispose();
             _events = null;
             NodeIdentity.Delete(options.State);
-            File.Delete(Path.Combine(options.State, "snapshot.json"));
-            File.Delete(Path.Combine(options.State, TunnelKeys.FileName));
+            FileOps.Delete(Path.Combine(options.State, "snapshot.json"));
+            FileOps.Delete(Path.Combine(options.State, TunnelKeys.FileName));
             Log.Left(_logger, self.NodeId);
             return left;
         }

@@ -1,8 +1,8 @@
+using System.Collections.Immutable;
 using System.Net.Sockets;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Api;
-using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Consul;
 using OverlayNet.Daemon.Diagnosis;
@@ -16,6 +16,7 @@ using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Daemon.Runtimes.Docker;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.Telemetry;
+using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Hosting;
@@ -26,7 +27,7 @@ namespace OverlayNet.Daemon.Hosting;
 /// </summary>
 internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider time, ILoggerFactory loggers) : INodeControl, IAsyncDisposable
 {
-    private static readonly TimeSpan LongestRound = TimeSpan.FromSeconds(90);
+    private static readonly TimeSpan MaxApplyTime = TimeSpan.FromSeconds(90);
     private static readonly TimeSpan ManagerPatience = TimeSpan.FromSeconds(45);
     private readonly ILogger _logger = loggers.CreateLogger<NodeDaemon>();
     private readonly SemaphoreSlim _membershipGate = new(1, 1);
@@ -35,14 +36,14 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     private StateLock? _lock;
     private WebApplication? _local;
     private EventLog? _events;
-    private readonly Liveness _liveness = new(time, LongestRound);
+    private ImmutableList<ListenerFailure> _listenerFailures = [];
     private readonly MetricsPage _metrics = new(time);
     private IDisposable? _tracing;
     private WebApplication? _readable, _consul;
     private Member? _member;
 
-    /// <summary>False: the daemon hangs and should be started anew.</summary>
-    public bool Alive => _liveness.Alive;
+    /// <summary>False: the daemon hangs and should be restarted.</summary>
+    public bool Alive => _member is not { } member || member.Agent.Reconciler.BusyFor < MaxApplyTime;
 
     /// <summary>What this node is, in a few words.</summary>
     public string Summary => _member is { } member ? $"node {member.Agent.Membership.NodeName}" : "not a member of a cluster yet";
@@ -51,14 +52,17 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     /// <exception cref="StateLockedException">Another daemon works on the state.</exception>
     public async Task StartAsync()
     {
-        Directory.CreateDirectory(options.State, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+        FileOps.CreateDirectory(options.State, FileOps.PrivateDirectory);
         _lock = StateLock.Acquire(options.State);
         Supervisor.Failed += SayFailure;
         _tracing = TraceExport.Start(options.OtlpEndpoint, options.NodeName);
         ThrowIfSocketAnswers();
+        foreach (var clash in PortClashes.Of(options))
+            Log.PortClash(_logger, clash);
+        ResolvConf.RepairModes();
         if (NodeIdentity.Load(options.State) is { } identity)
             await StartMemberAsync(identity, null);
-        Directory.CreateDirectory(Path.GetDirectoryName(options.Socket)!);
+        FileOps.CreateDirectory(Path.GetDirectoryName(options.Socket)!, FileOps.PublicDirectory);
         _local = WebHost.Build(loggers, kestrel => kestrel.ListenLocal(options.Socket));
         LocalApi.Map(_local, this, () => _member, _logger);
         await ServeDockerAsync(_local.Lifetime);
@@ -81,10 +85,11 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     public HttpClient NodeHttp => (_member ?? throw NotMember()).NodeHttp;
 
     public StatusReport Status() => _member is { } member
-        ? StatusBuilder.Build(member.Agent, member.Registry?.NodeLags(), member.Docker?.Status(_dockerPluginError))
+        ? StatusBuilder.Build(member.Agent, member.Registry?.NodeLags(), member.Docker?.Status(_dockerPluginError), _listenerFailures)
         : new StatusReport { Daemon = "running", Pid = Environment.ProcessId, Version = Protocol.Release };
 
-    public DoctorReport Doctor() => new Doctor(RequireAgent(), options.State, time, _member?.Docker, _dockerPluginError).Examine();
+    public DoctorReport Doctor() =>
+        new Doctor(RequireAgent(), options.State, time, _member?.Docker, _dockerPluginError, _listenerFailures).Examine();
 
     public async Task InitAsync(InitRequest request, CancellationToken cancellation)
     {
@@ -228,7 +233,8 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
             Log.LoopFailed(_logger, failure.Exception, failure.Loop, failure.Item.Length > 0 ? failure.Item : "the loop itself");
     }
 
-    /// <summary>A listener that an operator asked for. The node's work does not end when its address is taken: the log says so.</summary>
+    /// <summary>A listener that an operator asked for. If its address is taken the node works on, and log, status and
+    /// doctor report it.</summary>
     /// <param name="address">Null: none.</param>
     private async Task<WebApplication?> ServeAsync(System.Net.IPEndPoint? address, string key, Action<IEndpointRouteBuilder> map)
     {
@@ -245,6 +251,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         catch (Exception e) when (e is IOException or SocketException)
         {
             Log.NotServed(_logger, key, address, e.Message);
+            _listenerFailures = _listenerFailures.Add(new ListenerFailure(key, address, e.GetBaseException().Message));
             await app.DisposeAsync();
             return null;
         }
@@ -288,7 +295,6 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         var membership = identity.Membership;
         _events ??= EventLog.Open(options.State, membership.NodeName, time);
         _member = await Member.StartAsync(options, identity, store, _events, time, loggers);
-        _liveness.Follow(_member.Agent.Reconciler);
         _events.Append("daemon", "start", membership.NodeName, $"version {Protocol.Release}, pid {Environment.ProcessId}");
     }
 
@@ -339,6 +345,9 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         [LoggerMessage(5, LogLevel.Error,
             "{Key}: {Address} is not served: {Reason}; free the address or set another, and restart the daemon")]
         public static partial void NotServed(ILogger logger, string key, System.Net.IPEndPoint address, string reason);
+
+        [LoggerMessage(7, LogLevel.Warning, "{Clash}")]
+        public static partial void PortClash(ILogger logger, string clash);
 
         [LoggerMessage(6, LogLevel.Error, "loop '{Loop}' goes on after a failure ({Item})")]
         public static partial void LoopFailed(ILogger logger, Exception exception, string loop, string item);

@@ -173,25 +173,11 @@ internal sealed class KeeperClient : IDisposable
 
     private static void Spawn(string socketPath)
     {
-        // setsid: signals for the daemon's terminal or process group must not reach the keeper.
-        // Its own pipes: whoever reads our output to its end must not wait for the keeper too.
-        var start = new ProcessStartInfo("setsid")
-        {
-            UseShellExecute = false,
-            RedirectStandardInput = true,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        };
-        start.ArgumentList.Add(Environment.ProcessPath!);
-        if (Path.GetFileNameWithoutExtension(Environment.ProcessPath) == "dotnet")
-            start.ArgumentList.Add(Path.Combine(AppContext.BaseDirectory, "overlaynetd.dll"));
-        start.ArgumentList.Add("keeper");
-        start.ArgumentList.Add(socketPath);
-        // It must not speak to the service manager in the daemon's name.
-        start.Environment.Remove("NOTIFY_SOCKET");
+        string[] assembly = Path.GetFileNameWithoutExtension(Environment.ProcessPath) == "dotnet"
+            ? [Path.Combine(AppContext.BaseDirectory, "overlaynetd.dll")]
+            : [];
         // A small heap: it holds descriptors, nothing else.
-        start.Environment["DOTNET_GCHeapHardLimit"] = "0x1000000";
-        start.Environment["DOTNET_TieredCompilation"] = "1";
-        using var process = Process.Start(start) ?? throw new IOException("the keeper process did not start");
+        Launcher.StartDetached(Tool.Own(Environment.ProcessPath!), [.. assembly, "keeper", socketPath], log: null,
+            [("DOTNET_GCHeapHardLimit", "0x1000000"), ("DOTNET_TieredCompilation", "1")]);
     }
 }

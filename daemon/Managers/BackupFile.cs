@@ -32,7 +32,7 @@ public sealed record BackupFile(BackupHeader Header, IReadOnlyList<Put> Content)
     private const string FormatName = "overlaynet-registry-1";
 
     /// <summary>Writes a file as a whole: there is either all of it or none.</summary>
-    public void Save(string path) => WholeFile.Replace(path, Write, WholeFile.OwnerOnly);
+    public void Save(string path) => WholeFile.Replace(path, Write);
 
     private void Write(FileStream file)
     {

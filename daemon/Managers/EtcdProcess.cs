@@ -1,9 +1,9 @@
-using System.Diagnostics;
 using System.Globalization;
 using System.Net;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Managers;
 
@@ -30,7 +30,10 @@ public sealed class EtcdProcess(EtcdPlace place)
     private const string PidFile = "etcd.pid", LogFile = "etcd.log", TrustFile = "etcd.trust";
     private const string DataFlag = "--data-dir";
     private const long MaxLog = 16 << 20;
-    private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(5), Pause = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan StopGrace = TimeSpan.FromSeconds(5);
+
+    /// <summary>What every etcd gets in its environment: 3.4 refuses to start on arm64 without it.</summary>
+    internal static readonly (string, string)[] Variables = [("ETCD_UNSUPPORTED_ARCH", "arm64")];
 
     /// <summary>Longer than the log of a boot can be: what etcd says of a failure to start is in its last lines.</summary>
     private const int LastLines = 3;
@@ -44,7 +47,7 @@ public sealed class EtcdProcess(EtcdPlace place)
             {
                 var parts = File.ReadAllText(Path.Combine(place.State, PidFile)).Split(' ', StringSplitOptions.TrimEntries);
                 var pid = int.Parse(parts[0], CultureInfo.InvariantCulture);
-                return StartTime(pid) == parts[1] ? pid : null;
+                return RunningProcess.StartTime(pid) == parts[1] ? pid : null;
             }
             catch (Exception e) when (e is IOException or FormatException or IndexOutOfRangeException)
             {
@@ -65,27 +68,27 @@ public sealed class EtcdProcess(EtcdPlace place)
         var adopted = Running is { } known && own.Contains(known) ? known : own.FirstOrDefault();
         foreach (var pid in All().Select(process => process.Pid).Union(Running is { } last ? [last] : []).Where(pid => pid != adopted)
             .ToList())
-            await EndAsync(pid);
+            await RunningProcess.StopAsync(pid, StopGrace);
         if (adopted != 0)
         {
             Remember(adopted);
             return;
         }
-        var program = EtcdProgram.Find()
-            ?? throw new RegistryStoreException("there is no etcd on this machine; install it: apt-get install etcd-server");
+        RequireInstalled();
         var log = Path.Combine(place.State, LogFile);
         if (File.Exists(log) && new FileInfo(log).Length > MaxLog)
-            File.Move(log, log + ".1", overwrite: true);
-        Directory.CreateDirectory(data, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
-        // A session of its own, no pipe to the daemon: nothing of the daemon's end reaches it.
-        var start = new ProcessStartInfo("setsid") { UseShellExecute = false, WorkingDirectory = place.State };
-        foreach (var argument in (string[])["/bin/sh", "-c", "log=$1; shift; exec \"$@\" >>\"$log\" 2>&1 </dev/null", "sh", log, program,
-            .. Flags(record)])
-            start.ArgumentList.Add(argument);
-        start.Environment["ETCD_UNSUPPORTED_ARCH"] = "arm64";
-        File.WriteAllText(Path.Combine(place.State, TrustFile), TrustBundle.Hash(TrustBundle.Parse(File.ReadAllText(place.AuthorityFile))));
-        using var process = Process.Start(start) ?? throw new RegistryStoreException("etcd could not be started");
-        Remember(process.Id);
+            FileOps.Rename(log, log + ".1");
+        FileOps.CreateDirectory(data, FileOps.PrivateDirectory);
+        FileOps.Write(Path.Combine(place.State, TrustFile), TrustBundle.Hash(TrustBundle.Parse(File.ReadAllText(place.AuthorityFile))),
+            FileOps.Private);
+        Remember(Launcher.StartDetached(Tool.Etcd, Flags(record), log, Variables));
+    }
+
+    /// <exception cref="RegistryStoreException">There is no etcd here.</exception>
+    internal static void RequireInstalled()
+    {
+        if (!Tool.Etcd.IsInstalled)
+            throw new RegistryStoreException("there is no etcd on this machine; install it: apt-get install etcd-server");
     }
 
     /// <summary>The CAs it trusts (<see cref="TrustBundle.Hash"/>): those there were when it was started, since it reads its own
@@ -109,7 +112,7 @@ public sealed class EtcdProcess(EtcdPlace place)
     public async Task StopAsync()
     {
         foreach (var pid in All().Select(process => process.Pid).Union(Running is { } known ? [known] : []).ToList())
-            await EndAsync(pid);
+            await RunningProcess.StopAsync(pid, StopGrace);
         File.Delete(Path.Combine(place.State, PidFile));
     }
 
@@ -147,68 +150,18 @@ public sealed class EtcdProcess(EtcdPlace place)
         "--logger", "zap", "--log-outputs", "stderr", "--log-level", "warn",
     ];
 
-    /// <summary>
-    /// Field 22 of /proc/PID/stat (proc(5)): with the pid it names one process for ever. Null: it is gone, or a zombie. While other threads
-    /// than its first one still end, on a busy disk for seconds, it is neither: it has its ports.
-    /// </summary>
-    internal static string? StartTime(int pid)
-    {
-        try
-        {
-            var stat = File.ReadAllText($"/proc/{pid.ToString(CultureInfo.InvariantCulture)}/stat");
-            var fields = stat[(stat.LastIndexOf(')') + 2)..].Split(' ');
-            return fields[0] == "Z" && !Directory.EnumerateDirectories($"/proc/{pid.ToString(CultureInfo.InvariantCulture)}/task").Skip(1)
-                .Any() ? null : fields[19];
-        }
-        catch (IOException)
-        {
-            return null;
-        }
-    }
-
-    private void Remember(int pid) =>
-        File.WriteAllText(Path.Combine(place.State, PidFile), $"{pid.ToString(CultureInfo.InvariantCulture)} {StartTime(pid)}\n");
+    private void Remember(int pid) => FileOps.Write(Path.Combine(place.State, PidFile),
+        $"{pid.ToString(CultureInfo.InvariantCulture)} {RunningProcess.StartTime(pid)}\n", FileOps.Private);
 
     /// <summary>Every etcd on data of this manager's, by its command line: a daemon may be killed between a start and its record.</summary>
     private IEnumerable<(int Pid, string Data)> All()
     {
-        foreach (var directory in Directory.EnumerateDirectories("/proc"))
+        foreach (var (pid, commandLine) in RunningProcess.All("cmdline"))
         {
-            if (!int.TryParse(Path.GetFileName(directory), NumberStyles.None, CultureInfo.InvariantCulture, out var pid))
-                continue;
-            string[] words;
-            try
-            {
-                words = File.ReadAllText(Path.Combine(directory, "cmdline")).Split('\0');
-            }
-            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-            {
-                // It has ended.
-                continue;
-            }
+            var words = commandLine.Split('\0');
             var flag = Array.IndexOf(words, DataFlag);
             if (flag > 0 && words[flag + 1].StartsWith(Path.Combine(place.State, "etcd-"), StringComparison.Ordinal))
                 yield return (pid, words[flag + 1]);
         }
-    }
-
-    private static async Task EndAsync(int pid)
-    {
-        if (StartTime(pid) is not { } started)
-            return;
-        Kill(pid, "TERM");
-        var watch = Stopwatch.StartNew();
-        while (StartTime(pid) == started && watch.Elapsed < StopPatience)
-            await Task.Delay(Pause);
-        if (StartTime(pid) == started)
-            Kill(pid, "KILL");
-        while (StartTime(pid) == started && watch.Elapsed < StopPatience * 6)
-            await Task.Delay(Pause);
-    }
-
-    private static void Kill(int pid, string signal)
-    {
-        using var kill = Process.Start("kill", [$"-{signal}", pid.ToString(CultureInfo.InvariantCulture)]);
-        kill.WaitForExit();
     }
 }

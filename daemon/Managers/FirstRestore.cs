@@ -5,6 +5,7 @@ using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Managers;
 
@@ -79,7 +80,7 @@ internal static class FirstRestore
         {
             var whole = options with { Path = options.Path + ManagerStore.RestoredEnding };
             await (await SqliteStore.CreateAsync(whole, identity, content, cancel)).DisposeAsync();
-            File.Move(whole.Path, options.Path);
+            FileOps.Rename(whole.Path, options.Path);
             return SqliteStore.Open(options);
         }
         catch (RegistryStoreException e)

@@ -2,6 +2,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Managers;
@@ -22,7 +23,7 @@ internal sealed partial class ManagerPart
         path ??= OwnBackupPath("registry", backup.Header);
         try
         {
-            Directory.CreateDirectory(Path.GetDirectoryName(path)!);
+            FileOps.CreateDirectory(Path.GetDirectoryName(path)!, FileOps.PrivateDirectory);
             backup.Save(path);
             var tried = BackupFile.Load(path).Try();
             _events.Append("registry", "backup", path, $"incarnation {backup.Header.Incarnation}, {backup.Content.Count} keys",
@@ -255,7 +256,7 @@ internal sealed partial class ManagerPart
     private string OwnBackupPath(string kind, BackupHeader header)
     {
         var folder = Path.Combine(_options.State, BackupFolder);
-        Directory.CreateDirectory(folder, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+        FileOps.CreateDirectory(folder, FileOps.PrivateDirectory);
         return Path.Combine(folder, string.Create(System.Globalization.CultureInfo.InvariantCulture,
             $"{kind}-{header.TakenAt:yyyyMMdd'T'HHmmss'Z'}-i{header.Incarnation}-r{header.Revision}{BackupExtension}"));
     }

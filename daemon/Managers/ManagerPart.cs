@@ -8,6 +8,7 @@ using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 using OverlayNet.Vip.Ingress;
 
@@ -255,7 +256,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         var federation = new PeerFollower(Registry, secrets, NodeId, _time);
         Volatile.Write(ref _services,
             new ManagerApiServices(Registry, secrets,
-                new JoinService(Registry, secrets, _events, logger, acceptManagers: Store.IsExternal || EtcdProgram.Find() is not null,
+                new JoinService(Registry, secrets, _events, logger, acceptManagers: Store.IsExternal || Tool.Etcd.IsInstalled,
                     needsEtcd: !Store.IsExternal))
             {
                 Part = this,

@@ -4,6 +4,7 @@ using System.Text.Json;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Managers;
 
@@ -99,7 +100,7 @@ internal sealed partial class ManagerStore
             // With the old one's log beside it, the new one would be damaged; closed, it has none, unless it could not be opened at all.
             File.Delete(DatabasePath + "-wal");
             File.Delete(DatabasePath + "-shm");
-            File.Move(next, DatabasePath, overwrite: true);
+            FileOps.Rename(next, DatabasePath);
         }
         finally
         {
@@ -147,20 +148,13 @@ internal sealed partial class ManagerStore
                 Directory.Delete(copy, recursive: true);
             CopyDirectory(Process.DataPath(record), copy);
             var (client, peer) = ($"http://127.0.0.1:{FreePort()}", $"http://127.0.0.1:{FreePort()}");
-            var alone = new System.Diagnostics.ProcessStartInfo(
-                EtcdProgram.Find() ?? throw new RegistryStoreException("there is no etcd on this machine"))
-            {
-                UseShellExecute = false,
-                RedirectStandardError = true,
-                RedirectStandardOutput = true,
-            };
-            foreach (var argument in (string[])["--name", Place.Name, "--data-dir", copy, "--listen-client-urls", client,
-                "--advertise-client-urls", client,
-                "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", $"{Place.Name}={peer}",
-                "--force-new-cluster", "--logger", "zap", "--log-level", "error"])
-                alone.ArgumentList.Add(argument);
-            alone.Environment["ETCD_UNSUPPORTED_ARCH"] = "arm64";
-            using var process = System.Diagnostics.Process.Start(alone)!;
+            EtcdProcess.RequireInstalled();
+            using var process = Launcher.Start(Tool.Etcd,
+                [
+                    "--name", Place.Name, "--data-dir", copy, "--listen-client-urls", client, "--advertise-client-urls", client,
+                    "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", $"{Place.Name}={peer}",
+                    "--force-new-cluster", "--logger", "zap", "--log-level", "error",
+                ], EtcdProcess.Variables);
             process.BeginErrorReadLine();
             process.BeginOutputReadLine();
             try
@@ -198,10 +192,9 @@ internal sealed partial class ManagerStore
 
     private static void CopyDirectory(string from, string to)
     {
-        Directory.CreateDirectory(to, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+        FileOps.CreateDirectory(to, FileOps.PrivateDirectory);
         foreach (var directory in Directory.EnumerateDirectories(from, "*", SearchOption.AllDirectories))
-            Directory.CreateDirectory(Path.Combine(to, Path.GetRelativePath(from, directory)),
-                UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+            FileOps.CreateDirectory(Path.Combine(to, Path.GetRelativePath(from, directory)), FileOps.PrivateDirectory);
         foreach (var file in Directory.EnumerateFiles(from, "*", SearchOption.AllDirectories))
             File.Copy(file, Path.Combine(to, Path.GetRelativePath(from, file)));
     }

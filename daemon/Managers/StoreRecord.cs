@@ -44,9 +44,9 @@ public sealed record StoreRecord
 
     public void Save(string stateDirectory) =>
         WholeFile.Replace(Path.Combine(stateDirectory, FileName),
-            JsonSerializer.SerializeToUtf8Bytes(this, StoreRecordJson.Default.StoreRecord), WholeFile.OwnerOnly);
+            JsonSerializer.SerializeToUtf8Bytes(this, StoreRecordJson.Default.StoreRecord));
 
-    public static void Delete(string stateDirectory) => File.Delete(Path.Combine(stateDirectory, FileName));
+    public static void Delete(string stateDirectory) => FileOps.Delete(Path.Combine(stateDirectory, FileName));
 }
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, WriteIndented = true)]

@@ -5,6 +5,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Peers;
 
@@ -91,19 +92,13 @@ internal sealed class CaptureStream(string socket, string state)
     private Process Start(List<string> arguments)
     {
         var program = Path.Combine(AppContext.BaseDirectory, "overlaynet");
-        // Its own port is left out: what is sent to the caller would be captured in turn.
-        var start = new ProcessStartInfo(program,
-            ["--socket", socket, "capture", "--state", state, "--write", "-", "--quiet", "--without-api", .. arguments])
-        {
-            RedirectStandardInput = true,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        };
         try
         {
-            return Process.Start(start)!;
+            // Its own port is left out: what is sent to the caller would be captured in turn.
+            return Launcher.Start(Tool.Own(program),
+                ["--socket", socket, "capture", "--state", state, "--write", "-", "--quiet", "--without-api", .. arguments]);
         }
-        catch (System.ComponentModel.Win32Exception e)
+        catch (IOException e)
         {
             throw Refuse.Conflict("no-program", "node", null, $"{program} cannot be started: {e.Message}",
                 "install overlaynet beside overlaynetd");

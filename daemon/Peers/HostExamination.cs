@@ -1,7 +1,7 @@
-using System.Diagnostics;
 using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Peers;
 
@@ -13,7 +13,7 @@ namespace OverlayNet.Daemon.Peers;
 /// <param name="state">The daemon's state directory.</param>
 internal sealed class HostExamination(string socket, string state, TimeProvider time)
 {
-    private static readonly TimeSpan Fresh = TimeSpan.FromSeconds(2), Patience = TimeSpan.FromSeconds(4);
+    private static readonly TimeSpan Fresh = TimeSpan.FromSeconds(2), Timeout = TimeSpan.FromSeconds(4);
     internal static readonly string[] Checks = ["host", "settings", "routes", "firewall", "links"];
     private readonly Lock _gate = new();
     private Task<DoctorReport>? _last;
@@ -37,32 +37,15 @@ internal sealed class HostExamination(string socket, string state, TimeProvider 
     private async Task<DoctorReport> RunAsync()
     {
         var program = Path.Combine(AppContext.BaseDirectory, "overlaynet");
-        using var limit = new CancellationTokenSource(Patience, time);
         try
         {
-            using var process = Process.Start(
-                new ProcessStartInfo(program,
-                    ["--socket", socket, "doctor", "--json", "--state", state, .. Checks.SelectMany(check => (string[])["--only", check])])
-                {
-                    RedirectStandardOutput = true,
-                    RedirectStandardError = true,
-                })!;
-            try
-            {
-                var said = process.StandardError.ReadToEndAsync(limit.Token);
-                var report = await JsonSerializer.DeserializeAsync(process.StandardOutput.BaseStream, OverlayNetJson.Default.DoctorReport,
-                    limit.Token);
-                await said;
-                return report ?? throw Refuse.Conflict("no-report", "node", null, "the program said nothing",
-                    "run 'overlaynet doctor' on that node");
-            }
-            finally
-            {
-                process.Kill();
-                await process.WaitForExitAsync(CancellationToken.None);
-            }
+            var result = await Launcher.RunAsync(Tool.Own(program),
+                ["--socket", socket, "doctor", "--json", "--state", state, .. Checks.SelectMany(check => (string[])["--only", check])],
+                Timeout);
+            return JsonSerializer.Deserialize(result.Output, OverlayNetJson.Default.DoctorReport)
+                ?? throw Refuse.Conflict("no-report", "node", null, "the program said nothing", "run 'overlaynet doctor' on that node");
         }
-        catch (Exception e) when (e is System.ComponentModel.Win32Exception or JsonException or OperationCanceledException)
+        catch (Exception e) when (e is IOException or JsonException)
         {
             throw Refuse.Conflict("no-report", "node", null, $"{program} did not report: {e.Message}",
                 "run 'overlaynet doctor' on that node");

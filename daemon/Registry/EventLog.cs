@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Registry;
@@ -254,7 +255,7 @@ public sealed class EventLog : IDisposable
         _file.Dispose();
         try
         {
-            File.Move(_path, Older, overwrite: true);
+            FileOps.Rename(_path, Older);
         }
         finally
         {

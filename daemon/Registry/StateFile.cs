@@ -51,7 +51,7 @@ internal static class StateFile
         var kept = path + Aside + now.UtcDateTime.ToString(TimeForm, CultureInfo.InvariantCulture);
         try
         {
-            File.Move(path, kept, overwrite: true);
+            FileOps.Rename(path, kept);
             return kept;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

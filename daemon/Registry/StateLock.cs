@@ -1,4 +1,5 @@
 using System.Globalization;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Registry;
 
@@ -44,7 +45,7 @@ public sealed class StateLock : IDisposable
         {
             throw new StateLockedException(directory, Holder(directory));
         }
-        File.WriteAllText(Path.Combine(directory, PidFile), Environment.ProcessId.ToString(CultureInfo.InvariantCulture) + "\n");
+        FileOps.Write(Path.Combine(directory, PidFile), Environment.ProcessId.ToString(CultureInfo.InvariantCulture) + "\n", FileOps.Private);
         return new StateLock(file);
     }
 

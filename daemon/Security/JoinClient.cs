@@ -7,6 +7,7 @@ using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store.Etcd;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Security;
 
@@ -60,7 +61,7 @@ public static class JoinClient
                 UnderlayMtu = details.UnderlayMtu,
                 Dc = details.Dc,
                 Csr = NodeKeys.CreateRequest(key, details.NodeName),
-                HasEtcd = EtcdProgram.Find() is not null,
+                HasEtcd = Tool.Etcd.IsInstalled,
             };
             var answer = await ShakeAsync(() => PostAsync(manager, authority, request, timeout.Token), timeout.Token);
             Check(answer, key);

@@ -45,7 +45,6 @@ public sealed class NodeIdentity : IDisposable
     private const string Folder = "identity";
     private const string MembershipFile = "node.json", CertificateFile = "node.pem", AuthorityFile = "ca.pem";
 
-    private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
     private NodeIdentity(Membership membership, X509Certificate2 certificate, IReadOnlyList<X509Certificate2> authorities)
     {
@@ -118,12 +117,13 @@ public sealed class NodeIdentity : IDisposable
         var temporary = $"{folder}.new";
         if (Directory.Exists(temporary))
             Directory.Delete(temporary, recursive: true);
-        Directory.CreateDirectory(temporary, OwnerOnly | UnixFileMode.UserExecute);
+        FileOps.CreateDirectory(temporary, FileOps.PrivateDirectory);
         var pem = certificatePem.TrimEnd() + "\n" + key.ExportPkcs8PrivateKeyPem() + "\n";
-        Write(Path.Combine(temporary, CertificateFile), Encoding.ASCII.GetBytes(pem));
-        Write(Path.Combine(temporary, AuthorityFile), Encoding.ASCII.GetBytes(authorityPem));
-        Write(Path.Combine(temporary, MembershipFile), JsonSerializer.SerializeToUtf8Bytes(membership, MembershipJson.Default.Membership));
-        Directory.Move(temporary, folder);
+        WholeFile.Replace(Path.Combine(temporary, CertificateFile), Encoding.ASCII.GetBytes(pem));
+        WholeFile.Replace(Path.Combine(temporary, AuthorityFile), Encoding.ASCII.GetBytes(authorityPem));
+        WholeFile.Replace(Path.Combine(temporary, MembershipFile),
+            JsonSerializer.SerializeToUtf8Bytes(membership, MembershipJson.Default.Membership));
+        FileOps.Rename(temporary, folder);
         return Load(stateDirectory)!;
     }
 
@@ -132,17 +132,16 @@ public sealed class NodeIdentity : IDisposable
     {
         var folder = Path.Combine(stateDirectory, Folder);
         var pem = certificatePem.TrimEnd() + "\n" + key.ExportPkcs8PrivateKeyPem() + "\n";
-        WholeFile.Replace(Path.Combine(folder, CertificateFile), Encoding.ASCII.GetBytes(pem), WholeFile.OwnerOnly);
+        WholeFile.Replace(Path.Combine(folder, CertificateFile), Encoding.ASCII.GetBytes(pem));
         WholeFile.Replace(Path.Combine(folder, MembershipFile),
-            JsonSerializer.SerializeToUtf8Bytes(membership, MembershipJson.Default.Membership), WholeFile.OwnerOnly);
+            JsonSerializer.SerializeToUtf8Bytes(membership, MembershipJson.Default.Membership));
         return Load(stateDirectory)!;
     }
 
     /// <summary>Trusts other CAs from now on.</summary>
     public static NodeIdentity ReplaceAuthorities(string stateDirectory, string authoritiesPem)
     {
-        WholeFile.Replace(Path.Combine(stateDirectory, Folder, AuthorityFile), Encoding.ASCII.GetBytes(authoritiesPem),
-            WholeFile.OwnerOnly);
+        WholeFile.Replace(Path.Combine(stateDirectory, Folder, AuthorityFile), Encoding.ASCII.GetBytes(authoritiesPem));
         return Load(stateDirectory)!;
     }
 
@@ -156,7 +155,7 @@ public sealed class NodeIdentity : IDisposable
         var leaving = $"{folder}.old";
         if (Directory.Exists(leaving))
             Directory.Delete(leaving, recursive: true);
-        Directory.Move(folder, leaving);
+        FileOps.Rename(folder, leaving);
         Directory.Delete(leaving, recursive: true);
     }
 
@@ -165,17 +164,5 @@ public sealed class NodeIdentity : IDisposable
         Certificate.Dispose();
         foreach (var authority in Authorities)
             authority.Dispose();
-    }
-
-    private static void Write(string path, byte[] content)
-    {
-        using var file = new FileStream(path, new FileStreamOptions
-        {
-            Mode = FileMode.CreateNew,
-            Access = FileAccess.Write,
-            UnixCreateMode = OwnerOnly,
-        });
-        file.Write(content);
-        file.Flush(flushToDisk: true);
     }
 }

@@ -1,7 +1,7 @@
-using System.Diagnostics;
 using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Http;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Ui;
 
@@ -16,6 +16,7 @@ internal sealed class UiCommands(UiOptions options) : IDisposable
         "node activate *", "vip move * *",
     ];
 
+    private static readonly TimeSpan CommandTimeout = TimeSpan.FromMinutes(5);
     private readonly DirectoryInfo _captures = Directory.CreateTempSubdirectory("overlaynet-ui-");
     private readonly SemaphoreSlim _capturing = new(1);
 
@@ -30,11 +31,7 @@ internal sealed class UiCommands(UiOptions options) : IDisposable
                 Fits(words, Changes) ? "this page is read-only: start it with --allow-changes" : "the page has no such command");
             return;
         }
-        using var process = Start(words);
-        var said = await Task.WhenAll(process.StandardOutput.ReadToEndAsync(), process.StandardError.ReadToEndAsync());
-        await process.WaitForExitAsync();
-        await ApiCall.WriteAsync(context.Response, new UiResult(process.ExitCode, said[0], said[1]), UiJson.Default.UiResult,
-            StatusCodes.Status200OK);
+        await ApiCall.WriteAsync(context.Response, await RunAsync(words), UiJson.Default.UiResult, StatusCodes.Status200OK);
     }
 
     /// <summary>A line for each packet as it comes. It ends by itself, so that its file is whole.</summary>
@@ -49,7 +46,8 @@ internal sealed class UiCommands(UiOptions options) : IDisposable
         try
         {
             File.Delete(CaptureFile);
-            using var process = Start([.. words, "--count", MostPackets, "--duration", MostSeconds, "--write", CaptureFile]);
+            using var process = Launcher.Start(Tool.Own(options.Program),
+                ["--socket", options.Socket, .. words, "--count", MostPackets, "--duration", MostSeconds, "--write", CaptureFile]);
             var complaints = process.StandardError.ReadToEndAsync();
             context.Response.ContentType = "text/plain; charset=utf-8";
             await process.StandardOutput.BaseStream.CopyToAsync(context.Response.Body);
@@ -89,10 +87,16 @@ internal sealed class UiCommands(UiOptions options) : IDisposable
         }
     }
 
-    private Process Start(string[] words) => Process.Start(new ProcessStartInfo(options.Program, ["--socket", options.Socket, .. words])
+    private async Task<UiResult> RunAsync(string[] words)
     {
-        RedirectStandardInput = true,
-        RedirectStandardOutput = true,
-        RedirectStandardError = true,
-    })!;
+        try
+        {
+            var result = await Launcher.RunAsync(Tool.Own(options.Program), ["--socket", options.Socket, .. words], CommandTimeout);
+            return new UiResult(result.ExitCode, result.Output, result.Error);
+        }
+        catch (IOException e)
+        {
+            return new UiResult(1, "", e.Message);
+        }
+    }
 }

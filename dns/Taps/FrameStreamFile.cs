@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Dns.Taps;
 
@@ -38,7 +39,7 @@ internal sealed class FrameStreamFile : IDisposable
     private FileStream Open()
     {
         if (File.Exists(_path))
-            File.Move(_path, _path + ".1", overwrite: true);
+            FileOps.Rename(_path, _path + ".1");
         // Who asked for what is nobody else's business.
         _file = new FileStream(_path, new FileStreamOptions
         {

@@ -10,7 +10,7 @@ services:
     cgroup: host
     restart: unless-stopped
     cap_drop: [ALL]
-    cap_add: [NET_ADMIN, NET_RAW, NET_BIND_SERVICE, SYS_ADMIN, SYS_CHROOT, SYS_PTRACE, SYS_RESOURCE, SYS_NICE, IPC_LOCK, DAC_OVERRIDE, DAC_READ_SEARCH]
+    cap_add: [NET_ADMIN, NET_RAW, NET_BIND_SERVICE, SYS_ADMIN, SYS_CHROOT, SYS_PTRACE, SYS_RESOURCE, SYS_NICE, IPC_LOCK, DAC_OVERRIDE, DAC_READ_SEARCH, KILL, SETUID, SETGID]
     security_opt: [apparmor=unconfined, seccomp=unconfined, "systempaths=unconfined"]
     volumes:
       - /run/overlaynet:/run/overlaynet

@@ -20,7 +20,7 @@ public static unsafe class BpfFileSystem
     public static void CreateDirectory(string path) => NamedNamespaces.InHostMounts(() =>
     {
         Mount();
-        Directory.CreateDirectory(path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+        FileOps.CreateDirectory(path, FileOps.PrivateDirectory);
     });
 
     /// <summary>Pins an object; a pin of that name is replaced in one step.</summary>

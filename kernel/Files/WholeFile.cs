@@ -1,13 +1,10 @@
 namespace OverlayNet.Kernel;
 
-/// <summary>Files that are replaced as a whole: a crash, a full disk or an error leaves the old one as it was.</summary>
+/// <summary>Private files (0600), replaced as a whole: a crash, a power loss or a full disk leaves the old or the new one.</summary>
 public static class WholeFile
 {
-    public const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-
     /// <param name="write">Writes the content to a new file, which takes the place of the old one once the disk has it.</param>
-    /// <param name="mode">Null: as the process's umask says.</param>
-    public static void Replace(string path, Action<FileStream> write, UnixFileMode? mode = null)
+    public static void Replace(string path, Action<FileStream> write)
     {
         var next = path + ".new";
         // Of a process that ended while it wrote.
@@ -16,7 +13,7 @@ public static class WholeFile
         {
             Mode = FileMode.CreateNew,
             Access = FileAccess.Write,
-            UnixCreateMode = mode,
+            UnixCreateMode = FileOps.Private,
             BufferSize = 1 << 16,
         };
         try
@@ -26,7 +23,7 @@ public static class WholeFile
                 write(file);
                 file.Flush(flushToDisk: true);
             }
-            File.Move(next, path, overwrite: true);
+            FileOps.Rename(next, path);
         }
         catch
         {
@@ -36,6 +33,6 @@ public static class WholeFile
         }
     }
 
-    /// <inheritdoc cref="Replace(string, Action{FileStream}, UnixFileMode?)"/>
-    public static void Replace(string path, byte[] content, UnixFileMode? mode = null) => Replace(path, file => file.Write(content), mode);
+    /// <inheritdoc cref="Replace(string, Action{FileStream})"/>
+    public static void Replace(string path, byte[] content) => Replace(path, file => file.Write(content));
 }

@@ -116,6 +116,8 @@ internal static unsafe partial class Libc
 
     internal static int Close(int fd) => LibC.close(fd);
 
+    internal static int Sync(int fd) => LibC.fsync(fd);
+
     internal static int FileControl(int fd, int command, int argument) => LibC.fcntl(fd, command, argument);
 
     internal static int Ioctl(int fd, nuint request, nint argument) => LibC.ioctl(fd, unchecked((int)request), (void*)argument);
@@ -156,6 +158,12 @@ internal static unsafe partial class Libc
     {
         fixed (byte* name = Text(path))
             return LibC.open(name, flags, (ushort)mode);
+    }
+
+    internal static bool IsExecutable(string path)
+    {
+        fixed (byte* name = Text(path))
+            return LibC.access(name, LibC.X_OK) == 0;
     }
 
     internal static int Mount(string source, string target, string? type, ulong flags, void* data)

@@ -83,7 +83,7 @@ public static unsafe class NamedNamespaces
 
     private static void Mount(string source, string name)
     {
-        System.IO.Directory.CreateDirectory(Directory);
+        FileOps.CreateDirectory(Directory, FileOps.PublicDirectory);
         ShareMounts();
         var path = PathOf(name);
         File.Delete(path);

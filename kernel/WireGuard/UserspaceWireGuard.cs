@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
@@ -11,22 +10,19 @@ public sealed class UserspaceWireGuard(string name) : IWireGuard
 {
     /// <summary>The kind of its link.</summary>
     public const string Kind = "tun";
-    private const int PatienceMs = 10_000;
+    private const int TimeoutMs = 10_000;
 
-    public static bool IsInstalled => Program is not null && Find("wg") is not null;
-
-    // Debian 12 calls it "wireguard".
-    private static string? Program => Find("wireguard-go") ?? Find("wireguard");
+    public static bool IsInstalled => Tool.WireGuardGo.IsInstalled && Tool.Wg.IsInstalled;
 
     /// <exception cref="IOException">wg is missing, or failed.</exception>
-    public static string PublicKeyOf(string privateKey) => Run(new ProcessStartInfo("env", ["wg", "pubkey"]), privateKey);
+    public static string PublicKeyOf(string privateKey) => Run(Tool.Wg, ["pubkey"], privateKey);
 
     /// <summary>Makes the device in the calling thread's namespace, where its UDP socket stays wherever the device is moved.</summary>
     /// <exception cref="IOException">It did not start.</exception>
     public void Start()
     {
         // It goes into the background by itself. setsid: signals for the daemon's process group must not end it.
-        Run(new ProcessStartInfo("setsid", ["--wait", Program ?? "wireguard-go", name]) { Environment = { ["LOG_LEVEL"] = "silent" } }, "");
+        Run(Tool.Setsid, ["--wait", Tool.WireGuardGo.Locate(), name], "", ("LOG_LEVEL", "silent"));
         Read();
     }
 
@@ -74,7 +70,7 @@ public sealed class UserspaceWireGuard(string name) : IWireGuard
     private List<(string Key, string Value)> Ask(IEnumerable<string> lines)
     {
         using var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
-        socket.ReceiveTimeout = socket.SendTimeout = PatienceMs;
+        socket.ReceiveTimeout = socket.SendTimeout = TimeoutMs;
         try
         {
             socket.Connect(new UnixDomainSocketEndPoint($"/var/run/wireguard/{name}.sock"));
@@ -97,20 +93,12 @@ public sealed class UserspaceWireGuard(string name) : IWireGuard
         };
     }
 
-    private static string Run(ProcessStartInfo start, string input)
+    private static string Run(Tool tool, string[] arguments, string input, params (string, string)[] variables)
     {
-        start.RedirectStandardInput = start.RedirectStandardOutput = start.RedirectStandardError = true;
-        using var process = Process.Start(start)!;
-        process.StandardInput.Write(input);
-        process.StandardInput.Close();
-        if (process.WaitForExit(PatienceMs) && process.ExitCode == 0)
-            return process.StandardOutput.ReadToEnd().Trim();
-        process.Kill();
-        throw new IOException($"'{start.FileName} {string.Join(' ', start.ArgumentList)}' failed; run it by hand to see why");
+        var result = Launcher.Run(tool, arguments, TimeSpan.FromMilliseconds(TimeoutMs), input, variables);
+        return result.ExitCode == 0 ? result.Output.Trim()
+            : throw new IOException($"'{tool.Name} {string.Join(' ', arguments)}' failed; run it by hand to see why");
     }
-
-    private static string? Find(string program) => (Environment.GetEnvironmentVariable("PATH") ?? "/usr/bin").Split(':')
-        .Select(directory => Path.Combine(directory, program)).FirstOrDefault(File.Exists);
 
     private static string Hex(string key) => Convert.ToHexStringLower(Convert.FromBase64String(key));
 

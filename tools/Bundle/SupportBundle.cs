@@ -1,5 +1,3 @@
-using System.ComponentModel;
-using System.Diagnostics;
 using System.Formats.Tar;
 using System.IO.Compression;
 using System.Text;
@@ -63,15 +61,15 @@ internal sealed class SupportBundle : IDisposable
 
     /// <summary>What a program prints, run in a namespace.</summary>
     /// <param name="netns">Null: where this program runs.</param>
-    public void AddOutput(string name, NetworkNamespace? netns, string program, params string[] arguments)
+    public void AddOutput(string name, NetworkNamespace? netns, Tool program, params string[] arguments)
     {
         try
         {
             Add(name, netns is null ? Run(program, arguments) : netns.Run(() => Run(program, arguments)));
         }
-        catch (Exception e) when (e is Win32Exception or IOException or InvalidOperationException)
+        catch (Exception e) when (e is IOException or InvalidOperationException)
         {
-            Add($"{name}.missing", $"{program} {string.Join(' ', arguments)}: {e.Message}\n");
+            Add($"{name}.missing", $"{program.Name} {string.Join(' ', arguments)}: {e.Message}\n");
         }
     }
 
@@ -82,17 +80,9 @@ internal sealed class SupportBundle : IDisposable
         _file.Dispose();
     }
 
-    private static string Run(string program, string[] arguments)
+    private static string Run(Tool program, string[] arguments)
     {
-        using var process = Process.Start(
-            new ProcessStartInfo(program, arguments) { RedirectStandardOutput = true, RedirectStandardError = true })!;
-        var error = process.StandardError.ReadToEndAsync();
-        var output = process.StandardOutput.ReadToEndAsync();
-        if (!process.WaitForExit(CommandTimeout))
-        {
-            process.Kill(entireProcessTree: true);
-            throw new IOException($"it did not end within {CommandTimeout.TotalSeconds:0} s");
-        }
-        return process.ExitCode == 0 ? output.GetAwaiter().GetResult() : throw new IOException(error.GetAwaiter().GetResult().Trim());
+        var result = Launcher.Run(program, arguments, CommandTimeout);
+        return result.ExitCode == 0 ? result.Output : throw new IOException(result.Error.Trim());
     }
 }

@@ -64,13 +64,13 @@ internal static class BundleCommand
         if (node is not null)
             Namespaces(bundle, node);
         bundle.AddFile("config.yaml", "/etc/overlaynet/overlaynetd.yaml");
-        bundle.AddOutput("host/uname.txt", null, "uname", "-a");
+        bundle.AddOutput("host/uname.txt", null, Tool.Uname, "-a");
         bundle.AddFile("host/os-release.txt", "/etc/os-release");
         bundle.AddFile("host/resolv.conf", "/etc/resolv.conf");
         bundle.AddFile("host/modules.txt", "/proc/modules");
-        bundle.AddOutput("host/memory.txt", null, "free", "-m");
-        bundle.AddOutput("log.txt", null, "journalctl", "-u", "overlaynetd", "-u", "overlaynet-keeper", "-n", "5000", "--no-pager", "-o",
-            "short-iso-precise");
+        bundle.AddOutput("host/memory.txt", null, Tool.Free, "-m");
+        bundle.AddOutput("log.txt", null, Tool.Journalctl, "-u", "overlaynetd", "-u", "overlaynet-keeper", "-n", "5000", "--no-pager",
+            "-o", "short-iso-precise");
         return bundle.Entries;
     }
 
@@ -117,13 +117,13 @@ internal static class BundleCommand
 
     private static void Tables(SupportBundle bundle, string name, NetworkNamespace netns)
     {
-        bundle.AddOutput($"{name}/links.json", netns, "ip", "-j", "-d", "-s", "link", "show");
-        bundle.AddOutput($"{name}/addresses.json", netns, "ip", "-j", "address", "show");
-        bundle.AddOutput($"{name}/routes.json", netns, "ip", "-j", "route", "show", "table", "all");
-        bundle.AddOutput($"{name}/routes6.json", netns, "ip", "-j", "-6", "route", "show", "table", "all");
-        bundle.AddOutput($"{name}/neighbours.json", netns, "ip", "-j", "neigh", "show");
-        bundle.AddOutput($"{name}/fdb.json", netns, "bridge", "-j", "fdb", "show");
-        bundle.AddOutput($"{name}/rules.json", netns, "nft", "-j", "list", "ruleset");
-        bundle.AddOutput($"{name}/sockets.txt", netns, "ss", "-tuna");
+        bundle.AddOutput($"{name}/links.json", netns, Tool.Ip, "-j", "-d", "-s", "link", "show");
+        bundle.AddOutput($"{name}/addresses.json", netns, Tool.Ip, "-j", "address", "show");
+        bundle.AddOutput($"{name}/routes.json", netns, Tool.Ip, "-j", "route", "show", "table", "all");
+        bundle.AddOutput($"{name}/routes6.json", netns, Tool.Ip, "-j", "-6", "route", "show", "table", "all");
+        bundle.AddOutput($"{name}/neighbours.json", netns, Tool.Ip, "-j", "neigh", "show");
+        bundle.AddOutput($"{name}/fdb.json", netns, Tool.Bridge, "-j", "fdb", "show");
+        bundle.AddOutput($"{name}/rules.json", netns, Tool.Nft, "-j", "list", "ruleset");
+        bundle.AddOutput($"{name}/sockets.txt", netns, Tool.Ss, "-tuna");
     }
 }

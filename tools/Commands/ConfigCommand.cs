@@ -1,5 +1,5 @@
 using System.CommandLine;
-using System.Diagnostics;
+using OverlayNet.Kernel;
 using OverlayNet.Tools.Cli;
 using OverlayNet.Tools.Output;
 
@@ -22,29 +22,23 @@ internal static class ConfigCommand
             "config check /etc/overlaynet/overlaynetd.yaml") { file };
         check.SetAction(parsed =>
         {
-            using var process = Process.Start(
-                new ProcessStartInfo(FindDaemon(), ["check", Path.GetFullPath(parsed.GetValue(file)!)])
-                {
-                    RedirectStandardOutput = true,
-                    RedirectStandardError = true
-                })!;
-            var complaint = process.StandardError.ReadToEnd().Trim();
-            parsed.InvocationConfiguration.Output.Write(process.StandardOutput.ReadToEnd());
-            process.WaitForExit();
-            return process.ExitCode == ExitCodes.Ok ? ExitCodes.Ok
-                : throw new CommandFailure(process.ExitCode, complaint.StartsWith(Daemon + ": ", StringComparison.Ordinal)
+            var result = Launcher.Run(FindDaemon(), ["check", Path.GetFullPath(parsed.GetValue(file)!)]);
+            var complaint = result.Error.Trim();
+            parsed.InvocationConfiguration.Output.Write(result.Output);
+            return result.ExitCode == ExitCodes.Ok ? ExitCodes.Ok
+                : throw new CommandFailure(result.ExitCode, complaint.StartsWith(Daemon + ": ", StringComparison.Ordinal)
                     ? complaint[(Daemon.Length + 2)..]
-                    : complaint, $"mend the file and check it again; the settings: {Daemon} --help");
+                    : complaint, $"correct the file and check it again; the settings: {Daemon} --help");
         });
         return new CliCommand("config", "The daemon's configuration file", "config check") { check };
     }
 
     /// <summary>Beside this program, as packages and builds have it, or in PATH.</summary>
-    public static string FindDaemon() =>
+    public static Tool FindDaemon() =>
         new[] { Path.GetDirectoryName(Environment.ProcessPath), "/usr/sbin" }.Concat(
             (Environment.GetEnvironmentVariable("PATH") ?? "").Split(':'))
-            .Where(directory => directory is { Length: > 0 }).Select(directory => Path.Combine(directory!, Daemon))
-            .FirstOrDefault(File.Exists)
+            .OfType<string>().Where(Path.IsPathRooted).Select(directory => Tool.Own(Path.Combine(directory, Daemon)))
+            .FirstOrDefault(daemon => daemon.IsInstalled)
         ?? throw new CommandFailure(ExitCodes.Failed, $"{Daemon} is not installed here, and this command needs it",
             $"run this where {Daemon} is");
 }

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Cli;
 using OverlayNet.Tools.Output;
@@ -34,7 +35,7 @@ internal static class RunCommand
             try
             {
                 // 'ip netns exec' also mounts the namespace's resolv.conf, and becomes the command: its pid is the command's.
-                return signals.RunToEnd("ip", ["netns", "exec", scratch.Name, .. parsed.GetValue(program)!]);
+                return signals.RunToEnd(Tool.Ip, ["netns", "exec", scratch.Name, .. parsed.GetValue(program)!]);
             }
             finally
             {

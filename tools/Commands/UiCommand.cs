@@ -1,7 +1,7 @@
 using System.CommandLine;
-using System.Diagnostics;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 using OverlayNet.Tools.Cli;
 using OverlayNet.Tools.Output;
 
@@ -22,13 +22,8 @@ internal static class UiCommand
             await api.GetAsync(NetworkCommands.ListPath, cancellation);
             var options = new UiOptions(parsed.GetValue(shell.Socket)!, Environment.ProcessPath!, parsed.GetValue(listen),
                 parsed.GetValue(certificate), parsed.GetValue(changes));
-            using var server = Process.Start(
-                new ProcessStartInfo(ConfigCommand.FindDaemon(), ["ui", JsonSerializer.Serialize(options, UiJson.Default.UiOptions)])
-                {
-                    RedirectStandardInput = true,
-                    RedirectStandardOutput = true,
-                    RedirectStandardError = true,
-                })!;
+            using var server = Launcher.Start(ConfigCommand.FindDaemon(),
+                ["ui", JsonSerializer.Serialize(options, UiJson.Default.UiOptions)]);
             var (output, isFirst) = (parsed.InvocationConfiguration.Output, true);
             while (await server.StandardOutput.ReadLineAsync(cancellation) is { } line)
             {
@@ -51,10 +46,14 @@ internal static class UiCommand
     /// <summary>Where somebody sits at a screen, and as that person: browsers refuse to run as root.</summary>
     private static void OpenBrowser(string address)
     {
-        if (Console.IsOutputRedirected
+        if (Console.IsOutputRedirected || !Tool.XdgOpen.IsInstalled
             || Environment.GetEnvironmentVariable("DISPLAY") + Environment.GetEnvironmentVariable("WAYLAND_DISPLAY") == "")
             return;
-        const string script = "setsid ${SUDO_USER:+runuser -u \"$SUDO_USER\" --} xdg-open \"$0\" </dev/null >/dev/null 2>&1";
-        Process.Start("sh", ["-c", script, address]).Dispose();
+        string[] asUser = Environment.GetEnvironmentVariable("SUDO_USER") is { Length: > 0 } user
+            ? [Tool.Runuser.Locate(), "-u", user, "--"]
+            : [];
+        Launcher.StartUserProgram(Tool.Shell.Locate(),
+            ["-c", "exec \"$@\" </dev/null >/dev/null 2>&1", "sh", Tool.Setsid.Locate(), .. asUser, Tool.XdgOpen.Locate(),
+                address]).Dispose();
     }
 }

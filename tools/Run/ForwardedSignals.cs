@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Diagnostics;
 using System.Runtime.InteropServices;
 using OverlayNet.Kernel;
@@ -28,14 +27,11 @@ internal sealed class ForwardedSignals : IDisposable
             }));
     }
 
-    /// <summary>Runs a program with this one's terminal until it ends.</summary>
+    /// <summary>Runs a program with this one's terminal and environment until it ends.</summary>
     /// <returns>Its exit code; 128 and the signal's number when a signal ended it, or came before it started.</returns>
     /// <exception cref="CommandFailure">The program cannot be started.</exception>
-    public int RunToEnd(string program, IEnumerable<string> arguments)
+    public int RunToEnd(Tool program, IEnumerable<string> arguments)
     {
-        var start = new ProcessStartInfo(program) { UseShellExecute = false };
-        foreach (var argument in arguments)
-            start.ArgumentList.Add(argument);
         Process process;
         lock (_gate)
         {
@@ -43,11 +39,11 @@ internal sealed class ForwardedSignals : IDisposable
                 return SignalExitBase + _early;
             try
             {
-                process = Process.Start(start)!;
+                process = Launcher.StartUserProgram(program.Locate(), arguments);
             }
-            catch (Win32Exception e)
+            catch (IOException e)
             {
-                throw new CommandFailure(ExitCodes.Failed, $"{program} cannot be run: {e.Message}", "install iproute2");
+                throw new CommandFailure(ExitCodes.Failed, e.Message);
             }
             _child = process.Id;
         }

@@ -76,37 +76,27 @@ internal sealed partial class ScratchNamespace : IDisposable
             Directory.Delete(configuration, recursive: true);
     }
 
-    private static List<int> ProcessesInside(string name)
-    {
-        using var inside = Start("ip", "netns", "pids", name);
-        var output = inside.StandardOutput.ReadToEnd();
-        inside.WaitForExit();
-        return [.. output.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => int.Parse(line, CultureInfo.InvariantCulture))];
-    }
+    private static List<int> ProcessesInside(string name) =>
+    [
+        .. Ip("netns", "pids", name).Output.Split('\n', StringSplitOptions.RemoveEmptyEntries)
+            .Select(line => int.Parse(line, CultureInfo.InvariantCulture)),
+    ];
 
     private static void LoopbackUp(string name)
     {
-        using var ip = Start("ip", "-n", name, "link", "set", "lo", "up");
-        var error = ip.StandardError.ReadToEnd();
-        ip.WaitForExit();
-        if (ip.ExitCode != 0)
-            throw new CommandFailure(ExitCodes.Failed, $"loopback of namespace {name}: {error.Trim()}");
+        if (Ip("-n", name, "link", "set", "lo", "up") is { ExitCode: not 0 } failed)
+            throw new CommandFailure(ExitCodes.Failed, $"loopback of namespace {name}: {failed.Error.Trim()}");
     }
 
-    private static Process Start(string program, params string[] arguments)
+    private static ToolResult Ip(params string[] arguments)
     {
         try
         {
-            return Process.Start(new ProcessStartInfo(program, arguments)
-            {
-                UseShellExecute = false,
-                RedirectStandardOutput = true,
-                RedirectStandardError = true
-            })!;
+            return Launcher.Run(Tool.Ip, arguments);
         }
-        catch (Win32Exception e)
+        catch (IOException e)
         {
-            throw new CommandFailure(ExitCodes.Failed, $"{program} cannot be run: {e.Message}", "install iproute2");
+            throw new CommandFailure(ExitCodes.Failed, e.Message);
         }
     }
 

@@ -103,7 +103,7 @@
 #docker.socket: /run/docker.sock
 
 # Where /metrics and /v1/sd/prometheus can also be read over TCP, without a password, as ADDRESS:PORT; off: only on the socket.
-#metrics.listen: 127.0.0.1:7374
+#metrics.listen: 127.0.0.1:7376
 
 # Where Consul's API is served for its clients (docs/consul.md), without a password, as ADDRESS:PORT; off: nowhere.
 #consul.listen: 127.0.0.1:8500

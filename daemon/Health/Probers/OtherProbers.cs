@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
@@ -44,14 +43,9 @@ internal static class ExecProber
         {
             using var netns = NetworkNamespace.Open(plan.TaskNetns);
             // A child is born into the namespace of the thread that makes it.
-            process = netns.Run(() => Process.Start(new ProcessStartInfo("/bin/sh", ["-c", plan.Check.Command!])
-            {
-                RedirectStandardInput = true,
-                RedirectStandardOutput = true,
-                RedirectStandardError = true,
-            })!);
+            process = netns.Run(() => Launcher.StartUserProgram(Tool.Shell.Locate(), ["-c", plan.Check.Command!], pipes: true));
         }
-        catch (Exception e) when (e is KernelException or Win32Exception)
+        catch (IOException e)
         {
             return ProbeResult.Bad($"it could not be run: {e.Message}");
         }

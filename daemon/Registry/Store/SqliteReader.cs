@@ -1,4 +1,5 @@
 using Microsoft.Data.Sqlite;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Registry.Store;
 
@@ -93,6 +94,7 @@ internal sealed class SqliteReader(string path)
     /// <summary>Copies the database to a file that does not exist yet.</summary>
     public void CopyTo(string file)
     {
+        FileOps.EnsurePrivate(file);
         using var connection = Open();
         using var command = connection.CreateCommand();
         command.CommandText = "VACUUM INTO $file";

@@ -1,4 +1,5 @@
 using Microsoft.Data.Sqlite;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Registry.Store;
 
@@ -62,7 +63,8 @@ internal static class SqliteSchema
     {
         try
         {
-            CreatePrivateFile(path);
+            // It holds the CA's key. SQLite gives its -wal and -shm files the same mode.
+            FileOps.EnsurePrivate(path);
             var connection = new SqliteConnection(ConnectionString(path, SqliteOpenMode.ReadWrite));
             try
             {
@@ -139,20 +141,6 @@ internal static class SqliteSchema
         insert.ExecuteNonQuery();
         Execute(connection, $"PRAGMA user_version = {Version}");
         transaction.Commit();
-    }
-
-    /// <summary>The registry holds the CA's key: the file is its owner's alone from its first moment (SQLite's -wal and -shm follow
-    /// it).</summary>
-    private static void CreatePrivateFile(string path)
-    {
-        if (File.Exists(path))
-            return;
-        using var _ = new FileStream(path, new FileStreamOptions
-        {
-            Mode = FileMode.OpenOrCreate,
-            Access = FileAccess.ReadWrite,
-            UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite,
-        });
     }
 
     private static RegistryStoreException Damaged(string path, string why, Exception? inner) => new(

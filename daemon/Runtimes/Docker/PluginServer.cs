@@ -3,6 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Runtimes.Docker;
 
@@ -52,7 +53,7 @@ internal sealed partial class PluginServer : IAsyncDisposable
         if (Answers(path))
             throw new IOException(
                 $"socket {path} is served by another daemon; give this one a socket of its own (docker.plugin), or say docker.plugin: off");
-        Directory.CreateDirectory(Path.GetDirectoryName(path)!);
+        FileOps.CreateDirectory(Path.GetDirectoryName(path)!, FileOps.PublicDirectory);
         var server = new PluginServer(path, scope, ready, runtime, loggers);
         await server._app.StartAsync();
         return server;

@@ -8,7 +8,7 @@ namespace OverlayNet.ClusterTests.Readable;
 public sealed class ReadableCluster : IDisposable
 {
     public const string Network = "app";
-    public const int MetricsPort = 7374, ConsulPort = 8500;
+    public const int MetricsPort = 7376, ConsulPort = 8500;
 
     /// <summary>Where traces are sent to: the host outside.</summary>
     public const string Collector = "192.0.2.254", CollectorPort = "4318";

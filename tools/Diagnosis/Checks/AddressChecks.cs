@@ -1,5 +1,6 @@
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
 using OverlayNet.Tools.Diagnosis.Readings;
 using OverlayNet.Tools.Diagnosis.Trace;
@@ -103,8 +104,8 @@ internal static class AddressChecks
         yield return Diagnosed.Warning("endpoint.resolver", endpoint.Name, hop.Message, hop.Evidence, hop.Remedy!, () =>
         {
             var kept = File.ReadAllLines(file).Where(line => !line.TrimStart().StartsWith("nameserver", StringComparison.Ordinal));
-            File.WriteAllLines(file,
-                [.. new[] { network.Gateway4, network.Gateway6 }.OfType<IPAddress>().Select(address => $"nameserver {address}"), .. kept]);
+            var servers = new[] { network.Gateway4, network.Gateway6 }.OfType<IPAddress>().Select(address => $"nameserver {address}");
+            FileOps.Write(file, string.Concat(servers.Concat(kept).Select(line => line + "\n")), FileOps.Public);
         });
     }
 

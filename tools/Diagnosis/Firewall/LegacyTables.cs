@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Text;
 using System.Text.Json.Nodes;
 using OverlayNet.Kernel;
@@ -26,8 +25,8 @@ internal static class LegacyTables
     /// <summary>Of both families; empty where the kernel has no such tables.</summary>
     public static IEnumerable<(Ruleset.Chain Chain, IReadOnlyList<Ruleset.Rule> Rules)> Read(NetworkNamespace netns)
     {
-        foreach (var (family, names, program) in new[] { ("ip", "ip_tables_names", "iptables-legacy-save"),
-            ("ip6", "ip6_tables_names", "ip6tables-legacy-save") })
+        foreach (var (family, names, program) in new[] { ("ip", "ip_tables_names", Tool.IptablesLegacySave),
+            ("ip6", "ip6_tables_names", Tool.Ip6tablesLegacySave) })
         {
             if (Save(netns, names, program) is not { } saved)
                 continue;
@@ -72,7 +71,7 @@ internal static class LegacyTables
             chain => (chain, (IReadOnlyList<Ruleset.Rule>)[.. rules.Where(rule => rule.Table == chain.Table && rule.Chain == chain.Name)]));
     }
 
-    private static string? Save(NetworkNamespace netns, string names, string program)
+    private static string? Save(NetworkNamespace netns, string names, Tool program)
     {
         try
         {
@@ -81,16 +80,10 @@ internal static class LegacyTables
                 // The program would be started in vain, and where the module is not loaded it would load it.
                 if (File.ReadAllText($"/proc/thread-self/net/{names}").Length == 0)
                     return null;
-                using var process = Process.Start(
-                    new ProcessStartInfo(program) { RedirectStandardOutput = true, RedirectStandardError = true })!;
-                var error = process.StandardError.ReadToEndAsync();
-                var saved = process.StandardOutput.ReadToEnd();
-                process.WaitForExit();
-                error.Wait();
-                return process.ExitCode == 0 ? saved : null;
+                return Launcher.Run(program, []) is { ExitCode: 0 } result ? result.Output : null;
             });
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException or System.ComponentModel.Win32Exception)
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             return null;
         }

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json;
 using OverlayNet.Kernel;
@@ -88,7 +87,7 @@ internal sealed class Ruleset
                 return ruleset;
             });
         }
-        catch (Exception e) when (e is System.ComponentModel.Win32Exception or JsonException or KeyNotFoundException)
+        catch (Exception e) when (e is (IOException and not KernelException) or JsonException or KeyNotFoundException)
         {
             return null;
         }
@@ -122,16 +121,8 @@ internal sealed class Ruleset
         }
     }
 
-    private static string? List(params string[] arguments)
-    {
-        using var process = Process.Start(
-            new ProcessStartInfo("nft", arguments) { RedirectStandardOutput = true, RedirectStandardError = true })!;
-        var error = process.StandardError.ReadToEndAsync();
-        var listing = process.StandardOutput.ReadToEnd();
-        process.WaitForExit();
-        error.Wait();
-        return process.ExitCode == 0 ? listing : null;
-    }
+    private static string? List(params string[] arguments) =>
+        Launcher.Run(Tool.Nft, arguments) is { ExitCode: 0 } result ? result.Output : null;
 
     /// <summary>Base chains of a hook that a packet passes, in the order it passes them.</summary>
     public IEnumerable<Chain> Hooked(string hook, FilteredPacket packet) => _chains

@@ -42,6 +42,28 @@ public sealed class ReconcilerTests
     }
 
     [Fact]
+    public async Task The_watchdog_counts_the_time_in_an_application_and_not_the_time_between_two()
+    {
+        await using var loop = new LoopFixture();
+        using var hanging = new SemaphoreSlim(0);
+        loop.Start();
+        await loop.Reconciler.ApplyThroughAsync(7).WaitAsync(LoopFixture.Patience);
+        loop.Plane.Applying = revision => hanging.Wait(revision > 7 ? LoopFixture.Patience : TimeSpan.Zero);
+
+        loop.Time.Advance(TimeSpan.FromMinutes(5));
+        await Eventually.True(() => loop.Reconciler.BusyFor == TimeSpan.Zero);
+
+        var revision = await loop.Change(Nothing);
+        await Eventually.True(() => loop.Plane.Calls[^1].Revision == revision);
+        loop.Time.Advance(TimeSpan.FromMinutes(2));
+        Assert.Equal(TimeSpan.FromMinutes(2), loop.Reconciler.BusyFor);
+
+        loop.Plane.Applying = _ => { };
+        hanging.Release();
+        await Eventually.True(() => loop.Reconciler.BusyFor == TimeSpan.Zero);
+    }
+
+    [Fact]
     public async Task Nothing_is_applied_while_nothing_is_known()
     {
         await using var loop = new LoopFixture(known: false);

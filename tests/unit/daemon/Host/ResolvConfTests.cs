@@ -10,6 +10,20 @@ public sealed class ResolvConfTests : IDisposable
 
     private string File => Path.Combine(Own, "resolv.conf");
 
+    [Theory]
+    [InlineData("# written by overlaynetd\n", 0b110_100_100)]
+    [InlineData("nameserver 192.0.2.53\n", 0b110_000_000)]
+    public void Only_our_own_private_files_are_made_readable(string content, int mode)
+    {
+        Write(content);
+        System.IO.File.SetUnixFileMode(File, (UnixFileMode)0b110_000_000);
+        Directory.CreateDirectory(_directory.File("without-a-file"));
+
+        ResolvConf.RepairModes(_directory.Path);
+
+        Assert.Equal((UnixFileMode)mode, System.IO.File.GetUnixFileMode(File));
+    }
+
     [Fact]
     public void Removing_takes_the_file_and_the_directory_it_leaves_empty()
     {

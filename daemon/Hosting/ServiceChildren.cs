@@ -1,0 +1,24 @@
+using OverlayNet.Daemon.Configuration;
+using OverlayNet.Kernel;
+
+namespace OverlayNet.Daemon.Hosting;
+
+/// <summary>
+/// The unit's ExecStopPost: stops what the daemon left in its service (etcd, wireguard-go) with SIGTERM, so that an etcd leader hands
+/// over. systemd itself would send them the daemon's signal, and SIGQUIT or SIGABRT makes a Go program crash.
+/// </summary>
+internal static class ServiceChildren
+{
+    private static readonly TimeSpan Grace = TimeSpan.FromSeconds(10);
+
+    /// <exception cref="ConfigurationException">Not run by systemd: the control group would be somebody's login session.</exception>
+    public static Task StopAsync()
+    {
+        // systemd sets it for ExecStop and ExecStopPost only (systemd.exec(5)).
+        if (Environment.GetEnvironmentVariable("SERVICE_RESULT") is null)
+            throw new ConfigurationException("stop-children is for the ExecStopPost line of the unit; run 'systemctl stop overlaynetd'");
+        var group = File.ReadAllText("/proc/self/cgroup");
+        return Task.WhenAll(RunningProcess.All("cgroup").Where(process => process.Content == group && process.Pid != Environment.ProcessId)
+            .Select(process => RunningProcess.StopAsync(process.Pid, Grace)));
+    }
+}

@@ -1,0 +1,84 @@
+using System.Text;
+
+namespace OverlayNet.Kernel;
+
+/// <summary>File operations whose result does not depend on the umask, and renames and deletions that survive a power loss.</summary>
+public static class FileOps
+{
+    /// <summary>0600.</summary>
+    public const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+
+    /// <summary>0644.</summary>
+    public const UnixFileMode Public = Private | UnixFileMode.GroupRead | UnixFileMode.OtherRead;
+
+    /// <summary>0700.</summary>
+    public const UnixFileMode PrivateDirectory = Private | UnixFileMode.UserExecute;
+
+    /// <summary>0755.</summary>
+    public const UnixFileMode PublicDirectory = Public | UnixFileMode.UserExecute | UnixFileMode.GroupExecute | UnixFileMode.OtherExecute;
+
+    /// <summary>Creates a directory with that mode, and missing parents with 0755. One that exists keeps its mode.</summary>
+    public static void CreateDirectory(string path, UnixFileMode mode)
+    {
+        path = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
+        if (Directory.Exists(path))
+            return;
+        CreateDirectory(Path.GetDirectoryName(path)!, PublicDirectory);
+        Directory.CreateDirectory(path, mode);
+        // Not SetUnixFileMode(mode): a setgid bit that it inherited stays.
+        File.SetUnixFileMode(path, File.GetUnixFileMode(path) | mode);
+        SyncDirectoryOf(path);
+    }
+
+    /// <summary>Creates an empty file with mode 0600 unless there is one, for another program or library to fill.</summary>
+    public static void EnsurePrivate(string path)
+    {
+        if (!File.Exists(path))
+            Open(path, FileMode.OpenOrCreate, Private).Dispose();
+    }
+
+    /// <summary>
+    /// Writes a small file in place, so that bind mounts of it see the change. Not atomic: state goes through <see cref="WholeFile"/>.
+    /// </summary>
+    public static void Write(string path, string text, UnixFileMode mode)
+    {
+        using var file = Open(path, FileMode.Create, mode);
+        File.SetUnixFileMode(file.SafeFileHandle, mode);
+        file.Write(Encoding.UTF8.GetBytes(text));
+    }
+
+    /// <summary>Renames a file or directory within its directory, over an existing file, and waits until that is on disk.</summary>
+    /// <exception cref="KernelException">What rename(2) or fsync(2) said.</exception>
+    public static void Rename(string from, string to)
+    {
+        if (Libc.Rename(from, to) != 0)
+            throw Libc.Failure($"rename {from} to {to}");
+        SyncDirectoryOf(to);
+    }
+
+    /// <summary>Deletes a file if it exists, and waits until that is on disk.</summary>
+    public static void Delete(string path)
+    {
+        if (!File.Exists(path))
+            return;
+        File.Delete(path);
+        SyncDirectoryOf(path);
+    }
+
+    private static FileStream Open(string path, FileMode how, UnixFileMode mode) =>
+        new(path, new FileStreamOptions { Mode = how, Access = FileAccess.Write, Share = FileShare.ReadWrite, UnixCreateMode = mode });
+
+    // A name belongs to the directory: fsync of the file does not store it (fsync(2)).
+    private static void SyncDirectoryOf(string path)
+    {
+        var directory = Path.GetDirectoryName(Path.GetFullPath(path))!;
+        var fd = Libc.Open(directory, Libc.O_RDONLY | Libc.O_CLOEXEC, 0);
+        if (fd < 0)
+            throw Libc.Failure($"open {directory}");
+        var failure = Libc.Sync(fd) == 0 ? null : Libc.Failure($"fsync {directory}");
+        Libc.Close(fd);
+        // EINVAL: this file system cannot sync directories.
+        if (failure is { Errno: not Libc.EINVAL })
+            throw failure;
+    }
+}
