@@ -1,3 +1,5 @@
+using System.Net;
+using OverlayNet.ClusterTests.Harness;
 using OverlayNet.ClusterTests.Vip;
 using OverlayNet.GuestTests.Framework;
 using OverlayNet.Vip.Balancers.Ipvs;
@@ -10,34 +12,32 @@ namespace OverlayNet.GuestTests.Vip;
 public sealed class IpvsConformanceTests() : BalancerConformance(new IpvsBalancer(TimeProvider.System))
 {
     /// <summary>
-    /// IPVS counts the time-out from when it forgets a client's last connection (two minutes after a proper end, ten seconds after
-    /// a reset), and looks only once a minute. So here connections are reset, and one family does the waiting for both.
+    /// If a client's template expires while IPVS still tracks one of its connections, the kernel renews it for 60 s (ip_vs_conn_expire).
+    /// Closed connections are tracked for a fixed 10 s or more, but the timeout of established ones can be set. So these stay open and
+    /// time out before the template does.
     /// </summary>
     public override void Affinity_binds_a_client_to_a_server_until_the_time_is_over_or_the_server_goes(bool v6)
     {
         var (client, servers) = Start(3, v6);
-        var service = Net.Service(servers, TcpPort()) with { AffinitySeconds = 2 };
+        var service = Net.Service(servers, TcpPort()) with { AffinitySeconds = 4 };
         Apply(service);
-        var bound = Ask();
-        for (var i = 0; i < 20; i++)
-            Assert.Equal(bound, Ask());
+        var bound = Assert.Single(VipTraffic.Spread(client.Namespace, Vip(v6), 80, 21)).Key;
         Apply(service with { RealServers = [.. servers.Where(server => server.Name != bound).Select(server => server.AsServer(8))] });
-        var other = Ask();
-        Assert.NotEqual(bound, other);
-        for (var i = 0; i < 20; i++)
-            Assert.Equal(other, Ask());
-        if (!v6)
-        {
-            Thread.Sleep(TimeSpan.FromSeconds(75));
-            Assert.NotEqual(other, Ask());
-        }
+        var open = Enumerable.Range(0, 21).Select(_ => Connect()).ToList();
+        var other = Assert.Single(servers, server => open.Exists(connection => connection.Server == server.Name));
+        Assert.NotEqual(bound, other.Name);
 
-        string Ask()
-        {
-            using var connection = VipTraffic.Connect(client.Namespace, Vip(v6), 80);
-            connection.Socket.LingerState = new System.Net.Sockets.LingerOption(true, 0);
-            return connection.Server;
-        }
+        // A connection takes the new timeout with its next packet.
+        Net.Network.Run("ipvsadm", "--set", "1", "0", "0");
+        open.ForEach(connection => connection.Socket.Send("ping"u8));
+        var destination = $" {new IPEndPoint(other.Address(v6), 80)}";
+        string Entries() => Net.Network.Run("ipvsadm", "-Lnc");
+        Wait.Until("the template has expired", () => !Entries().Contains(destination, StringComparison.Ordinal), TimeSpan.FromSeconds(90),
+            Entries);
+        Net.Network.Run("ipvsadm", "--set", "60", "0", "0");
+        Assert.NotEqual(other.Name, Connect().Server);
+
+        TestConnection Connect() => Own(VipTraffic.Connect(client.Namespace, Vip(v6), 80));
     }
 }
 
