@@ -8,29 +8,41 @@ namespace OverlayNet.ClusterTests.Health;
 [Collection(HealthClusterTests.Name)]
 public sealed class DetectionTests(HealthCluster health, ITestOutputHelper output)
 {
+    /// <summary>HealthSpecTests has the default settings, and HealthRuleTests the 10 to 16 s that follow from them.</summary>
     [Fact]
-    public void Default_checks_see_a_black_hole_after_three_failures_and_a_one_sided_loss_as_such()
+    public void Checks_see_a_black_hole_after_three_failures_and_a_one_sided_loss_as_such() =>
+        DetectBlackHoleAndOneSidedLoss(intervalSeconds: 2, "--health-interval", "2s");
+
+    [Fact]
+    [Trait("Category", "Soak")]
+    public void Default_checks_see_a_black_hole_after_three_failures_and_a_one_sided_loss_as_such() =>
+        DetectBlackHoleAndOneSidedLoss(intervalSeconds: 5);
+
+    private void DetectBlackHoleAndOneSidedLoss(int intervalSeconds, params string[] options)
     {
-        using var holed = health.Service("http:/");
-        using var sided = health.Service("http:/");
+        using var holed = health.Service("http:/", options);
+        using var sided = health.Service("http:/", options);
         var own = OwnAddresses();
 
         // Replies of two of three backends are lost on the way to their own nodes, and to nobody else.
         var lost = Stopwatch.GetTimestamp();
         foreach (var backend in sided.Backends.Take(2))
             CheckedService.LoseRepliesTo(backend, own[backend.Node.Index]);
-        var since = CheckedService.BlackHole(holed.Backends[1]);
+        var since = Stopwatch.GetTimestamp();
+        CheckedService.BlackHole(holed.Backends[1]);
 
         Wait.Until("both one-sided losses are told", () => sided.Backends.Take(2).All(backend =>
             ((string?)health.Apis[0].Backend(sided.Name, backend.Name)["held"])?.Contains("one-sided", StringComparison.Ordinal) == true),
             TimeSpan.FromSeconds(60));
         var alarm = Stopwatch.GetElapsedTime(lost);
         var took = holed.AwaitOut(holed.Backends[1], since, TimeSpan.FromSeconds(60));
-        Latency.Report(output, "unresponsive backend removed, default checks", took, 16);
-        Latency.Report(output, "one-sided loss reported, default checks", alarm, 16);
+        // Three intervals and the timeout of 1 s.
+        var limit = (3 * intervalSeconds) + 1;
+        Latency.Report(output, $"unresponsive backend removed, checks every {intervalSeconds} s", took, limit);
+        Latency.Report(output, $"one-sided loss reported, checks every {intervalSeconds} s", alarm, limit);
 
-        // Load cannot shorten it: three checks, five seconds apart, have to fail. HealthRuleTests has the upper limit, without a clock.
-        Assert.True(took >= TimeSpan.FromSeconds(10), $"out after {took.TotalSeconds:0.0} s");
+        // Load cannot shorten it: three checks, an interval apart, have to fail.
+        Assert.True(took >= TimeSpan.FromSeconds(2 * intervalSeconds), $"out after {took.TotalSeconds:0.0} s");
         // Those cut off from their own nodes serve everybody else: nothing is concentrated on the third.
         Assert.All(health.Apis[0].Backends(sided.Name), backend => Assert.Equal(1 / 3.0, (double)backend!["share"]!, 3));
         var answers = health.Clients[2].Ask($"http://{sided.Name}/", 90);
@@ -82,6 +94,7 @@ public sealed class DetectionTests(HealthCluster health, ITestOutputHelper outpu
             Wait.Until("others look after its " +
                 "endpoints", () => ((string?)health.Apis[0].Backend(service.Name, service.Backends[1].Name)["held"])?.Contains("silent",
                     StringComparison.Ordinal) == true);
+            // HealthDeskOptions.WithdrawAfter (4 s) has no setting.
             Wait.Until("longer than a dead host would take", () => Stopwatch.GetElapsedTime(frozenAt) > TimeSpan.FromSeconds(8),
                 TimeSpan.FromSeconds(15));
             Assert.Equal("healthy", health.Apis[0].State(service.Name, service.Backends[1].Name));
@@ -118,6 +131,7 @@ public sealed class DetectionTests(HealthCluster health, ITestOutputHelper outpu
     public void A_frozen_registry_removes_nobody()
     {
         using var service = health.Service("http:/", "--health-interval", "500ms");
+        // Twice HealthDeskOptions.WithdrawAfter, which has no setting.
         Freeze(TimeSpan.FromSeconds(8));
         Assert.All(service.Backends, backend => Assert.Equal("healthy", health.Apis[1].State(service.Name, backend.Name)));
     }

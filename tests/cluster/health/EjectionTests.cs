@@ -16,7 +16,9 @@ public sealed class EjectionTests(HealthCluster health, ITestOutputHelper output
 
     private void Eject(string balancer)
     {
-        using var service = health.Empty("http:/", "--balancer", balancer, "--health-option", "eject=10", "--health-option", "hold=2s");
+        // A hundred failures take longer than this test waits, so checks alone cannot remove the backend.
+        using var service = health.Empty("http:/", "--balancer", balancer, "--health-interval", "1s", "--health-option", "failures=100",
+            "--health-option", "eject=10", "--health-option", "hold=2s");
         for (var i = 0; i < 10; i++)
             service.Add($"{service.Name}-{Cluster.Number(i)}", health.Cluster.Nodes[i % 3]);
         foreach (var backend in service.Backends)
@@ -26,7 +28,7 @@ public sealed class EjectionTests(HealthCluster health, ITestOutputHelper output
         var since = CheckedService.BlackHole(bad);
         var took = service.AwaitOut(bad, since, TimeSpan.FromSeconds(30));
         Assert.Contains("ejected: clients have trouble", health.Manager.Cli("events", "--since", "1m").Output, StringComparison.Ordinal);
-        // A look of 3 s at clients and one check of 5 s; three failures alone take 10 s at least.
+        // A SYN is retransmitted after 1 s; then up to two scans of the clients, 3 s apart, and one check with its timeout.
         Latency.Report(output, $"outlier ejected, balancer {balancer}", took, 9);
     }
 }

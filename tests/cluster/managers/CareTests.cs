@@ -10,7 +10,8 @@ public sealed class CareTests
     [Fact]
     public async Task Two_managers_give_nothing_away_twice_a_full_store_is_mended_and_a_dead_member_removed_as_far_as_it_is_safe()
     {
-        using var world = new ManagersCluster(workers: 0, settings: "manager:\n  deadAfter: 12\n  storeQuota: 16777216\n");
+        // Both settings are the smallest that the daemon accepts.
+        using var world = new ManagersCluster(workers: 0, settings: "manager:\n  deadAfter: 10\n  storeQuota: 16777216\n");
         var nodes = world.Nodes;
         ManagersCluster.UntilVoters(nodes[0], 3);
         using var one = new NodeApi(nodes[0]);
@@ -24,7 +25,7 @@ public sealed class CareTests
         ManagersCluster.UntilVoters(nodes[0], 2);
         ManagersCluster.KillManager(nodes[1]);
         Wait.Until("writes are refused", () => !(bool)ManagersCluster.Managers(nodes[0])["writable"]!);
-        await Task.Delay(TimeSpan.FromSeconds(15));
+        await Task.Delay(TimeSpan.FromSeconds(13));
         Assert.Equal(2, (int)ManagersCluster.Managers(nodes[0])["voters"]!);
         nodes[1].Start();
         ManagersCluster.UntilVoters(nodes[0], 2);

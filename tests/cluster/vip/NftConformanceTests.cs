@@ -88,7 +88,9 @@ public sealed class NftConformanceTests() : BalancerConformance(new NftBalancer(
         Assert.All(live, connection => Assert.True(connection.IsAlive()));
         clock.Now += TimeSpan.FromSeconds(2);
         Assert.Null(balancer.Apply(Net.Config(less)).NextDue);
-        Assert.All(live, connection => Assert.Equal(connection.Server == servers[0].Name, connection.IsAlive()));
+        // All at once: a connection that gets no answer takes its whole receive timeout.
+        Assert.Equal(live.Select(connection => connection.Server == servers[0].Name),
+            live.AsParallel().AsOrdered().WithDegreeOfParallelism(live.Length).Select(connection => connection.IsAlive()).ToList());
     }
 
     [Fact]

@@ -36,7 +36,9 @@ public sealed class PublishedCluster : IDisposable
             manager.Cli("network", "create", "--subnet", "10.62.0.0/24", "--subnet6", "fd00:62::/64", "other");
             foreach (var (name, port, nodes) in new[] { ("near", Near, new[] { 1 }), ("far", Far, [2]), ("both", Both, [1, 2]) })
             {
-                manager.Cli("service", "create", "--network", Network, "--port", $"{port}:80", "--port", $"{port}:53/udp", name);
+                // UDP flows of earlier tests keep a drain waiting until its deadline.
+                manager.Cli("service", "create", "--network", Network, "--port", $"{port}:80", "--port", $"{port}:53/udp", "--drain", "1",
+                    name);
                 foreach (var node in nodes)
                     Serve(Cluster.AddBackend($"{name}{node + 1}", Cluster.Nodes[node], Network, name));
             }

@@ -82,9 +82,10 @@ public sealed class DockerRestartTests(DockerCluster cluster, ITestOutputHelper 
             return;
         cluster.CreateNetwork("round-net");
         cluster.Manager.Cli("service", "create", "--network", "round-net", "--port", "80", "round");
+        // As PID 1, sleep ignores SIGTERM, and dockerd would wait 10 s for it.
         foreach (var (host, name) in new[] { (cluster.Hosts[0], "far"), (cluster.Hosts[1], "round-1"), (cluster.Hosts[1], "round-2") })
             host.Run("run", "-d", "--restart", "always", "--name", name, "--network", "round-net", "--label", "overlaynet.service=round",
-                Images.Busybox, "sleep", "1d");
+                "--stop-timeout", "1", Images.Busybox, "sleep", "1d");
         Ledger.Balances(cluster, "round-net");
     }
 
@@ -109,6 +110,7 @@ public sealed class DockerRestartTests(DockerCluster cluster, ITestOutputHelper 
     {
         Action endDocker = killDocker ? host.Kill : host.Stop;
         Action endOurs = killOurs ? host.Node.Kill : host.Node.Stop;
+        // Stopped after its driver, dockerd takes its whole shutdown timeout (15 s). A shorter one would cut off clean stops under load.
         foreach (var end in dockerFirst ? [endDocker, endOurs] : new[] { endOurs, endDocker })
             end();
         // dockerd waits for its driver for some seconds when it starts first.

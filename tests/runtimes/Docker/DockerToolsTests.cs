@@ -58,7 +58,7 @@ public sealed class DockerToolsTests(DockerCluster cluster) : IClassFixture<Dock
         one.Run("network", "create", "-d", "overlaynet-swarm:latest", "--attachable", "--subnet", "10.63.0.0/24", "-o",
             "overlaynet.network=swarm-made", "swarm-made");
         one.Run("service", "create", "-d", "--name", "tasks-of-swarm", "--network", "swarm-made", "--replicas", "2", "--endpoint-mode",
-            "dnsrr", "--no-resolve-image", Images.Busybox, "sleep", "1d");
+            "dnsrr", "--stop-grace-period", "1s", "--no-resolve-image", Images.Busybox, "sleep", "1d");
         Wait.Until("two tasks on the network", () => cluster.Endpoints("swarm-made").Count(endpoint => endpoint.State == "healthy") == 2,
             TimeSpan.FromSeconds(90), () => one.Run("service", "ps", "--no-trunc", "tasks-of-swarm").Output);
         var tasks = cluster.Endpoints("swarm-made").ToList();
