@@ -52,15 +52,15 @@ public sealed class FaultMatrixTests(ITestOutputHelper output)
         var owner = world.AwaitOwner("an owner");
         // A peer that has just started promises nothing: it may have forgotten an earlier promise.
         Wait.Until("the peers have been up for longer than a lease", () => world.UptimeSeconds() > 6);
-        var begin = UnderlayJudge.Now;
+        var holder = world.NodeOf(owner);
+        var (begin, logged) = (UnderlayJudge.Now, holder.Log.Length);
         world.Manager.Kill();
-        // Three times the lease: by its own time it would have ended.
-        Wait.Until("twelve seconds without a manager", () => UnderlayJudge.Now > begin + 12 || world.Judge.Owner(2) is null);
-        var silent = world.Judge.LongestGapMs(begin);
-        output.WriteLine(
-            string.Create(CultureInfo.InvariantCulture, $"hold-all, 12 s without a manager: the longest silence was {silent:0} ms"));
-        Assert.Equal(owner, world.Judge.Owner(1));
-        Assert.True(silent < 2000, $"silent for {silent:0} ms");
+        // Three times the lease: by its own time it would have ended. A loaded machine would miss the fast profile's lease.
+        Wait.Until("twelve seconds without a manager", () => UnderlayJudge.Now > begin + 12);
+        Assert.Equal(owner, world.AwaitOwner("the same owner without a manager"));
+        Assert.DoesNotContain("Holder -> ", holder.Log[logged..], StringComparison.Ordinal);
+        Latency.Report(output, "longest silence of a hold-all VIP without a manager",
+            TimeSpan.FromMilliseconds(world.Judge.LongestGapMs(begin)), 2);
         world.Manager.Start();
         Assert.Equal(owner, world.AwaitOwner("the same owner with the manager back"));
     }

@@ -92,34 +92,32 @@ public sealed class KilledProcessTests(HealthCluster health, ITestOutputHelper o
     {
         using var service = health.Service("http:/");
         var times = new List<double>();
-        var misses = new List<string>();
         for (var round = 0; round < 50; round++)
         {
             var backend = service.Add($"{service.Name}-r{Cluster.Number(round)}", health.Cluster.Nodes[round % 3]);
             service.AwaitState(backend.Name, "healthy");
             service.AwaitWatched(backend.Name);
-            using var late = new Lateness();
             var since = Stopwatch.GetTimestamp();
             backend.KillServer();
-            var took = service.AwaitOut(backend, since, TimeSpan.FromSeconds(30));
-            times.Add(took.TotalMilliseconds);
-            if (took > TimeSpan.FromSeconds(2))
-                misses.Add($"round {round} on {backend.Node.Name}: {took.TotalMilliseconds:0} ms, machine late " +
-                    $"by {late.Worst.TotalMilliseconds:0} ms");
+            times.Add(AwaitOutByItsEnd(service, backend, since).TotalMilliseconds);
             service.Remove(backend);
         }
         var first = times[0];
         times.Sort();
         output.WriteLine($"{times.Count} rounds: first {first:0} ms, median {times[times.Count / 2]:0} ms, " +
             $"p90 {times[times.Count * 9 / 10]:0} ms, slowest {times[^1]:0} ms; above 100 ms: {times.Count(time => time > 100)}");
-        Assert.Empty(misses);
+        Latency.Report(output, "killed server removed, slowest of 50", TimeSpan.FromMilliseconds(times[^1]), 2);
     }
 
+    private void AssertOutByItsEnd(CheckedService service, Container backend, long since, string what) =>
+        Latency.Report(output, what, AwaitOutByItsEnd(service, backend, since), 2);
+
     /// <summary>The end of the process took the backend out, not failed checks.</summary>
-    private void AssertOutByItsEnd(CheckedService service, Container backend, long since, string what)
+    private TimeSpan AwaitOutByItsEnd(CheckedService service, Container backend, long since)
     {
-        Latency.Report(output, what, service.AwaitOut(backend, since, TimeSpan.FromSeconds(30)), 2);
+        var took = service.AwaitOut(backend, since, TimeSpan.FromSeconds(30));
         Assert.Contains("its process has ended", health.Manager.Cli("service", "backends", service.Name).Output, StringComparison.Ordinal);
+        return took;
     }
 
     private static string Number(string text, string before) =>

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Globalization;
 using System.Net.Sockets;
 using System.Text.Json.Nodes;
@@ -68,44 +67,4 @@ internal sealed class NodeApi : IDisposable
         response.Headers.TryGetValues("X-OverlayNet-Revision", out var values)
             ? long.Parse(values.First(), CultureInfo.InvariantCulture)
             : 0;
-}
-
-/// <summary>
-/// How late this machine is at present: what a thread that sleeps for a moment wakes up too late by. Limits of the failure table are
-/// for a machine that has time; on one that has none, they are that much longer, and the figures are printed in any case.
-/// </summary>
-internal sealed class Lateness : IDisposable
-{
-    private static readonly TimeSpan Nap = TimeSpan.FromMilliseconds(5);
-    private readonly Thread _thread;
-    private volatile bool _stop;
-    private long _worstTicks;
-
-    public Lateness()
-    {
-        _thread = new Thread(() =>
-        {
-            while (!_stop)
-            {
-                var before = Stopwatch.GetTimestamp();
-                Thread.Sleep(Nap);
-                var late = Stopwatch.GetElapsedTime(before) - Nap;
-                if (late.Ticks > Volatile.Read(ref _worstTicks))
-                    Volatile.Write(ref _worstTicks, late.Ticks);
-            }
-        })
-        { IsBackground = true };
-        _thread.Start();
-    }
-
-    public TimeSpan Worst => TimeSpan.FromTicks(Volatile.Read(ref _worstTicks));
-
-    /// <summary>A change passes through half a dozen processes and threads, each of which may be that late.</summary>
-    public TimeSpan Allow(TimeSpan limit) => Worst < TimeSpan.FromMilliseconds(10) ? limit : limit + (Worst * 8);
-
-    public void Dispose()
-    {
-        _stop = true;
-        _thread.Join();
-    }
 }

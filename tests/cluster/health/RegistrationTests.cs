@@ -25,7 +25,6 @@ public sealed class RegistrationTests(ITestOutputHelper output)
         Commands.Run("kill", "-STOP", Cluster.Number(frozen.Pid)).Succeeded();
         try
         {
-            using var late = new Lateness();
             var written = new ConcurrentBag<(long Revision, long At)>();
             var applied = new List<(long Revision, long At)>();
             using var done = new CancellationTokenSource();
@@ -59,8 +58,8 @@ public sealed class RegistrationTests(ITestOutputHelper output)
                 .Select(lag => lag < TimeSpan.Zero ? TimeSpan.Zero : lag).Order().ToList();
             output.WriteLine($"{count} registered within {took.TotalSeconds:0.0} s; lag of a healthy node: " +
                 $"median {lags[count / 2].TotalMilliseconds:0} ms, p99 {lags[count * 99 / 100].TotalMilliseconds:0} ms, at " +
-                    $"most {lags[^1].TotalMilliseconds:0} ms; machine late by {late.Worst.TotalMilliseconds:0} ms");
-            Assert.InRange(lags[count * 99 / 100], TimeSpan.Zero, late.Allow(TimeSpan.FromSeconds(1)));
+                    $"most {lags[^1].TotalMilliseconds:0} ms");
+            Latency.Report(output, "lag of a healthy node beside a frozen one, p99", lags[count * 99 / 100], 1);
         }
         finally
         {

@@ -162,7 +162,8 @@ public sealed class TrafficTests(HealthCluster health, ITestOutputHelper output)
     [Fact]
     public async Task A_drain_ends_with_the_last_flow_or_at_its_deadline()
     {
-        using var service = health.Empty("http:/", "--health-interval", "200ms", "--drain", "20");
+        // The deadline is far beyond the minute that a command may take, so only the end of the flow can end the drain.
+        using var service = health.Empty("http:/", "--health-interval", "200ms", "--drain", "3600");
         var (stays, goes) = (service.Add($"{service.Name}-1", health.Cluster.Nodes[0]),
             service.Add($"{service.Name}-2", health.Cluster.Nodes[1]));
         service.AwaitState(goes.Name, "healthy");
@@ -179,7 +180,7 @@ public sealed class TrafficTests(HealthCluster health, ITestOutputHelper output)
         await Task.Delay(1500);
         Assert.False(drain.IsCompleted, "a flow is left");
         holder.Dispose();
-        await drain.WaitAsync(TimeSpan.FromSeconds(19));
+        await drain;
         Assert.Equal(20, health.Clients[2].Ask($"http://{service.Name}/", 20)
             .Count(answer => answer.StartsWith(stays.Name, StringComparison.Ordinal)));
     }

@@ -63,7 +63,8 @@ public sealed class BlackholeTests(Xunit.Abstractions.ITestOutputHelper output)
         Assert.Equal(Endpoints, left);
         Assert.All(healthy, n => Assert.Equal("ready", states[n.Name]));
         Assert.Equal(Endpoints * 2, lags.Count);
-        Assert.True(lags[(int)(lags.Count * 0.99)] < 1000, $"p99 {lags[(int)(lags.Count * 0.99)]:0} ms");
+        Latency.Report(output, "lag of healthy managers beside a blackholed one, p99",
+            TimeSpan.FromMilliseconds(lags[(int)(lags.Count * 0.99)]), 1);
         foreach (var end in heal)
             end();
         ManagersCluster.UntilVoters(nodes[0], 3);

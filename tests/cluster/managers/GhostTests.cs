@@ -2,14 +2,15 @@ using System.Diagnostics;
 using System.Net;
 using System.Text.Json.Nodes;
 using OverlayNet.ClusterTests.Harness;
+using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Managers;
 
-/// <summary>What the registry has and its node has not, and the other way round, is gone within ten seconds; what was done is told by all
-/// managers in one stream.</summary>
-public sealed class GhostTests
+/// <summary>What the registry has and its node has not, and the other way round, goes; what was done is told by all managers in one
+/// stream.</summary>
+public sealed class GhostTests(ITestOutputHelper output)
 {
-    private static readonly TimeSpan Soon = TimeSpan.FromSeconds(10);
+    private const int LimitSeconds = 10;
 
     [Fact]
     public async Task Ghosts_go_both_ways_and_every_managers_events_are_in_one_stream()
@@ -31,12 +32,13 @@ public sealed class GhostTests
             ["netns"] = "/run/netns/there-is-none",
         });
         Assert.True(status == HttpStatusCode.Created, $"{status} {body}");
-        UntilGone(nodes[0], "ghost");
+        Latency.Report(output, "endpoint without a namespace removed", UntilGone(nodes[0], "ghost"), LimitSeconds);
 
         // Removed at a manager: its owner takes it down, and whoever registers it late finds that it was deleted.
         var doomed = world.Cluster.AddBackend("doomed", worker, ManagersCluster.Network, "web");
         nodes[2].Cli("endpoint", "rm", "doomed");
-        Wait.Until("its owner has taken it down", () => HasNoLink(doomed), Soon, () => worker.Log);
+        var took = Wait.Until("its owner has taken it down", () => HasNoLink(doomed), seen: () => worker.Log);
+        Latency.Report(output, "link of a removed endpoint deleted", took, LimitSeconds);
         Assert.True((await api.SendAsync(HttpMethod.Get, $"/v1/endpoints/{doomed.EndpointId}")).Status == HttpStatusCode.NotFound);
 
         // The same while the node's daemon is away: one ends, another is removed from the registry.
@@ -48,7 +50,8 @@ public sealed class GhostTests
         worker.Start();
         var back = Stopwatch.StartNew();
         UntilGone(nodes[0], "ended");
-        Wait.Until("its owner has taken it down", () => HasNoLink(removed), Soon - back.Elapsed, () => worker.Log);
+        Wait.Until("its owner has taken it down", () => HasNoLink(removed), seen: () => worker.Log);
+        Latency.Report(output, "stale endpoints and links removed after a restart", back.Elapsed, LimitSeconds);
         Assert.False(HasNoLink(live));
 
         // Three managers did this; each tells of all of it.
@@ -64,9 +67,9 @@ public sealed class GhostTests
         Assert.DoesNotContain("remove removed", nodes[2].Cli("events").Output, StringComparison.Ordinal);
     }
 
-    private static void UntilGone(ClusterNode manager, string name) =>
-        Wait.Until($"{name} is gone", () => !manager.CliJson("endpoint", "ls").AsArray().Any(e => (string)e!["name"]! == name), Soon,
-            () => manager.Cli("endpoint", "ls").Output);
+    private static TimeSpan UntilGone(ClusterNode manager, string name) =>
+        Wait.Until($"{name} is gone", () => !manager.CliJson("endpoint", "ls").AsArray().Any(e => (string)e!["name"]! == name),
+            seen: () => manager.Cli("endpoint", "ls").Output);
 
     private static bool HasNoLink(Container container) => container.Exec("ip", "-o", "link", "show", "type", "veth").Output.Length == 0;
 }

@@ -439,15 +439,15 @@ public abstract class BalancerConformance : IDisposable
     private long LiveFlows(VipService service, VipContainer server) =>
         _balancer.ReadStatistics(_net.Config(service)).Where(entry => entry.EndpointId == $"e-{server.Name}").Sum(entry => entry.LiveFlows);
 
+    /// <summary>The first SYN is refused, not a retransmission a second later.</summary>
     private void AssertRefused(VipContainer client, bool v6, int port)
     {
-        // At once: not after a second, when a lost first packet is sent again. A busy machine may be that slow now and then by itself.
-        Assert.Contains(Enumerable.Range(0, 5), _ =>
-        {
-            var clock = System.Diagnostics.Stopwatch.StartNew();
-            var error = Assert.Throws<SocketException>(() => VipTraffic.Connect(client.Namespace, Vip(v6), port).Dispose());
-            Assert.Equal(SocketError.ConnectionRefused, error.SocketErrorCode);
-            return clock.ElapsedMilliseconds < 900;
-        });
+        var before = SynRetransmits();
+        var error = Assert.Throws<SocketException>(() => VipTraffic.Connect(client.Namespace, Vip(v6), port).Dispose());
+        Assert.Equal(SocketError.ConnectionRefused, error.SocketErrorCode);
+        Assert.Equal(before, SynRetransmits());
+
+        string SynRetransmits() =>
+            Assert.Single(client.Namespace.Run("nstat", "-asz", "TcpExtTCPSynRetrans").Split('\n'), line => line.StartsWith('T'));
     }
 }
