@@ -12,14 +12,18 @@ namespace OverlayNet.UnitTests.Promises;
 
 /// <summary>A state file that is damaged, or of a later format, is never taken for one that is not there; and what is written carries its
 /// format.</summary>
-public sealed class DamagedStateTests : IDisposable
+public abstract class DamagedStateTests(string release) : IDisposable
 {
-    private readonly ReleasedData _data = new();
+    private readonly ReleasedData _data = new(release);
 
     /// <summary>Torn, empty, nothing, another program's, and what a later release may write.</summary>
     public static TheoryData<string> Damages => ["{\"entries\":", "", "null", "[7]", """{"format":2}"""];
 
-    public void Dispose() => _data.Dispose();
+    public void Dispose()
+    {
+        _data.Dispose();
+        GC.SuppressFinalize(this);
+    }
 
     [Theory]
     [MemberData(nameof(Damages))]
@@ -129,3 +133,7 @@ public sealed class DamagedStateTests : IDisposable
 
     private string Aside(string state) => Assert.Single(StateFile.KeptAside(_data.File(state)));
 }
+
+public sealed class Damaged6af670dStateTests() : DamagedStateTests(Releases.Of6af670d);
+
+public sealed class DamagedA08996eStateTests() : DamagedStateTests(Releases.OfA08996e);

@@ -37,10 +37,11 @@ public sealed class DowngradeTests
         Assert.Equal((capability.Name, capability.Remedy), (found.Capability, found.Remedy));
     }
 
-    [Fact]
-    public void Everything_new_that_is_stored_is_in_the_list()
+    [Theory]
+    [MemberData(nameof(Releases.Each), MemberType = typeof(Releases))]
+    public void Everything_new_that_is_stored_is_in_the_list(string release)
     {
-        var (released, today) = (Released("programs.txt"), new PromiseList());
+        var (released, today) = (Releases.List(release, "programs.txt"), new PromiseList());
         MessagePromises.List(today);
         var fresh = today.Subjects.Where(subject => Stored.Contains(subject.Split('.')[0]) && subject.Contains('.'))
             .SelectMany(subject => released.Words(subject) is not { } known
@@ -52,7 +53,4 @@ public sealed class DowngradeTests
 
         Assert.True(missing.Count == 0, $"{string.Join('\n', missing)}\n\n{WhatToDo}");
     }
-
-    private static PromiseList Released(string file) =>
-        PromiseList.Read(File.ReadLines(Path.Combine(FilePromises.Root, "tests/unit/promises/released", file)));
 }

@@ -1,23 +1,21 @@
 using System.Formats.Tar;
 using System.IO.Compression;
-using System.Text.Json;
 using System.Text.Json.Nodes;
-using OverlayNet.Contracts;
-using OverlayNet.Daemon.Registry;
-using OverlayNet.Daemon.Registry.Store;
-using OverlayNet.Daemon.Security;
-using OverlayNet.UnitTests.Daemon;
 
 namespace OverlayNet.UnitTests.Promises;
 
 /// <summary>
-/// What the released daemons stored (<c>released/data.tar.gz</c>), unpacked for one test, and every object that they showed of it. The
+/// What a release's daemons stored (its <c>data.tar.gz</c>), unpacked for one test, and every object that they showed of it. The
 /// keys in it are of a cluster that never existed.
 /// </summary>
 internal sealed class ReleasedData : IDisposable
 {
-    /// <summary>When it was stored: before anything in it ends.</summary>
-    public static readonly DateTimeOffset StoredAt = new(2026, 12, 18, 3, 0, 0, TimeSpan.Zero);
+    public static readonly string[] KindsWithId = ["node", "network", "service", "endpoint", "vip"];
+
+    /// <summary>The kinds that a node's snapshot does not have.</summary>
+    public static readonly string[] ManagersOnly = ["token", "ca"];
+
+    private static readonly string[] ConsulFields = ["Address", "Port", "Tags", "Meta"];
 
     // What follows from a running daemon and from checks, not from what is stored.
     private static readonly Dictionary<string, string[]> Running = new()
@@ -27,54 +25,57 @@ internal sealed class ReleasedData : IDisposable
         ["ca"] = ["waitsFor", "phase"],
     };
 
-    private readonly TempDirectory _directory = new();
+    private readonly string _directory = Directory.CreateTempSubdirectory("overlaynet-test-released-").FullName;
 
-    public ReleasedData()
+    public ReleasedData(string release)
     {
-        using var packed = new GZipStream(
-            System.IO.File.OpenRead(Path.Combine(FilePromises.Root, "tests/unit/promises/released/data.tar.gz")),
-            CompressionMode.Decompress);
-        TarFile.ExtractToDirectory(packed, _directory.Path, overwriteFiles: false);
+        using var packed = new GZipStream(System.IO.File.OpenRead(Releases.File(release, "data.tar.gz")), CompressionMode.Decompress);
+        TarFile.ExtractToDirectory(packed, _directory, overwriteFiles: false);
         Expected = JsonNode.Parse(System.IO.File.ReadAllBytes(File("expected.json")))!.AsObject();
+        StoredAt = (DateTimeOffset)JsonNode.Parse(System.IO.File.ReadLines(File("manager/events.ndjson")).Last())!["time"]!;
     }
 
-    /// <summary>By the state it belongs to (<c>manager</c>, <c>etcd</c>), kind and id.</summary>
+    /// <summary>By the state it belongs to (<c>manager</c>, <c>etcd</c>, since a08996e <c>sqlite</c>), kind and id.</summary>
     public JsonObject Expected { get; }
 
-    public string File(string name) => _directory.File(name);
+    /// <summary>The time of the manager's last event: nothing stored has expired by then.</summary>
+    public DateTimeOffset StoredAt { get; }
 
-    public void Dispose() => _directory.Dispose();
+    public string File(string name) => Path.Combine(_directory, name);
 
-    /// <summary>All objects of a registry, as the API shows them.</summary>
-    public static async Task<JsonObject> ObjectsOf(IRegistryStore store)
+    public void Dispose() => Directory.Delete(_directory, recursive: true);
+
+    /// <summary>The key of <see cref="Expected"/> for the backup of an engine; 6af670d's SQLite backup equals its manager.</summary>
+    public string StateOfBackup(string engine) => Expected.ContainsKey(engine) ? engine : "manager";
+
+    /// <summary>Changes a text that occurs exactly once in a stored file.</summary>
+    public void Replace(string name, string text, string replacement)
     {
-        var time = new ManualTime(StoredAt);
-        await using var registry = await ClusterRegistry.StartAsync(store, new ClusterRegistryOptions { Time = time });
-        var secrets = new ClusterSecrets(store, time);
-        var found = ObjectsOf(registry.Current);
-        found["token"] = ById(JsonSerializer.SerializeToNode(await secrets.ListTokensAsync(), OverlayNetJson.Default.ListTokenInfo)!);
-        found["ca"] = new JsonObject
-        {
-            ["ca"] = JsonSerializer.SerializeToNode(await secrets.ReportAsync([], default), OverlayNetJson.Default.AuthorityReport)
-        };
-        return found;
+        var parts = System.IO.File.ReadAllText(File(name)).Split(text);
+        Assert.Equal(2, parts.Length);
+        System.IO.File.WriteAllText(File(name), string.Join(replacement, parts));
     }
 
-    /// <summary>Those that every node knows.</summary>
-    public static JsonObject ObjectsOf(Snapshot snapshot)
-    {
-        var whole = JsonSerializer.SerializeToNode(snapshot.ToContract(), OverlayNetJson.Default.RegistrySnapshot)!;
-        return new JsonObject(((string[])["node", "network", "service", "endpoint", "vip"]).Select(
-            kind => KeyValuePair.Create(kind, (JsonNode?)ById(whole[$"{kind}s"]!))));
-    }
+    /// <summary>A list of objects, keyed by one of their fields.</summary>
+    public static JsonObject By(string field, JsonNode list) =>
+        new(list.AsArray().Select(one => KeyValuePair.Create((string)one![field]!, (JsonNode?)one.DeepClone())));
+
+    /// <summary>The instances of the services that were registered through Consul's API, keyed by <c>service/id</c>.</summary>
+    /// <param name="catalog">Gives the answer of <c>/v1/catalog/service/NAME</c>.</param>
+    public JsonObject ConsulInstances(Func<string, JsonNode> catalog) => new(
+        from service in (Expected["manager"]!["consul"]?.AsObject() ?? []).Select(entry => entry.Key.Split('/')[0]).Distinct()
+        from instance in catalog(service).AsArray()
+        select KeyValuePair.Create($"{service}/{instance["ServiceID"]}", (JsonNode?)new JsonObject(
+            ConsulFields.Select(field => KeyValuePair.Create(field, instance[$"Service{field}"]?.DeepClone())))));
 
     /// <summary>What is missing, differs or was never stored, a line each.</summary>
-    /// <param name="of">The state that <paramref name="found"/> comes from; kinds that it does not have are not asked for.</param>
-    public IEnumerable<string> Differences(string of, JsonObject found)
+    /// <param name="of">The state that <paramref name="found"/> comes from.</param>
+    /// <param name="without">Kinds that are not compared.</param>
+    public IEnumerable<string> Differences(string of, JsonObject found, params string[] without)
     {
-        foreach (var (kind, objects) in Expected[of]!.AsObject().Where(entry => found.ContainsKey(entry.Key)))
+        foreach (var (kind, objects) in Expected[of]!.AsObject().Where(entry => !without.Contains(entry.Key)))
         {
-            var there = found[kind]!.AsObject();
+            var there = found[kind]?.AsObject() ?? [];
             foreach (var (id, one) in objects!.AsObject())
             {
                 foreach (var difference in Differences(one, there[id], $"{kind} {id}", Running.GetValueOrDefault(kind, [])))
@@ -116,7 +117,4 @@ internal sealed class ReleasedData : IDisposable
             yield return $"{path}: {found?.ToJsonString() ?? "nothing"} instead of {expected?.ToJsonString() ?? "nothing"}";
         }
     }
-
-    private static JsonObject ById(JsonNode list) =>
-        new(list.AsArray().Select(one => KeyValuePair.Create((string)one!["id"]!, (JsonNode?)one.DeepClone())));
 }

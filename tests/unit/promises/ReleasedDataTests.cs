@@ -12,21 +12,31 @@ using OverlayNet.Vip.Fence;
 
 namespace OverlayNet.UnitTests.Promises;
 
-/// <summary>Everything that the released daemons stored opens whole: each file by what reads it, each object compared with what was shown
-/// of it then.</summary>
-public sealed class ReleasedDataTests : IDisposable
+/// <summary>Everything that a release's daemons stored opens whole: each file by what reads it, each object compared with what was shown
+/// of it then. Each release has a subclass.</summary>
+public abstract class ReleasedDataTests(string release) : IDisposable
 {
-    private readonly ReleasedData _data = new();
+    private protected ReleasedData Data { get; } = new(release);
 
-    public void Dispose() => _data.Dispose();
+    /// <summary>The floating addresses in the worker's journal.</summary>
+    protected abstract string[] JournalAddresses { get; }
+
+    /// <summary>The ids of the VIPs in the worker's journal that had no lease: those in plain VRRP mode.</summary>
+    protected virtual string[] WithoutLease => [];
+
+    public void Dispose()
+    {
+        Data.Dispose();
+        GC.SuppressFinalize(this);
+    }
 
     [Fact]
-    public async Task A_managers_database_has_every_object_and_stays_readable_for_the_released_daemon()
+    public async Task A_managersDatabase_has_every_object_and_stays_readable_for_the_released_daemon()
     {
         await using (var store = Open("manager/registry.db"))
-            Assert.Equal([], _data.Differences("manager", await ReleasedData.ObjectsOf(store)));
+            Assert.Equal([], Data.Differences("manager", await StoredObjects.Of(store, Data)));
 
-        using var connection = new SqliteConnection($"Data Source={_data.File("manager/registry.db")};Mode=ReadOnly;Pooling=False");
+        using var connection = new SqliteConnection($"Data Source={Data.File("manager/registry.db")};Mode=ReadOnly;Pooling=False");
         connection.Open();
         using var command = connection.CreateCommand();
         command.CommandText = "PRAGMA user_version";
@@ -34,47 +44,39 @@ public sealed class ReleasedDataTests : IDisposable
     }
 
     [Theory]
-    [InlineData("sqlite.backup", "manager")]
-    [InlineData("etcd.backup", "etcd")]
-    public async Task A_backup_restores_every_object(string file, string expected)
+    [InlineData("sqlite")]
+    [InlineData("etcd")]
+    public async Task A_backup_restores_every_object(string engine)
     {
-        var backup = BackupFile.Load(_data.File(file));
-        var options = new SqliteStoreOptions { Path = _data.File("restored.db"), Time = new ManualTime(ReleasedData.StoredAt) };
+        var backup = BackupFile.Load(Data.File($"{engine}.backup"));
+        var options = new SqliteStoreOptions { Path = Data.File("restored.db"), Time = new ManualTime(Data.StoredAt) };
         await using var store = await SqliteStore.CreateAsync(
             options, new StoreIdentity(backup.Header.ClusterId, backup.Header.Incarnation), backup.Content);
 
-        Assert.Equal([], _data.Differences(expected, await ReleasedData.ObjectsOf(store)));
+        Assert.Equal([], Data.Differences(Data.StateOfBackup(engine), await StoredObjects.Of(store, Data)));
+    }
+
+    [Fact]
+    public void A_backup_with_one_changed_character_is_refused()
+    {
+        Data.Replace("sqlite.backup", "\"alloc-vni\"", "\"alloc-vnj\"");
+
+        var refused = Assert.Throws<InvalidDataException>(() => BackupFile.Load(Data.File("sqlite.backup")));
+
+        Assert.Contains("digest", refused.Message, StringComparison.Ordinal);
     }
 
     [Theory]
     [InlineData("manager")]
     [InlineData("worker")]
-    public void A_nodes_copy_of_the_registry_has_every_object(string node) =>
-        Assert.Equal([], _data.Differences("manager", ReleasedData.ObjectsOf(new SnapshotFile(_data.File(node)).Load()!)));
-
-    [Fact]
-    public async Task One_letter_of_a_label_is_seen()
-    {
-        await using var store = Open("manager/registry.db");
-        var key = Keys.Node("03200c1f81f4");
-        var stored = Encoding.UTF8.GetString((await store.RangeAsync(key)).Items[0].Value.Span);
-        await store.CommitAsync(
-            new Transaction
-            {
-                Puts = [new Put(
-                    key, Encoding.UTF8.GetBytes(stored.Replace("\"zone\":\"z1\"", "\"zone\":\"z2\"", StringComparison.Ordinal)))]
-            });
-
-        Assert.Equal(["node 03200c1f81f4/labels/zone: \"z2\" instead of \"z1\""],
-            _data.Differences("manager", await ReleasedData.ObjectsOf(store)));
-    }
+    public void A_nodes_copy_of_the_registry_has_every_object(string node) => Assert.Equal([], SnapshotDifferences(node));
 
     [Theory]
     [InlineData("manager", "node1", NodeRole.Manager, "192.0.2.1")]
     [InlineData("worker", "node2", NodeRole.Worker, "192.0.2.2")]
     public void An_identity_is_the_nodes(string state, string name, NodeRole role, string address)
     {
-        using var identity = NodeIdentity.Load(_data.File(state))!;
+        using var identity = NodeIdentity.Load(Data.File(state))!;
 
         var member = identity.Membership;
         Assert.Equal((name, role, address, 7373, "dc1", "overlay.internal"),
@@ -87,11 +89,11 @@ public sealed class ReleasedDataTests : IDisposable
     [Fact]
     public void A_workers_journal_knows_what_is_in_the_kernel_and_which_epochs_were_seen()
     {
-        var journal = new VipJournal(_data.File("worker"));
+        var journal = new VipJournal(Data.File("worker"));
 
-        Assert.Equal(["192.0.2.100/24", "fe80::200:5eff:fe00:235/64", "2001:db8:2::100/64"],
-            journal.Entries.SelectMany(entry => entry.Addresses["eth0"]));
-        Assert.All(journal.Entries, entry => Assert.Equal(new LeaseVersion(1, 1), journal.Seen(entry.Set)));
+        Assert.Equal(JournalAddresses, journal.Entries.SelectMany(entry => entry.Addresses["eth0"]));
+        Assert.All(journal.Entries.Where(entry => !WithoutLease.Contains(entry.Set)),
+            entry => Assert.Equal(new LeaseVersion(1, 1), journal.Seen(entry.Set)));
     }
 
     [Theory]
@@ -99,8 +101,8 @@ public sealed class ReleasedDataTests : IDisposable
     [InlineData(EventLog.AuditFileName)]
     public void Events_are_kept_and_numbered_on(string file)
     {
-        var lines = File.ReadAllLines(_data.File($"manager/{file}")).Length;
-        using var log = EventLog.Open(_data.File("manager"), "node1", fileName: file);
+        var lines = File.ReadAllLines(Data.File($"manager/{file}")).Length;
+        using var log = EventLog.Open(Data.File("manager"), "node1", fileName: file);
 
         var next = log.Append("daemon", "start", "node1");
 
@@ -110,7 +112,7 @@ public sealed class ReleasedDataTests : IDisposable
     [Fact]
     public void A_configuration_is_taken_as_it_is()
     {
-        var file = _data.File("config.yaml");
+        var file = Data.File("config.yaml");
         File.WriteAllText(file, File.ReadAllText(file).Replace("@DIR@", "/srv", StringComparison.Ordinal));
 
         var options = ConfigurationLoader.Load(["--config", file], new Dictionary<string, string>());
@@ -120,6 +122,19 @@ public sealed class ReleasedDataTests : IDisposable
         Assert.Equal(["192.0.2.9:53", "192.0.2.10:5353"], options.Upstreams.Select(upstream => upstream.ToString()));
     }
 
+    protected List<string> SnapshotDifferences(string node) =>
+        [.. Data.Differences("manager", StoredObjects.Of(new SnapshotFile(Data.File(node)).Load()!, Data), ReleasedData.ManagersOnly)];
+
+    /// <summary>Replaces a text in one value of the manager's database, then compares all objects.</summary>
+    protected async Task<List<string>> DifferencesAfterChange(string key, string text, string replacement)
+    {
+        await using var store = Open("manager/registry.db");
+        var stored = Encoding.UTF8.GetString((await store.RangeAsync(key)).Items[0].Value.Span);
+        await store.CommitAsync(
+            new Transaction { Puts = [new Put(key, Encoding.UTF8.GetBytes(stored.Replace(text, replacement, StringComparison.Ordinal)))] });
+        return [.. Data.Differences("manager", await StoredObjects.Of(store, Data))];
+    }
+
     private SqliteStore Open(string name) =>
-        SqliteStore.Open(new SqliteStoreOptions { Path = _data.File(name), Time = new ManualTime(ReleasedData.StoredAt) });
+        SqliteStore.Open(new SqliteStoreOptions { Path = Data.File(name), Time = new ManualTime(Data.StoredAt) });
 }

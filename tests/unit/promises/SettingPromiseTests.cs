@@ -8,7 +8,7 @@ namespace OverlayNet.UnitTests.Promises;
 
 /// <summary>
 /// Every setting of the released daemon is taken from a file, the environment and a flag, means what it meant, and is at first what it was.
-/// What is new needs no line in <c>released/settings.txt</c>.
+/// What is new needs no line in a release's <c>settings.txt</c>.
 /// </summary>
 public sealed class SettingPromiseTests
 {
@@ -16,8 +16,8 @@ public sealed class SettingPromiseTests
 
     /// <summary>Lines of <c>key | initial value | text that is given | value that is read</c>.</summary>
     public static TheoryData<string> Released =>
-        [.. File.ReadLines(Path.Combine(FilePromises.Root, "tests/unit/promises/released/settings.txt"))
-            .Where(line => line.Length > 0 && line[0] != '#')];
+        [.. Releases.All.SelectMany(release => File.ReadLines(Releases.File(release, "settings.txt")))
+            .Where(line => line.Length > 0 && line[0] != '#').Distinct()];
 
     [Theory]
     [MemberData(nameof(Released))]
