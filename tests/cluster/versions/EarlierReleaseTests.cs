@@ -1,6 +1,7 @@
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.ClusterTests.Managers;
 using OverlayNet.ClusterTests.Tunnel;
+using OverlayNet.UnitTests.Promises;
 using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Versions;
@@ -10,15 +11,16 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
 {
     private const int Rounds = 3;
 
-    /// <summary>The commit: OVERLAYNET_PREVIOUS, else the last release.</summary>
-    private static string Commit =>
-        Environment.GetEnvironmentVariable("OVERLAYNET_PREVIOUS") is { Length: > 0 } commit ? commit : "6af670d";
+    /// <summary>OVERLAYNET_PREVIOUS, else every release.</summary>
+    public static TheoryData<string> Commits =>
+        Environment.GetEnvironmentVariable("OVERLAYNET_PREVIOUS") is { Length: > 0 } commit ? [commit] : Releases.Each;
 
-    [Fact]
+    [Theory]
+    [MemberData(nameof(Commits))]
     [Trait("Category", "Soak")]
-    public void Managers_go_from_an_earlier_release_to_this_one_and_back_under_requests()
+    public void Managers_go_from_an_earlier_release_to_this_one_and_back_under_requests(string commit)
     {
-        var earlier = Programs();
+        var earlier = Programs(commit);
         using var managers = new ManagersCluster(workers: 1);
         var clients = managers.Nodes.Select(managers.Populate).ToList();
         ManagersCluster.UntilVoters(managers.Nodes[0], 3);
@@ -58,7 +60,7 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
     [Trait("Category", "Soak")]
     public void A_daemon_that_cannot_encrypt_is_named_and_sends_nothing_in_the_clear()
     {
-        var earlier = Programs();
+        var earlier = Programs(Releases.Of6af670d);
         using var world = new EncryptedCluster(2);
         var node = world.Server.Node;
         world.Server.Start(Eavesdropper.Datagrams, "send", world.Client.Address!).Says("running");
@@ -80,10 +82,52 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
         Assert.Equal(0, world.Judge.Readable);
     }
 
-    /// <summary>Built once for each commit.</summary>
-    private static string Programs()
+    [Fact]
+    [Trait("Category", "Soak")]
+    public void An_encrypted_network_keeps_its_keys_from_a08996e_to_this_release_and_back()
     {
-        var commit = Commands.Run("git", "-C", Tree.Root, "rev-parse", Commit).Succeeded().Text;
+        var earlier = Programs(Releases.OfA08996e);
+        using var world = new EncryptedCluster(2);
+        var node = world.Server.Node;
+        string Key() => (string)world.Manager.CliJson("node", "inspect", node.Name)[0]!["tunnel"]!["active"]!["publicKey"]!;
+        foreach (var programs in new[] { earlier, null, earlier })
+        {
+            var before = Key();
+            node.Stop();
+            node.Programs = programs;
+            node.Start();
+            world.UntilEcho();
+            Assert.Equal(before, Key());
+            // The next release starts on a key that this one has stored.
+            world.Rotate(node.Name);
+            Assert.NotEqual(before, Key());
+        }
+        Assert.Equal(0, world.Judge.Readable);
+    }
+
+    [Fact]
+    [Trait("Category", "Soak")]
+    public void What_the_upgrade_page_lists_was_accepted_by_6af670d_and_its_objects_are_kept()
+    {
+        using var requests = new RefusedRequests(Programs(Releases.Of6af670d));
+
+        Assert.All(requests.Send(), request => request.Result.Succeeded());
+
+        var node = requests.Manager;
+        List<string> Objects() => [.. ReleasedData.KindsWithId.SelectMany(
+            kind => node.CliJson(kind, "ls").AsArray().Select(one => $"{kind} {one!["name"]}")).Order(StringComparer.Ordinal)];
+        var before = Objects();
+        node.Stop();
+        node.Programs = null;
+        node.Start();
+        Wait.Until("the registry answers", () => node.TryCli("token", "ls").Code == 0);
+        Assert.Equal(before, Objects());
+    }
+
+    /// <summary>Built once for each commit.</summary>
+    private static string Programs(string revision)
+    {
+        var commit = Commands.Run("git", "-C", Tree.Root, "rev-parse", revision).Succeeded().Text;
         var tree = Directory.CreateDirectory($"/var/cache/overlaynet-test/release-{commit}").FullName;
         Commands.Run("bash", "-c", "git -C \"$0\" archive $1 | tar -xC $2", Tree.Root, commit, tree).Succeeded();
         Commands.Run(TimeSpan.FromMinutes(14), Path.Combine(tree, "tools", "build")).Succeeded();

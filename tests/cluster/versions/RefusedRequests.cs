@@ -1,0 +1,109 @@
+using OverlayNet.ClusterTests.Harness;
+
+namespace OverlayNet.ClusterTests.Versions;
+
+/// <summary>The requests and settings that docs/upgrade.md lists, with a manager and a spare node to send them to.</summary>
+internal sealed class RefusedRequests : IDisposable
+{
+    private const string Register = "service/register";
+    private readonly Cluster _cluster = Cluster.Lay(2);
+
+    /// <param name="programs">Those of another release; null: those under test.</param>
+    public RefusedRequests(string? programs) => Manager.Programs = Spare.Programs = programs;
+
+    public ClusterNode Manager => _cluster.Nodes[0];
+
+    private ClusterNode Spare => _cluster.Nodes[1];
+
+    public void Dispose() => _cluster.Dispose();
+
+    /// <summary>Sends each request once.</summary>
+    /// <returns>The error that the page quotes for it, and what happened. Exit code 0 means that it was accepted.</returns>
+    public List<(string Error, CommandResult Result)> Send()
+    {
+        Manager.Configure("consul.listen: 127.0.0.1:8500");
+        Manager.Start();
+        Manager.Cli("init");
+        Manager.Cli("network", "create", "app");
+        Manager.Cli("network", "create", "--internal", "inner");
+        Manager.Cli("service", "create", "--network", "inner", "--port", "80", "db");
+        Manager.Cli("service", "create", "--network", "app", "--port", "80", "web");
+        var address = _cluster.Attach("client", Manager, "app").Address!;
+        return [.. CommandsAndApi(), .. Consul(address), .. Settings(), .. Addresses()];
+    }
+
+    private IEnumerable<(string, CommandResult)> CommandsAndApi()
+    {
+        const string NoPublishing = "nothing outside reaches it, not by a published port either";
+        yield return (NoPublishing, Manager.TryCli("service", "create", "--network", "inner", "--port", "8080:80", "published"));
+        yield return (NoPublishing, Manager.TryCli("service", "update", "--port", "8081:80", "db"));
+        yield return ("is internal: nothing outside reaches it", Manager.TryCli(
+            "vip", "create", "--address", "192.0.2.100/24", "--vrid", "51", "--interface", "eth0", "--service", "db", "--port", "80",
+            "front"));
+
+        const string Numeric = "programs take a number for an IPv4 address";
+        yield return (Numeric, Manager.TryCli("service", "create", "--network", "app", "8080"));
+        yield return (Numeric, Manager.TryCli("service", "create", "--network", "app", "--alias", "0x1f", "aliased"));
+
+        yield return ("which this endpoint is no member of", Attach("impostor", "--alias", "web"));
+        yield return ("answers to it", Manager.TryCli("service", "create", "--network", "app", "client"));
+        yield return ("service VIPs use it", Attach("fixed-mac", "--mac", "0e:76:69:70:00:00"));
+
+        yield return ("it is over the limit of", Manager.TryCli(
+            ["network", "create", .. Enumerable.Range(0, 1025).SelectMany(number => new[] { "--label", $"key{number}=x" }), "labelled"]));
+        yield return ("it is given twice", Curl(
+            "--unix-socket", Manager.Socket, "-d", """{"name":"one","name":"two"}""", "http://localhost/v1/networks"));
+    }
+
+    private IEnumerable<(string, CommandResult)> Consul(string address)
+    {
+        CommandResult Put(string path, string body) => Curl("-X", "PUT", "-d", body, $"http://127.0.0.1:8500/v1/agent/{path}");
+        CommandResult With(string fields) => Put(Register, $$"""{"Name":"api","Address":"{{address}}","Port":80,{{fields}} }""");
+        const string Unsupported = "it is not supported here; leave it out";
+
+        With(""" "Check":{"CheckID":"first","TTL":"60s"} """).Succeeded();
+        yield return ("already, and an instance has one here", Put("check/register", """{"ID":"second","ServiceID":"api","TTL":"30s"}"""));
+        yield return ("are given, and an instance has one here", With(""" "Checks":[{"TTL":"60s"},{"TTL":"30s"}] """));
+        yield return ("are two checks", With($$""" "Check":{"TTL":"60s","TCP":"{{address}}:80"} """));
+        yield return (Unsupported, With(""" "Connect":{"Native":true} """));
+        yield return (Unsupported, With($$""" "Check":{"HTTP":"http://{{address}}/","Interval":"5s","Body":"ping"} """));
+        yield return ("is no key", With(""" "Meta":{"app.version":"1"} """));
+        yield return ("is not a text", With(""" "Tags":[1] """));
+    }
+
+    private IEnumerable<(string, CommandResult)> Settings()
+    {
+        yield return ("already; keep one of them", StartWith("log.level: debug"));
+        yield return ("a second document begins here", StartWith("---", "log.json: true"));
+        yield return ("give seconds from", StartWith("agent.resync: 1e1"));
+    }
+
+    private IEnumerable<(string, CommandResult)> Addresses()
+    {
+        Spare.Start();
+        var token = Manager.Cli("token", "show", "--quiet", "worker").Text;
+        yield return ("no interface of this machine has it",
+            Spare.TryCli("join", "--token", token, "--address", "192.0.2.77", Manager.Address));
+        // Last, as it changes the routes of the node's namespace where it is accepted.
+        yield return ("is the host's own", Manager.TryCli(
+            "attach", "--network", "app", "--name", "host", "--interface", "eth9", "--netns", $"/run/netns/{Manager.Netns}"));
+    }
+
+    private CommandResult Attach(string name, params string[] options) => Manager.TryCli(
+        ["attach", "--network", "app", "--name", name, "--netns", _cluster.AddContainer(name, Manager).NetnsPath, .. options]);
+
+    private CommandResult Curl(params string[] arguments) =>
+        Commands.In(Manager.Netns, "curl", ["-sS", "--fail-with-body", "-m", "30", "-H", "Content-Type: application/json", .. arguments]);
+
+    /// <summary>Starts the spare node's daemon with more lines in its configuration, and stops it again.</summary>
+    private CommandResult StartWith(params string[] lines)
+    {
+        var file = $"{Spare.Directory}/config.yaml";
+        var original = File.ReadAllText(file);
+        Spare.Configure(lines);
+        var result = Commands.Run("bash", Tree.ClusterScript, "start", _cluster.Directory, Cluster.Number(Spare.Index));
+        Spare.Stop();
+        File.WriteAllText(file, original);
+        return result;
+    }
+}
