@@ -1,0 +1,131 @@
+"""The client side of an agent. An outcome is a server's answer, or a text that starts with '!' and says why there was none."""
+import contextlib
+import errno
+import itertools
+import os
+import socket
+import struct
+import threading
+import time
+from collections import Counter
+
+from . import dnswire
+from .server import open_socket
+
+SEND_INTERVAL = 0.1
+# Below the kernel's ephemeral ports.
+UDP_SOURCE_PORTS = range(10000, 32000)
+
+
+def _failure(error):
+    return '!timeout' if isinstance(error, TimeoutError) else f'!{errno.errorcode.get(error.errno, error)}'
+
+
+def _exchange(connection, size=1):
+    try:
+        connection.sendall(b'\n'.rjust(size))
+        return connection.recv(256).decode() or '!closed'
+    except OSError as error:
+        return _failure(error)
+
+
+class Sender(threading.Thread):
+    """Sends datagrams from one socket for as long as it lives, as a syslog or statsd client does."""
+
+    def __init__(self, address, port):
+        super().__init__(daemon=True)
+        self.destination = address, port
+        self.stopped = False
+        self.answer = None
+        self.answered = threading.Event()
+
+    def run(self):
+        with open_socket(self.destination[0], 'udp') as sender:
+            sender.setblocking(False)
+            while not self.stopped:
+                with contextlib.suppress(OSError):
+                    sender.sendto(b'\n', self.destination)
+                time.sleep(SEND_INTERVAL)
+                with contextlib.suppress(OSError):
+                    while True:
+                        self.answer = sender.recv(256).decode()
+                        self.answered.set()
+
+
+class Client:
+    def __init__(self):
+        self._connections = {}
+        self._senders = {}
+        self._counter = itertools.count(os.getpid() * 997)
+
+    def _connect(self, address, port, protocol, timeout):
+        connection = open_socket(address, protocol)
+        try:
+            connection.settimeout(timeout)
+            if protocol == 'tcp':
+                # A reset leaves no socket in TIME_WAIT.
+                connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack('ii', 1, 0))
+            else:
+                # A random port would sometimes continue a tracked flow instead of starting a new one.
+                connection.bind(('', UDP_SOURCE_PORTS[next(self._counter) % len(UDP_SOURCE_PORTS)]))
+            connection.connect((address, port))
+        except OSError:
+            connection.close()
+            raise
+        return connection
+
+    def sample(self, address, port, protocol, timeout, count=1, servers=0, limit=0, size=1):
+        """Counts the outcomes of `count` new connections, or up to `limit` until `servers` have answered. Stops at a failure."""
+        outcomes = Counter()
+        while outcomes.total() < count or (outcomes.total() < limit and len({o.split()[0] for o in outcomes}) < servers):
+            try:
+                with self._connect(address, port, protocol, timeout) as connection:
+                    outcome = _exchange(connection, size)
+            except OSError as error:
+                outcome = _failure(error)
+            outcomes[outcome] += 1
+            if outcome.startswith('!'):
+                break
+        return outcomes
+
+    def resolve(self, server, name, kind, protocol, timeout):
+        """Sends one query, and returns the response code and the answers."""
+        query = dnswire.encode_query(next(self._counter) % 65536, name, kind)
+        try:
+            with self._connect(server, 53, protocol, timeout) as connection:
+                if protocol == 'udp':
+                    connection.send(query)
+                    return dnswire.decode_response(connection.recv(4096))
+                connection.sendall(struct.pack('>H', len(query)) + query)
+                with connection.makefile('rb') as stream:
+                    return dnswire.decode_response(stream.read(int.from_bytes(stream.read(2))))
+        except OSError as error:
+            return _failure(error), []
+        except (IndexError, ValueError, struct.error):
+            return '!malformed', []
+
+    def open_connection(self, handle, address, port, timeout):
+        try:
+            self._connections[handle] = self._connect(address, port, 'tcp', timeout)
+        except OSError as error:
+            return _failure(error)
+        return self.use_connection(handle)
+
+    def use_connection(self, handle):
+        return _exchange(self._connections[handle])
+
+    def close_connection(self, handle):
+        self._connections.pop(handle).close()
+
+    def start_sender(self, handle, address, port):
+        self._senders[handle] = Sender(address, port)
+        self._senders[handle].start()
+
+    def await_sender(self, handle, timeout):
+        """Returns the next answer that the sender receives."""
+        sender = self._senders[handle]
+        sender.answered.clear()
+        return sender.answer if sender.answered.wait(timeout) else '!timeout'
+
+    def stop_sender(self, handle):
+        self._senders.pop(handle).stopped = True

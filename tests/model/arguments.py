@@ -1,0 +1,123 @@
+"""Parses and validates the command line. Every error exits with code 2 before anything is started."""
+import argparse
+import math
+import os
+import random
+import re
+import tempfile
+import textwrap
+from pathlib import Path
+
+from .catalog import CHECKS, OFF_BY_DEFAULT, OFF_BY_PROFILE, OPERATIONS
+from .cluster import TREE
+from .generator import runnable
+from .sequence import Recording
+
+DEFAULT_STEPS = 60
+DESCRIPTION = 'Runs random operations on a cluster of three nodes, and checks it against a model by real traffic. Needs root.'
+EXIT_CODES = 'exit codes: 0 no violation, 1 violation (with --reduce: reduced), 2 bad arguments, 3 the test itself could not run'
+
+
+def _number(convert, minimum):
+    def parse(text):
+        try:
+            if minimum <= convert(text) < math.inf:
+                return convert(text)
+        except ValueError:
+            pass
+        raise argparse.ArgumentTypeError(f'expected a {"whole " if convert is int else ""}number of at least {minimum}, got "{text}"')
+    return parse
+
+
+def _epilog():
+    paragraphs = [f'operations: {", ".join(OPERATIONS)}', f'checks: {", ".join(CHECKS)}',
+                  *(f'off by default: {name}. {bug}' for name, bug in OFF_BY_DEFAULT.items()), EXIT_CODES]
+    return '\n'.join(textwrap.fill(text, 120, subsequent_indent='  ', break_on_hyphens=False) for text in paragraphs)
+
+
+def _parser():
+    parser = argparse.ArgumentParser(prog='tests/model/run', description=DESCRIPTION, epilog=_epilog(), allow_abbrev=False,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    source = parser.add_mutually_exclusive_group().add_argument
+    source('--seed', type=_number(int, 0), help='generate the steps from this seed (default: a new one)')
+    source('--replay', type=Path, metavar='FILE', help='run the steps that a failing run wrote')
+    source('--reduce', type=Path, metavar='FILE', help='shorten those steps while they violate the same check')
+    length = parser.add_mutually_exclusive_group().add_argument
+    length('--steps', type=_number(int, 1), help=f'steps to generate, before the final cleanup (default: {DEFAULT_STEPS})')
+    length('--duration', type=_number(float, 1), metavar='SECONDS', help='generate steps for this long, and print the count of each')
+    add = parser.add_argument
+    add('--min-count', type=_number(int, 1), metavar='N', help='fail unless every enabled operation ran N times')
+    add('--enable', action='append', default=[], metavar='NAME', help='switch an operation or check on (repeatable)')
+    add('--disable', action='append', default=[], metavar='NAME', help='switch an operation or check off (repeatable)')
+    add('--profile', action='append', default=[], metavar='NAME', help='host profile of tools/lib/cluster.sh (repeatable)')
+    add('--programs', type=Path, default=os.environ.get('OVERLAYNET_OUT') or TREE / 'out', metavar='DIR',
+        help='where overlaynet and overlaynetd are (default: OVERLAYNET_OUT, else out/)')
+    add('--settle', type=_number(float, 1), default=15, metavar='SECONDS', help='how long a check may keep failing (default: 15)')
+    add('--time-limit', type=_number(float, 1), default=900, metavar='SECONDS', help='--reduce starts no run after this (default: 900)')
+    add('--output', type=Path, default=Path(tempfile.gettempdir()), metavar='DIR',
+        help='where a failing run creates a directory for its steps and logs (default: the temporary directory)')
+    add('--prefix', default='model', help='start of the names of namespaces (default: model)')
+    add('--quiet', action='store_true', help='do not print each step')
+    return parser
+
+
+def parse(words):
+    """Returns the options, with `recording`, `operations`, `checks` and `profiles` added."""
+    parser = _parser()
+    options = parser.parse_args(words)
+    try:
+        options.recording = _load(options)
+        _select(options)
+        _validate_environment(options)
+    except ValueError as error:
+        parser.error(str(error))
+    if options.seed is None:
+        options.seed = random.randrange(1_000_000_000)
+    options.steps = options.steps or DEFAULT_STEPS
+    return options
+
+
+def _load(options):
+    path = options.replay or options.reduce
+    if path is None:
+        return None
+    if options.steps or options.duration or options.min_count:
+        raise ValueError('--steps, --duration and --min-count cannot be used with --replay or --reduce')
+    try:
+        recording = Recording.load(path)
+        if unknown := ({step.operation for step in recording.steps} - set(OPERATIONS)) | (set(recording.checks) - set(CHECKS)):
+            raise ValueError(f'unknown operation or check "{min(unknown)}"')
+        runnable(recording.steps)
+    except (OSError, ValueError) as error:
+        raise ValueError(f'{path}: {error}') from error
+    except TypeError as error:
+        raise ValueError(f'{path}: a step has wrong arguments ({error})') from error
+    return recording
+
+
+def _select(options):
+    known = {*OPERATIONS, *CHECKS}
+    if unknown := {*options.enable, *options.disable} - known:
+        raise ValueError(f'unknown operation or check "{min(unknown)}"; --help lists them')
+    if both := set(options.enable) & set(options.disable):
+        raise ValueError(f'"{min(both)}" is both enabled and disabled')
+    recording = options.recording
+    options.profiles = list(dict.fromkeys([*(recording.profiles if recording else []), *options.profile]))
+    enabled = {*OPERATIONS, *recording.checks} if recording else known - set(OFF_BY_DEFAULT)
+    enabled = enabled.difference(*(OFF_BY_PROFILE.get(profile, ()) for profile in options.profiles))
+    enabled = (enabled | set(options.enable)) - set(options.disable)
+    options.operations = [name for name in OPERATIONS if name in enabled]
+    options.checks = [name for name in CHECKS if name in enabled]
+
+
+def _validate_environment(options):
+    if not re.fullmatch(r'[a-z][a-z0-9-]{0,19}', options.prefix):
+        raise ValueError('--prefix must be a lower-case letter and up to 19 more letters, digits or hyphens')
+    if not options.output.is_dir():
+        raise ValueError(f'--output: {options.output} is not a directory')
+    options.programs = options.programs.resolve()
+    for program in ('overlaynet', 'overlaynetd'):
+        if not os.access(options.programs / program, os.X_OK):
+            raise ValueError(f'{options.programs} has no {program}; run tools/build, or pass --programs DIR')
+    if os.geteuid() != 0:
+        raise ValueError('the test creates network namespaces and must run as root')

@@ -1,0 +1,85 @@
+"""Every operation and check, and which of them are off by default."""
+from functools import partial
+from typing import NamedTuple
+
+from . import routes
+from .checks import cleanliness, continuity, convergence, dns, isolation, ownership, readiness, routing, truthfulness, udp_flows
+from .operations import containers, daemons, networks, services
+from .operations.base import Operation
+
+
+class Entry(NamedTuple):
+    # How often the generator tries it, relative to the others.
+    frequency: int
+    operation: Operation
+
+
+# A change to this table changes the sequence of every seed.
+OPERATIONS = {
+    'check': Entry(55, daemons.EndFaults()),
+    'network-create': Entry(6, networks.Create()),
+    'network-create-ipv6': Entry(12, networks.Create(families=(4, 6))),
+    'network-create-internal': Entry(4, networks.Create(internal=True)),
+    'network-remove': Entry(2, networks.Remove()),
+    'service-create': Entry(20, services.Create()),
+    'service-remove': Entry(3, services.Remove()),
+    'service-ports': Entry(6, services.Ports()),
+    'service-alias': Entry(3, services.Alias()),
+    'service-balancer': Entry(5, services.Setting('balancer', services.BALANCERS)),
+    'service-scheduler': Entry(3, services.Setting('scheduler', ('rr', 'wrr', 'wrr', 'sh', 'mh'))),
+    'service-affinity': Entry(3, services.Setting('affinity', (0, 3600))),
+    'service-endpoint-mode': Entry(3, services.EndpointMode()),
+    'service-publish-mode': Entry(4, services.PublishMode(with_ports=True)),
+    'service-publish-mode-without-ports': Entry(3, services.PublishMode(with_ports=False)),
+    'external-add': Entry(4, services.AddExternal()),
+    'external-remove': Entry(4, services.RemoveExternal()),
+    'attach': Entry(20, containers.Attach()),
+    'attach-reused-address': Entry(10, containers.Attach(reuse=True)),
+    'connect': Entry(8, containers.Connect()),
+    'detach': Entry(4, containers.Detach()),
+    'kill': Entry(8, containers.Kill()),
+    'endpoint-remove': Entry(3, containers.RemoveEndpoint(offline=False)),
+    'endpoint-remove-offline': Entry(6, containers.RemoveEndpoint(offline=True)),
+    'drain': Entry(5, containers.SetDrained(True)),
+    'activate': Entry(7, containers.SetDrained(False)),
+    'set-weight': Entry(7, containers.SetWeight()),
+    'daemon-restart': Entry(3, daemons.Restart()),
+    'daemon-outage': Entry(3, daemons.Outage()),
+}
+
+# They run in this order. Those that get one attempt come last, when the cluster has settled.
+CHECKS = {
+    'addresses': ownership.Addresses,
+    'readiness': readiness.FirstPacket,
+    'convergence': convergence.Convergence,
+    'reports': truthfulness.Reports,
+    'names': dns.ClusterNames,
+    'outside-names': dns.OutsideNames,
+    'fixed-resolver-address': dns.FixedResolverAddress,
+    'libc-resolver': dns.LibcResolver,
+    'containers': partial(routing.Reachability, routes_of=routes.container_routes),
+    'egress': partial(routing.Reachability, routes_of=routes.egress_routes),
+    'vips': partial(routing.Reachability, routes_of=routes.vip_routes),
+    'published-ports': partial(routing.Reachability, routes_of=routes.published_routes),
+    'weights': routing.Weights,
+    'udp-failover': udp_flows.Failover,
+    'udp-senders': udp_flows.Senders,
+    'leftovers': cleanliness.Leftovers,
+    'hosts-restored': cleanliness.HostsRestored,
+    'isolation': isolation.Isolation,
+    'continuity': continuity.HeldConnections,
+}
+
+# Operations and checks that hit a known bug. Whoever fixes the bug deletes its line.
+OFF_BY_DEFAULT = {
+    'udp-senders': 'A UDP client that keeps its socket is cut off when its service is recreated, its target port changes, '
+                   'or its backend disappears while a daemon is down.',
+    'endpoint-remove-offline': "A container keeps the balancer's rules if its endpoint is removed while its node's daemon is down.",
+    'fixed-resolver-address': 'A container that is only on internal networks has no route to 169.254.53.53.',
+    'service-publish-mode-without-ports': 'A service without ports forgets --publish-mode host.',
+}
+
+# What cannot work on a host profile of tools/lib/cluster.sh.
+OFF_BY_PROFILE = {
+    'no-ipv6': {'network-create-ipv6'},
+}

@@ -1,0 +1,16 @@
+"""Convergence: when faults end, all nodes apply the same registry."""
+from ..state import MANAGER, NODES
+from .base import Check
+
+
+class Convergence(Check):
+    def differences(self):
+        statuses = {node: self.cluster.status(node) for node in NODES}
+        revision = statuses[MANAGER].get('registryRevision')
+        for node, status in statuses.items():
+            if not status:
+                yield f'node{node}: the daemon does not answer'
+            elif status['appliedRevision'] != revision:
+                yield f'node{node} has applied revision {status["appliedRevision"]}, and the registry is at {revision}'
+            else:
+                yield from (f'node{node}: {part["name"]} failed: {part["detail"]}' for part in status['parts'] if not part['ok'])

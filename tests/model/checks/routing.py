@@ -1,0 +1,103 @@
+"""Routing: a container's address, a service VIP or a published port reaches exactly the eligible backends, in proportion."""
+import math
+from collections import Counter
+
+from ..routes import published_routes, vip_routes
+from ..traffic import SILENCE_TIMEOUT, parse_answer, sample_call
+from .base import Check
+
+# More than the MTU, so that a path that drops full-sized packets is noticed.
+LARGE_REQUEST = 4000
+WEIGHT_SAMPLES = 150
+
+
+def wrong_answers(route, outcomes):
+    """Yields what is wrong with each of the outcomes of new connections on a route that has backends."""
+    for outcome in outcomes:
+        answer = parse_answer(outcome)
+        if answer is None or answer.server not in route.backends or answer.port != route.target:
+            yield f'{route}: expected one of {sorted(route.backends)} at port {route.target}, got "{outcome}"'
+        elif _sees_client(route, answer.server) and answer.source != route.source:
+            yield f'{route}: {answer.server} saw the client as {answer.source} instead of {route.source}'
+
+
+def _sees_client(route, server):
+    translated = route.service is not None and (server == route.client or server in route.service.external)
+    return route.source is not None and not translated
+
+
+def _connections_by_server(outcomes):
+    counts = Counter()
+    for outcome, count in outcomes.items():
+        counts[parse_answer(outcome).server] += count
+    return counts
+
+
+class Reachability(Check):
+    """Tries every route that `routes_of(model)` yields."""
+
+    def __init__(self, cluster, model, routes_of):
+        super().__init__(cluster, model)
+        self._routes_of = routes_of
+
+    def differences(self):
+        routes = list(self._routes_of(self.model))
+        for route, outcomes in zip(routes, self.traffic.run(map(self._call, routes))):
+            yield from self._judge(route, outcomes)
+
+    @staticmethod
+    def _must_refuse(route):
+        # ICMP errors are rate-limited, and a host's firewall may drop what is not published.
+        return route.kind == 'VIP' and route.protocol == 'tcp'
+
+    def _call(self, route):
+        if not route.backends:
+            return sample_call(route) if self._must_refuse(route) else sample_call(route, SILENCE_TIMEOUT)
+        if route.service is None:
+            return sample_call(route, size=LARGE_REQUEST if route.protocol == 'tcp' else 1)
+        # Enough for a backend that should get nothing to have its turn; more only while a backend has not been seen.
+        total = sum(route.backends.values())
+        return sample_call(route, count=total + 5, servers=1 if route.sticky else len(route.backends), limit=20 * total)
+
+    def _judge(self, route, outcomes):
+        if not route.backends:
+            outcome, = outcomes
+            if parse_answer(outcome) or (self._must_refuse(route) and outcome == '!timeout'):
+                yield f'{route}: expected a refusal, got "{outcome}"'
+        elif wrong := list(wrong_answers(route, outcomes)):
+            yield from wrong
+        else:
+            servers = sorted(_connections_by_server(outcomes))
+            if route.sticky and len(servers) > 1:
+                yield f'{route}: the client should stay on one backend, but reached {servers}'
+            elif not route.sticky and servers != sorted(route.backends):
+                yield f'{route}: reached only {servers} of {sorted(route.backends)}'
+
+
+class Weights(Check):
+    """Samples two routes for each service, kind of route and node."""
+
+    def differences(self):
+        groups = {}
+        for route in [*vip_routes(self.model), *published_routes(self.model)]:
+            if len(route.backends) > 1 and not route.sticky:
+                groups.setdefault((route.service.name, route.kind, route.node), []).append(route)
+        routes = list({route.key: route for group in groups.values() for route in (group[0], group[-1])}.values())
+        for route, outcomes in zip(routes, self.traffic.run(sample_call(route, count=WEIGHT_SAMPLES) for route in routes)):
+            if wrong := list(wrong_answers(route, outcomes)):
+                yield from wrong
+            elif not proportional(counts := _connections_by_server(outcomes), route.backends):
+                yield f'{route}: the weights are {route.backends}, but the connections went to {dict(counts)}'
+
+
+def proportional(counts, weights):
+    """Allows three standard deviations of a random choice, plus the tenth by which a balancer may round a share.
+
+    A correct balancer exceeds that in less than one sample of a hundred, and only a failure of every repetition is a violation.
+    """
+    samples, total = sum(counts.values()), sum(weights.values())
+    for server, weight in weights.items():
+        share = weight / total
+        if abs(counts.get(server, 0) - samples * share) > 3 * math.sqrt(samples * share * (1 - share)) + samples * share / 10:
+            return False
+    return True

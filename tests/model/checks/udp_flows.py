@@ -1,0 +1,44 @@
+"""Routing of running UDP flows: a client that keeps its socket is answered by a current member of the service."""
+from ..routes import published_routes, vip_routes
+from ..traffic import ANSWER_TIMEOUT, Call, parse_answer
+from .base import Check
+
+
+class Senders(Check):
+    """Starts a sender on every UDP route of a service. It sends until its container ends, whatever becomes of the service."""
+
+    def __init__(self, cluster, model):
+        super().__init__(cluster, model)
+        self._started = {}
+
+    def _routes(self):
+        return {route.key: route for route in [*vip_routes(self.model), *published_routes(self.model)] if route.protocol == 'udp'}
+
+    def _call(self, method, route, **arguments):
+        return Call(route.client, method, {'handle': f'{type(self).__name__} {route.address} {route.port}', **arguments})
+
+    def differences(self):
+        routes = [route for route in self._routes().values() if route.backends]
+        new = {route.key: route for route in routes if route.key not in self._started}
+        self.traffic.run(self._call('start_sender', route, address=route.address, port=route.port) for route in new.values())
+        self._started |= new
+        for route, outcome in zip(routes, self.traffic.run(self._call('await_sender', route, timeout=ANSWER_TIMEOUT) for route in routes)):
+            answer = parse_answer(outcome)
+            if answer is None or answer.server not in route.members or answer.port != route.target:
+                yield f'{route}: a running sender expected one of {sorted(route.members)} at port {route.target}, got "{outcome}"'
+
+
+class Failover(Senders):
+    """Senders that live only while nothing but the backends of their service changes, and every daemon runs."""
+
+    def __init__(self, cluster, model):
+        super().__init__(cluster, model)
+        self._settings = {}
+
+    def after_step(self, subject, was_settled):
+        routes, before = self._routes(), self._settings
+        self._settings = {key: (r.service.name, r.service.balancer, r.service.publish, r.target, r.source)
+                          for key, r in routes.items() if r.backends and not self.model.stopped_nodes}
+        ended = [self._started.pop(key) for key in list(self._started) if key not in before or before[key] != self._settings.get(key)]
+        self.traffic.run(self._call('stop_sender', route) for route in ended if self.traffic.has_agent(route.client))
+        return ()

@@ -1,0 +1,127 @@
+"""The cluster under test: namespaces and daemons made by tools/lib/cluster.sh, and the product's CLI."""
+import json
+import os
+import shutil
+import subprocess
+import time
+from pathlib import Path
+
+from .errors import HarnessError, Violation
+from .state import EXTERNAL_BACKENDS, NODES, OUTSIDE, OUTSIDE_ADDRESSES, node_namespace
+from .traffic import Traffic
+
+TREE = Path(__file__).resolve().parents[2]
+CLUSTERS = Path('/run/overlaynet-clusters')
+COMMAND_TIMEOUT = 120
+RECONNECT_TIMEOUT = 60
+# The periodic resync would repair what a missed update left behind, and so hide the bug.
+NODE_SETTINGS = 'agent:\n  resync: 3600\n'
+
+
+def run(*words, environment=None):
+    """Runs a program to its end. A timeout is returned as a failure."""
+    words = [str(word) for word in words]
+    try:
+        return subprocess.run(words, capture_output=True, text=True, timeout=COMMAND_TIMEOUT, stdin=subprocess.DEVNULL, env=environment)
+    except subprocess.TimeoutExpired:
+        return subprocess.CompletedProcess(words, -1, '', f'no result within {COMMAND_TIMEOUT} s')
+
+
+def require(result):
+    if result.returncode:
+        raise HarnessError(f'{" ".join(result.args)}: {result.stderr.strip()}')
+    return result.stdout
+
+
+class Cluster:
+    def __init__(self, programs, prefix, profiles):
+        self.prefix = f'{prefix}{os.getpid()}-'
+        self.profiles = profiles
+        self.traffic = Traffic(self.prefix)
+        self._programs = programs
+        self._directory = CLUSTERS / self.prefix.rstrip('-')
+        self._running = set()
+
+    def up(self):
+        CLUSTERS.mkdir(exist_ok=True)
+        profiles = [word for profile in self.profiles for word in ('--profile', profile)]
+        require(self._script('up', self.prefix, len(NODES), '--owner', os.getpid(), *profiles))
+        self._start_outside_host()
+        for node in NODES:
+            with open(self._node_file(node, 'config.yaml'), 'a', encoding='utf-8') as config:
+                config.write(NODE_SETTINGS)
+            require(self._script('start', node))
+            self._running.add(node)
+            self.traffic.start_agent(node_namespace(node), {})
+        require(self._script('form'))
+
+    def _start_outside_host(self):
+        for address in EXTERNAL_BACKENDS:
+            require(run('ip', '-n', self.prefix + OUTSIDE, 'addr', 'add', f'{address}/32', 'dev', 'lo'))
+        addresses = [*EXTERNAL_BACKENDS, OUTSIDE_ADDRESSES[4]] + ([] if 'no-ipv6' in self.profiles else [OUTSIDE_ADDRESSES[6]])
+        self.traffic.start_agent(OUTSIDE, {address: address for address in addresses}, upstream=OUTSIDE_ADDRESSES[4])
+
+    def down(self):
+        self.traffic.close()
+        require(self._script('down'))
+
+    def try_cli(self, node, *words):
+        return run(self._programs / 'overlaynet', '--socket', self._node_file(node, 'api.sock'), *words, '--json')
+
+    def cli(self, node, *words):
+        """Runs a command that the model holds valid, once, and returns its JSON output."""
+        result = self.try_cli(node, *words)
+        if result.returncode:
+            command = ' '.join(map(str, words))
+            raise Violation('command', [f'node{node}: overlaynet {command}: exit code {result.returncode}', *result.stderr.splitlines()])
+        return json.loads(result.stdout) if result.stdout.lstrip().startswith(('{', '[')) else None
+
+    def status(self, node):
+        """Empty if the daemon does not answer."""
+        result = self.try_cli(node, 'status', '--state', self._node_file(node, 'state'))
+        status = json.loads(result.stdout) if result.stdout.startswith('{') else {}
+        return status if status.get('daemon') == 'running' else {}
+
+    def detach(self, endpoint):
+        container = endpoint.container
+        self.cli(container.node, 'detach', '--network', endpoint.network.name, '--netns', self.prefix + container.namespace)
+
+    def stop_daemon(self, node, how):
+        require(self._script(how, node))
+        self._running.remove(node)
+
+    def start_daemon(self, node):
+        """Returns when every running daemon has reached the manager, since changes are refused until then."""
+        result = self._script('start', node)
+        if result.returncode:
+            raise Violation('command', result.stderr.splitlines())
+        self._running.add(node)
+        deadline = time.monotonic() + RECONNECT_TIMEOUT
+        for running in sorted(self._running):
+            while not self.status(running).get('managersReachable'):
+                if time.monotonic() > deadline:
+                    raise Violation('convergence', [f'node{running} does not reach the manager after the start of node{node}'])
+                time.sleep(0.1)
+
+    def start_container(self, namespace):
+        require(self._script('container', namespace))
+        self.traffic.start_agent(namespace, {namespace: '::'})
+
+    def kill_container(self, namespace):
+        self.traffic.stop_agent(namespace)
+        require(run('ip', 'netns', 'del', self.prefix + namespace))
+        shutil.rmtree(f'/etc/netns/{self.prefix}{namespace}', ignore_errors=True)
+
+    def short_id(self, node):
+        """The part of the node's id that the names of its namespaces and BPF pins contain."""
+        return json.loads(self._node_file(node, 'state/identity/node.json').read_text(encoding='utf-8'))['nodeId'][:6]
+
+    def daemon_log(self, node):
+        return self._node_file(node, 'daemon.log').read_text(encoding='utf-8', errors='replace')
+
+    def _node_file(self, node, name):
+        return self._directory / 'nodes' / str(node) / name
+
+    def _script(self, verb, *words):
+        return run('bash', TREE / 'tools/lib/cluster.sh', verb, self._directory, *words,
+                   environment=os.environ | {'OVERLAYNET_OUT': str(self._programs)})

@@ -1,0 +1,100 @@
+"""Derives from the model what each container's DNS queries must return. It does no I/O."""
+from dataclasses import dataclass
+from ipaddress import ip_address
+
+from .state import CONTAINER_ALIASES, CONTAINERS, FIXED_HOSTS, NETWORKS, NODES, SERVICE_ALIASES, SERVICES, Container, node_address
+
+DOMAIN = 'overlay.internal'
+RESOLVER = '169.254.53.53'
+ADDRESS_TYPES = {4: 'A', 6: 'AAAA'}
+EXISTS, ABSENT, EITHER = ('NOERROR',), ('NXDOMAIN',), ('NOERROR', 'NXDOMAIN')
+
+
+@dataclass
+class Lookup:
+    client: Container
+    name: str
+    kind: str
+    answers: list[str]
+    codes: tuple[str, ...] = EXISTS
+    # None for the container's usual server.
+    server: str | None = None
+    protocol: str = 'udp'
+    # Whether only the first label of each name in the answers is compared.
+    first_label: bool = False
+
+
+def usual_server(model, container):
+    """The resolver's fixed address needs a default route. The gateway's does not."""
+    return RESOLVER if model.has_egress(container) else model.networks_of(container)[0].gateway()
+
+
+def backend_addresses(model, service, family):
+    external = list(service.external) if family == 4 else []
+    return [e.addresses[family] for e in model.members(service) if e.eligible and family in e.addresses] + external
+
+
+def zone(model, network):
+    """Maps each name of a network to its addresses by family."""
+    names = {}
+    for endpoint in model.endpoints_on(network):
+        container = endpoint.container.name
+        for name in filter(None, [container, endpoint.alias, *(f'{container}.{service}' for service in sorted(endpoint.services))]):
+            names[name] = {family: [address] for family, address in endpoint.addresses.items()}
+    for service in model.services_on(network):
+        backends = {family: backend_addresses(model, service, family) for family in network.families}
+        for name in filter(None, [service.name, service.alias]):
+            names[name] = {family: [vip] for family, vip in service.addresses.items()} if service.mode == 'vip' else backends
+            names[f'tasks.{name}'] = backends
+    return names
+
+
+def _address_lookups(client, name, addresses, **options):
+    if addresses is None:
+        return [Lookup(client, name, kind, [], ABSENT, **options) for kind in ADDRESS_TYPES.values()]
+    codes = EXISTS if any(addresses.values()) else EITHER
+    return [Lookup(client, name, kind, addresses.get(family, []), codes, **options) for family, kind in ADDRESS_TYPES.items()]
+
+
+def forward_lookups(model, client):
+    """Every name that exists or could have existed: short, and qualified with each network."""
+    zones = {network.name: zone(model, network) for network in model.networks_of(client)}
+    labels = [*CONTAINERS, *CONTAINER_ALIASES, *SERVICES, *SERVICE_ALIASES, *(f'tasks.{name}' for name in SERVICES + SERVICE_ALIASES)]
+    for label in labels:
+        found = [names[label] for names in zones.values() if label in names]
+        # The manual does not say which network wins if several have the name.
+        if len(found) < 2:
+            yield from _address_lookups(client, label, found[0] if found else None)
+    for network in model.networks_of(client):
+        names = zones[network.name]
+        members = [f'{e.container.name}.{s.name}' for e in model.endpoints_on(network) for s in model.services_on(network)]
+        gateway = network.gateway(network.families[-1])
+        for label in dict.fromkeys([*CONTAINERS, *SERVICES, *names, *members]):
+            yield from _address_lookups(client, f'{label}.{network.name}.{DOMAIN}', names.get(label), server=gateway)
+        for service in model.services_on(network):
+            yield from _address_lookups(client, f'{service.name}.{network.name}', names[service.name], protocol='tcp')
+    for name in NETWORKS:
+        if name not in zones:
+            yield from (Lookup(client, f'{label}.{name}.{DOMAIN}', 'A', [], ABSENT) for label in CONTAINERS + SERVICES)
+    yield from (Lookup(client, f'node{node}.node.{DOMAIN}', 'A', [node_address(node)]) for node in NODES)
+
+
+def reverse_lookups(model, container):
+    for network in model.networks_of(container):
+        owners = {network.address(host, family): [] for host in FIXED_HOSTS for family in network.families}
+        # A container has one record for each of its services.
+        owners |= {address: [e.container.name] * max(len(e.services), 1)
+                   for e in model.endpoints_on(network) for address in e.addresses.values()}
+        owners |= {address: [s.name] for s in model.services_on(network) for address in s.addresses.values()}
+        for address, names in owners.items():
+            yield Lookup(container, ip_address(address).reverse_pointer, 'PTR', names, EXISTS if names else EITHER, first_label=True)
+
+
+def srv_lookups(model, container):
+    for network in model.networks_of(container):
+        # The manual does not say what the records of external backends are called.
+        for service in (s for s in model.services_on(network) if not s.external):
+            for port in service.ports:
+                answers = [f'{port.target} {e.container.name}' for e in model.members(service) if e.eligible]
+                yield Lookup(container, f'_{port.name}._{port.protocol}.{service.name}.{network.name}.{DOMAIN}', 'SRV', answers,
+                             EXISTS if answers else EITHER, first_label=True)

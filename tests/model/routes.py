@@ -1,0 +1,106 @@
+"""Derives from the model who must answer each client at each address and port. It does no I/O."""
+from dataclasses import dataclass, field
+
+from .state import (
+    NODES, OUTSIDE, OUTSIDE_ADDRESSES, PROTOCOLS, PUBLISHED_PORTS, TARGET_PORTS, Service, node_address, node_namespace)
+
+
+@dataclass
+class Route:
+    """Servers and clients are named by their namespaces; servers on the outside host by their addresses."""
+    kind: str
+    client: str
+    address: str
+    port: int
+    protocol: str
+    # The port at which the server receives the traffic.
+    target: int
+    # Weights of the servers that take new connections. Without any, nobody may answer.
+    backends: dict[str, int] = field(default_factory=dict)
+    # Servers that may keep existing connections: drained ones too.
+    members: frozenset[str] = frozenset()
+    service: Service | None = None
+    # The node whose kernel chooses the backend.
+    node: int | None = None
+    # The client's address as a container on its network sees it, where the manual promises one.
+    source: str | None = None
+
+    @property
+    def key(self):
+        return self.client, self.address, self.port, self.protocol
+
+    @property
+    def sticky(self):
+        return self.service is not None and self.service.sticky
+
+    def __str__(self):
+        what = f'{self.kind} {self.service.name}' if self.service else self.kind
+        return f'{self.client} -> {self.address} {self.port}/{self.protocol} ({what})'
+
+
+def _pool(model, service, family, only_node=None):
+    endpoints = [e for e in model.members(service) if only_node in (None, e.container.node)]
+    external = service.external if family == 4 else {}
+    backends = {e.container.namespace: e.weight for e in endpoints if e.eligible} | external
+    return backends, frozenset([e.container.namespace for e in endpoints] + list(external))
+
+
+def _direct(kind, client, address, protocol, server, source):
+    port = TARGET_PORTS[0]
+    return Route(kind, client.namespace, address, port, protocol, port, {server: 1}, frozenset([server]), source=source)
+
+
+def container_routes(model):
+    for client in model.endpoints.values():
+        for server in model.endpoints_on(client.network):
+            if server is client:
+                continue
+            for family, address in server.addresses.items():
+                for protocol in PROTOCOLS:
+                    yield _direct('container', client.container, address, protocol, server.container.namespace, client.addresses[family])
+
+
+def egress_routes(model):
+    for container in model.containers.values():
+        for family, address in OUTSIDE_ADDRESSES.items():
+            if model.has_egress(container, family):
+                for protocol in PROTOCOLS:
+                    yield _direct('egress', container, address, protocol, address, node_address(container.node, family))
+
+
+def vip_routes(model):
+    for service in model.services.values():
+        served = {(port.target, port.protocol) for port in service.ports}
+        for client in model.endpoints_on(service.network):
+            for family, address in service.addresses.items():
+                for port in TARGET_PORTS:
+                    for protocol in PROTOCOLS:
+                        pool = _pool(model, service, family) if not served or (port, protocol) in served else ({}, frozenset())
+                        yield Route('VIP', client.container.namespace, address, port, protocol, port, *pool, service,
+                                    client.container.node, client.addresses[family])
+
+
+def published_routes(model):
+    owners = {(port.published, port.protocol): (service, port) for service in model.services.values() for port in service.published}
+    for node in NODES:
+        for number in PUBLISHED_PORTS:
+            for protocol in PROTOCOLS:
+                if (number, protocol) in owners:
+                    yield from _published_port(model, node, *owners[number, protocol])
+                else:
+                    yield Route('unpublished port', OUTSIDE, node_address(node), number, protocol, number)
+
+
+def _published_port(model, node, service, port):
+    entrances = [(OUTSIDE, node_address(node, family), family) for family in service.network.families]
+    entrances.append((node_namespace(node), '127.0.0.1', 4))
+    # Containers of other networks have no other access to the service.
+    entrances += [(c.namespace, node_address(node), 4) for c in model.containers.values()
+                  if model.has_egress(c) and service.network not in model.networks_of(c)]
+    for client, address, family in entrances:
+        pool = _pool(model, service, family, None if service.publish == 'ingress' else node)
+        yield Route('published port', client, address, port.published, port.protocol, port.target, *pool, service, node)
+
+
+def all_routes(model):
+    return [*container_routes(model), *egress_routes(model), *vip_routes(model), *published_routes(model)]

@@ -1,0 +1,150 @@
+"""The model: what the cluster should contain. It does no I/O.
+
+Operations decide everything here except the addresses that the product allocates. Those are copied from the output of the
+command that allocated them, stay empty while a sequence is generated, and never influence which operation comes next.
+"""
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+# Small pools make names, ports and addresses collide and return often.
+NODES = (1, 2, 3)
+MANAGER = 1
+NETWORKS = ('na', 'nb', 'nc')
+SUBNETS = (0, 1, 2)
+SERVICES = ('s0', 's1', 's2', 's3')
+SERVICE_ALIASES = ('www', 'api', 'db')
+CONTAINERS = ('c0', 'c1', 'c2', 'c3', 'c4', 'c5', 'c6')
+CONTAINER_ALIASES = ('blue', 'green')
+FIXED_HOSTS = (200, 201)
+PROTOCOLS = ('tcp', 'udp')
+TARGET_PORTS = (80, 81)
+PUBLISHED_PORTS = (8080, 8081, 8082)
+EXTERNAL_BACKENDS = ('198.51.100.11', '198.51.100.12')
+
+# The layout of tools/lib/cluster.sh.
+OUTSIDE = 'out'
+OUTSIDE_ADDRESSES = {4: '198.51.100.1', 6: '2001:db8:51::1'}
+
+
+def node_address(node, family=4):
+    return f'192.0.2.{node}' if family == 4 else f'2001:db8:2::{node}'
+
+
+def node_namespace(node):
+    return f'n{node}'
+
+
+class Port(NamedTuple):
+    published: int | None
+    target: int
+    protocol: str
+
+    @property
+    def name(self):
+        return f'{self.protocol}{self.target}'
+
+
+@dataclass
+class Network:
+    name: str
+    subnet: int
+    families: tuple[int, ...]
+    internal: bool
+
+    def address(self, host, family=4):
+        return f'10.77.{self.subnet}.{host}' if family == 4 else f'fd00:77:{self.subnet}::{host or ""}'
+
+    def gateway(self, family=4):
+        return self.address(1, family)
+
+
+@dataclass
+class Service:
+    name: str
+    network: Network
+    mode: str
+    ports: list[Port]
+    alias: str | None
+    fixed_host: int | None
+    balancer: str
+    scheduler: str = 'wrr'
+    affinity: int = 0
+    publish: str = 'ingress'
+    external: dict[str, int] = field(default_factory=dict)
+    addresses: dict[int, str] = field(default_factory=dict)
+
+    @property
+    def sticky(self):
+        return self.scheduler in ('sh', 'mh') or self.affinity > 0
+
+    @property
+    def published(self):
+        return [port for port in self.ports if port.published]
+
+
+@dataclass
+class Container:
+    name: str
+    node: int
+    namespace: str
+
+
+@dataclass
+class Endpoint:
+    container: Container
+    network: Network
+    services: set[str]
+    weight: int
+    alias: str | None
+    fixed_host: int | None
+    drained: bool = False
+    addresses: dict[int, str] = field(default_factory=dict)
+    mac: str = ''
+
+    @property
+    def eligible(self):
+        return self.weight > 0 and not self.drained
+
+
+@dataclass
+class Model:
+    networks: dict[str, Network] = field(default_factory=dict)
+    services: dict[str, Service] = field(default_factory=dict)
+    containers: dict[str, Container] = field(default_factory=dict)
+    endpoints: dict[tuple[str, str], Endpoint] = field(default_factory=dict)
+    containers_created: int = 0
+    stopped_nodes: set[int] = field(default_factory=set)
+    # Endpoints whose removal no command has waited for. Their names and addresses count as taken until the next check.
+    departing: list[Endpoint] = field(default_factory=list)
+    # Whether the last step was a check.
+    settled: bool = True
+
+    def endpoints_of(self, container):
+        return [e for e in self.endpoints.values() if e.container is container]
+
+    def endpoints_on(self, network):
+        return [e for e in self.endpoints.values() if e.network is network]
+
+    def services_on(self, network):
+        return [s for s in self.services.values() if s.network is network]
+
+    def members(self, service):
+        return [e for e in self.endpoints.values() if service.name in e.services]
+
+    def networks_of(self, container):
+        return [e.network for e in self.endpoints_of(container)]
+
+    def attached_containers(self):
+        return [c for c in self.containers.values() if self.endpoints_of(c)]
+
+    def has_egress(self, container, family=4):
+        return any(not n.internal and family in n.families for n in self.networks_of(container))
+
+    def host_is_free(self, network, host):
+        owners = [*self.endpoints.values(), *self.departing, *self.services.values()]
+        return host is None or not any(o.network is network and o.fixed_host == host for o in owners)
+
+    def remove_service(self, name):
+        for endpoint in self.endpoints.values():
+            endpoint.services.discard(name)
+        return self.services.pop(name)
