@@ -18,6 +18,7 @@ from .sequence import Recording
 
 PASSED, VIOLATED, HARNESS_FAILED = 0, 1, 3
 MAX_DETAILS = 10
+REPRODUCE_ATTEMPTS = 3
 
 
 def main(words):
@@ -80,9 +81,10 @@ def _reduce(options, settings):
         replace(options.recording, checks=settings.checks, profiles=settings.profiles, steps=result.steps).save(path)
         return result.steps
 
-    steps = attempt(_recorded_steps(options))
+    recorded = _recorded_steps(options)
+    steps = next(filter(None, (attempt(recorded) for _ in range(REPRODUCE_ATTEMPTS))), None)
     if steps is None:
-        print(f'Cannot reduce: the steps did not violate "{violated}" this time', file=sys.stderr)
+        print(f'Cannot reduce: {REPRODUCE_ATTEMPTS} runs of the steps did not violate "{violated}"', file=sys.stderr)
         return HARNESS_FAILED
     steps = Reducer(steps, attempt, lambda: time.monotonic() > deadline).reduce()
     limited = ' when the time limit was reached' if time.monotonic() > deadline else ''

@@ -4,6 +4,7 @@ import os
 import shutil
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from .errors import HarnessError, Violation
@@ -14,6 +15,7 @@ TREE = Path(__file__).resolve().parents[2]
 CLUSTERS = Path('/run/overlaynet-clusters')
 COMMAND_TIMEOUT = 120
 RECONNECT_TIMEOUT = 60
+MAX_CONCURRENT_PROGRAMS = 8
 # The periodic resync would repair what a missed update left behind, and so hide the bug.
 NODE_SETTINGS = 'agent:\n  resync: 3600\n'
 
@@ -25,6 +27,13 @@ def run(*words, environment=None):
         return subprocess.run(words, capture_output=True, text=True, timeout=COMMAND_TIMEOUT, stdin=subprocess.DEVNULL, env=environment)
     except subprocess.TimeoutExpired:
         return subprocess.CompletedProcess(words, -1, '', f'no result within {COMMAND_TIMEOUT} s')
+
+
+def concurrently(function, items):
+    """Maps each item to `function(item)`, for functions that wait for a program."""
+    items = list(items)
+    with ThreadPoolExecutor(MAX_CONCURRENT_PROGRAMS) as pool:
+        return dict(zip(items, pool.map(function, items)))
 
 
 def require(result):
@@ -47,13 +56,15 @@ class Cluster:
         profiles = [word for profile in self.profiles for word in ('--profile', profile)]
         require(self._script('up', self.prefix, len(NODES), '--owner', os.getpid(), *profiles))
         self._start_outside_host()
-        for node in NODES:
-            with open(self._node_file(node, 'config.yaml'), 'a', encoding='utf-8') as config:
-                config.write(NODE_SETTINGS)
-            require(self._script('start', node))
-            self._running.add(node)
-            self.traffic.start_agent(node_namespace(node), {})
+        concurrently(self._start_node, NODES)
         require(self._script('form'))
+
+    def _start_node(self, node):
+        with open(self._node_file(node, 'config.yaml'), 'a', encoding='utf-8') as config:
+            config.write(NODE_SETTINGS)
+        require(self._script('start', node))
+        self._running.add(node)
+        self.traffic.start_agent(node_namespace(node), {})
 
     def _start_outside_host(self):
         for address in EXTERNAL_BACKENDS:
@@ -113,7 +124,7 @@ class Cluster:
         shutil.rmtree(f'/etc/netns/{self.prefix}{namespace}', ignore_errors=True)
 
     def short_id(self, node):
-        """The part of the node's id that the names of its namespaces and BPF pins contain."""
+        """The part of the node's id that the names of its namespaces contain."""
         return json.loads(self._node_file(node, 'state/identity/node.json').read_text(encoding='utf-8'))['nodeId'][:6]
 
     def daemon_log(self, node):

@@ -4,6 +4,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from .cluster import run
+from .errors import HarnessError
 
 _SEPARATOR = '==='
 _COMMANDS = ('ip -br link', 'ip -br addr', 'ip route show table all', 'ip rule; ip -6 rule', 'ip neigh show nud permanent',
@@ -30,11 +31,10 @@ class Namespace(NamedTuple):
 
 
 def read_namespace(name):
-    """None if the namespace does not exist (any more)."""
-    output = run('nsenter', f'--net=/run/netns/{name}', 'sh', '-c', f'; echo {_SEPARATOR}; '.join(_COMMANDS)).stdout
-    sections = _DYNAMIC_SET.sub('', output).split(f'{_SEPARATOR}\n')
+    result = run('nsenter', f'--net=/run/netns/{name}', 'sh', '-c', f'; echo {_SEPARATOR}; '.join(_COMMANDS))
+    sections = _DYNAMIC_SET.sub('', result.stdout).split(f'{_SEPARATOR}\n')
     if len(sections) != len(_COMMANDS):
-        return None
+        raise HarnessError(f'cannot read the namespace {name}: {result.stderr.strip()}')
     return Namespace(*([' '.join(line.split()) for line in section.splitlines() if line.strip()] for section in sections))
 
 
@@ -42,7 +42,3 @@ def network_namespaces(short_id):
     """Maps the name of each network that a node has built to the name of its namespace."""
     prefix = f'on-{short_id}-'
     return {path.name.removeprefix(prefix): path.name for path in Path('/run/netns').glob(f'{prefix}*')}
-
-
-def bpf_pins(short_id):
-    return [str(path) for path in Path('/sys/fs/bpf/overlaynet', short_id).rglob('*')]

@@ -10,7 +10,7 @@ from typing import NamedTuple
 NODES = (1, 2, 3)
 MANAGER = 1
 NETWORKS = ('na', 'nb', 'nc')
-SUBNETS = (0, 1, 2)
+SUBNETS = (1, 2, 3)
 SERVICES = ('s0', 's1', 's2', 's3')
 SERVICE_ALIASES = ('www', 'api', 'db')
 CONTAINERS = ('c0', 'c1', 'c2', 'c3', 'c4', 'c5', 'c6')
@@ -87,6 +87,8 @@ class Container:
     name: str
     node: int
     namespace: str
+    # Whether it has left a network since it last joined one.
+    disconnected: bool = False
 
 
 @dataclass
@@ -140,9 +142,20 @@ class Model:
     def has_egress(self, container, family=4):
         return any(not n.internal and family in n.families for n in self.networks_of(container))
 
+    def hands_over_default_route(self, endpoint):
+        """Whether it has its container's default route, which another network must take over when it goes."""
+        uplinks = [e for e in self.endpoints_of(endpoint.container) if not e.network.internal]
+        by_family = ([e for e in uplinks if family in e.network.families] for family in endpoint.network.families)
+        return any(len(candidates) > 1 and candidates[0] is endpoint for candidates in by_family)
+
     def host_is_free(self, network, host):
         owners = [*self.endpoints.values(), *self.departing, *self.services.values()]
         return host is None or not any(o.network is network and o.fixed_host == host for o in owners)
+
+    def remove_endpoint(self, container, network):
+        endpoint = self.endpoints.pop((container, network))
+        endpoint.container.disconnected = True
+        return endpoint
 
     def remove_service(self, name):
         for endpoint in self.endpoints.values():

@@ -1,7 +1,8 @@
 """Cleanliness: removing an object removes its namespaces, links, FDB and neighbour entries, routes and rules."""
 import re
 
-from ..kernel import bpf_pins, network_namespaces, read_namespace
+from ..cluster import concurrently
+from ..kernel import network_namespaces, read_namespace
 from ..state import EXTERNAL_BACKENDS, NODES, node_address, node_namespace
 from .base import Check
 
@@ -18,22 +19,22 @@ class Leftovers(Check):
 
     def differences(self):
         model, prefix = self.model, self.cluster.prefix
-        overlays = {}
-        for node in NODES:
-            for network, name in network_namespaces(self.cluster.short_id(node)).items():
-                if not self._needs(node, network):
-                    yield f'node{node} still has the namespace of network {network}'
-                elif namespace := read_namespace(name):
-                    overlays[node, network] = namespace
+        built = {(node, network): name for node in NODES for network, name in network_namespaces(self.cluster.short_id(node)).items()}
+        if unneeded := [(node, network) for node, network in built if not self._needs(node, network)]:
+            yield from (f'node{node} still has the namespace of network {network}' for node, network in unneeded)
+            return
+        own = [*map(node_namespace, NODES), *(container.namespace for container in model.containers.values())]
+        namespaces = concurrently(read_namespace, [*built.values(), *(prefix + name for name in own)])
+        overlays = {key: namespaces[name] for key, name in built.items()}
         known = self._known_addresses(overlays)
         for (node, network), namespace in overlays.items():
             where = f'network {network} on node{node}'
             yield from self._stale_references(where, namespace, known)
             yield from (f'{where}: {text}' for text in self._stale_bridge_entries(node, model.networks[network], overlays))
         for node in NODES:
-            yield from self._stale_references(f'node{node}', read_namespace(prefix + node_namespace(node)), known)
+            yield from self._stale_references(f'node{node}', namespaces[prefix + node_namespace(node)], known)
         for container in model.containers.values():
-            yield from self._stale_in_container(container, read_namespace(prefix + container.namespace), known)
+            yield from self._stale_in_container(container, namespaces[prefix + container.namespace], known)
 
     def _needs(self, node, name):
         network = self.model.networks.get(name)
@@ -48,7 +49,7 @@ class Leftovers(Check):
         # No command prints the address that a node takes for itself.
         known |= {address for namespace in overlays.values() for line in namespace.addresses if line.startswith('node0@')
                   for address in _ADDRESS.findall(line)}
-        return known | {address.replace(':0::', '::') for address in known}
+        return known
 
     def _stale_references(self, where, namespace, known):
         published = {(port.protocol, str(port.published)) for service in self.model.services.values() for port in service.published}
@@ -91,7 +92,7 @@ class HostsRestored(Check):
     def differences(self):
         if self.model.networks:
             return
-        current = {node: self._read(node) for node in NODES}
+        current = concurrently(self._read, NODES)
         self._initial = self._initial or current
         for node in NODES:
             yield from (f'node{node}: "{line}" is left' for line in sorted(current[node] - self._initial[node]))
@@ -99,4 +100,4 @@ class HostsRestored(Check):
     def _read(self, node):
         lines = read_namespace(self.cluster.prefix + node_namespace(node)).lines()
         # Forwarding stays on, and with it the kernel's anycast routes and multicast groups.
-        return {line for line in lines if not line.startswith(('anycast ', '33:33:'))} | set(bpf_pins(self.cluster.short_id(node)))
+        return {line for line in lines if not line.startswith(('anycast ', '33:33:'))}

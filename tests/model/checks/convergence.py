@@ -1,11 +1,12 @@
 """Convergence: when faults end, all nodes apply the same registry."""
+from ..cluster import concurrently
 from ..state import MANAGER, NODES
 from .base import Check
 
 
 class Convergence(Check):
     def differences(self):
-        statuses = {node: self.cluster.status(node) for node in NODES}
+        statuses = concurrently(self.cluster.status, NODES)
         revision = statuses[MANAGER].get('registryRevision')
         for node, status in statuses.items():
             if not status:

@@ -3,7 +3,7 @@ import itertools
 from dataclasses import replace
 
 from ..agent.server import outside_address
-from ..cluster import run
+from ..cluster import concurrently, run
 from ..names import ABSENT, DOMAIN, RESOLVER, Lookup, forward_lookups, reverse_lookups, srv_lookups, usual_server
 from ..traffic import ANSWER_TIMEOUT, Call
 from .base import Check
@@ -56,11 +56,18 @@ class FixedResolverAddress(Check):
 class LibcResolver(Check):
     """An unprivileged program resolves its container's name with the resolv.conf that `attach --resolv-conf` wrote."""
 
+    def __init__(self, cluster, model, disconnected):
+        super().__init__(cluster, model)
+        self._disconnected = disconnected
+
     def differences(self):
-        for container in self.model.attached_containers():
-            result = run('ip', 'netns', 'exec', self.cluster.prefix + container.namespace, *UNPRIVILEGED,
-                         'getent', 'ahostsv4', container.name)
-            found = {line.split()[0] for line in result.stdout.splitlines()}
-            own = {endpoint.addresses[4] for endpoint in self.model.endpoints_of(container)}
+        names = [c.name for c in self.model.attached_containers() if c.disconnected == self._disconnected]
+        for name, found in concurrently(self._resolve_own_name, names).items():
+            own = {endpoint.addresses[4] for endpoint in self.model.endpoints_of(self.model.containers[name])}
             if not found or not found <= own:
-                yield f'{container.namespace}: getent ahostsv4 {container.name}: expected one of {sorted(own)}, got {sorted(found)}'
+                yield f'{name}: getent ahostsv4 {name}: expected one of {sorted(own)}, got {sorted(found)}'
+
+    def _resolve_own_name(self, name):
+        namespace = self.cluster.prefix + self.model.containers[name].namespace
+        result = run('ip', 'netns', 'exec', namespace, *UNPRIVILEGED, 'getent', 'ahostsv4', name)
+        return {line.split()[0] for line in result.stdout.splitlines()}

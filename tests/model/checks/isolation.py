@@ -1,8 +1,8 @@
 """Isolation: a container reaches nothing on networks that it is not on, and nothing outside from an internal network."""
 from ..routes import Route
 from ..state import OUTSIDE_ADDRESSES, PROTOCOLS, TARGET_PORTS
-from ..traffic import SILENCE_TIMEOUT, parse_answer, sample_call
 from .base import Check
+from .routing import unexpected_answers
 
 
 class Isolation(Check):
@@ -11,8 +11,7 @@ class Isolation(Check):
     def differences(self):
         routes = [Route('forbidden', container.namespace, address, TARGET_PORTS[0], protocol, TARGET_PORTS[0])
                   for container in self.model.containers.values() for address in self._forbidden(container) for protocol in PROTOCOLS]
-        for route, outcomes in zip(routes, self.traffic.run(sample_call(route, SILENCE_TIMEOUT) for route in routes)):
-            yield from (f'{route}: answered by "{outcome}"' for outcome in outcomes if parse_answer(outcome))
+        return unexpected_answers(self.traffic, routes)
 
     def _forbidden(self, container):
         own = self.model.networks_of(container)

@@ -21,6 +21,12 @@ def wrong_answers(route, outcomes):
             yield f'{route}: {answer.server} saw the client as {answer.source} instead of {route.source}'
 
 
+def unexpected_answers(traffic, routes):
+    """Tries routes on which nobody may answer."""
+    for route, outcomes in zip(routes, traffic.run(sample_call(route, SILENCE_TIMEOUT) for route in routes)):
+        yield from (f'{route}: answered by "{outcome}"' for outcome in outcomes if parse_answer(outcome))
+
+
 def _sees_client(route, server):
     translated = route.service is not None and (server == route.client or server in route.service.external)
     return route.source is not None and not translated
@@ -74,6 +80,23 @@ class Reachability(Check):
                 yield f'{route}: reached only {servers} of {sorted(route.backends)}'
 
 
+class RemovedVips(Check):
+    """A VIP that no service has any more leads nowhere."""
+
+    def __init__(self, cluster, model):
+        super().__init__(cluster, model)
+        self._previous = []
+
+    def differences(self):
+        in_use = {address for holder in [*self.model.endpoints.values(), *self.model.services.values()]
+                  for address in holder.addresses.values()}
+        removed = [route for route in self._previous if route.address not in in_use and self.traffic.has_agent(route.client)]
+        answers = list(unexpected_answers(self.traffic, removed))
+        if not answers:
+            self._previous = [route for route in vip_routes(self.model) if route.backends]
+        return answers
+
+
 class Weights(Check):
     """Samples two routes for each service, kind of route and node."""
 
@@ -86,8 +109,11 @@ class Weights(Check):
         for route, outcomes in zip(routes, self.traffic.run(sample_call(route, count=WEIGHT_SAMPLES) for route in routes)):
             if wrong := list(wrong_answers(route, outcomes)):
                 yield from wrong
-            elif not proportional(counts := _connections_by_server(outcomes), route.backends):
-                yield f'{route}: the weights are {route.backends}, but the connections went to {dict(counts)}'
+                continue
+            # As in IPVS, rr treats all weights above 0 alike.
+            weights = dict.fromkeys(route.backends, 1) if route.service.scheduler == 'rr' else route.backends
+            if not proportional(counts := _connections_by_server(outcomes), weights):
+                yield f'{route}: the weights are {weights}, but the connections went to {dict(counts)}'
 
 
 def proportional(counts, weights):

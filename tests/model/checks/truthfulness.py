@@ -1,4 +1,6 @@
 """Truthfulness: what the product reports agrees with the model, which the other checks compare with real traffic."""
+from ..cluster import concurrently
+from ..names import backend_addresses
 from ..state import MANAGER
 from .base import Check
 
@@ -6,19 +8,18 @@ from .base import Check
 class Reports(Check):
     def differences(self):
         model = self.model
-        yield from _compare('network ls', [n['name'] for n in self._list('network')], model.networks)
-        yield from _compare('service ls', [s['name'] for s in self._list('service')], model.services)
-        yield from _compare(
-            'endpoint ls (name, address, weight, healthy)',
-            [(e['name'], e['address4'], e['weight'], e['state'] == 'healthy') for e in self._list('endpoint') if e['kind'] == 'container'],
-            [(e.container.name, e.addresses[4], e.weight, not e.drained) for e in model.endpoints.values()])
-        for service in model.services.values():
-            rows = self.cluster.cli(MANAGER, 'service', 'backends', service.name)
-            yield from _compare(f'service backends {service.name} (addresses with a share)', [r['address4'] for r in rows if r['share']],
-                                [e.addresses[4] for e in model.members(service) if e.eligible] + list(service.external))
-
-    def _list(self, noun):
-        return self.cluster.cli(MANAGER, noun, 'ls')
+        commands = ['network ls', 'service ls', 'endpoint ls', *(f'service backends {name}' for name in model.services)]
+        reports = concurrently(lambda command: self.cluster.cli(MANAGER, *command.split()), commands)
+        yield from _compare('network ls', [row['name'] for row in reports['network ls']], model.networks)
+        yield from _compare('service ls', [row['name'] for row in reports['service ls']], model.services)
+        yield from _compare('endpoint ls (name, address, weight, healthy)',
+                            [(row['name'], row['address4'], row['weight'], row['state'] == 'healthy')
+                             for row in reports['endpoint ls'] if row['kind'] == 'container'],
+                            [(e.container.name, e.addresses[4], e.weight, not e.drained) for e in model.endpoints.values()])
+        for name, service in model.services.items():
+            yield from _compare(f'service backends {name} (addresses with a share)',
+                                [row['address4'] for row in reports[f'service backends {name}'] if row['share']],
+                                backend_addresses(model, service, 4))
 
 
 def _compare(report, reported, expected):

@@ -35,10 +35,14 @@ class Failover(Senders):
         super().__init__(cluster, model)
         self._settings = {}
 
+    def _settings_of(self, route):
+        service = route.service
+        node_is_on_network = any(endpoint.container.node == route.node for endpoint in self.model.endpoints_on(service.network))
+        return service.name, service.balancer, service.publish, route.target, route.source, node_is_on_network
+
     def after_step(self, subject, was_settled):
         routes, before = self._routes(), self._settings
-        self._settings = {key: (r.service.name, r.service.balancer, r.service.publish, r.target, r.source)
-                          for key, r in routes.items() if r.backends and not self.model.stopped_nodes}
+        self._settings = {key: self._settings_of(route) for key, route in routes.items() if route.backends and not self.model.stopped_nodes}
         ended = [self._started.pop(key) for key in list(self._started) if key not in before or before[key] != self._settings.get(key)]
         self.traffic.run(self._call('stop_sender', route) for route in ended if self.traffic.has_agent(route.client))
         return ()

@@ -41,6 +41,7 @@ class Attach(Operation):
         endpoint = Endpoint(model.containers[container], model.networks[network], set(services), weight, alias, host)
         if own_mac:
             endpoint.mac = f'0a:00:00:00:{model.containers_created // 256 % 256:02x}:{model.containers_created % 256:02x}'
+        endpoint.container.disconnected = False
         model.endpoints[container, network] = endpoint
         return endpoint
 
@@ -87,7 +88,7 @@ class Kill(Operation):
 
     def apply(self, model, container):
         killed = model.containers.pop(container)
-        model.departing += [model.endpoints.pop((container, e.network.name)) for e in model.endpoints_of(killed)]
+        model.departing += [model.remove_endpoint(container, e.network.name) for e in model.endpoints_of(killed)]
         return killed
 
     def execute(self, cluster, subject, **_):
@@ -112,11 +113,14 @@ class EndpointOperation(Operation):
 
 
 class Detach(EndpointOperation):
+    def __init__(self, default_route):
+        self.default_route = default_route
+
     def accepts(self, model, endpoint):
-        return endpoint.container.node not in model.stopped_nodes
+        return endpoint.container.node not in model.stopped_nodes and model.hands_over_default_route(endpoint) == self.default_route
 
     def apply(self, model, container, network):
-        return model.endpoints.pop((container, network))
+        return model.remove_endpoint(container, network)
 
     def execute(self, cluster, subject, **_):
         cluster.detach(subject)
@@ -129,10 +133,10 @@ class RemoveEndpoint(EndpointOperation):
         self.offline = offline
 
     def accepts(self, model, endpoint):
-        return (endpoint.container.node in model.stopped_nodes) == self.offline
+        return (endpoint.container.node in model.stopped_nodes) == self.offline and not model.hands_over_default_route(endpoint)
 
     def apply(self, model, container, network):
-        model.departing.append(model.endpoints.pop((container, network)))
+        model.departing.append(model.remove_endpoint(container, network))
 
     def execute(self, cluster, subject, container, network):
         cluster.cli(MANAGER, 'endpoint', 'rm', '--network', network, container)

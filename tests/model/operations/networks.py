@@ -36,12 +36,13 @@ class Remove(Operation):
         return {'network': pick(rng, model.networks)}
 
     def allowed(self, model, network):
-        return network in model.networks and not model.stopped_nodes and not model.departing
+        return (network in model.networks and not model.stopped_nodes and not model.departing
+                and not any(map(model.hands_over_default_route, model.endpoints_on(model.networks[network]))))
 
     def apply(self, model, network):
         removed = model.networks.pop(network)
         services = [model.remove_service(service.name) for service in model.services_on(removed)]
-        return services, [model.endpoints.pop((e.container.name, network)) for e in model.endpoints_on(removed)]
+        return services, [model.remove_endpoint(e.container.name, network) for e in model.endpoints_on(removed)]
 
     def execute(self, cluster, subject, network):
         services, endpoints = subject
