@@ -39,14 +39,14 @@ def _parser():
     parser = argparse.ArgumentParser(prog='tests/model/run', description=DESCRIPTION, epilog=_epilog(), allow_abbrev=False,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     source = parser.add_mutually_exclusive_group().add_argument
-    source('--seed', type=_number(int, 0), help='generate the steps from this seed (default: a new one)')
+    source('--seed', type=_number(int, 0), action='append', help='generate steps from this seed (repeatable; default: a new seed)')
     source('--replay', type=Path, metavar='FILE', help='run the steps that a failing run wrote')
     source('--reduce', type=Path, metavar='FILE', help='shorten those steps while they violate the same check')
     length = parser.add_mutually_exclusive_group().add_argument
-    length('--steps', type=_number(int, 1), help=f'steps to generate, before the final cleanup (default: {DEFAULT_STEPS})')
+    length('--steps', type=_number(int, 1), help=f'steps for each seed, before the final cleanup (default: {DEFAULT_STEPS})')
     length('--duration', type=_number(float, 1), metavar='SECONDS', help='generate steps for this long, and print the count of each')
     add = parser.add_argument
-    add('--min-count', type=_number(int, 1), metavar='N', help='fail unless every enabled operation ran N times')
+    add('--min-count', type=_number(int, 1), metavar='N', help='fail unless every enabled operation ran N times, over all seeds')
     add('--enable', action='append', default=[], metavar='NAME', help='switch an operation or check on (repeatable)')
     add('--disable', action='append', default=[], metavar='NAME', help='switch an operation or check off (repeatable)')
     add('--profile', action='append', default=[], metavar='NAME', help='host profile of tools/lib/cluster.sh (repeatable)')
@@ -62,7 +62,7 @@ def _parser():
 
 
 def parse(words):
-    """Returns the options, with `recording`, `operations`, `checks` and `profiles` added."""
+    """Returns the options, with `seeds`, `recording`, `operations`, `checks` and `profiles` added."""
     parser = _parser()
     options = parser.parse_args(words)
     try:
@@ -71,8 +71,7 @@ def parse(words):
         _validate_environment(options)
     except ValueError as error:
         parser.error(str(error))
-    if options.seed is None:
-        options.seed = random.randrange(1_000_000_000)
+    options.seeds = options.seed or [random.randrange(1_000_000_000)]
     options.steps = options.steps or DEFAULT_STEPS
     return options
 

@@ -52,6 +52,7 @@ OPERATIONS = {
 CHECKS = {
     'addresses': ownership.Addresses,
     'readiness': readiness.FirstPacket,
+    'recovery': convergence.Recovery,
     'convergence': convergence.Convergence,
     'reports': truthfulness.Reports,
     'names': dns.ClusterNames,
@@ -62,9 +63,12 @@ CHECKS = {
     'containers': partial(routing.Reachability, routes_of=routes.container_routes),
     'egress': partial(routing.Reachability, routes_of=routes.egress_routes),
     'vips': partial(routing.Reachability, routes_of=routes.vip_routes),
+    'external-via-second-network':
+        partial(routing.Reachability, routes_of=partial(routes.vip_routes, external_via_second_network=True)),
     'removed-vips': routing.RemovedVips,
     'published-ports': partial(routing.Reachability, routes_of=routes.published_routes),
-    'weights': routing.Weights,
+    'weights': partial(routing.Weights, scheduler='wrr'),
+    'weights-rr': partial(routing.Weights, scheduler='rr'),
     'udp-failover': udp_flows.Failover,
     'udp-senders': udp_flows.Senders,
     'leftovers': cleanliness.Leftovers,
@@ -80,6 +84,8 @@ OFF_BY_DEFAULT = {
     'endpoint-remove-offline': "A container keeps the balancer's rules if its endpoint is removed while its node's daemon is down.",
     'libc-resolver-after-disconnect': 'A container that leaves one of two networks loses its resolv.conf.',
     'detach-default-route': 'A container that leaves the first of two networks has no default route until the next resync.',
+    'external-via-second-network': 'With the nft balancer, a container reaches no external backend of a service on its second network.',
+    'weights-rr': 'With --scheduler rr, eBPF honours weights, while nft and published ports ignore them.',
     'fixed-resolver-address': 'A container that is only on internal networks has no route to 169.254.53.53.',
     'service-publish-mode-without-ports': 'A service without ports forgets --publish-mode host.',
 }

@@ -29,30 +29,34 @@ def main(words):
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, lambda received, _: sys.exit(128 + received))
     try:
-        return (_reduce if options.reduce else _replay if options.replay else _run_seed)(options, settings)
+        return (_reduce if options.reduce else _replay if options.replay else _run_seeds)(options, settings)
     except HarnessError as error:
         print(f'The test could not run: {error}', file=sys.stderr)
         return HARNESS_FAILED
 
 
-def _run_seed(options, settings):
-    print(f'Seed {options.seed}')
-    steps = generate(options.seed, options.operations)
-    if options.duration:
-        deadline = time.monotonic() + options.duration
-        steps = itertools.takewhile(lambda _: time.monotonic() < deadline, steps)
-    else:
-        steps = itertools.islice(steps, options.steps)
-    result = run_steps(settings, with_cleanup(steps), None if options.quiet else _print_step)
-    counts = Counter(step.operation for step in result.steps)
+def _run_seeds(options, settings):
+    counts, code = Counter(), PASSED
+    for seed in options.seeds:
+        print(f'Seed {seed}')
+        result = run_steps(settings, with_cleanup(_generated_steps(options, seed)), None if options.quiet else _print_step)
+        counts.update(step.operation for step in result.steps)
+        code = max(code, _report(options, settings, result, f'seed {seed}'))
     if options.duration or options.min_count:
         print('Operations:', *(f'{counts[name]:6} {name}' for name in options.operations), sep='\n')
-    code = _report(options, settings, result, f'seed {options.seed}')
     rare = [name for name in options.operations if counts[name] < (options.min_count or 0)]
     if rare and code == PASSED:
-        print(f'FAILED: these operations ran fewer than {options.min_count} times: {", ".join(rare)}', file=sys.stderr)
+        print(f'FAILED: fewer than {options.min_count} of {", ".join(rare)}; add steps or seeds', file=sys.stderr)
         return VIOLATED
     return code
+
+
+def _generated_steps(options, seed):
+    steps = generate(seed, options.operations)
+    if options.duration is None:
+        return itertools.islice(steps, options.steps)
+    deadline = time.monotonic() + options.duration
+    return itertools.takewhile(lambda _: time.monotonic() < deadline, steps)
 
 
 def _recorded_steps(options):

@@ -10,7 +10,7 @@ from .generator import advance
 from .sequence import CHECK, Step
 from .state import NODES, Model
 
-POLL_INTERVAL = 0.2
+POLL_INTERVAL = 0.3
 
 
 @dataclass
@@ -60,7 +60,7 @@ def run_steps(settings, steps, on_step=None):
 
 def _compare(checks, settle_timeout):
     for name, check in checks.items():
-        deadline = time.monotonic() + settle_timeout
+        deadline = time.monotonic() + settle_timeout + check.extra_time
         while True:
             # The attempt that decides starts after the deadline, however slow the machine is.
             last = not check.eventual or time.monotonic() > deadline

@@ -68,10 +68,13 @@ def egress_routes(model):
                     yield _direct('egress', container, address, protocol, address, node_address(container.node, family))
 
 
-def vip_routes(model):
+def vip_routes(model, external_via_second_network=False):
+    """The flag selects the routes to external backends from clients whose default route is on another network, or all others."""
     for service in model.services.values():
         served = {(port.target, port.protocol) for port in service.ports}
         for client in model.endpoints_on(service.network):
+            if external_via_second_network != (bool(service.external) and model.uplinks(client.container)[0] is not client):
+                continue
             for family, address in service.addresses.items():
                 for port in TARGET_PORTS:
                     for protocol in PROTOCOLS:

@@ -139,14 +139,17 @@ class Model:
     def attached_containers(self):
         return [c for c in self.containers.values() if self.endpoints_of(c)]
 
+    def uplinks(self, container, family=4):
+        """The container's endpoints that lead outside. The first has the default route."""
+        return [e for e in self.endpoints_of(container) if not e.network.internal and family in e.network.families]
+
     def has_egress(self, container, family=4):
-        return any(not n.internal and family in n.families for n in self.networks_of(container))
+        return bool(self.uplinks(container, family))
 
     def hands_over_default_route(self, endpoint):
         """Whether it has its container's default route, which another network must take over when it goes."""
-        uplinks = [e for e in self.endpoints_of(endpoint.container) if not e.network.internal]
-        by_family = ([e for e in uplinks if family in e.network.families] for family in endpoint.network.families)
-        return any(len(candidates) > 1 and candidates[0] is endpoint for candidates in by_family)
+        by_family = (self.uplinks(endpoint.container, family) for family in endpoint.network.families)
+        return any(len(uplinks) > 1 and uplinks[0] is endpoint for uplinks in by_family)
 
     def host_is_free(self, network, host):
         owners = [*self.endpoints.values(), *self.departing, *self.services.values()]

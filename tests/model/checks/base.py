@@ -6,6 +6,8 @@ class Check:
 
     # Whether the driver repeats `differences` until the settle timeout. Otherwise the first difference is a violation.
     eventual = True
+    # Seconds beyond the settle timeout, for a delay that the manual documents.
+    extra_time = 0
 
     def __init__(self, cluster, model):
         self.cluster = cluster

@@ -4,6 +4,16 @@ from ..state import MANAGER, NODES
 from .base import Check
 
 
+class Recovery(Check):
+    """Endpoints may become unreachable while their daemon is down. They return with a share that grows for 30 s."""
+    extra_time = 45
+
+    def differences(self):
+        for endpoint in self.cluster.cli(MANAGER, 'endpoint', 'ls'):
+            if endpoint['state'] in ('unreachable', 'recovering'):
+                yield f'endpoint {endpoint["name"]} is still {endpoint["state"]}'
+
+
 class Convergence(Check):
     def differences(self):
         statuses = concurrently(self.cluster.status, NODES)

@@ -100,20 +100,21 @@ class RemovedVips(Check):
 class Weights(Check):
     """Samples two routes for each service, kind of route and node."""
 
+    def __init__(self, cluster, model, scheduler):
+        super().__init__(cluster, model)
+        self._scheduler = scheduler
+
     def differences(self):
         groups = {}
         for route in [*vip_routes(self.model), *published_routes(self.model)]:
-            if len(route.backends) > 1 and not route.sticky:
+            if len(route.backends) > 1 and not route.sticky and route.service.scheduler == self._scheduler:
                 groups.setdefault((route.service.name, route.kind, route.node), []).append(route)
         routes = list({route.key: route for group in groups.values() for route in (group[0], group[-1])}.values())
         for route, outcomes in zip(routes, self.traffic.run(sample_call(route, count=WEIGHT_SAMPLES) for route in routes)):
             if wrong := list(wrong_answers(route, outcomes)):
                 yield from wrong
-                continue
-            # As in IPVS, rr treats all weights above 0 alike.
-            weights = dict.fromkeys(route.backends, 1) if route.service.scheduler == 'rr' else route.backends
-            if not proportional(counts := _connections_by_server(outcomes), weights):
-                yield f'{route}: the weights are {weights}, but the connections went to {dict(counts)}'
+            elif not proportional(counts := _connections_by_server(outcomes), route.backends):
+                yield f'{route}: the weights are {route.backends}, but the connections went to {dict(counts)}'
 
 
 def proportional(counts, weights):
