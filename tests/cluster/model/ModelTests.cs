@@ -1,0 +1,34 @@
+using OverlayNet.ClusterTests.Harness;
+using Xunit.Abstractions;
+
+namespace OverlayNet.ClusterTests.Model;
+
+/// <summary>Runs the model-based test in tests/model; see docs/internals/model-test.md.</summary>
+public sealed class ModelTests(ITestOutputHelper output)
+{
+    private static readonly string Tests = Path.Combine(Tree.Root, "tests");
+
+    [Fact]
+    public void The_generator_and_the_reducer_pass_their_own_tests() =>
+        Commands.Run(TimeSpan.FromMinutes(5), "python3", "-B", "-m", "unittest", "discover", "--start-directory",
+            Path.Combine(Tests, "model"), "--top-level-directory", Tests).Succeeded();
+
+    [Fact]
+    public void Short_sequences_with_every_operation_agree_with_the_model() =>
+        Run(TimeSpan.FromMinutes(15), "--seed", "98", "--seed", "218", "--seed", "234", "--steps", "40", "--min-count", "1");
+
+    [Theory]
+    [InlineData("14")]
+    [InlineData("15")]
+    [InlineData("16")]
+    [InlineData("17")]
+    public void A_longer_sequence_agrees_with_the_model(string seed) => Run(TimeSpan.FromMinutes(15), "--seed", seed, "--steps", "80");
+
+    [Fact]
+    [Trait("Category", "Soak")]
+    public void Half_an_hour_on_a_new_seed_agrees_with_the_model() =>
+        Run(TimeSpan.FromMinutes(45), "--duration", "1800", "--min-count", "5", "--quiet");
+
+    private void Run(TimeSpan timeout, params string[] arguments) =>
+        output.WriteLine(Commands.Run(timeout, Path.Combine(Tests, "model", "run"), arguments).Succeeded().Output);
+}
