@@ -49,7 +49,7 @@ def _parser():
     add('--min-count', type=_number(int, 1), metavar='N', help='fail unless every enabled operation ran N times, over all seeds')
     add('--enable', action='append', default=[], metavar='NAME', help='switch an operation or check on (repeatable)')
     add('--disable', action='append', default=[], metavar='NAME', help='switch an operation or check off (repeatable)')
-    add('--profile', action='append', default=[], metavar='NAME', help='host profile of tools/lib/cluster.sh (repeatable)')
+    add('--profile', action='append', default=[], choices=OFF_BY_PROFILE, help='host profile of tools/lib/cluster.sh (repeatable)')
     add('--programs', type=Path, default=os.environ.get('OVERLAYNET_OUT') or TREE / 'out', metavar='DIR',
         help='where overlaynet and overlaynetd are (default: OVERLAYNET_OUT, else out/)')
     add('--settle', type=_number(float, 1), default=15, metavar='SECONDS', help='how long a check may keep failing (default: 15)')

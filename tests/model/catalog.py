@@ -90,7 +90,10 @@ OFF_BY_DEFAULT = {
     'service-publish-mode-without-ports': 'A service without ports forgets --publish-mode host.',
 }
 
-# What cannot work on a host profile of tools/lib/cluster.sh.
+# The host profiles of tools/lib/cluster.sh, and what cannot work on each.
 OFF_BY_PROFILE = {
+    'public-nic': set(),
+    'default-drop': set(),
+    'docker': set(),
     'no-ipv6': {'network-create-ipv6'},
 }

@@ -15,14 +15,14 @@ public sealed class ModelTests(ITestOutputHelper output)
 
     [Fact]
     public void Short_sequences_with_every_operation_agree_with_the_model() =>
-        Run(TimeSpan.FromMinutes(15), "--seed", "98", "--seed", "218", "--seed", "234", "--steps", "40", "--min-count", "1");
+        Run(TimeSpan.FromMinutes(10), "--seed", "98", "--seed", "218", "--seed", "234", "--steps", "40", "--min-count", "1");
 
     [Theory]
     [InlineData("14")]
     [InlineData("15")]
     [InlineData("16")]
     [InlineData("17")]
-    public void A_longer_sequence_agrees_with_the_model(string seed) => Run(TimeSpan.FromMinutes(15), "--seed", seed, "--steps", "80");
+    public void A_longer_sequence_agrees_with_the_model(string seed) => Run(TimeSpan.FromMinutes(10), "--seed", seed, "--steps", "80");
 
     [Fact]
     [Trait("Category", "Soak")]
