@@ -52,6 +52,7 @@ OPERATIONS = {
 CHECKS = {
     'addresses': ownership.Addresses,
     'readiness': readiness.FirstPacket,
+    'without-daemon': continuity.WithoutDaemon,
     'recovery': convergence.Recovery,
     'convergence': convergence.Convergence,
     'reports': truthfulness.Reports,

@@ -20,8 +20,19 @@ class Lookup:
     # None for the container's usual server.
     server: str | None = None
     protocol: str = 'udp'
-    # Whether only the first label of each name in the answers is compared.
-    first_label: bool = False
+
+    def accepts(self, code, answers):
+        return code in self.codes and self._comparable(answers) == self._comparable(self.answers)
+
+    def _comparable(self, answers):
+        """Of a name only the first label counts, and of SRV weights only their ratio."""
+        if self.kind in ('PTR', 'SRV'):
+            answers = [answer.split('.')[0] for answer in answers]
+        if self.kind == 'SRV':
+            records = [(int(weight), rest) for weight, rest in (answer.split(' ', 1) for answer in answers)]
+            unit = min((weight for weight, _ in records), default=0) or 1
+            return sorted((round(weight / unit), rest) for weight, rest in records)
+        return sorted(answers)
 
 
 def usual_server(model, container):
@@ -87,7 +98,7 @@ def reverse_lookups(model, container):
                    for e in model.endpoints_on(network) for address in e.addresses.values()}
         owners |= {address: [s.name] for s in model.services_on(network) for address in s.addresses.values()}
         for address, names in owners.items():
-            yield Lookup(container, ip_address(address).reverse_pointer, 'PTR', names, EXISTS if names else EITHER, first_label=True)
+            yield Lookup(container, ip_address(address).reverse_pointer, 'PTR', names, EXISTS if names else EITHER)
 
 
 def srv_lookups(model, container):
@@ -95,6 +106,6 @@ def srv_lookups(model, container):
         # The manual does not say what the records of external backends are called.
         for service in (s for s in model.services_on(network) if not s.external):
             for port in service.ports:
-                answers = [f'{port.target} {e.container.name}' for e in model.members(service) if e.eligible]
+                answers = [f'{e.weight} {port.target} {e.container.name}' for e in model.members(service) if e.eligible]
                 yield Lookup(container, f'_{port.name}._{port.protocol}.{service.name}.{network.name}.{DOMAIN}', 'SRV', answers,
-                             EXISTS if answers else EITHER, first_label=True)
+                             EXISTS if answers else EITHER)

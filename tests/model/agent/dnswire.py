@@ -19,7 +19,7 @@ def encode_query(identifier, name, kind):
 
 
 def decode_response(message):
-    """Returns the response code and the sorted answers as text. An SRV record is 'PORT TARGET'."""
+    """Returns the response code and the sorted answers as text. An SRV record is 'WEIGHT PORT TARGET'."""
     _, flags, _, count, _, _ = HEADER.unpack_from(message)
     offset = _read_name(message, HEADER.size)[1] + 4
     answers = []
@@ -49,7 +49,8 @@ def _record_text(message, kind, offset, length):
     if kind == TYPES['PTR']:
         return _read_name(message, offset)[0]
     if kind == TYPES['SRV']:
-        return f'{struct.unpack_from(">H", message, offset + 4)[0]} {_read_name(message, offset + 6)[0]}'
+        weight, port = struct.unpack_from('>HH', message, offset + 2)
+        return f'{weight} {port} {_read_name(message, offset + 6)[0]}'
     return f'record of type {kind}'
 
 

@@ -5,6 +5,7 @@ from typing import NamedTuple
 from ..routes import Route, all_routes
 from ..traffic import ANSWER_TIMEOUT, Call, parse_answer
 from .base import Check
+from .routing import failed_attempts
 
 
 class Connection(NamedTuple):
@@ -17,6 +18,13 @@ class Connection(NamedTuple):
 
 def _publish_mode(route):
     return route.service.publish if route.kind == 'published port' else None
+
+
+class WithoutDaemon(Check):
+    """When a daemon of a settled cluster has ended, the kernel still serves every route."""
+
+    def after_step(self, subject, was_settled):
+        return failed_attempts(self.traffic, all_routes(self.model)) if was_settled and self.model.stopped_nodes else ()
 
 
 class HeldConnections(Check):

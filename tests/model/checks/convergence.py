@@ -24,4 +24,5 @@ class Convergence(Check):
             elif status['appliedRevision'] != revision:
                 yield f'node{node} has applied revision {status["appliedRevision"]}, and the registry is at {revision}'
             else:
-                yield from (f'node{node}: {part["name"]} failed: {part["detail"]}' for part in status['parts'] if not part['ok'])
+                yield from (f'node{node}: {part["name"]} failed: {part.get("lastError") or part["detail"]}'
+                            for part in status['parts'] if not part['ok'])

@@ -19,8 +19,7 @@ def wrong_lookups(traffic, model, lookups):
     calls = (Call(q.client.namespace, 'resolve',
                   dict(server=q.server, name=q.name, kind=q.kind, protocol=q.protocol, timeout=ANSWER_TIMEOUT)) for q in lookups)
     for lookup, (code, answers) in zip(lookups, traffic.run(calls)):
-        compared = [answer.split('.')[0] for answer in answers] if lookup.first_label else answers
-        if code not in lookup.codes or sorted(compared) != sorted(lookup.answers):
+        if not lookup.accepts(code, answers):
             yield (f'{lookup.client.namespace}: {lookup.kind} {lookup.name} at {lookup.server} over {lookup.protocol}: '
                    f'expected {" or ".join(lookup.codes)} {sorted(lookup.answers)}, got {code} {answers}')
 

@@ -2,10 +2,9 @@
 from ..names import DOMAIN, Lookup, zone
 from ..routes import container_routes, egress_routes, vip_routes
 from ..state import Endpoint
-from ..traffic import sample_call
 from .base import Check
 from .dns import outside_lookups, wrong_lookups
-from .routing import wrong_answers
+from .routing import failed_attempts
 
 
 class FirstPacket(Check):
@@ -19,10 +18,8 @@ class FirstPacket(Check):
             yield from probe
 
     def _connections(self, endpoint):
-        routes = [route for routes_of in (vip_routes, container_routes, egress_routes) for route in routes_of(self.model)
-                  if route.client == endpoint.container.namespace and route.backends]
-        for route, outcomes in zip(routes, self.traffic.run(map(sample_call, routes))):
-            yield from wrong_answers(route, outcomes)
+        routes = [route for routes_of in (vip_routes, container_routes, egress_routes) for route in routes_of(self.model)]
+        yield from failed_attempts(self.traffic, (route for route in routes if route.client == endpoint.container.namespace))
 
     def _queries(self, endpoint):
         network = endpoint.network

@@ -21,6 +21,13 @@ def wrong_answers(route, outcomes):
             yield f'{route}: {answer.server} saw the client as {answer.source} instead of {route.source}'
 
 
+def failed_attempts(traffic, routes):
+    """Opens one connection on each route that has backends."""
+    routes = [route for route in routes if route.backends]
+    for route, outcomes in zip(routes, traffic.run(map(sample_call, routes))):
+        yield from wrong_answers(route, outcomes)
+
+
 def unexpected_answers(traffic, routes):
     """Tries routes on which nobody may answer."""
     for route, outcomes in zip(routes, traffic.run(sample_call(route, SILENCE_TIMEOUT) for route in routes)):
