@@ -29,7 +29,7 @@ class Senders(Check):
 
 
 class Failover(Senders):
-    """Senders that live only while nothing but the backends of their service changes, and every daemon runs."""
+    """Senders that must only follow eligible backends that come and go while every daemon runs. Other changes replace them."""
 
     def __init__(self, cluster, model):
         super().__init__(cluster, model)
@@ -38,7 +38,8 @@ class Failover(Senders):
     def _settings_of(self, route):
         service = route.service
         node_is_on_network = any(endpoint.container.node == route.node for endpoint in self.model.endpoints_on(service.network))
-        return service.name, service.balancer, service.publish, route.target, route.source, node_is_on_network
+        ineligible = route.members - set(route.backends)
+        return service.name, service.balancer, service.publish, route.target, route.source, node_is_on_network, ineligible
 
     def after_step(self, subject, was_settled):
         routes, before = self._routes(), self._settings
