@@ -81,7 +81,7 @@ CHECKS = {
 # Operations and checks that hit a known bug. Whoever fixes the bug deletes its line.
 OFF_BY_DEFAULT = {
     'udp-senders': 'A UDP client that keeps its socket is cut off when its service is recreated, its target port changes, '
-                   'or its backend disappears while a daemon is down or after its weight was set to 0.',
+                   'or its backend disappears while a daemon is down or after it was drained or set to weight 0.',
     'endpoint-remove-offline': "A container keeps the balancer's rules if its endpoint is removed while its node's daemon is down.",
     'libc-resolver-after-disconnect': 'A container that leaves one of two networks loses its resolv.conf.',
     'detach-default-route': 'A container that leaves the first of two networks has no default route until the next resync.',
