@@ -12,13 +12,20 @@ internal static class ServiceChildren
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(10);
 
     /// <exception cref="ConfigurationException">Not run by systemd: the control group would be somebody's login session.</exception>
-    public static Task StopAsync()
+    public static async Task StopAsync()
     {
         // systemd sets it for ExecStop and ExecStopPost only (systemd.exec(5)).
         if (Environment.GetEnvironmentVariable("SERVICE_RESULT") is null)
             throw new ConfigurationException("stop-children is for the ExecStopPost line of the unit; run 'systemctl stop overlaynetd'");
         var group = File.ReadAllText("/proc/self/cgroup");
-        return Task.WhenAll(RunningProcess.All("cgroup").Where(process => process.Content == group && process.Pid != Environment.ProcessId)
-            .Select(process => RunningProcess.StopAsync(process.Pid, Grace)));
+        // Again, for what a script has started meanwhile.
+        while (Others(group) is { Count: > 0 } pids)
+            await Task.WhenAll(pids.Select(pid => RunningProcess.StopAsync(pid, Grace)));
     }
+
+    private static List<int> Others(string group) =>
+    [
+        .. RunningProcess.All("cgroup").Where(process => process.Content == group).Select(process => process.Pid)
+            .Where(pid => pid != Environment.ProcessId && RunningProcess.StartTime(pid) is not null),
+    ];
 }
