@@ -11,7 +11,7 @@ public static class ClientUser
     private static readonly HashSet<string> Clients =
     [
         "curl", "wget", "dig", "nslookup", "getent", "ping", "busybox", "dnsperf",
-        "steady_client.py", "paced_client.py", "blocking_queries.py", "marked_datagrams.py", "first_packet", "resolve",
+        "steady_client.py", "paced_client.py", "marked_datagrams.py", "first_packet", "resolve",
     ];
 
     private static readonly ConcurrentDictionary<string, Lazy<string>> Copies = new();

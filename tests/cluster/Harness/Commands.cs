@@ -56,6 +56,10 @@ public static class Commands
     /// <summary>Inside a named namespace, with the resolv.conf that is its own. Clients run as <see cref="ClientUser"/>.</summary>
     public static CommandResult In(string netns, string program, params IEnumerable<string> arguments) =>
         Run("ip", ["netns", "exec", netns, .. ClientUser.Command(program, arguments)]);
+
+    /// <summary>For a client that needs root: one that reads a node's keys, opens its API socket or sends raw packets.</summary>
+    public static CommandResult AsRootIn(string netns, string program, params IEnumerable<string> arguments) =>
+        Run("ip", ["netns", "exec", netns, program, .. arguments]);
 }
 
 /// <summary>Where things are in the source tree.</summary>

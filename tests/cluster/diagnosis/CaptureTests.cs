@@ -182,7 +182,7 @@ public sealed class CaptureTests(WebCluster web, ITestOutputHelper output) : IDi
         Assert.Equal(2, refused.Code);
         Assert.Contains("only managers may capture on other nodes", refused.Error, StringComparison.Ordinal);
         var identity = $"{web.Cluster.Nodes[1].State}/identity";
-        var direct = Commands.In(web.Cluster.Nodes[1].Netns, "curl", "-sk", "--cert", $"{identity}/node.pem", "--key",
+        var direct = Commands.AsRootIn(web.Cluster.Nodes[1].Netns, "curl", "-sk", "--cert", $"{identity}/node.pem", "--key",
             $"{identity}/node.pem", "-m", "10", "-w", "%{http_code}",
             $"https://{web.Cluster.Nodes[2].Address}:7373/v1/peer/capture?seconds=1");
         Assert.Contains("403", direct.Output, StringComparison.Ordinal);

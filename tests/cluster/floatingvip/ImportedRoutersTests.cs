@@ -63,7 +63,7 @@ public sealed partial class ImportedRoutersTests(ITestOutputHelper output)
             Assert.Equal(last.Addresses, first.Addresses);
             Assert.True(last.At < first.At, $"both advertised VRID {first.Vrid}");
             Assert.All(first.Addresses, address =>
-                Commands.In(cluster.Outside, "busybox", "arping", "-f", "-w", "10", "-I", first.Interface, address).Succeeded());
+                Commands.AsRootIn(cluster.Outside, "busybox", "arping", "-f", "-w", "10", "-I", first.Interface, address).Succeeded());
             output.WriteLine($"VRID {first.Vrid}, priority {first.Priority}, every {first.Interval}: {first.At - last.At:0.00} s between");
         }
 

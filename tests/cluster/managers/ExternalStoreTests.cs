@@ -49,7 +49,7 @@ public sealed class ExternalStoreTests
         nodes[0].Cli("backup", "--output", $"{cluster.Directory}/backup");
         Assert.Contains("somebody else runs", nodes[0].TryCli("recover").Error, StringComparison.Ordinal);
         // Without the client certificate nobody gets in.
-        Assert.NotEqual(0, Commands.In(nodes[0].Netns, "curl", "-s", "--max-time", "5", "--cacert", $"{pki}/ca.pem",
+        Assert.NotEqual(0, Commands.AsRootIn(nodes[0].Netns, "curl", "-s", "--max-time", "5", "--cacert", $"{pki}/ca.pem",
             $"https://{Cluster.OutsideAddress}:2379/health").Code);
     }
 

@@ -93,7 +93,7 @@ public sealed class IdentityTests
     private static string Serial(ClusterNode node) =>
         Commands.Run("openssl", "x509", "-noout", "-serial", "-in", $"{node.State}/identity/node.pem").Succeeded().Text;
 
-    private static CommandResult Curl(ClusterNode node, params string[] arguments) => Commands.In(node.Netns, "curl",
+    private static CommandResult Curl(ClusterNode node, params string[] arguments) => Commands.AsRootIn(node.Netns, "curl",
         ["-s", "-o", "/dev/null", "-w", "%{http_code}", "--max-time", "10", "--cacert", $"{node.State}/identity/ca.pem", .. arguments]);
 
     private static string Post(ClusterNode node, string path, string body) => Curl(node,
@@ -107,7 +107,7 @@ public sealed class IdentityTests
         var csr = Commands.Run("openssl", "req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-keyout",
             key, "-subj", $"/CN={name}").Succeeded().Output;
         var body = new JsonObject { ["token"] = token, ["nodeName"] = name, ["address"] = address, ["csr"] = csr };
-        return Commands.In(from.Netns, "curl", "-s", "--max-time", "10", "--cacert", $"{from.State}/identity/ca.pem", "-H",
+        return Commands.AsRootIn(from.Netns, "curl", "-s", "--max-time", "10", "--cacert", $"{from.State}/identity/ca.pem", "-H",
             "Content-Type: application/json", "--data", body.ToJsonString(), $"https://{manager.Address}:7373/v1/join").Output;
     }
 

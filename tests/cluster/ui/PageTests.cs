@@ -88,7 +88,7 @@ public sealed class PageTests
         using var cluster = Cluster.Start(1);
         var (node, jar) = (cluster.Nodes[0], Path.Combine(cluster.Directory, "cookies"));
         string Curl(string what, params string[] arguments) =>
-            Commands.In(node.Netns, "curl", ["-sk", "-o", "/dev/null", "-w", $"%{{{what}}}", .. arguments]).Text;
+            Commands.AsRootIn(node.Netns, "curl", ["-sk", "-o", "/dev/null", "-w", $"%{{{what}}}", .. arguments]).Text;
         string Status(params string[] arguments) => Curl("http_code", arguments);
         const string drain = """["node", "drain", "node1"]""";
         Assert.Equal(2, node.TryCli("ui", "--listen", "8080").Code);

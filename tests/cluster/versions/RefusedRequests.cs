@@ -93,7 +93,8 @@ internal sealed class RefusedRequests : IDisposable
         ["attach", "--network", "app", "--name", name, "--netns", _cluster.AddContainer(name, Manager).NetnsPath, .. options]);
 
     private CommandResult Curl(params string[] arguments) =>
-        Commands.In(Manager.Netns, "curl", ["-sS", "--fail-with-body", "-m", "30", "-H", "Content-Type: application/json", .. arguments]);
+        Commands.AsRootIn(Manager.Netns, "curl",
+            ["-sS", "--fail-with-body", "-m", "30", "-H", "Content-Type: application/json", .. arguments]);
 
     /// <summary>Starts the spare node's daemon with more lines in its configuration, and stops it again.</summary>
     private CommandResult StartWith(params string[] lines)
