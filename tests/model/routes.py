@@ -97,9 +97,7 @@ def published_routes(model):
 def _published_port(model, node, service, port):
     entrances = [(OUTSIDE, node_address(node, family), family) for family in service.network.families]
     entrances.append((node_namespace(node), '127.0.0.1', 4))
-    # Containers of other networks have no other access to the service.
-    entrances += [(c.namespace, node_address(node), 4) for c in model.containers.values()
-                  if model.has_egress(c) and service.network not in model.networks_of(c)]
+    entrances += [(c.namespace, node_address(node), 4) for c in model.containers.values() if model.has_egress(c)]
     for client, address, family in entrances:
         pool = _pool(model, service, family, None if service.publish == 'ingress' else node)
         yield Route('published port', client, address, port.published, port.protocol, port.target, *pool, service, node)
