@@ -20,16 +20,17 @@ internal static class PortClashes
         ];
         foreach (var (key, listen) in new[] { ("metrics.listen", options.MetricsListen), ("consul.listen", options.ConsulListen) })
         {
-            // The cluster's listeners bind the node's address, which is never a loopback address.
-            if (listen is null || IPAddress.IsLoopback(listen.Address) || !Overlap(listen.Address, options.NodeAddress))
-                continue;
-            foreach (var (_, use) in reserved.Where(entry => entry.Port == listen.Port))
-                yield return Message(key, listen, use);
+            foreach (var (_, use) in reserved.Where(entry => Takes(listen, entry.Port, options)))
+                yield return Message(key, listen!, use);
         }
         if (options is { MetricsListen: { } metrics, ConsulListen: { } consul } && metrics.Port == consul.Port
             && Overlap(metrics.Address, consul.Address))
             yield return Message("consul.listen", consul, "metrics.listen");
     }
+
+    /// <summary>Whether a listener blocks one of the cluster's. Those bind the node's address, never a loopback address.</summary>
+    public static bool Takes(IPEndPoint? listen, int port, DaemonOptions options) =>
+        listen?.Port == port && !IPAddress.IsLoopback(listen.Address) && Overlap(listen.Address, options.NodeAddress);
 
     private static bool Overlap(IPAddress one, IPAddress? other) => other is null || one.Equals(other) || IsAny(one) || IsAny(other);
 

@@ -3,7 +3,7 @@ using OverlayNet.Contracts;
 
 namespace OverlayNet.Daemon.Diagnosis;
 
-/// <summary>A listener from the configuration that could not be opened, as status and doctor report it.</summary>
+/// <summary>A listener from the configuration whose address is not available, as status and doctor report it.</summary>
 /// <param name="Key">The setting, such as <c>metrics.listen</c>.</param>
 internal sealed record ListenerFailure(string Key, IPEndPoint Address, string Reason)
 {
@@ -21,5 +21,5 @@ internal sealed record ListenerFailure(string Key, IPEndPoint Address, string Re
         Remedy = Remedy,
     };
 
-    private string Remedy => $"free the port (see 'ss -ltnp') or set {Key} to another address, then restart the daemon";
+    private string Remedy => $"set {Key} to a free port on an address of this host (see 'ss -ltnp'), then restart the daemon";
 }

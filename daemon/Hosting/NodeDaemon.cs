@@ -48,6 +48,18 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     /// <summary>What this node is, in a few words.</summary>
     public string Summary => _member is { } member ? $"node {member.Agent.Membership.NodeName}" : "not a member of a cluster yet";
 
+    /// <summary>Optional listeners that could not be opened, or that keep this manager's etcd from starting.</summary>
+    private IReadOnlyList<ListenerFailure> ListenerFailures =>
+    [
+        .. _listenerFailures,
+        .. from open in new[] { (Key: "metrics.listen", Address: options.MetricsListen, App: _readable),
+               (Key: "consul.listen", Address: options.ConsulListen, App: _consul) }
+           where open.App is not null && _member?.Manager?.Store.Record is not null
+           where PortClashes.Takes(open.Address, options.EtcdClientPort, options)
+               || PortClashes.Takes(open.Address, options.EtcdPeerPort, options)
+           select new ListenerFailure(open.Key, open.Address!, "this manager's etcd needs the same port"),
+    ];
+
     /// <summary>Starts what the state directory says this node is.</summary>
     /// <exception cref="StateLockedException">Another daemon works on the state.</exception>
     public async Task StartAsync()
@@ -85,11 +97,11 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     public HttpClient NodeHttp => (_member ?? throw NotMember()).NodeHttp;
 
     public StatusReport Status() => _member is { } member
-        ? StatusBuilder.Build(member.Agent, member.Registry?.NodeLags(), member.Docker?.Status(_dockerPluginError), _listenerFailures)
+        ? StatusBuilder.Build(member.Agent, member.Registry?.NodeLags(), member.Docker?.Status(_dockerPluginError), ListenerFailures)
         : new StatusReport { Daemon = "running", Pid = Environment.ProcessId, Version = Protocol.Release };
 
     public DoctorReport Doctor() =>
-        new Doctor(RequireAgent(), options.State, time, _member?.Docker, _dockerPluginError, _listenerFailures).Examine();
+        new Doctor(RequireAgent(), options.State, time, _member?.Docker, _dockerPluginError, ListenerFailures).Examine();
 
     public async Task InitAsync(InitRequest request, CancellationToken cancellation)
     {
@@ -243,6 +255,9 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         var app = WebHost.Build(loggers, kestrel => kestrel.Listen(address));
         try
         {
+            // Before init or join the port is still free, and taking it would make those fail halfway.
+            if (_member is null && PortClashes.Takes(address, options.ApiPort, options))
+                throw new IOException("the API needs this port (listen.port)");
             map(app);
             await app.StartAsync();
             Log.Serving(_logger, key, address);

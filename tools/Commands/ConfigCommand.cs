@@ -22,7 +22,10 @@ internal static class ConfigCommand
             "config check /etc/overlaynet/overlaynetd.yaml") { file };
         check.SetAction(parsed =>
         {
-            var result = Launcher.Run(FindDaemon(), ["check", Path.GetFullPath(parsed.GetValue(file)!)]);
+            var path = Path.GetFullPath(parsed.GetValue(file)!);
+            // For the daemon, these name the pipe from this program.
+            var input = path is "/dev/stdin" or "/dev/fd/0" or "/proc/self/fd/0" ? Console.In.ReadToEnd() : "";
+            var result = Launcher.Run(FindDaemon(), ["check", path], input: input);
             var complaint = result.Error.Trim();
             parsed.InvocationConfiguration.Output.Write(result.Output);
             return result.ExitCode == ExitCodes.Ok ? ExitCodes.Ok

@@ -18,6 +18,8 @@ public sealed class ProductionConditionsTests
 
         Assert.Equal(Setting("UMask"), Status(node.Pid, "Umask"));
         Assert.Equal("1", Status(node.Pid, "NoNewPrivs"));
+        // Neither SIGINT nor SIGQUIT, the unit's restart signal, is ignored.
+        Assert.Equal(0, Convert.ToInt64(Status(node.Pid, "SigIgn"), 16) & 0b110);
         Assert.Equal(Capabilities(Environment.ProcessId).Intersect(Setting("CapabilityBoundingSet").ToLowerInvariant().Split(' ')),
             Capabilities(node.Pid));
         Assert.Equal(["LANG", "PATH"], Variables(node.Pid).Except(["DOTNET_ROOT"]));
@@ -168,6 +170,34 @@ public sealed class ProductionConditionsTests
         var doctor = node.TryCli("doctor");
         Assert.Equal(1, doctor.Code);
         Assert.Contains("cannot listen on 0.0.0.0:7373", doctor.Output, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_listener_on_the_apis_port_does_not_break_init_and_one_on_etcds_port_is_reported()
+    {
+        using var cluster = Cluster.Lay(2);
+        var (first, second) = (cluster.Nodes[0], cluster.Nodes[1]);
+        first.Configure("metrics.listen: 0.0.0.0:7373");
+        second.Configure("metrics.listen: 192.0.2.2:7379");
+        first.Start();
+        second.Start();
+        Cluster.Script("form", cluster.Directory);
+        Assert.Contains("the API needs this port", first.TryCli("doctor").Output, StringComparison.Ordinal);
+        Assert.DoesNotContain("metrics.listen", second.TryCli("status").Output, StringComparison.Ordinal);
+
+        first.TryCli("node", "promote", second.Name);
+
+        Wait.Until("status names etcd's port", () => second.TryCli("status").Output.Contains("etcd needs the same port"),
+            seen: () => second.TryCli("status").ToString());
+    }
+
+    [Fact]
+    public void Config_check_reads_standard_input()
+    {
+        var check = Commands.Run("sh", "-c", "echo 'bad: 1' | \"$0\" config check /dev/stdin", Path.Combine(Tree.Out, "overlaynet"));
+
+        Assert.Equal(2, check.Code);
+        Assert.Contains("/dev/stdin, line 1: bad: there is no such setting", check.Error, StringComparison.Ordinal);
     }
 
     private static string Setting(string key) => File.ReadLines(Unit).Single(line => line.StartsWith($"{key}=")).Split('=', 2)[1];
