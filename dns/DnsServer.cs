@@ -131,7 +131,7 @@ public sealed partial class DnsServer : IDisposable
             _zone.Synced = config.Synced;
 
             viewsChanged |= !SameSources(_config.Sources, config.Sources)
-                || !_config.FixedAddresses.SequenceEqual(config.FixedAddresses)
+                || !NodeSources(_config).SequenceEqual(NodeSources(config))
                 || !ReferenceEquals(_config.Forward, config.Forward);
             var forwardChanged = viewsChanged || _appliedAt is null;
             _config = config;
@@ -336,12 +336,15 @@ public sealed partial class DnsServer : IDisposable
     {
         Scope fallback;
         IPAddress[] addresses;
-        IEnumerable<DnsSource> sources;
+        IEnumerable<DnsSource> sources = [];
+        Dictionary<ClientAddress, Scope>? map = null;
         if (networkId is null)
         {
-            fallback = MakeScope([.. _config.Networks.Select(n => n.Id)], isNode: true);
+            // Containers on Docker's own bridges ask here too, and are in none of the networks.
+            fallback = MakeScope([], isNode: false);
             addresses = [.. _config.FixedAddresses];
-            sources = _config.Sources;
+            var all = MakeScope([.. _config.Networks.Select(n => n.Id)], isNode: true);
+            map = NodeSources(_config).Distinct().ToDictionary(ClientAddress.From, _ => all);
         }
         else
         {
@@ -350,7 +353,6 @@ public sealed partial class DnsServer : IDisposable
             sources = _sources[networkId];
         }
 
-        Dictionary<ClientAddress, Scope>? map = null;
         foreach (var source in sources)
         {
             map ??= [];
@@ -369,6 +371,13 @@ public sealed partial class DnsServer : IDisposable
             OwnNetworkFirst = networkId is not null && _views.ContainsKey(networkId),
         };
     }
+
+    /// <summary>What the node's own processes ask from. Unless they bind another address, it is the one that they ask.</summary>
+    private static IEnumerable<IPAddress> NodeSources(DnsConfig config) =>
+    [
+        .. config.FixedAddresses, IPAddress.Loopback, IPAddress.IPv6Loopback,
+        .. config.Nodes.FirstOrDefault(node => node.Name == config.NodeName)?.Addresses ?? [],
+    ];
 
     /// <param name="networkIds">In search order.</param>
     /// <param name="isNode">The node itself always reaches the outside.</param>

@@ -5,9 +5,10 @@ using OverlayNet.Kernel.Netlink;
 namespace OverlayNet.Overlay;
 
 /// <summary>Attaches the containers of one network on this node, and takes off those that are no longer desired.</summary>
-internal sealed class EndpointReconciler(Reconciliation account, OverlayNetwork network, OwnershipMark mark, int mtu, NetlinkSocket socket)
+internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig config, OverlayNetwork network, OwnershipMark mark, int mtu,
+    NetlinkSocket socket)
 {
-    private const string PortPrefix = "ve";
+    internal const string PortPrefix = "ve";
     private readonly RouteLinks _links = new(socket);
 
     /// <param name="portsOnly">Does not look into containers whose end of the link is up.</param>
@@ -114,6 +115,13 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayNetwork 
         // When the network's MTU shrinks, as by encryption, larger packets would be dropped without a word.
         if (peer.Mtu > mtu)
             account.Send(network.Name, inside, [.. LinkDifference.Requests(peer, new LinkChange { Mtu = mtu })]);
+        // Only where the runtime has configured the family.
+        var present = new RouteRoutes(inside).Dump(peer.Index);
+        var gateways = new[] { network.Gateway4, network.Gateway6 }.OfType<IPAddress>().Where(gateway => present.Exists(route =>
+            route is { Gateway: null, Table: RouteTable.Main } && route.Interface == peer.Index && route.Destination.Contains(gateway)));
+        // Docker may still be setting the link up, which is no damage; a failure is tried again with the next comparison.
+        foreach (var request in account.DryRun ? [] : ContainerRoutes.Difference(config, network, peer.Index, gateways, present))
+            request.TrySend(inside);
         return (EndpointOutcome.Ready, peer.Name);
     }
 
@@ -213,6 +221,8 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayNetwork 
         var present = new RouteRoutes(inside).Dump();
         foreach (var (subnet, address, gateway) in families)
             requests.AddRange(Routes(peer.Index, subnet, address, gateway, present));
+        requests.AddRange(
+            ContainerRoutes.Difference(config, network, peer.Index, families.Select(family => family.Gateway).OfType<IPAddress>(), present));
         return account.Send(network.Name, inside, requests);
     }
 

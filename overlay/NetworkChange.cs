@@ -24,6 +24,18 @@ internal sealed class NetworkChange
     /// <summary>Containers of this node that are new, or that their runtime has finished setting up.</summary>
     internal IReadOnlyList<LocalEndpoint> Arrived => _arrived;
 
+    /// <summary>Endpoints of other nodes that are new.</summary>
+    internal IReadOnlyList<RemoteEndpoint> Come => _come;
+
+    /// <summary>Endpoints of other nodes that have gone.</summary>
+    internal IReadOnlyList<RemoteEndpoint> Gone => _gone;
+
+    internal IReadOnlyList<ExtraNeighbour> VipsAdded => _vipsAdded;
+
+    internal IReadOnlyList<ExtraNeighbour> VipsRemoved => _vipsRemoved;
+
+    internal bool IsEmpty => _arrived.Count + _come.Count + _gone.Count + _left.Count + _vipsAdded.Count + _vipsRemoved.Count == 0;
+
     /// <summary>Whether nothing but endpoints, service VIPs and links to other clusters differs.</summary>
     internal static bool IsOfEndpoints(OverlayNetwork before, OverlayNetwork after) =>
         ReferenceEquals(before, after)
@@ -38,7 +50,9 @@ internal sealed class NetworkChange
     /// <summary>Null when more differs: then the network has to be compared as a whole.</summary>
     internal static NetworkChange? Between(OverlayNetwork before, OverlayNetwork after)
     {
-        if (!IsOfEndpoints(before, after))
+        // Containers have routes to each peer.
+        if (!IsOfEndpoints(before, after)
+            || !before.PeerLinks.SelectMany(link => link.Theirs).SequenceEqual(after.PeerLinks.SelectMany(link => link.Theirs)))
             return null;
         var change = new NetworkChange();
         var endpoints = before.Endpoints.ToDictionary(endpoint => endpoint.Id);

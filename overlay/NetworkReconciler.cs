@@ -51,8 +51,9 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
         network.Mtu > 0 ? network.Mtu : OverlayMtu.Of(config.UnderlayAddress, config.UnderlayMtu, network.Encrypted);
 
     /// <summary>Brings the network to its desired state as far as the kernel lets it.</summary>
+    /// <param name="nft">The nftables socket of its namespace.</param>
     /// <param name="linksOnly">See <see cref="OverlayScope.Links"/>.</param>
-    internal void Run(bool linksOnly = false)
+    internal void Run(LingeringSocket nft, bool linksOnly = false)
     {
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
         var links = new RouteLinks(socket);
@@ -67,7 +68,11 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
         var nodeLink = EnsureOwn(socket, links, bridge, tables, network.Node?.Mac, NodeName, NodePortName, NodePort);
         var ingress = EnsureOwn(socket, links, bridge, tables, network.Ingress?.Mac, IngressName, IngressPortName, LocalPort);
         var vipLink = EnsureOwn(socket, links, bridge, tables, network.VipMac, VipName, VipPortName, VipPort);
-        new EndpointReconciler(account, network, _mark, _mtu, socket).Run(bridge, tables, linksOnly);
+        // Before a container's port is up.
+        if (!linksOnly && config.FiltersAddresses)
+            account.Try(network.Name, "set the address filter",
+                () => nft.Use(netns, kernel => AddressFilter.Apply(account, config, network, kernel)));
+        new EndpointReconciler(account, config, network, _mark, _mtu, socket).Run(bridge, tables, linksOnly);
         var transit = new TransitReconciler(account, config, network, _mark, host, netns).Run(socket, links);
         string?[] addressed =
             [BridgeName, nodeLink?.Name, ingress?.Name, vipLink?.Name, transit is null ? null : TransitReconciler.InsideName];
@@ -76,12 +81,10 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
         if (linksOnly)
             return;
         EnsureTables(socket, bridge.Index, tables);
-        account.Try(network.Name, "set the packet filter", () => Firewall.Network(account, network, netns));
+        account.Try(network.Name, "set the packet filter", () => NetworkFirewall.Apply(account, network, netns));
         new PeerLinkReconciler(account, config, network, netns, tunnel).Run();
         // Not before: connection tracking comes with the first rule that uses it.
         MendSysctls(NamespaceSysctls.HalfClosed);
-        foreach (var (name, value) in network.Internal ? [] : host.Run(() => NamespaceSysctls.TooLow(NamespaceSysctls.HalfClosed)))
-            account.Mend(network.Name, $"set {name} = {value} on the host", () => host.SetSysctl(name, value));
     }
 
     /// <summary>Attaches some containers to a network that is in place.</summary>
@@ -93,7 +96,7 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
         if (links.Get(BridgeName) is not { } bridge || links.Get(VxlanName) is not { } vxlan)
             return false;
         var tables = new ForwardingTables(bridge.Index, vxlan.Index);
-        var reconciler = new EndpointReconciler(account, network, _mark, _mtu, socket);
+        var reconciler = new EndpointReconciler(account, config, network, _mark, _mtu, socket);
         foreach (var endpoint in endpoints)
             reconciler.Run(endpoint, links.Get(endpoint.HostInterface), bridge, tables);
         account.Send(network.Name, socket, tables.Difference([], []));

@@ -10,12 +10,18 @@ namespace OverlayNet.Overlay;
 /// back with everything in it.
 /// </summary>
 /// <param name="hostPath">The network namespace of the host, which the underlay belongs to; null: the process's own.</param>
-public sealed class Overlay(string? hostPath = null, TimeProvider? time = null) : IOverlay, IDisposable
+/// <param name="sysctls">The record of the host's raised sysctls; null: one in memory.</param>
+public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, HostSysctls? sysctls = null) : IOverlay, IDisposable
 {
     /// <summary>The bridge in a network's namespace: the device its gateways' addresses are on.</summary>
     public const string BridgeName = NetworkReconciler.BridgeName;
 
-    private const string HostScope = "host";
+    /// <summary>The switches that turn forwarding on for all links.</summary>
+    public static readonly IReadOnlyList<string> ForwardingSysctls = [HostForwarding.All4, HostForwarding.All6];
+
+    private readonly HostFirewall _firewall = new(sysctls ?? new HostSysctls());
+    private readonly BackgroundCloser _closer = new();
+    private readonly Dictionary<string, LingeringSocket> _nftSockets = [];
     private readonly Dictionary<string, NetworkNamespace> _held = [];
     private readonly AddressAnnouncer _announcer = new();
 
@@ -30,7 +36,8 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null) 
     public ApplyReport ApplyChange(OverlayConfig before, OverlayConfig after, OverlayScope? compare = null)
     {
         ApplyReport? report = null;
-        NetworkNamespace.RunOnThread(() => report = before with { Networks = after.Networks, Tunnel = after.Tunnel } == after
+        NetworkNamespace.RunOnThread(() => report =
+            before with { Networks = after.Networks, Tunnel = after.Tunnel, Cluster = after.Cluster } == after
             ? Change(before, after, compare ?? OverlayScope.Nothing)
             : Pass(after, dryRun: false));
         return report!;
@@ -40,8 +47,18 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null) 
     public ApplyReport Plan(OverlayConfig config)
     {
         // By an instance of its own: doctor asks while an application may be using the namespaces that this one holds.
-        using var observer = new Overlay(hostPath, time);
+        using var observer = new Overlay(hostPath, time, sysctls);
         return observer.Run(config, dryRun: true);
+    }
+
+    /// <summary>Deletes firewall rules that a saved ruleset has brought back, on a host that is not a member of a cluster.</summary>
+    /// <exception cref="KernelException">The host's rules cannot be read.</exception>
+    public ApplyReport RemoveStaleRules()
+    {
+        var account = new Reconciliation(dryRun: false);
+        using var host = OpenHost();
+        _firewall.RemoveStale(account, host);
+        return account.Report;
     }
 
     /// <summary>Lets go of the namespaces; the networks go on.</summary>
@@ -51,6 +68,8 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null) 
             netns.Dispose();
         _held.Clear();
         _announcer.Dispose();
+        _firewall.Dispose();
+        _closer.Dispose();
     }
 
     private ApplyReport Run(OverlayConfig config, bool dryRun)
@@ -68,7 +87,7 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null) 
         MendTunnel(config, host, account);
         var desired = Accepted(config, account);
         RemoveStale(config, desired, account);
-        MendHost(config, desired, host, account);
+        ApplyHost(config, desired, host, account);
         Announce(desired, account);
         foreach (var network in desired)
             account.Try(network.Name, $"apply network {network.Name}", () => Compare(account, config, network, host));
@@ -84,8 +103,11 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null) 
     private void Compare(Reconciliation account, OverlayConfig config, OverlayNetwork network, NetworkNamespace host)
     {
         if (OpenNetns(network.Netns, network.Name, account) is { } netns)
-            new NetworkReconciler(account, config, network, host, netns, _tunnelNetns).Run();
+            new NetworkReconciler(account, config, network, host, netns, _tunnelNetns).Run(NftOf(network));
     }
+
+    private LingeringSocket NftOf(OverlayNetwork network) =>
+        _nftSockets.GetValueOrDefault(network.Netns) ?? (_nftSockets[network.Netns] = new LingeringSocket(_closer));
 
     private ApplyReport Change(OverlayConfig before, OverlayConfig after, OverlayScope compare)
     {
@@ -96,11 +118,11 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null) 
             MendTunnel(after, host, account);
         var desired = Accepted(after, account);
         // All of a network but its endpoints may concern the host, too.
-        if (compare.Host || old.Count != desired.Count || before.Tunnel?.Netns != after.Tunnel?.Netns
+        if (compare.Host || old.Count != desired.Count || before.Tunnel?.Netns != after.Tunnel?.Netns || before.Cluster != after.Cluster
             || !desired.All(network => old.TryGetValue(network.Netns, out var was) && NetworkChange.IsOfEndpoints(was, network)))
         {
             RemoveStale(after, desired, account);
-            MendHost(after, desired, host, account);
+            ApplyHost(after, desired, host, account);
         }
         Announce(desired, account);
         foreach (var network in desired)
@@ -123,7 +145,12 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null) 
             return false;
         if (!ReferenceEquals(was, network))
         {
-            if (NetworkChange.Between(was, network) is not { } change || !change.Write(account, network, netns))
+            if (NetworkChange.Between(was, network) is not { } change)
+                return false;
+            if (config.FiltersAddresses && !change.IsEmpty
+                && !NftOf(network).Use(netns, kernel => AddressFilter.TryChange(config, network, change, kernel)))
+                return false;
+            if (!change.Write(account, network, netns))
                 return false;
             if (!was.PeerLinks.SequenceEqual(network.PeerLinks))
                 new PeerLinkReconciler(account, config, network, netns, _tunnelNetns).Run();
@@ -136,7 +163,7 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null) 
         if (!compareLinks)
             return true;
         var found = account.Count;
-        new NetworkReconciler(account, config, network, host, netns, _tunnelNetns).Run(linksOnly: true);
+        new NetworkReconciler(account, config, network, host, netns, _tunnelNetns).Run(NftOf(network), linksOnly: true);
         return account.Count == found;
     }
 
@@ -226,6 +253,7 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null) 
     {
         Release(name);
         _announcer.Forget(name);
+        _nftSockets.Remove(name);
         using (var netns = NamedNamespaces.OpenPinned(name))
         using (var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns))
         {
@@ -237,20 +265,6 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null) 
         NamedNamespaces.Delete(name);
     }
 
-    private static void MendHost(OverlayConfig config, List<OverlayNetwork> desired, NetworkNamespace host, Reconciliation account)
-    {
-        var egress = desired.Any(network => !network.Internal);
-        if (desired.Count > 0)
-            Set(host.Run(() => NamespaceSysctls.TooLow(NamespaceSysctls.NeighbourLimits)), host, account);
-        if (egress)
-            Set(host.Run(NamespaceSysctls.HostForwarding), host, account);
-        account.Try(HostScope, "set the host's packet filter",
-            () => Firewall.Host(account, config with { Networks = desired }, egress, host, HostScope));
-    }
-
-    private static void Set(List<(string Name, string Value)> different, NetworkNamespace host, Reconciliation account)
-    {
-        foreach (var (name, value) in different)
-            account.Mend(HostScope, $"set {name} = {value}", () => host.SetSysctl(name, value));
-    }
+    private void ApplyHost(OverlayConfig config, List<OverlayNetwork> desired, NetworkNamespace host, Reconciliation account) =>
+        account.Try(HostFirewall.Scope, "set the host's firewall", () => _firewall.Apply(account, config with { Networks = desired }, host));
 }

@@ -32,6 +32,26 @@ public sealed record OverlayConfig
 
     /// <summary>Null: nothing needs it, or the node cannot encrypt.</summary>
     public TunnelConfig? Tunnel { get; init; }
+
+    /// <summary>Null: this node is not a member of one, and VXLAN is not filtered.</summary>
+    public ClusterMembers? Cluster { get; init; }
+
+    /// <summary>Forwarding that was on when an earlier release ran here is limited to our traffic.</summary>
+    public bool RestrictsInheritedForwarding { get; init; }
+
+    /// <summary>False: the kernel has no nftables for bridges, so containers can use each other's addresses.</summary>
+    public bool FiltersAddresses { get; init; } = true;
+}
+
+/// <summary>What the host's firewall needs to know about the cluster.</summary>
+/// <param name="OtherNodes">The cluster addresses of all other members, in any state.</param>
+/// <param name="HasPeers">It is peered with another cluster.</param>
+public sealed record ClusterMembers(IReadOnlySet<IPAddress> OtherNodes, bool HasPeers)
+{
+    public bool Equals(ClusterMembers? other) =>
+        ReferenceEquals(this, other) || (HasPeers == other?.HasPeers && OtherNodes.SetEquals(other.OtherNodes));
+
+    public override int GetHashCode() => OtherNodes.Count;
 }
 
 /// <summary>One overlay network on this node.</summary>

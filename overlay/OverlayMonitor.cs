@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Globalization;
+using System.Net.Sockets;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 using OverlayNet.Kernel.Netlink;
@@ -20,6 +21,9 @@ public sealed record NamespaceAppeared : OverlayEvent;
 /// <param name="LinksOnly">A link, an address or a route of the network: see <see cref="OverlayScope.Links"/>.</param>
 public sealed record OverlayChanged(string? Network, bool LinksOnly = false) : OverlayEvent;
 
+/// <summary>The host's firewall rules, forwarding settings or bridges changed (also by our own Apply).</summary>
+public sealed record HostChanged : OverlayEvent;
+
 /// <summary>
 /// Hears within milliseconds when a container's namespace appears or ends and when links, addresses, routes, neighbours or FDB
 /// entries of ours are changed. Sits in the networks' namespaces and the host's, never in a container's.
@@ -31,7 +35,7 @@ public sealed class OverlayMonitor : IDisposable
     private readonly Dictionary<string, Listener> _networks = [];
     private readonly HashSet<string> _vanished = [];
     private readonly FileSystemWatcher _pins;
-    private readonly NetlinkMonitor _host;
+    private readonly NetlinkMonitor _host, _ruleset;
     private readonly ProcessWatch _processes;
     private readonly MountWatch _mounts;
 
@@ -53,7 +57,11 @@ public sealed class OverlayMonitor : IDisposable
         _heard = heard;
         FileOps.CreateDirectory(NamedNamespaces.Directory, FileOps.PublicDirectory);
         using (var netns = hostPath is null ? NetworkNamespace.OpenHost() : NetworkNamespace.Open(hostPath))
-            _host = new NetlinkMonitor(netns, RouteGroups.Links | RouteGroups.Addresses, OnHost, () => Raise(new OverlayChanged(null)));
+        {
+            _host = new NetlinkMonitor(netns, RouteGroups.Links | RouteGroups.Addresses | RouteGroups.Forwarding, OnHost,
+                () => Raise(new OverlayChanged(null)));
+            _ruleset = NetlinkMonitor.OfRuleset(netns, () => Raise(new HostChanged()));
+        }
         _processes = new ProcessWatch(OnProcessEnded);
         _processes.Start();
         _mounts = new MountWatch(OnMountsChanged);
@@ -110,7 +118,7 @@ public sealed class OverlayMonitor : IDisposable
             if (_disposed)
                 return;
             _disposed = true;
-            stop = [.. _networks.Values.Select(listener => listener.Monitor), _host];
+            stop = [.. _networks.Values.Select(listener => listener.Monitor), _host, _ruleset];
             _networks.Clear();
         }
         _pins.Dispose();
@@ -168,6 +176,11 @@ public sealed class OverlayMonitor : IDisposable
                 when TransitAddresses.Range4.Contains(address) || TransitAddresses.Range6.Contains(address):
                 name = _hostLinks.GetValueOrDefault(entry.Interface);
                 break;
+            // Every new link is announced with its forwarding setting. On a router that is 1, and nothing follows from it.
+            case LinkForwarding { Interface: LinkForwarding.All } or LinkForwarding { Family: AddressFamily.InterNetwork, Value: not 1 }:
+            case Link { Kind: "bridge" }:
+                Raise(new HostChanged());
+                return;
             default:
                 return;
         }

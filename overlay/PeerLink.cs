@@ -13,6 +13,9 @@ public sealed record PeerLink(int Slot, int Port, MacAddress Mac, IReadOnlyList<
 {
     internal const string Prefix = "peer";
 
+    /// <summary>Every address on a link to any peer.</summary>
+    internal static readonly IPNetwork[] Ranges = [IPNetwork.Parse("248.0.0.0/5"), IPNetwork.Parse("fd6f:7665:726c:6e6f::f800:0/101")];
+
     internal string Name => $"{Prefix}{Slot}";
 
     public bool Equals(PeerLink? other) => other is not null && (Slot, Port, Mac) == (other.Slot, other.Port, other.Mac)

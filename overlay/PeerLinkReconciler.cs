@@ -19,7 +19,7 @@ internal sealed class PeerLinkReconciler(Reconciliation account, OverlayConfig c
         foreach (var link in present.Where(link => tunnel is null || link.LinkNetnsId != links.NetnsId(tunnel)
             || !network.PeerLinks.Any(wanted => wanted.Name == link.Name && wanted.Port == link.Vxlan?.Port)))
             account.Mend(network.Name, $"delete link {link.Name}", () => links.Delete(link.Index));
-        if (!Firewall.PeerLinks(account, network, netns) || tunnel is null)
+        if (!PeerFirewall.Links(account, network, netns) || tunnel is null)
             return;
         foreach (var wanted in network.PeerLinks)
         {

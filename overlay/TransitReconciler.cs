@@ -45,7 +45,7 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
         if (inside is null)
         {
             if (!account.Mend(network.Name, $"add transit link {name}",
-                () => hostLinks.Add(new VethSpec { Name = name, PeerName = InsideName, PeerNetnsFd = netns.Fd })))
+                () => Add(hostLinks, name)))
                 return null;
             inside = links.Get(InsideName);
         }
@@ -59,6 +59,13 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
         if (network.Ingress is not null)
             EnsureLoopback(hostSocket, outside);
         return transit;
+    }
+
+    private void Add(RouteLinks hostLinks, string name)
+    {
+        hostLinks.Add(new VethSpec { Name = name, PeerName = InsideName, PeerNetnsFd = netns.Fd });
+        // The host may forward only link by link (HostForwarding).
+        host.SetSysctl($"net/ipv4/conf/{name}/forwarding", "1");
     }
 
     /// <summary>The last of the host's daemons without a network takes away what makes the host look for them.</summary>

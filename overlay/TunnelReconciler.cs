@@ -29,7 +29,7 @@ internal sealed class TunnelReconciler(Reconciliation account, OverlayConfig con
             && !(link.Kind == kind && _tunnel.Devices.Any(device => device.Name == link.Name))))
             account.Mend(Scope, $"delete {link.Kind} {link.Name}", () => links.Delete(link.Index));
         // The filter is there before the first stranger is a peer, and until the last one is none.
-        if (_tunnel.Strangers.Count > 0 && !Firewall.Tunnel(account, _tunnel, netns))
+        if (_tunnel.Strangers.Count > 0 && !PeerFirewall.Tunnel(account, _tunnel, netns))
             return true;
         foreach (var (name, value) in netns.Run(() => NamespaceSysctls.Different(
             [("net/ipv6/conf/default/disable_ipv6", "0"), ("net/ipv6/conf/all/forwarding", _tunnel.Forwards ? "1" : "0")])))
@@ -51,7 +51,7 @@ internal sealed class TunnelReconciler(Reconciliation account, OverlayConfig con
         account.Send(Scope, socket, addresses.Difference(new RouteAddresses(socket).Dump(), ours));
         account.Send(Scope, socket, RouteTable.Difference(routes, new RouteRoutes(socket).Dump(), ours));
         if (_tunnel.Strangers.Count == 0)
-            Firewall.Tunnel(account, _tunnel, netns);
+            PeerFirewall.Tunnel(account, _tunnel, netns);
         return true;
     }
 

@@ -91,6 +91,7 @@ internal static class CommandLine
             shell.AcrossDataCentres(EndpointCommands.Create(shell)),
             VipCommands.Create(shell),
             TunnelCommands.Create(shell),
+            FirewallCommand.Create(shell),
             PeerCommands.Create(shell),
             ApplyCommand.Create(shell),
             ExportCommand.Create(shell),

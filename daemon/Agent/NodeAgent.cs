@@ -24,14 +24,14 @@ namespace OverlayNet.Daemon.Agent;
 /// <summary>Everything a member node runs, manager or not: follows the registry and makes this host reflect it.</summary>
 internal sealed partial class NodeAgent : IAsyncDisposable
 {
-    private const string CookieSecretFile = "dns-cookie-secret";
+    private const string CookieSecretFile = "dns-cookie-secret", SysctlsFile = "host-sysctls";
     private const int CookieSecretLength = 16, MostEagerNodes = 200;
     private static readonly TimeSpan ManagersWord = TimeSpan.FromSeconds(2);
     private readonly CancellationTokenSource _stop = new();
     private readonly OverlayMonitor _monitor;
     private readonly KeeperClient _keeper;
     private readonly BalancerSet _balancers;
-    private readonly Overlay.Overlay _overlay = new();
+    private readonly Overlay.Overlay _overlay;
     private readonly List<Task> _running = [];
     private readonly TimeProvider _time;
     private readonly DaemonOptions _options;
@@ -57,6 +57,12 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         var traces = new AppliedTraces();
         Follower.Traced += message => traces.Heard(message, membership.NodeId);
         Follower.Load();
+        Sysctls = new HostSysctls(Path.Combine(options.State, SysctlsFile));
+        // The node has run under a release that turned forwarding on for all traffic, and kept no record of it.
+        foreach (var name in Sysctls.IsNew && Follower.Synced ? Overlay.Overlay.ForwardingSysctls : [])
+            Sysctls.Inherit(name);
+        _overlay = new Overlay.Overlay(sysctls: Sysctls);
+        var probed = KernelFeatures.Probe();
         var (kernelAnswers, inKernel) = MakeKernelAnswers(options, time);
         _kernelAnswers = kernelAnswers;
         Dns = new DnsServer(new DnsServerOptions
@@ -88,6 +94,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
                     ? new TunnelFacts(keys.Active, keys.Standby, TunnelKeys.Userspace, registry.Session?.IsOurs != false)
                     : null,
                 Ways = PeerProber.Ways,
+                RestrictsInheritedForwarding = options.InheritedForwarding == InheritedForwarding.Restrict,
+                FiltersAddresses = probed.Any(feature => feature is { Name: KernelFeatures.AddressFilter, Present: true }),
             },
             config => _monitor!.Watch(config),
             Tell,
@@ -97,7 +105,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         if (Follower.Synced)
             Plane.Resume(Follower.Current);
         (TunnelKeys, var tunnel) = OpenTunnelKeys();
-        Features = [.. KernelFeatures.Probe(), .. inKernel, tunnel];
+        Features = [.. probed, .. inKernel, tunnel];
         SayFeatures();
         Reconciler = new Reconciler(Follower, Plane, options.ResyncInterval, time, loggers.CreateLogger<Reconciler>());
         Withdrawals = new Withdrawals(registry, Follower, Reconciler, Tell, time, loggers.CreateLogger<Withdrawals>());
@@ -136,6 +144,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     public HealthAgent Health { get; }
     public PeerProber PeerProber { get; }
     public DnsServer Dns { get; }
+    public HostSysctls Sysctls { get; }
     public IReadOnlyList<KernelFeature> Features { get; }
 
     /// <summary>Null: this node cannot encrypt.</summary>
@@ -227,6 +236,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
             Withdrawals.Withdraw(vanished.EndpointId, "its network namespace is gone");
         else if (what is NamespaceAppeared)
             Reconciler.Wake();
+        else if (what is HostChanged)
+            Reconciler.CompareHost();
         else
             Reconciler.Mend((OverlayChanged)what);
     }

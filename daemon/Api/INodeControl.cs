@@ -11,6 +11,8 @@ internal interface INodeControl : ILocalNode
 
     DoctorReport Doctor();
 
+    FirewallReport Firewall();
+
     /// <summary>The page of <c>/metrics</c>.</summary>
     string Metrics();
 

@@ -76,6 +76,8 @@ internal static class NodeRoutes
         .. PeerCalls.For(daemon),
         new(Get, "/v1/doctor", Access.Local, "What is wrong on this node, with evidence and remedy",
             call => call.AnswerAsync(daemon.Doctor(), Default.DoctorReport), null, Default.DoctorReport),
+        new(Get, "/v1/firewall", Access.Local, "What the host's firewall has to allow for this node",
+            call => call.AnswerAsync(daemon.Firewall(), FirewallJson.Default.FirewallReport), null, FirewallJson.Default.FirewallReport),
         new(Get, "/v1/tunnel", Access.Local, "This node's WireGuard tunnel and its peers",
             call => call.AnswerAsync(TunnelFindings.Report(daemon.RequireAgent()), Default.TunnelReport), null, Default.TunnelReport),
         new(Get, "/v1/peering", Access.Local, "Other data centres, and this node's ways to them",

@@ -168,7 +168,8 @@ internal sealed partial class DataPlane(
     {
         dns.Clear();
         balancers.Apply(VipConfig.Empty);
-        overlay.Apply(OverlayPlanner.Plan(Snapshot.Empty, facts(), new HashSet<string>()) with { ClusterId = snapshot.ClusterId });
+        var nothing = OverlayPlanner.Plan(Snapshot.Empty, facts(), new HashSet<string>());
+        overlay.Apply(nothing with { ClusterId = snapshot.ClusterId, Cluster = null });
     }
 
     /// <summary>Every difference between what is desired and what is, changing nothing.</summary>

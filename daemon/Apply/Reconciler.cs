@@ -21,6 +21,9 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
     // Most of what is heard of the kernel is what we or a container's end have just done: let the rest of it come, and a
     // withdrawal go first.
     private static readonly TimeSpan MendDelay = TimeSpan.FromMilliseconds(100);
+
+    // After a firewall reload the host is without our rules until then.
+    private static readonly TimeSpan HostDelay = TimeSpan.FromMilliseconds(10);
     private readonly Signal _wake = new();
     private readonly ConcurrentDictionary<string, byte> _suppressed = new();
     private readonly Lock _gate = new();
@@ -66,18 +69,22 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
 
     /// <summary>Asks for a comparison with the kernel soon: something of ours may have changed there. Cheap, from any thread.</summary>
     /// <param name="changed">Where; null: anywhere.</param>
-    public void Mend(OverlayChanged? changed = null)
+    public void Mend(OverlayChanged? changed = null) => Schedule(MendDelay, due => changed switch
     {
-        var soon = time.GetTimestamp() + Ticks(MendDelay);
+        { Network: { } name, LinksOnly: true } => due with { Notified = due.Notified with { Links = due.Notified.Links.Add(name) } },
+        { Network: { } name } => due with { Notified = due.Notified with { Networks = due.Notified.Networks.Add(name) } },
+        _ => due with { Whole = true },
+    });
+
+    /// <summary>Asks for a comparison of the host's firewall and sysctls. Cheap, from any thread.</summary>
+    public void CompareHost() => Schedule(HostDelay, due => due with { Notified = due.Notified with { Host = true } });
+
+    private void Schedule(TimeSpan delay, Func<Comparison, Comparison> add)
+    {
+        var soon = time.GetTimestamp() + Ticks(delay);
         lock (_gate)
         {
-            var scope = _toMend.Notified;
-            _toMend = changed switch
-            {
-                { Network: { } name, LinksOnly: true } => _toMend with { Notified = scope with { Links = scope.Links.Add(name) } },
-                { Network: { } name } => _toMend with { Notified = scope with { Networks = scope.Networks.Add(name) } },
-                _ => _toMend with { Whole = true },
-            };
+            _toMend = add(_toMend);
             if (_mendAt <= soon)
                 return;
             _mendAt = soon;

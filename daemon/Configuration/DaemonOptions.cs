@@ -4,6 +4,19 @@ using OverlayNet.Dns;
 
 namespace OverlayNet.Daemon.Configuration;
 
+/// <summary>What to do about IP forwarding that either an earlier release or somebody else turned on.</summary>
+public enum InheritedForwarding
+{
+    /// <summary>Keep it, and have doctor warn.</summary>
+    Warn,
+
+    /// <summary>The host routes on purpose, or Docker needs it.</summary>
+    Keep,
+
+    /// <summary>Limit it to OverlayNet's traffic.</summary>
+    Restrict,
+}
+
 /// <summary>Everything an operator can set. Every value has a key in <see cref="OptionKeys"/>.</summary>
 public sealed class DaemonOptions
 {
@@ -24,6 +37,8 @@ public sealed class DaemonOptions
 
     /// <summary>UDP port of the VXLAN underlay.</summary>
     public int VxlanPort { get; set; } = 4789;
+
+    public InheritedForwarding InheritedForwarding { get; set; }
 
     /// <summary>WireGuard's UDP ports are this one and the next, in turns.</summary>
     public int TunnelPort { get; set; } = 7374;

@@ -23,6 +23,9 @@ public static class OptionKeys
         new("cluster.domain", "DNS domain of the cluster, taken at init", (o, v) => o.ClusterDomain = v.TrimEnd('.').ToLowerInvariant()),
         new("listen.port", "TCP port of the API for other nodes", (o, v) => o.ApiPort = Port(v)),
         new("vxlan.port", "UDP port of the VXLAN underlay, the same on every node", (o, v) => o.VxlanPort = Port(v)),
+        new("firewall.inheritedForwarding", "what to do about IP forwarding that was on when an earlier release ran here: warn (keep it, " +
+            "and doctor warns), keep, or restrict (forward only OverlayNet's traffic)",
+            (o, v) => o.InheritedForwarding = Word<InheritedForwarding>(v)),
         new("tunnel.port", "first of WireGuard's two UDP ports", (o, v) =>
             o.TunnelPort = Port(v) is < ushort.MaxValue and var port ? port : throw new FormatException("give a port below 65535")),
         new("tunnel.address", "where others reach these ports; default: node.address", (o, v) => o.TunnelAddress = Address(v)),

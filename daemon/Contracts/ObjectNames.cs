@@ -12,6 +12,9 @@ public static class ObjectNames
     public const string Bridge = "br0", Tunnel = "vx0", NodeLink = "node0", NodePort = "node0p", IngressPort = "pub0p",
         VipPort = "vip0p";
 
+    /// <summary>What the names of the host's links to networks start with.</summary>
+    public const string TransitPrefix = "oe";
+
     /// <summary>What ARP and ND answer for service VIPs: the same in every network and on every node.</summary>
     public const string VipMac = "0e:76:69:70:00:00";
 

@@ -1,6 +1,7 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Apply;
+using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Host;
 using OverlayNet.Daemon.Runtimes.Docker;
 using OverlayNet.Kernel;
@@ -13,8 +14,7 @@ namespace OverlayNet.Daemon.Diagnosis;
 /// What only the daemon itself can say of this node: whether its kernel is what it wants, and what it could not do. Changes
 /// nothing. All that can be seen from outside is checked by <c>overlaynet doctor</c>, which works without a daemon too.
 /// </summary>
-/// <param name="state">The daemon's state directory.</param>
-internal sealed class Doctor(NodeAgent agent, string state, TimeProvider time, DockerRuntime? docker, string? dockerPluginError,
+internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvider time, DockerRuntime? docker, string? dockerPluginError,
     IReadOnlyList<ListenerFailure> listeners)
 {
     private const int MostNames = 5;
@@ -28,11 +28,12 @@ internal sealed class Doctor(NodeAgent agent, string state, TimeProvider time, D
             ("registry.lag", Lag),
             ("identity", () => IdentityFindings.Of(agent)),
             ("host.underlay", Underlay),
+            ("host.forwarding", Forwarding),
             ("tunnel", () => TunnelFindings.Of(agent)),
             ("peers", () => PeerFindings.Of(agent)),
             ("desired-state", DesiredState),
-            ("state.slow-disk", () => DiskAndClock.Disk(state, agent.Membership.Role == NodeRole.Manager)),
-            ("clock.certificate", () => DiskAndClock.Clock(state, time.GetUtcNow())),
+            ("state.slow-disk", () => DiskAndClock.Disk(options.State, agent.Membership.Role == NodeRole.Manager)),
+            ("clock.certificate", () => DiskAndClock.Clock(options.State, time.GetUtcNow())),
             ("withdrawals", Withdrawals),
             ("daemon.loops", LoopHealth.Examine),
             (ListenerFailure.Check, () => listeners.Select(failure => failure.Finding)),
@@ -150,6 +151,23 @@ internal sealed class Doctor(NodeAgent agent, string state, TimeProvider time, D
                     $"to {network.Mtu + mtu - OverlayMtu.Of(agent.Membership.Address, mtu, network.Encrypted)}",
             };
         }
+    }
+
+    private IEnumerable<Finding> Forwarding()
+    {
+        var inherited = Overlay.Overlay.ForwardingSysctls.Where(agent.Sysctls.IsInherited).Select(name => name.Replace('/', '.')).ToList();
+        if (options.InheritedForwarding != InheritedForwarding.Warn || inherited.Count == 0)
+            yield break;
+        yield return new Finding
+        {
+            Severity = "warning",
+            Check = "host.forwarding",
+            Object = string.Join(", ", inherited),
+            Message = "IP forwarding is on for all traffic, so this host may route between its interfaces for anyone",
+            Evidence = "it was on before the upgrade; either the earlier OverlayNet release or another program turned it on",
+            Remedy = "set firewall.inheritedForwarding in overlaynetd.yaml and restart overlaynetd: 'keep' if this host is a router or " +
+                "runs Docker, podman or libvirt; otherwise 'restrict'",
+        };
     }
 
     private IEnumerable<Finding> DesiredState() =>

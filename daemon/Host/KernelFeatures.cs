@@ -18,6 +18,8 @@ public sealed record KernelFeature(string Name, bool Required, bool Present, str
 /// <summary>Tries what the kernel can do, in a namespace that is thrown away.</summary>
 public static class KernelFeatures
 {
+    public const string AddressFilter = "nft-bridge";
+
     public static IReadOnlyList<KernelFeature> Probe()
     {
         var features = new List<KernelFeature>();
@@ -33,6 +35,8 @@ public static class KernelFeatures
                     "load the kernel module vxlan"));
             features.Add(new KernelFeature("veth", true, Tries(() => links.Add(new VethSpec { Name = "probe2", PeerName = "probe3" })),
                 "load the kernel module veth"));
+            features.Add(new KernelFeature(AddressFilter, false, Tries(AddBridgeChain),
+                "containers can take over each other's addresses; use a kernel with CONFIG_NF_TABLES_BRIDGE"));
             using var generic = NetlinkSocket.Open(NetlinkProtocol.Generic);
             features.Add(new KernelFeature("ipvs", false, GenericNetlink.Resolve(generic, "IPVS") is not null,
                 "VIPs are served by nft (and ebpf); to use ipvs load the kernel module ip_vs"));
@@ -55,6 +59,12 @@ public static class KernelFeatures
         var userspace = !inKernel && mayUseUserspace && UserspaceWireGuard.IsInstalled;
         return (new KernelFeature(NodeTunnel.Feature, false, inKernel || userspace,
             "networks cannot be encrypted; load the kernel module wireguard, or see the setting tunnel.userspace"), userspace);
+    }
+
+    private static void AddBridgeChain()
+    {
+        using var nft = NfTables.Open();
+        new OwnedTable(new NfTable(NfFamily.Bridge, "probe")).With(NfChain.Base("probe", "filter", NfHook.PreRouting, 0)).Replace(nft);
     }
 
     private static bool Tries(Action attempt)

@@ -11,6 +11,15 @@ namespace OverlayNet.Daemon.Hosting;
 /// stay.</summary>
 internal static class KernelClearing
 {
+    /// <summary>On a host that has left its cluster, a saved ruleset brings our rules back at every boot.</summary>
+    /// <exception cref="IOException">They could not be read or deleted.</exception>
+    public static void RemoveStaleRules()
+    {
+        using var overlay = new Overlay.Overlay();
+        if (overlay.RemoveStaleRules().Errors is [var error, ..])
+            throw new IOException(error.ToString());
+    }
+
     /// <exception cref="StateLockedException">The daemon runs.</exception>
     public static async Task RunAsync(DaemonOptions options, TimeProvider time, ILoggerFactory loggers)
     {

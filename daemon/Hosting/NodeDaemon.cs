@@ -74,6 +74,8 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         ResolvConf.RepairModes();
         if (NodeIdentity.Load(options.State) is { } identity)
             await StartMemberAsync(identity, null);
+        else
+            Supervisor.Guard("start", "stale firewall rules", KernelClearing.RemoveStaleRules);
         FileOps.CreateDirectory(Path.GetDirectoryName(options.Socket)!, FileOps.PublicDirectory);
         _local = WebHost.Build(loggers, kestrel => kestrel.ListenLocal(options.Socket));
         LocalApi.Map(_local, this, () => _member, _logger);
@@ -101,7 +103,9 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         : new StatusReport { Daemon = "running", Pid = Environment.ProcessId, Version = Protocol.Release };
 
     public DoctorReport Doctor() =>
-        new Doctor(RequireAgent(), options.State, time, _member?.Docker, _dockerPluginError, ListenerFailures).Examine();
+        new Doctor(RequireAgent(), options, time, _member?.Docker, _dockerPluginError, ListenerFailures).Examine();
+
+    public FirewallReport Firewall() => FirewallNeeds.Of(options, _member?.Agent.Membership.Address ?? options.NodeAddress, Known);
 
     public async Task InitAsync(InitRequest request, CancellationToken cancellation)
     {

@@ -17,6 +17,12 @@ public sealed record NodeFacts(string NodeId, IPAddress UnderlayAddress, int Und
     public TunnelFacts? Tunnel { get; init; }
 
     public PeerWays Ways { get; init; } = PeerWays.Untried;
+
+    /// <inheritdoc cref="OverlayConfig.RestrictsInheritedForwarding"/>
+    public bool RestrictsInheritedForwarding { get; init; }
+
+    /// <inheritdoc cref="OverlayConfig.FiltersAddresses"/>
+    public bool FiltersAddresses { get; init; } = true;
 }
 
 /// <summary>From a snapshot to the networks one node is to have. Pure.</summary>
@@ -35,7 +41,8 @@ public static class OverlayPlanner
         var changes = last is null ? null : snapshot.EndpointChangesSince(last.Value.Basis.Snapshot);
         var sameRemotes = changes is not null
             && changes.All(change => change.Versions.All(endpoint => endpoint.NodeId == node.NodeId) || KeepsItsPlace(change));
-        return Plan(snapshot, node, TunnelPlanner.Unchanged(last?.Plan.Tunnel, TunnelPlanner.Plan(snapshot, node)), network =>
+        var cluster = changes is null ? MembersOf(snapshot, node) : last!.Value.Plan.Cluster;
+        return Plan(snapshot, node, cluster, TunnelPlanner.Unchanged(last?.Plan.Tunnel, TunnelPlanner.Plan(snapshot, node)), network =>
             planned?.GetValueOrDefault(ObjectNames.Netns(node.NodeId, network)) is var old && old is not null
                 && basis.IsSame(last!.Value.Basis, network)
                 ? old
@@ -48,8 +55,15 @@ public static class OverlayPlanner
         && (was.NodeId, was.NetworkId, was.Mac) == (now.NodeId, now.NetworkId, now.Mac)
         && Equals(was.Address4, now.Address4) && Equals(was.Address6, now.Address6) && was.Served().SequenceEqual(now.Served());
 
-    private static OverlayConfig Plan(Snapshot snapshot, NodeFacts node, TunnelConfig? tunnel, Func<Network, OverlayNetwork> plan) => new()
+    private static ClusterMembers MembersOf(Snapshot snapshot, NodeFacts node) =>
+        new(snapshot.Nodes.Values.Where(other => other.Id != node.NodeId).Select(other => other.Address).ToHashSet(), !snapshot.Peers.IsEmpty);
+
+    private static OverlayConfig Plan(Snapshot snapshot, NodeFacts node, ClusterMembers? cluster, TunnelConfig? tunnel,
+        Func<Network, OverlayNetwork> plan) => new()
     {
+        Cluster = cluster,
+        RestrictsInheritedForwarding = node.RestrictsInheritedForwarding,
+        FiltersAddresses = node.FiltersAddresses,
         ClusterId = snapshot.ClusterId,
         NodeId = node.NodeId,
         NodeShortId = ObjectNames.ShortId(node.NodeId),

@@ -31,7 +31,7 @@ public sealed record DnsConfig
 
     /// <summary>
     /// Source addresses that see more than the network they ask on. An address that is not listed sees the network of
-    /// the listener it asked; on the fixed listener it sees every network (that is the node itself).
+    /// the listener it asked; on the fixed listener the node itself sees every network, and any other client none.
     /// </summary>
     public IReadOnlyList<DnsSource> Sources { get; init; } = [];
 

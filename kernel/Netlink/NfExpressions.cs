@@ -280,6 +280,15 @@ public sealed class NfExpressions
     public NfExpressions MatchOutputInterface(string name, bool inverted = false) =>
         MatchInterface(NfMeta.OutputInterfaceName, name, inverted);
 
+    /// <summary>Goes on for packets that came in by an interface whose name starts so (iptables' <c>NAME+</c>). Uses registers
+    /// 0-3.</summary>
+    public NfExpressions MatchInputPrefix(string prefix, bool inverted = false) =>
+        Meta(NfMeta.InputInterfaceName, 0).Compare(inverted ? NfCompare.NotEqual : NfCompare.Equal, 0, Encoding.UTF8.GetBytes(prefix));
+
+    /// <summary>The same for the interface that they go out by.</summary>
+    public NfExpressions MatchOutputPrefix(string prefix, bool inverted = false) =>
+        Meta(NfMeta.OutputInterfaceName, 0).Compare(inverted ? NfCompare.NotEqual : NfCompare.Equal, 0, Encoding.UTF8.GetBytes(prefix));
+
     internal static void WriteVerdict(ref NetlinkMessageWriter w, NfVerdict verdict)
     {
         var nest = w.BeginNest(NfTablesType.DataVerdict);

@@ -110,13 +110,16 @@ public ref struct NfTablesBatch : IDisposable
         Writer.String(NfTablesType.RuleChain, chain);
     }
 
-    /// <summary>Adds a rule at the end of a chain, or in front of all others.</summary>
-    public void AddRule(NfTable table, string chain, NfExpressions expressions, string? comment = null, bool first = false)
+    /// <summary>Adds a rule at the end of a chain, or in front of another.</summary>
+    /// <param name="before">Handle of the rule that is to follow it.</param>
+    public void AddRule(NfTable table, string chain, NfExpressions expressions, string? comment = null, ulong? before = null)
     {
-        Begin(NfTablesType.NewRule, table, NetlinkFlags.Create | (first ? NetlinkFlags.None : NetlinkFlags.Append), "add rule to",
+        Begin(NfTablesType.NewRule, table, NetlinkFlags.Create | (before is null ? NetlinkFlags.Append : NetlinkFlags.None), "add rule to",
             $"chain {chain} of {table}");
         Writer.String(NfTablesType.RuleTable, table.Name);
         Writer.String(NfTablesType.RuleChain, chain);
+        if (before is { } position)
+            Writer.U64BigEndian(NfTablesType.RulePosition, position);
         var nest = Writer.BeginNest(NfTablesType.RuleExpressions);
         Writer.Octets(expressions.Written);
         Writer.EndNest(nest);

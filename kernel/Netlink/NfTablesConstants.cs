@@ -135,6 +135,7 @@ public enum NfMeta : uint
     OutputInterface = 5,
     InputInterfaceName = 6,
     OutputInterfaceName = 7,
+    InputInterfaceType = 8,
     SocketUid = 10,
     NfProtocol = 15,
     L4Protocol = 16,

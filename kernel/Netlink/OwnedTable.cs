@@ -17,8 +17,9 @@ public readonly record struct NfElement(string Set, string Key, string Data = ""
 public sealed record OwnedRule(string Chain, NfExpressions Expressions, string? Comment = null)
 {
     /// <summary>A rule that is known by what it does.</summary>
-    public static OwnedRule ByContent(string chain, NfExpressions expressions) =>
-        new(chain, expressions, $"#{Convert.ToHexStringLower(SHA256.HashData(expressions.Written)[..6])}");
+    /// <param name="description">For whoever reads the ruleset.</param>
+    public static OwnedRule ByContent(string chain, NfExpressions expressions, string description = "") =>
+        new(chain, expressions, $"{description} #{Convert.ToHexStringLower(SHA256.HashData(expressions.Written)[..6])}".TrimStart());
 }
 
 /// <summary>
@@ -33,6 +34,9 @@ public sealed record OwnedTable(NfTable Table, string? Comment = null)
 {
     private const int Tries = 5;
 
+    // NFT_TABLE_F_DORMANT: the table sees no packets.
+    private const uint Dormant = 1;
+
     public IReadOnlyList<NfSet> Sets { get; init; } = [];
     public IReadOnlyList<NfChain> Chains { get; init; } = [];
 
@@ -43,12 +47,12 @@ public sealed record OwnedTable(NfTable Table, string? Comment = null)
     public IReadOnlyCollection<NfElement> Elements { get; init; } = [];
 
     /// <summary>This table with one more chain.</summary>
-    /// <param name="rules">With the comments they are known by.</param>
+    /// <param name="rules">With their descriptions. A rule whose expressions change is replaced.</param>
     public OwnedTable With(NfChain chain, params IEnumerable<(string Comment, NfExpressions Expressions)> rules) =>
         this with
         {
             Chains = [.. Chains, chain],
-            Rules = [.. Rules, .. rules.Select(rule => new OwnedRule(chain.Name, rule.Expressions, rule.Comment))],
+            Rules = [.. Rules, .. rules.Select(rule => OwnedRule.ByContent(chain.Name, rule.Expressions, rule.Comment))],
         };
 
     public static bool Exists(NfTables kernel, NfTable table) => kernel.Tables(table.Family).Any(there => there.Table == table);
@@ -71,7 +75,7 @@ public sealed record OwnedTable(NfTable Table, string? Comment = null)
     /// <summary>The elements of the table in the kernel; null when it is missing or not this one.</summary>
     public HashSet<NfElement>? Read(NfTables kernel)
     {
-        if (!kernel.Tables(Table.Family).Any(there => there.Table == Table && there.Comment == Comment))
+        if (!kernel.Tables(Table.Family).Any(there => there.Table == Table && there.Comment == Comment && (there.Flags & Dormant) == 0))
             return null;
         var chains = kernel.Chains(Table).ToDictionary(there => there.Chain.Name, there => there.Chain);
         if (chains.Count != Chains.Count || !Chains.All(chain => chains.TryGetValue(chain.Name, out var there) && IsSameKind(chain, there)))
@@ -93,6 +97,10 @@ public sealed record OwnedTable(NfTable Table, string? Comment = null)
 
     /// <summary>Makes the kernel's table this one, with <see cref="Elements"/> and nothing else in it.</summary>
     public void Replace(NfTables kernel) => Commit(kernel, 0, make: true, [.. Elements], []);
+
+    /// <summary>Changes what the sets hold, without reading them.</summary>
+    /// <exception cref="NetlinkException">The table, a set or an element to delete is missing; nothing was changed.</exception>
+    public void Change(NfTables kernel, List<NfElement> added, List<NfElement> deleted) => Commit(kernel, 0, make: false, added, deleted);
 
     /// <summary>Makes the table hold what <paramref name="decide"/> wants, given what it holds; replaces it as a whole when it is not this
     /// one.</summary>
@@ -137,9 +145,9 @@ public sealed record OwnedTable(NfTable Table, string? Comment = null)
                     batch.AddRule(Table, rule.Chain, rule.Expressions, rule.Comment);
             }
             // Deleting first: an element whose data changed has the same key.
-            foreach (var element in deleted)
+            foreach (var element in deleted.OrderBy(element => element.Set, StringComparer.Ordinal))
                 batch.DeleteElement(Table, element.Set, Convert.FromHexString(element.Key));
-            foreach (var element in added)
+            foreach (var element in added.OrderBy(element => element.Set, StringComparer.Ordinal))
                 batch.AddElement(Table, element.Set, Convert.FromHexString(element.Key), Convert.FromHexString(element.Data));
             return kernel.TryCommit(ref batch, generation);
         }

@@ -8,6 +8,7 @@ internal static class RouteMessageType
         NewRoute = 24, DelRoute = 25, GetRoute = 26,
         NewNeigh = 28, DelNeigh = 29, GetNeigh = 30,
         NewRule = 32, DelRule = 33, GetRule = 34,
+        NewNetconf = 80, GetNetconf = 82,
         NewNsId = 88, GetNsId = 90;
 }
 

@@ -22,8 +22,10 @@ public sealed class Tool
     public static Tool Bridge { get; } = new("iproute2", "bridge");
     public static Tool Ss { get; } = new("iproute2", "ss");
     public static Tool Nft { get; } = new("nftables", "nft");
-    public static Tool IptablesLegacy { get; } = new("iptables", "iptables-legacy");
-    public static Tool Ip6tablesLegacy { get; } = new("iptables", "ip6tables-legacy");
+    public static Tool IptablesLegacyRestore { get; } = new("iptables", "iptables-legacy-restore");
+    public static Tool Ip6tablesLegacyRestore { get; } = new("iptables", "ip6tables-legacy-restore");
+    public static Tool IptablesNftSave { get; } = new("iptables", "iptables-nft-save");
+    public static Tool Ip6tablesNftSave { get; } = new("iptables", "ip6tables-nft-save");
     public static Tool IptablesLegacySave { get; } = new("iptables", "iptables-legacy-save");
     public static Tool Ip6tablesLegacySave { get; } = new("iptables", "ip6tables-legacy-save");
     public static Tool Free { get; } = new("procps", "free");

@@ -26,6 +26,10 @@
 # UDP port of the VXLAN underlay, the same on every node.
 #vxlan.port: 4789
 
+# IP forwarding that was on when an earlier release ran here: warn (keep it, and doctor warns), keep, or restrict (forward only
+# OverlayNet's traffic).
+#firewall.inheritedForwarding: warn
+
 # WireGuard carries encrypted networks on this UDP port and the next one.
 #tunnel.port: 7374
 

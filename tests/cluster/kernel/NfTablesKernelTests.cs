@@ -229,7 +229,7 @@ public sealed class NfTablesKernelTests : IDisposable
         var filter = new NfTable(NfFamily.IPv4, "filter");
         var batch = new NfTablesBatch();
         batch.AddRule(filter, "DOCKER-USER", new NfExpressions().MatchInputInterface("on-test").Counter().Verdict(NfVerdict.Accept),
-            "overlaynet", first: true);
+            "overlaynet", before: _nft.Rules(filter, "DOCKER-USER")[0].Handle);
         _nft.Commit(ref batch);
         Assert.Equal("overlaynet", _nft.Rules(filter, "DOCKER-USER")[0].Comment);
         Assert.Contains("-A DOCKER-USER -i on-test", _netns.Run("iptables-nft", "-S", "DOCKER-USER"), StringComparison.Ordinal);

@@ -41,7 +41,7 @@ public sealed class Underlay : IDisposable
     public void Dispose()
     {
         foreach (var host in _hosts)
-            host.Overlay.Apply(host.Config with { Networks = [] });
+            host.Overlay.Apply(host.Config with { Networks = [], Cluster = null });
         _namespaces.Dispose();
     }
 
@@ -171,7 +171,12 @@ internal static class Cluster
     {
         foreach (var host in underlay.Hosts)
         {
-            host.Config = host.Config with { Networks = [.. networks.Select(network => network.For(host, underlay.Hosts))] };
+            var others = underlay.Hosts.Where(other => other != host).Select(other => other.Config.UnderlayAddress).ToHashSet();
+            host.Config = host.Config with
+            {
+                Networks = [.. networks.Select(network => network.For(host, underlay.Hosts))],
+                Cluster = networks.Length == 0 ? null : new ClusterMembers(others, HasPeers: false),
+            };
             host.Apply();
         }
     }

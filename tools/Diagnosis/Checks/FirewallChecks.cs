@@ -33,9 +33,9 @@ internal static class FirewallChecks
             var peers = input.Node.Snapshot.Nodes.Where(node => node.Id != self.Id).OrderBy(node => node.Name, StringComparer.Ordinal)
                 .ToList();
             var incoming = peers.Select(
-                peer => (Way: "from", peer.Name, Refusal: VxlanFilter.StopsFrom(rules, peer.Address, self.Address, port, by)));
+                peer => (Way: "from", peer.Name, Refusal: VxlanFilter.StopsFrom(rules, peer.Address, self.Address, port, by, encrypted)));
             var outgoing = peers.Select(
-                peer => (Way: "to", peer.Name, Refusal: VxlanFilter.StopsTo(rules, self.Address, peer.Address, port, by)));
+                peer => (Way: "to", peer.Name, Refusal: VxlanFilter.StopsTo(rules, self.Address, peer.Address, port, by, encrypted)));
             // One rule is one fault, however many nodes it is about.
             foreach (var stopped in incoming.Concat(outgoing).Where(packet => packet.Refusal is not null)
                 .GroupBy(packet => (packet.Way, Rule: packet.Refusal!.ToString())))
@@ -83,14 +83,14 @@ internal static class FirewallChecks
                     uplink), RulesetWalk.Forwarded) is { } refusal)
                     yield return Diagnosed.Error("firewall.forward", network.Network.Name,
                         "this host's packet filter stops what containers send outside", refusal.ToString(),
-                        refusal.Remedy($"iifname \"{transit.Name}\""));
+                        refusal.ForwardRemedy($"iifname \"{transit.Name}\""));
                 // Address translation has given the answer back its container's way before it is forwarded.
                 else if (RulesetWalk.Stops(rules, new FilteredPacket(destination, container, FilteredPacket.Tcp, 443, AnyPort, uplink,
                     transit.Name)
                 { State = "established" }, "forward") is { } answer)
                     yield return Diagnosed.Error("firewall.forward", network.Network.Name,
                         "this host's packet filter stops the answers to what containers send outside", answer.ToString(),
-                        answer.Remedy($"oifname \"{transit.Name}\""));
+                        answer.ForwardRemedy($"oifname \"{transit.Name}\""));
             }
         }
     }

@@ -122,24 +122,18 @@ internal static class HostChecks
 
     private static IEnumerable<Diagnosed> Forwarding(CheckupInput input)
     {
-        var outside = input.Networks.Where(network => !network.Network.Internal).ToList();
-        foreach (var (name, family, wanted) in new[]
-        {
-            ("net/ipv4/ip_forward", "IPv4", outside.Any(network => network.Network.Subnet4 is not null)),
-            ("net/ipv6/conf/all/forwarding", "IPv6", outside.Any(network => network.Network.Subnet6 is not null)),
-        })
-        {
-            var path = input.Node.Host.Path;
-            if (!wanted || input.Node.Host.Run(() => Sysctl.Read(name)) != "0")
-                continue;
-            var dotted = name.Replace('/', '.');
-            yield return Diagnosed.Error("host.sysctl", dotted, $"{dotted} is 0: containers reach nothing outside over {family}", null,
-                $"sysctl -w {dotted}=1, and look for what sets it back in /etc/sysctl.d", () =>
-                {
-                    using var host = NetworkNamespace.Open(path);
-                    host.SetSysctl(name, "1");
-                });
-        }
+        // IPv4 is turned on link by link: see LinkSettingChecks.
+        const string name = "net/ipv6/conf/all/forwarding", dotted = "net.ipv6.conf.all.forwarding";
+        var path = input.Node.Host.Path;
+        if (!input.Networks.Any(network => network.Network is { Internal: false, Subnet6: not null })
+            || input.Node.Host.Run(() => Sysctl.Read(name)) != "0")
+            yield break;
+        yield return Diagnosed.Error("host.sysctl", dotted, $"{dotted} is 0: containers reach nothing outside over IPv6", null,
+            $"sysctl -w {dotted}={LinkSettingChecks.OnlyOurTraffic}, and look for what sets it back in /etc/sysctl.d", () =>
+            {
+                using var host = NetworkNamespace.Open(path);
+                host.SetSysctl(name, LinkSettingChecks.OnlyOurTraffic);
+            });
     }
 
     private static bool Overlap(IPNetwork one, IPNetwork two) =>

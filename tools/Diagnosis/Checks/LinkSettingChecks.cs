@@ -12,6 +12,9 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 /// <remarks>IPv4 only: IPv6 forwards by the setting for all links, and has no reverse path filter but the packet filter's.</remarks>
 internal static class LinkSettingChecks
 {
+    /// <summary>The value by which the daemon knows that forwarding is on only for its own traffic (overlay/HostForwarding.cs).</summary>
+    public const string OnlyOurTraffic = "2";
+
     private const uint MainTable = 254;
     private const string Strict = "1";
 
@@ -37,9 +40,7 @@ internal static class LinkSettingChecks
     /// take.</summary>
     public static IEnumerable<Diagnosed> Forwarding(NamespaceReading host, Func<string, string?> read, Action<string, string> write)
     {
-        // Without the host's own forwarding that is what is said.
-        if (read("net/ipv4/ip_forward") == "0")
-            yield break;
+        var all = read("net/ipv4/ip_forward");
         var uplinks = host.Routes.Where(
             route => route.Table == MainTable
                 && route.Destination is { PrefixLength: 0, BaseAddress.AddressFamily: AddressFamily.InterNetwork })
@@ -48,14 +49,15 @@ internal static class LinkSettingChecks
             .Select(link => link.Name);
         foreach (var link in uplinks.Concat(ours).Distinct())
         {
+            var value = all == "0" && !ours.Contains(link) ? OnlyOurTraffic : "1";
             var name = $"net/ipv4/conf/{link}/forwarding";
             if (read(name) != "0")
                 continue;
             var dotted = $"net.ipv4.conf.{link}.forwarding";
             yield return Diagnosed.Error("host.sysctl", dotted,
                 $"{dotted} is 0: what comes in by {link} is not passed on, so containers get no answer from outside",
-                "net.ipv4.ip_forward is 1", $"sysctl -w {dotted}=1, and look for what sets it back in /etc/sysctl.d",
-                () => write(name, "1"));
+                $"net.ipv4.ip_forward is {all}", $"sysctl -w {dotted}={value}, and look for what sets it back in /etc/sysctl.d",
+                () => write(name, value));
         }
     }
 

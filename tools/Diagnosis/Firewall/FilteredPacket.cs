@@ -12,32 +12,16 @@ internal sealed record FilteredPacket(IPAddress Source, IPAddress Destination, b
 {
     public const byte Icmp = 1, Tcp = 6, Udp = 17, Icmp6 = 58, Vrrp = 112;
 
-    /// <summary>As connection tracking has it: <c>new</c> for a packet that begins a flow, <c>established</c> for an answer.</summary>
+    /// <summary>As connection tracking has it: <c>new</c> for a packet that begins a flow, <c>established</c> for an answer,
+    /// <c>untracked</c> for VXLAN.</summary>
     public string State { get; init; } = "new";
 
+    /// <summary>Its destination was translated, as that of a published port is.</summary>
+    public bool Translated { get; init; }
+
+    /// <summary>As the routing table has it: local, multicast or unicast.</summary>
+    public string DestinationType => Destination.IsIPv6Multicast || (!IPv6 && Destination.GetAddressBytes()[0] >> 4 == 0xe) ? "multicast"
+        : Output is null ? "local" : "unicast";
+
     public bool IPv6 => Destination.AddressFamily == AddressFamily.InterNetworkV6;
-}
-
-/// <summary>A rule, or a chain's policy, that stops a packet.</summary>
-/// <param name="Text">The rule in nft's words, of the older tables in iptables'.</param>
-/// <param name="Handle">Null: the chain's policy.</param>
-/// <param name="Legacy">Of the older tables, which have no handles.</param>
-internal sealed record Refusal(string Family, string Table, string Chain, long? Handle, string Text, bool Legacy = false)
-{
-    private string Program => Family == "ip6" ? "ip6tables-legacy" : "iptables-legacy";
-
-    public override string ToString() => Legacy ? $"chain {Chain} of table {Table} ({Program}): {Text}"
-        : Handle is { } handle ? $"chain {Chain} of table {Family} {Table}, handle {Output.Text.Number(handle)}: {Text}"
-        : $"chain {Chain} of table {Family} {Table}: {Text}";
-
-    /// <summary>What undoes it.</summary>
-    /// <param name="accept">What has to be let through, in nft's words.</param>
-    public string Remedy(string accept) => (Legacy, Handle) switch
-    {
-        (true, not null) => $"{Program} -t {Table} -D {Chain} {Text} (and where it comes from), or accept {accept} before it",
-        (true, null) => $"{Program} -t {Table} -P {Chain} ACCEPT, or accept {accept} in it",
-        (_, { } handle) => $"nft delete rule {Family} {Table} {Chain} handle {Output.Text.Number(handle)} (and where it comes from), or " +
-            $"accept {accept} before it",
-        _ => $"nft insert rule {Family} {Table} {Chain} {accept} accept (and in what makes this table)",
-    };
 }

@@ -1,4 +1,3 @@
-using System.Text;
 using System.Text.Json.Nodes;
 using OverlayNet.Kernel;
 
@@ -20,17 +19,14 @@ internal static class LegacyTables
     };
 
     // Matches that say no more than the options that come with them.
-    private static readonly HashSet<string> Plain = ["udp", "tcp", "multiport", "comment", "conntrack", "state"];
+    private static readonly HashSet<string> Plain = ["udp", "tcp", "multiport", "comment", "conntrack", "state", "addrtype"];
 
     /// <summary>Of both families; empty where the kernel has no such tables.</summary>
     public static IEnumerable<(Ruleset.Chain Chain, IReadOnlyList<Ruleset.Rule> Rules)> Read(NetworkNamespace netns)
     {
-        foreach (var (family, names, program) in new[] { ("ip", "ip_tables_names", Tool.IptablesLegacySave),
-            ("ip6", "ip6_tables_names", Tool.Ip6tablesLegacySave) })
+        foreach (var family in new[] { "ip", "ip6" })
         {
-            if (Save(netns, names, program) is not { } saved)
-                continue;
-            foreach (var chain in Parse(family, saved))
+            foreach (var chain in Parse(family, IptablesSave.Legacy(netns, family == "ip6") ?? ""))
                 yield return chain;
         }
     }
@@ -59,7 +55,7 @@ internal static class LegacyTables
                 { Legacy = true });
             }
             else if (line.StartsWith("-A ", StringComparison.Ordinal)
-                && Priorities.ContainsKey(table) && Words(line) is [_, var chain, .. var specification])
+                && Priorities.ContainsKey(table) && IptablesSave.Words(line) is [_, var chain, .. var specification])
             {
                 rules.Add(new Ruleset.Rule(family, table, chain, 0, Expressions(family, specification))
                 {
@@ -69,24 +65,6 @@ internal static class LegacyTables
         }
         return chains.Select(
             chain => (chain, (IReadOnlyList<Ruleset.Rule>)[.. rules.Where(rule => rule.Table == chain.Table && rule.Chain == chain.Name)]));
-    }
-
-    private static string? Save(NetworkNamespace netns, string names, Tool program)
-    {
-        try
-        {
-            return netns.Run(() =>
-            {
-                // The program would be started in vain, and where the module is not loaded it would load it.
-                if (File.ReadAllText($"/proc/thread-self/net/{names}").Length == 0)
-                    return null;
-                return Launcher.Run(program, []) is { ExitCode: 0 } result ? result.Output : null;
-            });
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            return null;
-        }
     }
 
     private static System.Text.Json.JsonElement Expressions(string family, IReadOnlyList<string> words)
@@ -127,6 +105,10 @@ internal static class LegacyTables
                 case "--ctstate" or "--state":
                     Take(Match(new JsonObject { ["ct"] = new JsonObject { ["key"] = "state" } },
                         Set(Value().ToLowerInvariant().Split(',').Select(state => (JsonNode)state)), negated));
+                    break;
+                case "--dst-type":
+                    Take(Match(new JsonObject { ["fib"] = new JsonObject { ["result"] = "type", ["flags"] = new JsonArray("daddr") } },
+                        Set(Value().ToLowerInvariant().Split(',').Select(type => (JsonNode)type)), negated));
                     break;
                 case "-m" or "--match" when i + 1 < words.Count && Plain.Contains(words[i + 1]):
                 case "--comment" or "--reject-with":
@@ -187,29 +169,4 @@ internal static class LegacyTables
         : (JsonNode)Port(part, 0)));
 
     private static int Port(string text, int otherwise) => int.TryParse(text, out var port) ? port : otherwise;
-
-    /// <summary>As a shell splits them; quotes hold a comment together.</summary>
-    private static List<string> Words(string line)
-    {
-        var words = new List<string>();
-        var word = new StringBuilder();
-        var quoted = false;
-        for (var i = 0; i < line.Length; i++)
-        {
-            if (line[i] == '\\' && i + 1 < line.Length)
-                word.Append(line[++i]);
-            else if (line[i] == '"')
-                quoted = !quoted;
-            else if (line[i] != ' ' || quoted)
-                word.Append(line[i]);
-            else if (word.Length > 0)
-            {
-                words.Add(word.ToString());
-                word.Clear();
-            }
-        }
-        if (word.Length > 0)
-            words.Add(word.ToString());
-        return words;
-    }
 }

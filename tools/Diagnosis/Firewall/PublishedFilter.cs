@@ -34,7 +34,7 @@ internal static class PublishedFilter
             var (_, port, refusal) = rule.First();
             var names = string.Join(", ", rule.Select(packet => packet.Name).Distinct());
             yield return Diagnosed.Error(Check, names, $"this host's packet filter stops connections to published ports: {names}", rule.Key,
-                refusal.Remedy($"{Text.Word(port.Protocol)} dport {Text.Number(port.Published)}"));
+                refusal.ForwardRemedy($"{Text.Word(port.Protocol)} dport {Text.Number(port.Published)}"));
         }
     }
 
@@ -56,7 +56,8 @@ internal static class PublishedFilter
                 rules, packet with
                 {
                     Destination = self.Address.AddressFamily == AddressFamily.InterNetwork ? Inside4 : Inside6,
-                    Output = link.Name
+                    Output = link.Name,
+                    Translated = true,
                 }, "forward")
             : null;
     }

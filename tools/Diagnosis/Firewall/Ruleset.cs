@@ -42,7 +42,8 @@ internal sealed class Ruleset
             else if (item.TryGetProperty("rule", out var rule))
             {
                 rules.Add(new Rule(Text(rule, "family"), Text(rule, "table"), Text(rule, "chain"), rule.GetProperty("handle").GetInt64(),
-                    rule.GetProperty("expr").Clone()));
+                    rule.GetProperty("expr").Clone())
+                { Comment = rule.TryGetProperty("comment", out var comment) ? comment.GetString() : null });
             }
         }
         foreach (var rule in rules)
@@ -56,6 +57,11 @@ internal sealed class Ruleset
     public static Ruleset? Read(NetworkNamespace netns)
     {
         var ruleset = ReadNft(netns);
+        foreach (var family in new[] { "ip", "ip6" })
+        {
+            if (ruleset?._chains.Exists(chain => chain.Family == family && chain.Rules.Exists(rule => rule.HasExtension)) == true)
+                ruleset.TakeExtensions(family, IptablesSave.Nft(netns, family == "ip6") ?? "");
+        }
         foreach (var (chain, rules) in LegacyTables.Read(netns))
         {
             ruleset ??= new Ruleset();
@@ -63,6 +69,32 @@ internal sealed class Ruleset
         }
         return ruleset;
     }
+
+    /// <summary>Takes the rules that use iptables' extensions from iptables' own listing: nft's does not say what they match.</summary>
+    internal void TakeExtensions(string family, string saved)
+    {
+        foreach (var (listed, rules) in LegacyTables.Parse(family, saved))
+        {
+            if (Find(listed with { Legacy = false }, listed.Name) is not { } chain || chain.Rules.Count != rules.Count)
+                continue;
+            for (var i = 0; i < rules.Count; i++)
+            {
+                if (chain.Rules[i].HasExtension)
+                    chain.Rules[i] = chain.Rules[i] with { Expressions = rules[i].Expressions, Listed = rules[i].Legacy };
+            }
+        }
+    }
+
+    /// <summary>The program that writes a chain's table, if it is one that has its own commands: ufw or firewalld.</summary>
+    public string? FrontendOf(Chain chain) => chain.Table == "firewalld" ? "firewalld"
+        : _chains.Exists(other => (other.Family, other.Table) == (chain.Family, chain.Table) && other.Name is "ufw-user-input" or "ufw6-user-input")
+            ? "ufw"
+            : null;
+
+    /// <summary>The base chains of a hook that come from an nftables.conf: not ours, iptables' or firewalld's.</summary>
+    public IEnumerable<Chain> OperatorChains(string hook) => _chains.Where(chain => chain is { Family: "inet" or "ip" or "ip6", Legacy: false }
+        && chain.Hook == hook && !chain.Name.Equals(hook.ToUpperInvariant(), StringComparison.Ordinal) && FrontendOf(chain) is null
+        && !chain.Table.StartsWith("overlaynet", StringComparison.Ordinal));
 
     /// <summary>Adds a chain of the older tables.</summary>
     public void Add(Chain chain, IEnumerable<Rule> rules)
@@ -168,8 +200,21 @@ internal sealed class Ruleset
         /// <summary>Of the older tables: its specification, in iptables' words.</summary>
         public string? Legacy { get; init; }
 
+        /// <summary>Of iptables-nft: its specification, in iptables' words.</summary>
+        public string? Listed { get; init; }
+
+        public string? Comment { get; init; }
+
+        public bool HasExtension => Statements.Contains("xt");
+
+        /// <summary>It drops or rejects every packet that gets to it.</summary>
+        public bool IsCatchAll => Statements.Any(name => name is "drop" or "reject")
+            && Statements.All(name => name is "drop" or "reject" or "counter" or "log");
+
+        private IEnumerable<string> Statements => Expressions.EnumerateArray().Select(expression => expression.EnumerateObject().First().Name);
+
         public override string ToString() =>
-            Legacy ?? string.Join(' ', Expressions.EnumerateArray().Select(Words).Where(words => words.Length > 0));
+            Legacy ?? Listed ?? string.Join(' ', Expressions.EnumerateArray().Select(Words).Where(words => words.Length > 0));
 
         private static string Words(JsonElement expression)
         {

@@ -41,9 +41,13 @@ internal static class RulesetWalk
                 var walk = new Walk(ruleset, packet);
                 var outcome = walk.Pass(chain, 0);
                 if (outcome == Outcome.Stopped)
-                    return walk.Refusal;
+                    return walk.Refusal! with { Frontend = ruleset.FrontendOf(chain) };
                 if (outcome == Outcome.Through && chain.DropsByPolicy && !walk.Unsure)
-                    return new Refusal(chain.Family, chain.Table, chain.Name, null, "policy drop", chain.Legacy);
+                    return new Refusal(chain.Family, chain.Table, chain.Name, null, "policy drop", chain.Legacy)
+                    {
+                        IsCatchAll = true,
+                        Frontend = ruleset.FrontendOf(chain),
+                    };
             }
         }
         return null;
@@ -58,6 +62,7 @@ internal static class RulesetWalk
 
         public Outcome Pass(Ruleset.Chain chain, int depth)
         {
+            var mayHavePassed = false;
             foreach (var rule in chain.Rules)
             {
                 bool? matches = true;
@@ -71,6 +76,9 @@ internal static class RulesetWalk
                         case "match":
                             matches = And(matches, Matches(rule, statement.Value));
                             break;
+                        // Like a policy, a chain's last resort is blamed only if nothing before it may have let the packet pass.
+                        case "drop" or "reject" when mayHavePassed && rule.IsCatchAll:
+                            return Outcome.Through;
                         case "drop" or "reject":
                             if (matches == true)
                                 return Stop(rule);
@@ -78,12 +86,12 @@ internal static class RulesetWalk
                         case "accept":
                             if (matches == true)
                                 return Outcome.Accepted;
-                            Unsure = true;
+                            Unsure = mayHavePassed = true;
                             break;
                         case "return":
                             if (matches == true)
                                 return Outcome.Through;
-                            Unsure = true;
+                            Unsure = mayHavePassed = true;
                             break;
                         case "jump" or "goto":
                             if (Follow(chain, statement, matches, depth) is { } end)
@@ -162,7 +170,10 @@ internal static class RulesetWalk
 
         private Outcome Stop(Ruleset.Rule rule)
         {
-            Refusal = new Refusal(rule.Family, rule.Table, rule.Chain, rule.Handle, rule.ToString(), rule.Legacy is not null);
+            Refusal = new Refusal(rule.Family, rule.Table, rule.Chain, rule.Handle, rule.ToString(), rule.Legacy is not null)
+            {
+                IsCatchAll = rule.IsCatchAll,
+            };
             return Outcome.Stopped;
         }
 
@@ -240,6 +251,9 @@ internal static class RulesetWalk
                     _ => null,
                 },
                 "ct" when part.Value.GetProperty("key").GetString() == "state" => packet.State,
+                "ct" when part.Value.GetProperty("key").GetString() == "status" => packet.Translated ? "dnat" : "",
+                "fib" when part.Value.GetProperty("result").GetString() == "type" && part.Value.TryGetProperty("flags", out var flags)
+                    && flags.ToString().Trim('[', ']', '"', ' ') == "daddr" => packet.DestinationType,
                 _ => null,
             };
         }

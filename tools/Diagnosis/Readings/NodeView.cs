@@ -177,7 +177,8 @@ internal sealed class NodeView : IDisposable
         }
     }
 
-    private static NetworkNamespace HostOf(int? pid)
+    /// <summary>The network namespace of the daemon with that pid, or else this process's.</summary>
+    public static NetworkNamespace HostOf(int? pid)
     {
         try
         {

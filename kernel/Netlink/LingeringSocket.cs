@@ -1,12 +1,10 @@
 using System.Diagnostics;
-using OverlayNet.Kernel;
-using OverlayNet.Kernel.Netlink;
 
-namespace OverlayNet.Vip.Balancers.Nft;
+namespace OverlayNet.Kernel.Netlink;
 
 /// <summary>A namespace's nftables socket, opened for a use and kept open until a moment after the last one
 /// (<see cref="BackgroundCloser"/>).</summary>
-internal sealed class LingeringSocket(BackgroundCloser closer)
+public sealed class LingeringSocket(BackgroundCloser closer)
 {
     private readonly Lock _gate = new();
     private NfTables? _open;
@@ -14,7 +12,7 @@ internal sealed class LingeringSocket(BackgroundCloser closer)
     private long _lastUse;
 
     /// <summary>Runs one operation on the namespace's nftables.</summary>
-    internal T Use<T>(NetworkNamespace netns, Func<NfTables, T> operation)
+    public T Use<T>(NetworkNamespace netns, Func<NfTables, T> operation)
     {
         lock (_gate)
         {

@@ -2,14 +2,14 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using OverlayNet.Kernel.Loops;
 
-namespace OverlayNet.Vip.Balancers.Nft;
+namespace OverlayNet.Kernel.Netlink;
 
 /// <summary>
 /// Has sockets closed a moment after their last use. The kernel makes the closer of any netfilter socket wait, with the rule set locked,
 /// until what the last transaction deleted has been freed: an RCU grace period, 10 ms and more, in which the next change would wait too. A
 /// moment later there is nothing to wait for. The namespace stays referenced for that moment.
 /// </summary>
-internal sealed class BackgroundCloser : IDisposable
+public sealed class BackgroundCloser : IDisposable
 {
     private const string Name = "nft sockets";
     private static readonly TimeSpan Moment = TimeSpan.FromMilliseconds(30);

@@ -1,0 +1,43 @@
+using System.Net;
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Configuration;
+using OverlayNet.Daemon.Host;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Kernel.Netlink;
+
+namespace OverlayNet.Daemon.Diagnosis;
+
+/// <summary>The ports that this node's settings need open, including those of features and roles that it does not use yet.</summary>
+internal static class FirewallNeeds
+{
+    /// <param name="address">The node's cluster address; null: it is not known before the node has joined.</param>
+    public static FirewallReport Of(DaemonOptions options, IPAddress? address, Snapshot? snapshot) => new()
+    {
+        ClusterInterface = address is null ? null : OnlyLink(address, snapshot?.Nodes.Values ?? []),
+        Ports =
+        [
+            new("udp", options.VxlanPort, "VXLAN", ClusterOnly: true),
+            new("tcp", options.ApiPort, "API", ClusterOnly: snapshot?.Peers.IsEmpty != false),
+            new("tcp", DaemonOptions.HoldAllPort(options.ApiPort), "floating VIP leases", ClusterOnly: true),
+            .. EtcdPorts(options),
+            new("udp", options.TunnelPort, "WireGuard", ClusterOnly: false),
+            new("udp", options.TunnelPort + 1, "WireGuard", ClusterOnly: false),
+        ],
+        ResolverAddresses = [.. options.ResolverAddresses.Select(resolver => resolver.ToString())],
+    };
+
+    private static FirewallPort[] EtcdPorts(DaemonOptions options) => options.Store.Count > 0
+        ? []
+        : [new("tcp", options.EtcdClientPort, "etcd", ClusterOnly: true), new("tcp", options.EtcdPeerPort, "etcd", ClusterOnly: true)];
+
+    private static string? OnlyLink(IPAddress address, IEnumerable<Node> nodes)
+    {
+        using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
+        var addresses = new RouteAddresses(socket).Dump();
+        var indexes = nodes.Select(node => HostFacts.AddressTowards(node.Address)).Append(address).OfType<IPAddress>().Distinct()
+            .Select(source => addresses.Find(entry => entry.Address.Equals(source))?.Interface).Distinct().ToList();
+        return indexes is [{ } index] && new RouteLinks(socket).Get(index) is { } link && !link.Flags.HasFlag(LinkFlags.Loopback)
+            ? link.Name
+            : null;
+    }
+}

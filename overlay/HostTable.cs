@@ -1,0 +1,179 @@
+using System.Net;
+using OverlayNet.Kernel.Netlink;
+using static OverlayNet.Overlay.RuleParts;
+using NamedRule = (string Comment, OverlayNet.Kernel.Netlink.NfExpressions Expressions);
+
+namespace OverlayNet.Overlay;
+
+/// <summary>
+/// A node's nftables table on its host. An accept here only ends this table's part: the operator's rules still see the packet. What
+/// changes with the host's links or the cluster's members is in sets. No rule needs a link to exist, so a saved copy loads at boot. Pure.
+/// </summary>
+/// <param name="dockerBridges">Docker's bridges, as far as their names do not show it.</param>
+internal sealed class HostTable(OverlayConfig config, HostLinks links, HostForwarding forwarding, IEnumerable<string> dockerBridges)
+{
+    /// <summary>The tables of releases that turned forwarding on for all traffic have no comment.</summary>
+    internal const string Comment = "overlaynet host";
+
+    internal const string Members = "members";
+    private const string Guarded = "guarded", Known = "links", Bridges = "bridges", BridgeMacs = "bridge_macs",
+        RuntimeBridges = "runtime_bridges", Lookalikes = "other_bridges", DnsClients = "dns_clients",
+        FromNetworks = "from_networks", VxlanIn = "vxlan_in", VxlanOut = "vxlan_out", VxlanForward = "vxlan_forward";
+
+    // ARPHRD_ETHER.
+    private const ushort Ethernet = 1;
+    private static readonly IPNetwork Loopback4 = IPNetwork.Parse("127.0.0.0/8"), Loopback6 = IPNetwork.Parse("::1/128");
+    private readonly string _transit = TransitReconciler.OutsidePrefix + config.NodeShortId;
+    private readonly bool _ipv6 = config.UnderlayAddress.IsIPv6(), _egress = config.Networks.Any(network => !network.Internal);
+    private readonly IPNetwork _self = Only(config.UnderlayAddress);
+
+    // The UDP port is ours only while a network uses it.
+    private readonly bool _vxlan = config.Networks.Any(network => !network.Encrypted);
+
+    internal static NfTable Name(string nodeShortId) => new(NfFamily.Inet, $"overlaynet-{nodeShortId}");
+
+    // A nat chain turns connection tracking on, which a node without egress does not need.
+    internal OwnedTable Build() =>
+        _egress ? Filter().With(NfChain.Base("postrouting", "nat", NfHook.PostRouting, NfPriority.SourceNat), SourceNat()) : Filter();
+
+    private OwnedTable Filter() => new OwnedTable(Name(config.NodeShortId), Comment)
+    {
+        Sets =
+        [
+            AddressSet(Members, _ipv6),
+            .. new[] { Guarded, Known, RuntimeBridges, Lookalikes, DnsClients }.Select(name => Set(name, NameLength, NfType.InterfaceName)),
+            Set(Bridges, 2 * NameLength, NfType.InterfaceName, NfType.InterfaceName),
+            Set(BridgeMacs, NameLength + 8, NfType.InterfaceName, NfType.EtherAddress),
+        ],
+        Elements = [.. Elements().Distinct()],
+    }
+        // Every packet between two hosts would otherwise pay for a conntrack look-up.
+        .With(NfChain.Base("prerouting", "filter", NfHook.PreRouting, NfPriority.Raw),
+            When(_vxlan, Rule("VXLAN", e => e.To(_self).UdpPort(config.VxlanPort).NoTrack())))
+        .With(NfChain.Base("output", "filter", NfHook.Output, NfPriority.Raw),
+        [
+            .. When(_vxlan, Rule("VXLAN", e => e.From(_self).UdpPort(config.VxlanPort).NoTrack())),
+            // Rootless containers send through sockets of the host. The kernel's own VXLAN packets have no user.
+            Rule("VXLAN from users", e => e.UdpPort(config.VxlanPort).Meta(NfMeta.SocketUid, 0).Compare(NfCompare.NotEqual, 0, new byte[4])
+                .Verdict(NfVerdict.Goto(VxlanOut))),
+        ])
+        .With(NfChain.Base("input", "filter", NfHook.Input, NfPriority.Filter), Input())
+        .With(NfChain.Base("forward", "filter", NfHook.Forward, NfPriority.Filter), Forward())
+        .With(new NfChain(FromNetworks), _egress ? Egress() : [])
+        .With(new NfChain(VxlanIn), ReceivedVxlan())
+        .With(new NfChain(VxlanOut), [.. OtherVxlan(NfVerdict.Accept), Rule("to a member", e => ToMember(e).Drop())])
+        .With(new NfChain(VxlanForward),
+        [
+            .. OtherVxlan(NfVerdict.Return),
+            Rule("this host routes between members", e => FromMember(e).HasReversePath().Verdict(NfVerdict.Return)),
+            Rule("would be masqueraded to a member's address", e => e.Counter().Drop()),
+        ]);
+
+    private IEnumerable<NfElement> Elements() =>
+    [
+        .. (config.Cluster?.OtherNodes.AsEnumerable() ?? []).Where(address => address.IsIPv6() == _ipv6)
+            .Select(address => NfElement.Of(Members, address.GetAddressBytes())),
+        .. Names(Guarded, forwarding.Guarded4),
+        .. Names(Known, forwarding.Guarded4.Count == 0 ? [] : links.Routed.Select(link => link.Name)),
+        .. Names(RuntimeBridges, dockerBridges.Where(name => name != links.Having(config.UnderlayAddress)?.Name)),
+        .. Names(Lookalikes, links.Lookalikes.Select(link => link.Name)),
+        .. Names(DnsClients, links.LocalBridges(config.UnderlayAddress).Select(link => link.Name).Append("lo")),
+        .. links.Bridges.Select(bridge => NfElement.Of(Bridges, [.. Key(bridge.Name), .. Key(bridge.Name)])),
+        .. links.Bridges.Select(bridge => NfElement.Of(BridgeMacs, [.. Key(bridge.Name), .. Key(bridge.Mac ?? default)])),
+    ];
+
+    private IEnumerable<NamedRule> Input() =>
+    [
+        .. When(_vxlan && config.Cluster is not null,
+            Rule("VXLAN", e => e.UdpPort(config.VxlanPort).Family(_ipv6).Verdict(NfVerdict.Goto(VxlanIn)))),
+        // Links to networks that publish ports route loopback addresses, for the host's own clients.
+        .. When(_egress,
+            Rule("loopback addresses are the host's own", e => e.MatchInputPrefix(_transit).To(Loopback4).NotEstablished().Drop()),
+            Rule("nobody else has loopback addresses", e => e.MatchInputPrefix(_transit).From(Loopback4).Drop())),
+        // An address of a real link was set by the operator, to be reached there.
+        .. config.ResolverAddresses.Where(address => links.Having(address) is null).Select(address =>
+            Rule("the resolver is for this host and its containers", e => e.To(Only(address)).InputIn(DnsClients, inverted: true).Drop())),
+    ];
+
+    private IEnumerable<NamedRule> ReceivedVxlan() =>
+    [
+        // Saves the route look-up below, and allows asymmetric routes.
+        .. links.Having(config.UnderlayAddress) is { } underlay
+            ? [Rule("from a member", e => FromMember(e.MatchInputInterface(underlay.Name)).MatchDestination(_self).Accept())]
+            : Array.Empty<NamedRule>(),
+        Rule("from a member by another link", e => FromMember(e).MatchDestination(_self).HasReversePath().Accept()),
+        .. OtherVxlan(NfVerdict.Accept),
+        Rule("not from a member", e => e.Counter().Drop()),
+    ];
+
+    private IEnumerable<NamedRule> OtherVxlan(NfVerdict verdict) => links.OtherVnis(config.VxlanPort).Select(vni =>
+        Rule($"VNI {vni} of another program", e => e.Payload(NfPayloadBase.Transport, 12, 3, 0)
+            .Compare(NfCompare.Equal, 0, [(byte)(vni >> 16), (byte)(vni >> 8), (byte)vni]).Verdict(verdict)));
+
+    private IEnumerable<NamedRule> Forward() =>
+    [
+        .. When(_egress,
+            Rule("from networks", e => e.MatchInputPrefix(_transit).Verdict(NfVerdict.Goto(FromNetworks))),
+            Rule("to networks only replies and published ports", e => e.MatchOutputPrefix(_transit).NotEstablished().Translated(false).Drop()),
+            Rule("to networks", e => e.MatchOutputPrefix(_transit).Accept())),
+        // With br_netfilter, bridged frames come here too. Routed ones are addressed to the bridge itself.
+        Rule("bridged", e => e.Meta(NfMeta.InputInterfaceName, 0).Meta(NfMeta.OutputInterfaceName, NameRegisters).Lookup(Bridges, 0)
+            .Meta(NfMeta.InputInterfaceType, 0).Compare(NfCompare.Equal, 0, BitConverter.GetBytes(Ethernet))
+            .Meta(NfMeta.InputInterfaceName, 0).Payload(NfPayloadBase.LinkLayer, 0, 6, NameRegisters).Lookup(BridgeMacs, 0, inverted: true)
+            .Accept()),
+        Rule("VXLAN to a member", e => ToMember(e.UdpPort(config.VxlanPort)).Verdict(NfVerdict.Jump(VxlanForward))),
+        // From a container that also is on one of Docker's bridges.
+        .. PeerLink.Ranges.Where(_ => config.Cluster?.HasPeers == true)
+            .Select(range => Rule("peers are reached only through the tunnel", e => e.To(range).Drop())),
+        .. links.Owners.Where(owner => owner != config.NodeShortId).Select(owner => TransitReconciler.OutsidePrefix + owner)
+            .SelectMany(prefix => When(true,
+                Rule("from another daemon's networks", e => e.MatchInputPrefix(prefix).Accept()),
+                Rule("to another daemon's networks", e => e.MatchOutputPrefix(prefix).Accept()))),
+        .. When(forwarding.Guarded4.Count > 0,
+            // Docker, podman or libvirt may start while this daemon is stopped and cannot lift the guard.
+            Rule("replies to a newer link", e => ToNewerLink(e).IsEstablished().Accept()),
+            Rule("ports published on a newer link", e => ToNewerLink(e).Translated().Accept()),
+            Rule("this host is not a router", e => e.Family(ipv6: false).InputIn(Guarded).Counter().Drop())),
+        .. (forwarding.Routers6 ?? []).Select(link => Rule("routes by its own setting", e => e.Family(ipv6: true).MatchInputInterface(link).Accept())),
+        .. When(forwarding.Routers6 is not null, Rule("this host is not a router", e => e.Family(ipv6: true).Counter().Drop())),
+    ];
+
+    private IEnumerable<NamedRule> Egress() =>
+    [
+        Rule("VXLAN would be masqueraded to a member's address", e => ToMember(e.UdpPort(config.VxlanPort)).Counter().Drop()),
+        Rule("published ports, ours and Docker's", e => e.Translated().Accept()),
+        Rule("networks reach each other only by published ports", e => e.MatchOutputPrefix(_transit).Drop()),
+        Rule("replies", e => e.IsEstablished().Accept()),
+        Rule("Docker's bridges stay closed", e => e.OutputIn(RuntimeBridges).Counter().Drop()),
+        Rule("not a runtime's bridge", e => e.OutputIn(Lookalikes).Accept()),
+        // By prefix, for bridges that are made while this daemon is stopped.
+        .. HostLinks.RuntimePrefixes.Select(prefix => Rule("bridges of runtimes stay closed", e => e.MatchOutputPrefix(prefix).Counter().Drop())),
+    ];
+
+    private IEnumerable<NamedRule> SourceNat() =>
+    [
+        // Inside the network they would be looked for among the neighbours.
+        .. from network in config.Networks
+           where network.Ingress is not null
+           from subnet in new[] { network.Subnet4, network.Subnet6 }.OfType<IPNetwork>()
+           select Rule($"outside clients with addresses in {subnet}",
+               e => e.MatchOutputInterface(TransitReconciler.OutsideName(config, network)).From(subnet).Masquerade()),
+        // Replies would otherwise stay inside the network.
+        Rule("from containers of this node to published ports",
+            e => e.MatchInputPrefix(_transit).MatchOutputPrefix(_transit).Translated().Masquerade()),
+        .. new[] { Loopback4, Loopback6 }.Select(range =>
+            Rule("from the host's loopback addresses", e => e.MatchOutputPrefix(_transit).From(range).Masquerade())),
+        .. new[] { TransitAddresses.Range4, TransitAddresses.Range6 }.Select(range =>
+            Rule("egress", e => e.From(range).MatchOutputPrefix(_transit, inverted: true).Masquerade())),
+    ];
+
+    private NfExpressions FromMember(NfExpressions e) => e.Family(_ipv6).LoadSource(_ipv6).Lookup(Members, 0);
+
+    private NfExpressions ToMember(NfExpressions e) => e.Family(_ipv6).LoadDestination(_ipv6).Lookup(Members, 0);
+
+    private static NfExpressions ToNewerLink(NfExpressions e) => e.Family(ipv6: false).OutputIn(Known, inverted: true);
+
+    private static IEnumerable<NfElement> Names(string set, IEnumerable<string> names) => names.Select(name => NfElement.Of(set, Key(name)));
+
+    private static NamedRule[] When(bool condition, params NamedRule[] rules) => condition ? rules : [];
+}

@@ -1,0 +1,46 @@
+using System.Net;
+using OverlayNet.Kernel;
+using OverlayNet.Kernel.Netlink;
+using static OverlayNet.Overlay.RuleParts;
+
+namespace OverlayNet.Overlay;
+
+/// <summary>The rules in a network's namespace for what passes its link to the host: source NAT, and what must not leave.</summary>
+internal static class NetworkFirewall
+{
+    private const string Uplink = TransitReconciler.InsideName;
+    private static readonly NfTable Table = new(NfFamily.Inet, "overlaynet-egress");
+
+    internal static void Apply(Reconciliation account, OverlayNetwork network, NetworkNamespace netns)
+    {
+        using var kernel = NfTables.Open(netns);
+        if (network.Internal)
+        {
+            account.Remove(network.Name, kernel, Table);
+            return;
+        }
+        account.Ensure(network.Name, kernel, new OwnedTable(Table)
+            .With(NfChain.Base("forward", "filter", NfHook.Forward, NfPriority.Filter),
+            [
+                // Replies to the host's own connections still go there.
+                Rule("transit addresses are not for containers", e => e.To(TransitAddresses.Range4).NotEstablished().Drop()),
+                Rule("transit addresses are not for containers", e => e.To(TransitAddresses.Range6).NotEstablished().Drop()),
+                // Another network of the container may import a service, whose traffic must not leave unencrypted.
+                .. PeerLink.Ranges.Select(range => Rule("peers are reached only through the tunnel",
+                    e => e.To(range).MatchOutputInterface(Uplink).Drop())),
+            ])
+            // Before any other source NAT: these keep working when the node's address in the subnet goes with its last container.
+            .With(NfChain.Base("ingress", "nat", NfHook.PostRouting, NfPriority.SourceNat - 10),
+                // Including external backends, which a balancer has chosen for clients of any kind.
+                Rule("egress", e => e.MatchOutputInterface(Uplink).Masquerade()),
+                Rule("from outside to containers of other nodes", e => e.MatchOutputInterface(NetworkReconciler.IngressName).Masquerade()),
+                Rule("from outside through other nodes", e => FromNodes(e, IngressRoutes.Nodes4).Masquerade()),
+                Rule("from outside through other nodes", e => FromNodes(e, IngressRoutes.Nodes6).Masquerade()))
+            .With(NfChain.Base("postrouting", "nat", NfHook.PostRouting, NfPriority.SourceNat),
+                // The route to the subnet uses the node's own link, so this is the node's own address: replies find this node.
+                Rule("from the host", e => e.From(TransitAddresses.Range4).MatchOutputPrefix(Uplink, inverted: true).Masquerade()),
+                Rule("from the host", e => e.From(TransitAddresses.Range6).MatchOutputPrefix(Uplink, inverted: true).Masquerade())));
+    }
+
+    private static NfExpressions FromNodes(NfExpressions e, IPNetwork nodes) => e.From(nodes).MatchOutputInterface(NetworkReconciler.NodeName);
+}

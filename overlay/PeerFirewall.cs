@@ -1,0 +1,51 @@
+using OverlayNet.Kernel;
+using OverlayNet.Kernel.Netlink;
+using static OverlayNet.Overlay.RuleParts;
+
+namespace OverlayNet.Overlay;
+
+/// <summary>What other clusters may reach: the services that are exported to them, and nothing else.</summary>
+internal static class PeerFirewall
+{
+    private static readonly NfTable Table = new(NfFamily.Inet, "overlaynet-peers");
+
+    /// <summary>In the tunnel's namespace. WireGuard has checked the source addresses.</summary>
+    /// <returns>False when the filter is needed and not there.</returns>
+    internal static bool Tunnel(Reconciliation account, TunnelConfig tunnel, NetworkNamespace netns) =>
+        Apply(account, TunnelReconciler.Scope, netns, tunnel.Strangers.Count == 0 ? null : new OwnedTable(Table)
+            .With(NfChain.Base("input", "filter", NfHook.Input, NfPriority.Filter, NfVerdictCode.Drop),
+            [
+                Rule("this cluster", e => e.From(tunnel.Prefix).Accept()),
+                .. tunnel.Strangers.Select(other => Rule($"{other.Prefix} to port {other.Port}",
+                    e => e.From(other.Prefix).UdpPort(other.Port).Accept())),
+                Rule("probes", e => e.MatchL4Protocol(Icmp6).Accept()),
+            ])
+            .With(NfChain.Base("forward", "filter", NfHook.Forward, NfPriority.Filter, NfVerdictCode.Drop),
+                Rule("from this cluster", e => e.From(tunnel.Prefix).Accept()),
+                Rule("to this cluster", e => e.To(tunnel.Prefix).Accept())));
+
+    /// <summary>In a network's namespace.</summary>
+    /// <inheritdoc cref="Tunnel"/>
+    internal static bool Links(Reconciliation account, OverlayNetwork network, NetworkNamespace netns) =>
+        Apply(account, network.Name, netns, network.PeerLinks.Count == 0 ? null : new OwnedTable(Table)
+            .With(NfChain.Base("prerouting", "filter", NfHook.PreRouting, NfPriority.Raw),
+            [
+                .. network.PeerLinks.SelectMany(link => link.Theirs.Zip(link.Ours, (theirs, ours) => Rule($"{link.Name} to {ours}",
+                    e => e.MatchInputInterface(link.Name).From(theirs).MatchDestination(ours).Accept()))),
+                Rule("no other addresses", e => e.MatchInputPrefix(PeerLink.Prefix).Drop()),
+            ])
+            .With(NfChain.Base("input", "filter", NfHook.Input, NfPriority.Filter),
+                Rule("only replies reach the node", e => e.MatchInputPrefix(PeerLink.Prefix).NotEstablished().Drop()))
+            .With(NfChain.Base("forward", "filter", NfHook.Forward, NfPriority.Filter),
+                Rule("only exported services", e => e.MatchInputPrefix(PeerLink.Prefix).NotEstablished().Translated(false).Drop()))
+            .With(NfChain.Base("postrouting", "nat", NfHook.PostRouting, NfPriority.SourceNat - 10),
+                Rule("to other clusters as this node", e => e.MatchOutputPrefix(PeerLink.Prefix).Masquerade())));
+
+    private static bool Apply(Reconciliation account, string scope, NetworkNamespace netns, OwnedTable? table)
+    {
+        using var kernel = NfTables.Open(netns);
+        if (table is null)
+            account.Remove(scope, kernel, Table);
+        return table is null || account.Ensure(scope, kernel, table);
+    }
+}

@@ -1,0 +1,65 @@
+using System.CommandLine;
+using OverlayNet.Contracts;
+using OverlayNet.Tools.Api;
+using OverlayNet.Tools.Cli;
+using OverlayNet.Tools.Diagnosis.Firewall;
+using OverlayNet.Tools.Diagnosis.Readings;
+using OverlayNet.Tools.Output;
+
+namespace OverlayNet.Tools.Commands;
+
+/// <summary><c>overlaynet firewall</c>.</summary>
+internal static class FirewallCommand
+{
+    private const string Formats = "nft, ufw or firewalld";
+
+    public static Command Create(Shell shell) => new CliCommand("firewall", "The host's firewall", "firewall show") { Show(shell) };
+
+    private static CliCommand Show(Shell shell)
+    {
+        var format = new Option<string?>("--format")
+        {
+            Description = $"Print rules for this firewall: {Formats}. Default: a table of the ports",
+            HelpName = "FIREWALL",
+        };
+        var command = new CliCommand("show", "Print what this node needs from the host's firewall; changes nothing", "firewall show",
+            "firewall show --format nft", "firewall show --format ufw | sh") { format };
+        shell.Action(command, async (parsed, api, cancellation) =>
+        {
+            var (chosen, output) = (parsed.GetValue(format), parsed.InvocationConfiguration.Output);
+            if (chosen is not (null or "nft" or "ufw" or "firewalld"))
+                throw new CommandFailure(ExitCodes.BadInput, $"--format '{chosen}': unknown firewall", $"use {Formats}");
+            if (chosen is not null && shell.WantsJson(parsed))
+                throw new CommandFailure(ExitCodes.BadInput, $"--format '{chosen}' and --json exclude each other", "leave one of them out");
+            var body = await api.GetAsync("/v1/firewall", cancellation);
+            var needs = ApiClient.Parse(body, FirewallJson.Default.FirewallReport);
+            if (shell.WantsJson(parsed))
+                Shell.WriteJson(output, body);
+            else if (chosen is null)
+                WriteTable(needs, output);
+            else
+                output.WriteLine(string.Join('\n', chosen switch
+                {
+                    "nft" => NeededRules.Nft(needs, await ReadRulesetAsync(api, cancellation)),
+                    "ufw" => NeededRules.Ufw(needs),
+                    _ => NeededRules.Firewalld(needs),
+                }));
+        });
+        return command;
+    }
+
+    private static async Task<Ruleset?> ReadRulesetAsync(ApiClient api, CancellationToken cancellation)
+    {
+        using var host = NodeView.HostOf((await api.GetAsync("/v1/status", OverlayNetJson.Default.StatusReport, cancellation)).Pid);
+        return Ruleset.Read(host);
+    }
+
+    private static void WriteTable(FirewallReport needs, TextWriter output)
+    {
+        var table = new Table("PROTOCOL", "PORT", "INTERFACE", "PURPOSE");
+        foreach (var port in needs.Ports)
+            table.Add(port.Protocol, Text.Number(port.Port), (port.ClusterOnly ? needs.ClusterInterface : null) ?? "any", port.Purpose);
+        table.Add("vrrp", "-", "any", "floating VIPs");
+        table.Write(output);
+    }
+}

@@ -1,0 +1,88 @@
+using OverlayNet.Contracts;
+using OverlayNet.Tools.Output;
+
+namespace OverlayNet.Tools.Diagnosis.Firewall;
+
+/// <summary>The rules that a node needs in the operator's firewall, in that firewall's own language. Pure.</summary>
+internal static class NeededRules
+{
+    private const string Zone = "overlaynet", Policy = "overlaynet-egress";
+
+    /// <summary>A file for <c>nft -f</c> or <c>include</c>, which adds to the chains that drop by default.</summary>
+    /// <param name="ruleset">The host's; null: it cannot be read, and Debian's names are assumed.</param>
+    public static IEnumerable<string> Nft(FirewallReport needs, Ruleset? ruleset) =>
+    [
+        "# OverlayNet: put this at the end of /etc/nftables.conf, then run 'systemctl reload nftables'.",
+        .. NftChains(ruleset, "input", family =>
+        [
+            .. needs.Ports.Select(port => (LinkOf(needs, port) is { } link ? $"iifname \"{link}\" " : "") +
+                $"{port.Protocol} dport {Text.Number(port.Port)} accept comment \"OverlayNet: {port.Purpose}\""),
+            "meta l4proto 112 accept comment \"OverlayNet: VRRP\"",
+            .. from address in needs.ResolverAddresses
+               let header = address.Contains(':') ? "ip6" : "ip"
+               where family == "inet" || family == header
+               select $"{header} daddr {address} meta l4proto {{ tcp, udp }} th dport 53 accept comment \"OverlayNet: DNS\"",
+            .. family == "ip" ? Array.Empty<string>() :
+                [$"{Refusal.ForwardMatches[0]} icmpv6 type {{ nd-neighbor-solicit, nd-neighbor-advert }} accept comment \"OverlayNet: IPv6\""],
+        ]),
+        .. NftChains(ruleset, "forward", _ =>
+            [.. Refusal.ForwardMatches.Select(match => $"{match} accept comment \"OverlayNet: egress and published ports\"")]),
+    ];
+
+    /// <summary>Shell commands.</summary>
+    public static IEnumerable<string> Ufw(FirewallReport needs) =>
+    [
+        "# OverlayNet: run as root. Egress and published ports need no rules.",
+        .. needs.Ports.Select(port => $"ufw allow in {(LinkOf(needs, port) is { } link ? $"on {link} " : "")}to any " +
+            $"port {Text.Number(port.Port)} proto {port.Protocol} comment 'OverlayNet: {port.Purpose}'"),
+        .. needs.ResolverAddresses.Where(address => !address.Contains(':'))
+            .Select(address => $"ufw allow in to {address} port 53 comment 'OverlayNet: DNS'"),
+        "# Before ufw 0.36.2 only multicast VRRP can be allowed.",
+        "ufw allow in to any proto vrrp comment 'OverlayNet: VRRP' || ufw allow in to 224.0.0.18 comment 'OverlayNet: VRRP'",
+    ];
+
+    /// <summary>Shell commands. They also create the zone and the policy, which the package ships.</summary>
+    public static IEnumerable<string> Firewalld(FirewallReport needs)
+    {
+        const string permanent = "firewall-cmd -q --permanent";
+        return
+        [
+            "# OverlayNet: run as root. The zone and the policy allow egress from every network.",
+            $"{permanent} --info-zone={Zone} >/dev/null 2>&1 || {permanent} --new-zone={Zone}",
+            $"{permanent} --zone={Zone} --add-interface={ObjectNames.TransitPrefix}+",
+            $"{permanent} --info-policy={Policy} >/dev/null 2>&1 || {permanent} --new-policy={Policy}",
+            $"{permanent} --policy={Policy} --add-ingress-zone={Zone} --add-egress-zone=ANY",
+            $"{permanent} --policy={Policy} --set-priority=30000",
+            $"{permanent} --policy={Policy} --set-target=ACCEPT",
+            "# Ports for other nodes.",
+            needs.ClusterInterface is { } link && IsPlain(link)
+                ? $"zone=$(firewall-cmd --get-zone-of-interface={link} 2>/dev/null) || zone=$(firewall-cmd --get-default-zone)"
+                : "zone=$(firewall-cmd --get-default-zone)",
+            $"{permanent} --zone=\"$zone\" {string.Join(' ', needs.Ports.Select(port => $"--add-port={Text.Number(port.Port)}/{port.Protocol}"))}",
+            $"{permanent} --zone=\"$zone\" --add-protocol=vrrp",
+            "firewall-cmd -q --reload",
+        ];
+    }
+
+    private static IEnumerable<string> NftChains(Ruleset? ruleset, string hook, Func<string, string[]> rulesOf)
+    {
+        var chains = ruleset?.OperatorChains(hook).Where(chain => IsPlain(chain.Table) && IsPlain(chain.Name)).ToList() ?? [];
+        var dropping = chains.FindAll(chain => chain.DropsByPolicy || chain.Rules.Exists(rule => rule.IsCatchAll));
+        foreach (var chain in dropping.DefaultIfEmpty(chains.FirstOrDefault() ?? new Ruleset.Chain("inet", "filter", hook, hook, 0, false, [])))
+        {
+            var (name, last) = ($"{chain.Family} {chain.Table} {chain.Name}", chain.Rules.FindIndex(rule => rule.IsCatchAll));
+            // The index counts the file's own rules, not those that an earlier copy of this text has added.
+            var own = chain.Rules.Take(last).Count(rule => rule.Comment?.StartsWith("OverlayNet: ", StringComparison.Ordinal) != true);
+            if (last < 0)
+                yield return $"add table {chain.Family} {chain.Table}\nadd chain {name}";
+            foreach (var (index, rule) in rulesOf(chain.Family).Index())
+                yield return last < 0 ? $"add rule {name} {rule}" : $"insert rule {name} index {Text.Number(own + index)} {rule}";
+        }
+    }
+
+    private static string? LinkOf(FirewallReport needs, FirewallPort port) =>
+        port.ClusterOnly && needs.ClusterInterface is { } link && IsPlain(link) ? link : null;
+
+    /// <summary>A name that needs no quoting, in a shell or in nft.</summary>
+    private static bool IsPlain(string name) => name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '.' or '-' or '_');
+}

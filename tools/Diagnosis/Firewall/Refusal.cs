@@ -1,0 +1,58 @@
+using OverlayNet.Contracts;
+
+namespace OverlayNet.Tools.Diagnosis.Firewall;
+
+/// <summary>A rule, or a chain's policy, that stops a packet.</summary>
+/// <param name="Text">The rule in nft's words, of the older tables in iptables'.</param>
+/// <param name="Handle">Null: the chain's policy.</param>
+/// <param name="Legacy">Of the older tables, which have no handles.</param>
+internal sealed record Refusal(string Family, string Table, string Chain, long? Handle, string Text, bool Legacy = false)
+{
+    /// <summary>The rules, in nft's words, that allow egress and published ports of all networks. Our own table narrows them.</summary>
+    public static readonly string[] ForwardMatches =
+        [$"iifname \"{ObjectNames.TransitPrefix}*\"", $"oifname \"{ObjectNames.TransitPrefix}*\""];
+
+    /// <summary>It is not aimed at this packet: it stops whatever no rule has accepted.</summary>
+    public bool IsCatchAll { get; init; }
+
+    /// <summary>ufw or firewalld, if the rule is theirs.</summary>
+    public string? Frontend { get; init; }
+
+    private string Program => Family == "ip6" ? "ip6tables-legacy" : "iptables-legacy";
+
+    private string FrontendRemedy => $"overlaynet firewall show --format {Frontend} | sh (the rules are permanent and cover future networks)";
+
+    public override string ToString() => Legacy ? $"chain {Chain} of table {Table} ({Program}): {Text}"
+        : Handle is { } handle ? $"chain {Chain} of table {Family} {Table}, handle {Output.Text.Number(handle)}: {Text}"
+        : $"chain {Chain} of table {Family} {Table}: {Text}";
+
+    /// <summary>What undoes it.</summary>
+    /// <param name="accept">What has to be let through, in nft's words.</param>
+    public string Remedy(string accept) => (Legacy, Handle) switch
+    {
+        _ when IsCatchAll && Frontend is not null => FrontendRemedy,
+        (true, not null) when IsCatchAll => $"accept {accept} before this rule ({Program} -t {Table} -I {Chain} ...), and save the rules",
+        (true, not null) => $"{Program} -t {Table} -D {Chain} {Text} (and where it comes from), or accept {accept} before it",
+        (true, null) => $"{Program} -t {Table} -P {Chain} ACCEPT, or accept {accept} in it",
+        (_, { } handle) when !IsCatchAll =>
+            $"nft delete rule {Family} {Table} {Chain} handle {Output.Text.Number(handle)} (and where it comes from), or " +
+            $"accept {accept} before it",
+        _ => $"nft insert rule {Family} {Table} {Chain} {Position}{accept} accept (and in what makes this table)",
+    };
+
+    /// <summary>What undoes it for forwarded traffic: for a catch-all, one change that covers every network and both directions.</summary>
+    /// <inheritdoc cref="Remedy"/>
+    public string ForwardRemedy(string accept) => this switch
+    {
+        { IsCatchAll: false } => Remedy(accept),
+        { Frontend: "firewalld" } => FrontendRemedy,
+        { Legacy: true } or { Frontend: "ufw" } or { Table: "filter", Chain: "FORWARD", Family: "ip" or "ip6" } =>
+            "the daemon adds its accept rules to iptables within seconds when it runs: overlaynet status",
+        _ => string.Join(" && ", ForwardMatches.Select(
+                match => $"nft {(Handle is null ? "add" : "insert")} rule {Family} {Table} {Chain} {Position}'{match} accept'")) +
+            $" (and put these two rules {(Handle is null ? "at the end" : "before the last rule")} of chain {Chain} in /etc/nftables.conf " +
+            "to make them permanent; they cover future networks)",
+    };
+
+    private string Position => Handle is { } handle ? $"position {Output.Text.Number(handle)} " : "";
+}
