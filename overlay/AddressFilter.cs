@@ -132,12 +132,14 @@ internal static class AddressFilter
 
     private static IEnumerable<IPAddress> AssignedAddresses(OverlayConfig config, OverlayNetwork network) =>
         Addresses(network.Gateway4, network.Gateway6, network.GatewayMac)
-            .Concat(new[] { network.Node, network.Ingress }.OfType<NodeEndpoint>().SelectMany(own => Addresses(own.Address4, own.Address6, own.Mac)))
+            .Concat(new[] { network.Node, network.Ingress }.OfType<NodeEndpoint>()
+            .SelectMany(own => Addresses(own.Address4, own.Address6, own.Mac)))
             .Concat(config.ResolverAddresses)
             .Concat(network.Endpoints.SelectMany(Addresses))
             .Concat(network.Remotes.SelectMany(remote => remote.Addresses));
 
-    private static IEnumerable<IPAddress> Addresses(LocalEndpoint endpoint) => Addresses(endpoint.Address4, endpoint.Address6, endpoint.Mac);
+    private static IEnumerable<IPAddress> Addresses(LocalEndpoint endpoint) =>
+        Addresses(endpoint.Address4, endpoint.Address6, endpoint.Mac);
 
     private static IEnumerable<IPAddress> Addresses(IPAddress? four, IPAddress? six, MacAddress mac) =>
         new[] { four, six, LinkLocal(mac) }.OfType<IPAddress>();

@@ -16,7 +16,8 @@ internal static class ContainerRoutes
     /// <param name="link">Index of the container's end.</param>
     /// <param name="gateways">Of the address families that the link has.</param>
     /// <param name="present">The container's routes.</param>
-    internal static IEnumerable<RouteRequest> Difference(OverlayConfig config, OverlayNetwork network, int link, IEnumerable<IPAddress> gateways,
+    internal static IEnumerable<RouteRequest> Difference(OverlayConfig config, OverlayNetwork network, int link,
+        IEnumerable<IPAddress> gateways,
         IEnumerable<Route> present)
     {
         var metric = Metric + (uint)link;

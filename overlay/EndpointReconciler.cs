@@ -222,7 +222,8 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
         foreach (var (subnet, address, gateway) in families)
             requests.AddRange(Routes(peer.Index, subnet, address, gateway, present));
         requests.AddRange(
-            ContainerRoutes.Difference(config, network, peer.Index, families.Select(family => family.Gateway).OfType<IPAddress>(), present));
+            ContainerRoutes.Difference(config, network, peer.Index, families.Select(family => family.Gateway).OfType<IPAddress>(),
+                present));
         return account.Send(network.Name, inside, requests);
     }
 

@@ -80,7 +80,8 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
     /// <summary>A release that turns forwarding on for all traffic ran here last, as after a downgrade.</summary>
     private void NoteEarlierRelease(NfTables nft, string own, HostLinks links)
     {
-        if (!links.Owners.Contains(own) || !nft.Tables(NfFamily.Inet).Exists(info => info.Table == HostTable.Name(own) && info.Comment is null))
+        if (!links.Owners.Contains(own)
+            || !nft.Tables(NfFamily.Inet).Exists(info => info.Table == HostTable.Name(own) && info.Comment is null))
             return;
         foreach (var name in Overlay.ForwardingSysctls)
             sysctls.Inherit(name);
@@ -118,7 +119,8 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
         void Update() => table.Reconcile(nft, _ => table.Elements, write: true);
     }
 
-    private void ApplyIptables(Reconciliation account, NetworkNamespace host, NfTables nft, List<(NfFamily Family, FilterTable Table)> legacy,
+    private void ApplyIptables(Reconciliation account, NetworkNamespace host, NfTables nft,
+        List<(NfFamily Family, FilterTable Table)> legacy,
         AcceptRule[] wanted, Func<string, bool> isRemovable)
     {
         foreach (var family in Families)
@@ -132,12 +134,14 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
         foreach (var (family, table) in legacy)
         {
             if (RulePlacement.Plan(table, wanted, isRemovable) is { IsEmpty: false } change)
-                account.Mend(Scope, Describe(change, family, "legacy"), () => LegacyFilterTable.Write(host, family == NfFamily.IPv6, table, change));
+                account.Mend(Scope, Describe(change, family, "legacy"),
+                    () => LegacyFilterTable.Write(host, family == NfFamily.IPv6, table, change));
         }
     }
 
     private static string Describe(FilterChange change, NfFamily family, string variant) =>
-        (change.Inserted is [var (chain, _, _), ..] ? $"put our accept rules before the end of chain {chain}" : "delete stale accept rules") +
+        (change.Inserted is [var (chain, _, _),
+            ..] ? $"put our accept rules before the end of chain {chain}" : "delete stale accept rules") +
         $" in {(family == NfFamily.IPv6 ? "ip6tables" : "iptables")}-{variant}";
 
     private (uint Generation, List<(NfFamily Family, FilterTable Table)> Tables) ReadIptables(NfTables nft)
@@ -164,7 +168,8 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
         }
     }
 
-    /// <summary>Tells other daemons on this host that a node's rules are in use, by an abstract socket, which ends with the process.</summary>
+    /// <summary>Tells other daemons on this host that a node's rules are in use, by an abstract socket, which ends with the
+    /// process.</summary>
     /// <param name="node">Null: none.</param>
     private void Announce(string? node)
     {

@@ -11,7 +11,8 @@ namespace OverlayNet.Overlay;
 /// it is 2, only our traffic may be forwarded, and removal may turn it off. When Docker, libvirt or the operator writes 1, it is theirs.
 /// </para>
 /// <para>
-/// IPv4 is turned on link by link and <c>ip_forward</c> stays 0. Docker sets its DROP policy only when it finds 0 there. IPv6 has one switch
+/// IPv4 is turned on link by link and <c>ip_forward</c> stays 0. Docker sets its DROP policy only when it finds 0 there. IPv6 has one
+/// switch
 /// for all links; its per-link setting only chooses between host and router behaviour, and is left as it was.
 /// </para>
 /// </summary>
@@ -92,11 +93,13 @@ internal sealed class HostForwarding
         }
         Routers6 = forced;
         // Turning forwarding on deletes the routes from router advertisements, except on links with accept_ra 2.
-        var listening = all == Ours ? [] : _links.Routed.Select(link => Name6(link.Name, "accept_ra")).Where(name => _read(name) == "1").ToList();
+        var listening =
+            all == Ours ? [] : _links.Routed.Select(link => Name6(link.Name, "accept_ra")).Where(name => _read(name) == "1").ToList();
         Enable.AddRange(listening.Select(name => (name, "2")));
         if (all != Ours)
             Enable.Add((All6, Text(Ours)));
-        Enable.AddRange(links.Where(link => all != Ours || link.Was == Ours).Select(link => (Name6(link.Name, "forwarding"), Text(link.Value))));
+        Enable.AddRange(links.Where(link => all != Ours || link.Was == Ours)
+            .Select(link => (Name6(link.Name, "forwarding"), Text(link.Value))));
         Enable.AddRange(listening.Select(name => (name, "1")));
     }
 

@@ -44,7 +44,8 @@ internal sealed partial class HostLinks(IReadOnlyList<Link> links, IReadOnlyList
 
     /// <summary>The link with an address, other than the loopback; null: there is none.</summary>
     internal Link? Having(IPAddress address) => addresses.Where(entry => entry.Address.Equals(address))
-        .Select(entry => _byIndex.GetValueOrDefault(entry.Interface)).FirstOrDefault(link => link?.Flags.HasFlag(LinkFlags.Loopback) == false);
+        .Select(entry => _byIndex.GetValueOrDefault(entry.Interface))
+        .FirstOrDefault(link => link?.Flags.HasFlag(LinkFlags.Loopback) == false);
 
     private static string? OwnerOf(Link link) =>
         link.Kind == "veth" && TransitName().Match(link.Name) is { Success: true } name ? name.Groups[1].Value : null;

@@ -114,7 +114,8 @@ internal sealed class HostTable(OverlayConfig config, HostLinks links, HostForwa
     [
         .. When(_egress,
             Rule("from networks", e => e.MatchInputPrefix(_transit).Verdict(NfVerdict.Goto(FromNetworks))),
-            Rule("to networks only replies and published ports", e => e.MatchOutputPrefix(_transit).NotEstablished().Translated(false).Drop()),
+            Rule("to networks only replies and published ports",
+                e => e.MatchOutputPrefix(_transit).NotEstablished().Translated(false).Drop()),
             Rule("to networks", e => e.MatchOutputPrefix(_transit).Accept())),
         // With br_netfilter, bridged frames come here too. Routed ones are addressed to the bridge itself.
         Rule("bridged", e => e.Meta(NfMeta.InputInterfaceName, 0).Meta(NfMeta.OutputInterfaceName, NameRegisters).Lookup(Bridges, 0)
@@ -134,7 +135,8 @@ internal sealed class HostTable(OverlayConfig config, HostLinks links, HostForwa
             Rule("replies to a newer link", e => ToNewerLink(e).IsEstablished().Accept()),
             Rule("ports published on a newer link", e => ToNewerLink(e).Translated().Accept()),
             Rule("this host is not a router", e => e.Family(ipv6: false).InputIn(Guarded).Counter().Drop())),
-        .. (forwarding.Routers6 ?? []).Select(link => Rule("routes by its own setting", e => e.Family(ipv6: true).MatchInputInterface(link).Accept())),
+        .. (forwarding.Routers6 ?? [])
+        .Select(link => Rule("routes by its own setting", e => e.Family(ipv6: true).MatchInputInterface(link).Accept())),
         .. When(forwarding.Routers6 is not null, Rule("this host is not a router", e => e.Family(ipv6: true).Counter().Drop())),
     ];
 
@@ -147,7 +149,8 @@ internal sealed class HostTable(OverlayConfig config, HostLinks links, HostForwa
         Rule("Docker's bridges stay closed", e => e.OutputIn(RuntimeBridges).Counter().Drop()),
         Rule("not a runtime's bridge", e => e.OutputIn(Lookalikes).Accept()),
         // By prefix, for bridges that are made while this daemon is stopped.
-        .. HostLinks.RuntimePrefixes.Select(prefix => Rule("bridges of runtimes stay closed", e => e.MatchOutputPrefix(prefix).Counter().Drop())),
+        .. HostLinks.RuntimePrefixes.Select(prefix =>
+            Rule("bridges of runtimes stay closed", e => e.MatchOutputPrefix(prefix).Counter().Drop())),
     ];
 
     private IEnumerable<NamedRule> SourceNat() =>
@@ -173,7 +176,8 @@ internal sealed class HostTable(OverlayConfig config, HostLinks links, HostForwa
 
     private static NfExpressions ToNewerLink(NfExpressions e) => e.Family(ipv6: false).OutputIn(Known, inverted: true);
 
-    private static IEnumerable<NfElement> Names(string set, IEnumerable<string> names) => names.Select(name => NfElement.Of(set, Key(name)));
+    private static IEnumerable<NfElement> Names(string set, IEnumerable<string> names) =>
+        names.Select(name => NfElement.Of(set, Key(name)));
 
     private static NamedRule[] When(bool condition, params NamedRule[] rules) => condition ? rules : [];
 }

@@ -42,5 +42,6 @@ internal static class NetworkFirewall
                 Rule("from the host", e => e.From(TransitAddresses.Range6).MatchOutputPrefix(Uplink, inverted: true).Masquerade())));
     }
 
-    private static NfExpressions FromNodes(NfExpressions e, IPNetwork nodes) => e.From(nodes).MatchOutputInterface(NetworkReconciler.NodeName);
+    private static NfExpressions FromNodes(NfExpressions e, IPNetwork nodes) =>
+        e.From(nodes).MatchOutputInterface(NetworkReconciler.NodeName);
 }

@@ -266,5 +266,6 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
     }
 
     private void ApplyHost(OverlayConfig config, List<OverlayNetwork> desired, NetworkNamespace host, Reconciliation account) =>
-        account.Try(HostFirewall.Scope, "set the host's firewall", () => _firewall.Apply(account, config with { Networks = desired }, host));
+        account.Try(HostFirewall.Scope, "set the host's firewall",
+            () => _firewall.Apply(account, config with { Networks = desired }, host));
 }

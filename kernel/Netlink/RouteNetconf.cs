@@ -40,6 +40,7 @@ public sealed class RouteNetconf(NetlinkSocket socket)
         }
         return link is null || value is null || (family != Libc.AF_INET && family != Libc.AF_INET6)
             ? null
-            : new LinkForwarding(family == Libc.AF_INET ? AddressFamily.InterNetwork : AddressFamily.InterNetworkV6, link.Value, value.Value);
+            : new LinkForwarding(family == Libc.AF_INET ? AddressFamily.InterNetwork : AddressFamily.InterNetworkV6, link.Value,
+                value.Value);
     }
 }

@@ -40,7 +40,8 @@ internal static class NftFilterTable
                 batch.DeleteRule(table, chain, rule.Handle);
             foreach (var (chain, before, rule) in change.Inserted)
             {
-                var match = rule.Inbound ? new NfExpressions().MatchOutputPrefix(rule.Links) : new NfExpressions().MatchInputPrefix(rule.Links);
+                var match = rule.Inbound ? new NfExpressions().MatchOutputPrefix(rule.Links) : new NfExpressions()
+                    .MatchInputPrefix(rule.Links);
                 batch.AddRule(table, chain, match.Counter().Verdict(NfVerdict.Accept), rule.Comment, before?.Handle);
             }
             return kernel.TryCommit(ref batch, generation);
@@ -80,7 +81,8 @@ internal static class NftFilterTable
                     break;
                 // The only single byte that iptables loads from the IP header is the protocol.
                 case ("payload", _):
-                    loaded = (NfPayloadBase)Number(Find(data, PayloadBase)) == NfPayloadBase.Network && Number(Find(data, PayloadLength)) == 1
+                    loaded = (NfPayloadBase)Number(Find(data, PayloadBase)) == NfPayloadBase.Network
+                        && Number(Find(data, PayloadLength)) == 1
                         ? NfMeta.L4Protocol
                         : null;
                     break;
@@ -112,7 +114,8 @@ internal static class NftFilterTable
         };
     }
 
-    private static FilterRule WithVerdict(FilterRule rule, ReadOnlySpan<byte> verdict) => (NfVerdictCode)Number(Find(verdict, VerdictCode)) switch
+    private static FilterRule WithVerdict(FilterRule rule, ReadOnlySpan<byte> verdict) =>
+        (NfVerdictCode)Number(Find(verdict, VerdictCode)) switch
     {
         NfVerdictCode.Accept => rule with { Target = RuleTarget.Accept },
         NfVerdictCode.Drop => rule with { Target = RuleTarget.Drop },

@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 from . import routes
 from .checks import cleanliness, continuity, convergence, dns, isolation, ownership, readiness, routing, truthfulness, udp_flows
-from .operations import containers, daemons, networks, services
+from .operations import containers, daemons, firewall, networks, services
 from .operations.base import Operation
 
 
@@ -46,6 +46,7 @@ OPERATIONS = {
     'set-weight': Entry(7, containers.SetWeight()),
     'daemon-restart': Entry(3, daemons.Restart()),
     'daemon-outage': Entry(3, daemons.Outage()),
+    'firewall-reload': Entry(3, firewall.Reload()),
 }
 
 # They run in this order. Those that get one attempt come last, when the cluster has settled.
@@ -75,6 +76,7 @@ CHECKS = {
     'leftovers': cleanliness.Leftovers,
     'hosts-restored': cleanliness.HostsRestored,
     'isolation': isolation.Isolation,
+    'not-a-router': isolation.NotARouter,
     'continuity': continuity.HeldConnections,
 }
 
@@ -87,14 +89,13 @@ OFF_BY_DEFAULT = {
     'detach-default-route': 'A container that leaves the first of two networks has no default route until the next resync.',
     'external-via-second-network': 'With the nft balancer, a container reaches no external backend of a service on its second network.',
     'weights-rr': 'With --scheduler rr, eBPF honours weights, while nft and published ports ignore them.',
-    'fixed-resolver-address': 'A container that is only on internal networks has no route to 169.254.53.53.',
     'service-publish-mode-without-ports': 'A service without ports forgets --publish-mode host.',
 }
 
 # The host profiles of tools/lib/cluster.sh, and what cannot work on each.
 OFF_BY_PROFILE = {
     'public-nic': set(),
-    'default-drop': set(),
-    'docker': set(),
+    'default-drop': {'firewall-reload'},
+    'docker': {'firewall-reload'},
     'no-ipv6': {'network-create-ipv6'},
 }

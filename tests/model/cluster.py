@@ -50,6 +50,7 @@ class Cluster:
         self._programs = programs
         self._directory = CLUSTERS / self.prefix.rstrip('-')
         self._running = set()
+        self._saved_rules = {}
 
     def up(self):
         CLUSTERS.mkdir(exist_ok=True)
@@ -114,8 +115,31 @@ class Cluster:
                     raise Violation('convergence', [f'node{running} does not reach the manager after the start of node{node}'])
                 time.sleep(0.1)
 
-    def start_container(self, namespace):
+    def reload_firewall(self, node, stale):
+        """Returns when the daemon has put its table back, since it may be stopped next."""
+        nft = ('nsenter', f'--net=/run/netns/{self.prefix}{node_namespace(node)}', 'nft')
+        current = require(run(*nft, 'list', 'ruleset'))
+        file = self._node_file(node, 'nftables.conf')
+        file.write_text('flush ruleset\n' + (self._saved_rules.get(node, current) if stale else ''), encoding='utf-8')
+        self._saved_rules[node] = current
+        result = run(*nft, '-f', file)
+        if result.returncode:
+            raise Violation('saved-rules', result.stderr.splitlines())
+        deadline = time.monotonic() + RECONNECT_TIMEOUT
+        while any(finding['check'].startswith('desired-state') for finding in self._own_findings(node)):
+            if time.monotonic() > deadline:
+                raise Violation('saved-rules', [f'node{node} does not repair its rules after a reload'])
+            time.sleep(0.05)
+
+    def _own_findings(self, node):
+        answer = run('curl', '-sSf', '--unix-socket', self._node_file(node, 'api.sock'), 'http://localhost/v1/doctor')
+        return json.loads(require(answer))['findings']
+
+    def add_namespace(self, namespace):
         require(self._script('container', namespace))
+
+    def start_container(self, namespace):
+        self.add_namespace(namespace)
         self.traffic.start_agent(namespace, {namespace: '::'})
 
     def kill_container(self, namespace):

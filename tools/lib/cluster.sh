@@ -5,6 +5,7 @@
 #   up DIR PREFIX NODES [--owner PID] [--underlay 4|6] [--profile NAME]...
 #                                                underlay, outside host and nodes; daemons are not started.
 #                                                Profiles: public-nic, default-drop, docker, no-ipv6 (host-profiles.sh)
+#   node DIR N                                   one more node, without profiles
 #   start DIR N | stop DIR N | kill DIR N        node N's daemon: start and wait for its socket, end with TERM, with KILL
 #   form DIR                                     init on node 1, join on the others
 #   container DIR NAME                           a namespace PREFIX+NAME with its loopback up
@@ -83,14 +84,20 @@ addr add 198.51.100.1/32 dev lo
 addr add 2001:db8:51::1/128 dev lo nodad
 BATCH
     for n in $(seq "$nodes"); do
-        cluster_plug "$prefix" "n$n" "$n" "$n" || return 1
-        ip -n "${prefix}n$n" -batch - <<BATCH || return 1
+        cluster_node "$dir" "$n" || return 1
+        cluster_apply_profiles "$dir" "$n" "${profiles[@]}" || return 1
+    done
+}
+
+cluster_node() {
+    local dir=$1 n=$2 prefix
+    prefix=$(cluster_prefix "$dir")
+    cluster_plug "$prefix" "n$n" "$n" "$n" || return 1
+    ip -n "${prefix}n$n" -batch - <<BATCH || return 1
 route add default via 192.0.2.254
 route add default via 2001:db8:2::fe
 BATCH
-        cluster_configure "$dir" "$n"
-        cluster_apply_profiles "$dir" "$n" "${profiles[@]}" || return 1
-    done
+    cluster_configure "$dir" "$n"
 }
 
 # A namespace with eth0 on the underlay's switch.
@@ -279,7 +286,7 @@ if [ "${BASH_SOURCE[0]}" = "$0" ]; then
     PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
     verb=${1:-}
     case $verb in
-        up | start | stop | kill | form | container | spawn | reap | down | sweep) shift; "cluster_$verb" "$@" ;;
+        up | node | start | stop | kill | form | container | spawn | reap | down | sweep) shift; "cluster_$verb" "$@" ;;
         -h | --help) sed -n '2,/^$/s/^# \{0,1\}//p' "$0" ;;
         *) echo "cluster.sh: unknown verb '$verb'; see --help" >&2; exit 2 ;;
     esac

@@ -41,7 +41,7 @@ public sealed class Cluster : IDisposable
 
     public string Directory { get; }
 
-    public IReadOnlyList<ClusterNode> Nodes { get; }
+    public IReadOnlyList<ClusterNode> Nodes { get; private set; }
 
     public IReadOnlyList<Container> Containers => _containers;
 
@@ -86,6 +86,14 @@ public sealed class Cluster : IDisposable
     /// <summary>Nodes without daemons.</summary>
     public static Cluster Lay(int nodes, int underlayFamily = 4, params HostProfile[] profiles) =>
         new($"ont{Number(Environment.ProcessId)}c{Number(Interlocked.Increment(ref _count))}", nodes, underlayFamily, profiles);
+
+    /// <summary>One more node, without profiles and without a daemon.</summary>
+    public ClusterNode AddNode()
+    {
+        Script("node", Directory, Number(Nodes.Count + 1));
+        Nodes = [.. Nodes, new ClusterNode(this, Nodes.Count + 1)];
+        return Nodes[^1];
+    }
 
     /// <summary>A namespace that is attached to nothing.</summary>
     public Container AddContainer(string name, ClusterNode node)

@@ -47,7 +47,7 @@ public sealed class ClusterNode
         }
     }
 
-    private string Id => field ??= (string)CliJson("status")["nodeId"]!;
+    public string Id => field ??= (string)CliJson("status")["nodeId"]!;
 
     public string NetworkNamespace(string network) => $"on-{Id[..6]}-{network}";
 

@@ -1,3 +1,4 @@
+using OverlayNet.ClusterTests.Firewall;
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.ClusterTests.Tunnel;
 
@@ -12,6 +13,44 @@ public sealed class DataCentreTests
         Drills.Traffic(sites);
         Drills.LossOfASite(sites);
         Drills.Removal(sites);
+    }
+
+    [Fact]
+    public void An_imported_service_is_never_readable_from_a_container_whose_default_route_leads_elsewhere()
+    {
+        using var sites = new Sites(1, 1);
+        var (home, node) = (sites[1], sites[1].Manager);
+        node.Cli("network", "create", "--subnet", "10.20.0.0/24", "--subnet6", "fd00:20::/64", "front");
+        var (twice, bridged) = (sites.Cluster.Attach("twice", node, "front"), sites.Cluster.AddContainer("bridged", node));
+        // As on Docker's bridge.
+        Hosts.Sh(node.Netns, $"""
+            sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1
+            ip link add v0 up type veth peer name eth0 netns {bridged.Netns}
+            ip addr add 10.88.0.1/24 dev v0; ip addr add fd00:88::1/64 dev v0
+            """);
+        Hosts.Sh(bridged.Netns, """
+            ip link set eth0 up; ip addr add 10.88.0.2/24 dev eth0; ip addr add fd00:88::2/64 dev eth0 nodad
+            ip route add default via 10.88.0.1; ip route add default via fd00:88::1
+            """);
+        twice.Attach("app");
+        bridged.Attach("app");
+        string[] vips = [.. new[] { "A", "AAAA" }.Select(type => home.Client.Exec("dig", "+short", type, "web-dc2").Text)];
+        using var judge = new Eavesdropper(sites.Cluster);
+
+        foreach (var balancer in new[] { "nft", "ebpf" })
+        {
+            node.Cli("service", "update", "--balancer", balancer, "web-dc2");
+            foreach (var (client, vip) in new[] { twice, bridged }.SelectMany(client => vips.Select(vip => (client, vip))))
+                Eavesdropper.UntilEcho(client, vip);
+        }
+        // Without its routes to the peer, a container gets nothing through.
+        node.Stop();
+        foreach (var client in new[] { twice, bridged })
+        {
+            Hosts.Sh(client.Netns, "ip route flush root 248.0.0.0/5; ip -6 route flush root fd6f:7665:726c:6e6f::/64");
+            Assert.All(vips, vip => Assert.NotEqual(0, client.Exec(Eavesdropper.Datagrams, "once", vip, "100").Code));
+        }
+        Assert.Equal(0, judge.Readable);
     }
 
     [Fact]

@@ -15,7 +15,7 @@ public sealed class ModelTests(ITestOutputHelper output)
 
     [Fact]
     public void Short_sequences_with_every_operation_agree_with_the_model() =>
-        Run(TimeSpan.FromMinutes(10), "--seed", "98", "--seed", "218", "--seed", "234", "--steps", "40", "--min-count", "1");
+        Run(TimeSpan.FromMinutes(10), "--seed", "20", "--seed", "37", "--seed", "38", "--steps", "40", "--min-count", "1");
 
     [Theory]
     [InlineData("14")]

@@ -35,7 +35,8 @@ public sealed class EgressTests
         Shell.Run($"ip netns exec {host.Name} nft delete table inet overlaynet-{host.Config.NodeShortId}");
         Shell.Run($"ip netns exec {host.Netns("web")} nft flush ruleset");
         Assert.False(Cluster.Ping(a, Outside4, "-c1 -W1"));
-        Assert.Equal(2, host.Apply().Changes.Count);
+        // The host's table, and the network's egress rules and address filter.
+        Assert.Equal(3, host.Apply().Changes.Count);
         Cluster.AssertPing(a, Outside4);
         Cluster.AssertPing(a, Outside6);
         // The network becomes internal, and comes back.
@@ -83,7 +84,7 @@ public sealed class EgressTests
         var host = underlay.Hosts[0];
         var network = new TestNetwork("web", 5105).With(host, a, 11);
         underlay.Apply(network);
-        var chain = docker ? "DOCKER-USER" : "FORWARD";
+        const string chain = "FORWARD";
         foreach (var tool in new[] { iptables, ip6tables })
         {
             Shell.Run($"ip netns exec {host.Name} {tool} -P FORWARD DROP");
@@ -107,7 +108,7 @@ public sealed class EgressTests
             Assert.Contains($"-o oe{host.Config.NodeShortId}+", listing, StringComparison.Ordinal);
             Shell.Run($"ip netns exec {host.Name} {tool} -F {chain}");
         }
-        Assert.Equal(iptables == "iptables-legacy" ? 4 : 2, host.Apply().Changes.Count);
+        Assert.Equal(2, host.Apply().Changes.Count);
         Cluster.AssertPing(a, Outside4);
         underlay.Apply();
         foreach (var tool in new[] { iptables, ip6tables })

@@ -1,7 +1,7 @@
 """Cleanliness: removing an object removes its namespaces, links, FDB and neighbour entries, routes and rules."""
 import re
 
-from ..cluster import concurrently
+from ..cluster import concurrently, run
 from ..kernel import network_namespaces, read_namespace
 from ..state import EXTERNAL_BACKENDS, NODES, node_address, node_namespace
 from .base import Check
@@ -98,6 +98,6 @@ class HostsRestored(Check):
             yield from (f'node{node}: "{line}" is left' for line in sorted(current[node] - self._initial[node]))
 
     def _read(self, node):
-        lines = read_namespace(self.cluster.prefix + node_namespace(node)).lines()
-        # Forwarding stays on, and with it the kernel's anycast routes and multicast groups.
-        return {line for line in lines if not line.startswith(('anycast ', '33:33:'))}
+        name = self.cluster.prefix + node_namespace(node)
+        sysctls = run('nsenter', f'--net=/run/netns/{name}', 'sysctl', '-a', '-r', r'\.forwarding$|\.accept_ra$|ip_forward$')
+        return {*read_namespace(name).lines(), *sysctls.stdout.splitlines()}

@@ -25,7 +25,7 @@ public sealed partial class ReferencePageTests
     // A text that each kind of setting takes, and that is no setting's initial value.
     private static readonly string[] Values =
         ["77", "77000000", "/srv/77.sock", "192.0.2.77", "192.0.2.77:77", "true", "false", "nft", "debug", "77d", "etcd://a:77",
-            "http://a:77", "a.example=192.0.2.77", "name77"];
+            "http://a:77", "a.example=192.0.2.77", "name77", "keep"];
 
     [Fact]
     public void Every_command_is_in_the_manual_as_the_program_has_it()

@@ -7,6 +7,7 @@ namespace OverlayNet.Tools.Diagnosis.Firewall;
 internal static class NeededRules
 {
     private const string Zone = "overlaynet", Policy = "overlaynet-egress";
+    private const string Discovery = "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert }";
 
     /// <summary>A file for <c>nft -f</c> or <c>include</c>, which adds to the chains that drop by default.</summary>
     /// <param name="ruleset">The host's; null: it cannot be read, and Debian's names are assumed.</param>
@@ -22,8 +23,7 @@ internal static class NeededRules
                let header = address.Contains(':') ? "ip6" : "ip"
                where family == "inet" || family == header
                select $"{header} daddr {address} meta l4proto {{ tcp, udp }} th dport 53 accept comment \"OverlayNet: DNS\"",
-            .. family == "ip" ? Array.Empty<string>() :
-                [$"{Refusal.ForwardMatches[0]} icmpv6 type {{ nd-neighbor-solicit, nd-neighbor-advert }} accept comment \"OverlayNet: IPv6\""],
+            .. family == "ip" ? Array.Empty<string>() : [$"{Refusal.ForwardMatches[0]} {Discovery} accept comment \"OverlayNet: IPv6\""],
         ]),
         .. NftChains(ruleset, "forward", _ =>
             [.. Refusal.ForwardMatches.Select(match => $"{match} accept comment \"OverlayNet: egress and published ports\"")]),
@@ -45,6 +45,7 @@ internal static class NeededRules
     public static IEnumerable<string> Firewalld(FirewallReport needs)
     {
         const string permanent = "firewall-cmd -q --permanent";
+        var ports = string.Join(' ', needs.Ports.Select(port => $"--add-port={Text.Number(port.Port)}/{port.Protocol}"));
         return
         [
             "# OverlayNet: run as root. The zone and the policy allow egress from every network.",
@@ -58,7 +59,7 @@ internal static class NeededRules
             needs.ClusterInterface is { } link && IsPlain(link)
                 ? $"zone=$(firewall-cmd --get-zone-of-interface={link} 2>/dev/null) || zone=$(firewall-cmd --get-default-zone)"
                 : "zone=$(firewall-cmd --get-default-zone)",
-            $"{permanent} --zone=\"$zone\" {string.Join(' ', needs.Ports.Select(port => $"--add-port={Text.Number(port.Port)}/{port.Protocol}"))}",
+            $"{permanent} --zone=\"$zone\" {ports}",
             $"{permanent} --zone=\"$zone\" --add-protocol=vrrp",
             "firewall-cmd -q --reload",
         ];
@@ -68,7 +69,8 @@ internal static class NeededRules
     {
         var chains = ruleset?.OperatorChains(hook).Where(chain => IsPlain(chain.Table) && IsPlain(chain.Name)).ToList() ?? [];
         var dropping = chains.FindAll(chain => chain.DropsByPolicy || chain.Rules.Exists(rule => rule.IsCatchAll));
-        foreach (var chain in dropping.DefaultIfEmpty(chains.FirstOrDefault() ?? new Ruleset.Chain("inet", "filter", hook, hook, 0, false, [])))
+        foreach (var chain in dropping.DefaultIfEmpty(
+            chains.FirstOrDefault() ?? new Ruleset.Chain("inet", "filter", hook, hook, 0, false, [])))
         {
             var (name, last) = ($"{chain.Family} {chain.Table} {chain.Name}", chain.Rules.FindIndex(rule => rule.IsCatchAll));
             // The index counts the file's own rules, not those that an earlier copy of this text has added.

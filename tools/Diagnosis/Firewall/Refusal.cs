@@ -20,7 +20,8 @@ internal sealed record Refusal(string Family, string Table, string Chain, long? 
 
     private string Program => Family == "ip6" ? "ip6tables-legacy" : "iptables-legacy";
 
-    private string FrontendRemedy => $"overlaynet firewall show --format {Frontend} | sh (the rules are permanent and cover future networks)";
+    private string FrontendRemedy =>
+        $"overlaynet firewall show --format {Frontend} | sh (the rules are permanent and cover future networks)";
 
     public override string ToString() => Legacy ? $"chain {Chain} of table {Table} ({Program}): {Text}"
         : Handle is { } handle ? $"chain {Chain} of table {Family} {Table}, handle {Output.Text.Number(handle)}: {Text}"
@@ -50,8 +51,8 @@ internal sealed record Refusal(string Family, string Table, string Chain, long? 
             "the daemon adds its accept rules to iptables within seconds when it runs: overlaynet status",
         _ => string.Join(" && ", ForwardMatches.Select(
                 match => $"nft {(Handle is null ? "add" : "insert")} rule {Family} {Table} {Chain} {Position}'{match} accept'")) +
-            $" (and put these two rules {(Handle is null ? "at the end" : "before the last rule")} of chain {Chain} in /etc/nftables.conf " +
-            "to make them permanent; they cover future networks)",
+            $" (and put these two rules {(Handle is null ? "at the end" : "before the last rule")} of chain {Chain} " +
+            "in /etc/nftables.conf to make them permanent; they cover future networks)",
     };
 
     private string Position => Handle is { } handle ? $"position {Output.Text.Number(handle)} " : "";

@@ -87,12 +87,14 @@ internal sealed class Ruleset
 
     /// <summary>The program that writes a chain's table, if it is one that has its own commands: ufw or firewalld.</summary>
     public string? FrontendOf(Chain chain) => chain.Table == "firewalld" ? "firewalld"
-        : _chains.Exists(other => (other.Family, other.Table) == (chain.Family, chain.Table) && other.Name is "ufw-user-input" or "ufw6-user-input")
+        : _chains.Exists(other => (other.Family, other.Table) == (chain.Family, chain.Table)
+            && other.Name is "ufw-user-input" or "ufw6-user-input")
             ? "ufw"
             : null;
 
     /// <summary>The base chains of a hook that come from an nftables.conf: not ours, iptables' or firewalld's.</summary>
-    public IEnumerable<Chain> OperatorChains(string hook) => _chains.Where(chain => chain is { Family: "inet" or "ip" or "ip6", Legacy: false }
+    public IEnumerable<Chain> OperatorChains(string hook) =>
+        _chains.Where(chain => chain is { Family: "inet" or "ip" or "ip6", Legacy: false }
         && chain.Hook == hook && !chain.Name.Equals(hook.ToUpperInvariant(), StringComparison.Ordinal) && FrontendOf(chain) is null
         && !chain.Table.StartsWith("overlaynet", StringComparison.Ordinal));
 
@@ -211,7 +213,8 @@ internal sealed class Ruleset
         public bool IsCatchAll => Statements.Any(name => name is "drop" or "reject")
             && Statements.All(name => name is "drop" or "reject" or "counter" or "log");
 
-        private IEnumerable<string> Statements => Expressions.EnumerateArray().Select(expression => expression.EnumerateObject().First().Name);
+        private IEnumerable<string> Statements =>
+            Expressions.EnumerateArray().Select(expression => expression.EnumerateObject().First().Name);
 
         public override string ToString() =>
             Legacy ?? Listed ?? string.Join(' ', Expressions.EnumerateArray().Select(Words).Where(words => words.Length > 0));
