@@ -19,11 +19,12 @@ internal static class AddressFilter
 
     // NF_BR_PRI_FILTER_BRIDGED, and the register after a port's name and MAC.
     private const int Priority = -200, AddressRegister = NameRegisters + 2;
-    private const ushort TypeIPv4 = 0x0800, TypeArp = 0x0806, TypeIPv6 = 0x86dd, TypeVlan = 0x8100, TypeServiceVlan = 0x88a8;
+    private const ushort TypeIPv4 = 0x0800, TypeArp = 0x0806, TypeIPv6 = 0x86dd;
     private const byte RouterSolicitation = 133, RouterAdvertisement = 134, NeighbourSolicitation = 135, NeighbourAdvertisement = 136,
         Redirect = 137;
 
     private static readonly bool[] Families = [false, true];
+    private static readonly ushort[] VlanTypes = [0x8100, 0x88a8];
 
     private static readonly OwnedTable Layout = new OwnedTable(new NfTable(NfFamily.Bridge, "overlaynet-addresses"))
     {
@@ -37,21 +38,28 @@ internal static class AddressFilter
         ],
     }
         .With(NfChain.Base("prerouting", "filter", NfHook.PreRouting, Priority),
+        [
             // Nearly every frame ends at one of the first three.
             Rule("not from a container", e => e.MatchInputPrefix(EndpointReconciler.PortPrefix, inverted: true).Accept()),
-            Rule("its own address", e => Sender(Type(e, TypeIPv4)).LoadSource(false, AddressRegister).Lookup(Of(Own, false), 0).Accept()),
-            Rule("its own address", e => Sender(Type(e, TypeIPv6).Meta(NfMeta.L4Protocol, 0).Compare(NfCompare.NotEqual, 0, [Icmp6]))
-                .LoadSource(true, AddressRegister).Lookup(Of(Own, true), 0).Accept()),
+            Rule("its own address", e => FromOwn(FrameType(e, 0, TypeIPv4), ipv6: false).Accept()),
+            Rule("its own address",
+                e => FromOwn(FrameType(e, 0, TypeIPv6).Meta(NfMeta.L4Protocol, 0).Compare(NfCompare.NotEqual, 0, [Icmp6]), ipv6: true)
+                    .Accept()),
             Rule("attached by a release without this table", e => e.InputIn(Ports, inverted: true).Accept()),
             Rule("another MAC", e => Sender(e).Lookup(Macs, 0, inverted: true).Counter().Drop()),
-            // The kernel has taken off one tag. The receiver would take off more of VLAN 0, and see what these rules did not.
-            Rule("nested VLAN tags", e => Type(e, TypeVlan).Drop()),
-            Rule("nested VLAN tags", e => Type(e, TypeServiceVlan).Drop()),
+            // These rules see what is behind one tag. The receiver takes off any number of tags of VLAN 0.
+            .. from outer in VlanTypes
+               from inner in VlanTypes
+               select Rule("nested VLAN tags", e => FrameType(FrameType(e, 0, outer), 1, inner).Drop()),
             Rule("ARP", e => Type(e, TypeArp).Verdict(NfVerdict.Goto(Arp))),
             Rule("ICMPv6", e => Type(e, TypeIPv6).MatchL4Protocol(Icmp6).Verdict(NfVerdict.Jump(Discovery))),
-            Rule("its own address", e => Sender(Type(e, TypeIPv6)).LoadSource(true, AddressRegister).Lookup(Of(Own, true), 0).Accept()),
-            Rule("another's address", e => Type(e, TypeIPv4).LoadSource(false).Lookup(Of(Assigned, false), 0).Counter().Drop()),
-            Rule("another's address", e => Type(e, TypeIPv6).LoadSource(true).Lookup(Of(Assigned, true), 0).Counter().Drop()))
+            .. Families.SelectMany(ipv6 => new[]
+            {
+                Rule("its own address", e => FromOwn(Type(e, ipv6 ? TypeIPv6 : TypeIPv4), ipv6).Accept()),
+                Rule("another's address",
+                    e => Type(e, ipv6 ? TypeIPv6 : TypeIPv4).LoadSource(ipv6).Lookup(Of(Assigned, ipv6), 0).Counter().Drop()),
+            }),
+        ])
         .With(new NfChain(Arp), Claims(false, (e, register) => e.Payload(NfPayloadBase.Network, 14, 4, register), e => Type(e, TypeArp)))
         .With(new NfChain(Discovery),
         [
@@ -155,6 +163,14 @@ internal static class AddressFilter
 
     private static string Of(string set, bool ipv6) => set + (ipv6 ? "6" : "4");
 
+    private static NfExpressions FromOwn(NfExpressions e, bool ipv6) =>
+        Sender(e).LoadSource(ipv6, AddressRegister).Lookup(Of(Own, ipv6), 0);
+
+    /// <summary>The EtherType as it is in the frame, behind a number of VLAN tags.</summary>
+    private static NfExpressions FrameType(NfExpressions e, int tags, ushort type) =>
+        e.Payload(NfPayloadBase.LinkLayer, 12 + 4 * tags, 2, 0).Compare(NfCompare.Equal, 0, [(byte)(type >> 8), (byte)type]);
+
+    /// <summary>The EtherType behind a VLAN tag, if there is one.</summary>
     private static NfExpressions Type(NfExpressions e, ushort type) =>
         e.Meta(NfMeta.Protocol, 0).Compare(NfCompare.Equal, 0, [(byte)(type >> 8), (byte)type]);
 

@@ -8,7 +8,7 @@ public sealed class ContainerIsolationTests : IDisposable
 {
     private const string Resolver = "169.254.53.53";
 
-    // Every way of saying "ADDRESS is at my MAC", plain and behind one and two tags of VLAN 0.
+    // Every way of saying "ADDRESS is at my MAC", plain and behind up to three tags of VLAN 0.
     private const string Claim = """
         import socket, struct, sys
         address, own = sys.argv[1:3]
@@ -29,7 +29,7 @@ public sealed class ContainerIsolationTests : IDisposable
         else:
             packets = [b'\x08\x06\0\1\x08\0\6\4\0' + kind + (mac + socket.inet_aton(address)) * 2 for kind in (b'\1', b'\2')]
         for packet in packets:
-            for tags in range(3):
+            for tags in range(4):
                 link.send(b'\xff' * 6 + mac + b'\x81\0\0\0' * tags + packet)
         """;
 
