@@ -109,7 +109,7 @@ internal static partial class RequestHandler
             return;
         }
         await MarkReadAsync(context, route, services);
-        await route.Handle(call);
+        await (caller.Peer is { } asking ? PeerRequestScope.RunAsync(asking.Name, () => route.Handle(call)) : route.Handle(call));
     }
 
     private static bool IsOwn(Snapshot snapshot, string dc) =>

@@ -213,6 +213,8 @@ public sealed partial class ClusterRegistry : IAsyncDisposable
                 try
                 {
                     value = plan(draft);
+                    if (PeerRequestScope.Peer is { } peer)
+                        PeerProgramPolicy.Check(draft, peer);
                 }
                 catch (RegistryException e) when (perhaps is { } removed && e.Status == StatusCodes.Status404NotFound)
                 {

@@ -13,6 +13,7 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
 {
     private readonly Dictionary<string, Guard> _guards = new(StringComparer.Ordinal);
     private readonly Dictionary<string, Put> _puts = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, object> _objects = new(StringComparer.Ordinal);
     private readonly HashSet<string> _deletes = new(StringComparer.Ordinal);
     private readonly List<(AddressTable Table, IPAddress Address)> _pending = [];
 
@@ -23,6 +24,9 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
     public long NowUnixMs { get; } = nowUnixMs;
 
     public bool IsEmpty => _puts.Count == 0 && _deletes.Count == 0;
+
+    /// <summary>The nodes, peers, networks, services, endpoints and floating VIPs that it would store.</summary>
+    public IEnumerable<object> Objects => _objects.Values;
 
     public Transaction ToTransaction() => new()
     {
@@ -198,8 +202,9 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
         _deletes.Add(key);
     }
 
-    private void Put<T>(string key, T value, JsonTypeInfo<T> type)
+    private void Put<T>(string key, T value, JsonTypeInfo<T> type) where T : class
     {
+        _objects[key] = value;
         GuardUnchanged(key);
         if (State.Key(key).Mod == 0)
             GuardUnchanged(Keys.Gone(key));

@@ -76,6 +76,9 @@ public sealed class DataCentreTests
         Assert.Contains("--allow read", home.Manager.TryCli("network", "create", "--dc", "dc2", "db").Error, StringComparison.Ordinal);
         Assert.NotEqual(0, other.Nodes[1].TryCli("endpoint", "set-weight", "--dc", "dc1", home.Server.Name, "2").Code);
         Assert.NotEqual(0, other.Manager.TryCli("node", "promote", "--dc", "dc1", "node2").Code);
+        var program = other.Manager.TryCli("service", "update", "--dc", "dc1", "--health", "exec:true", "web");
+        Assert.Equal(2, program.Code);
+        Assert.Contains("may not make this cluster's nodes run programs", program.Error, StringComparison.Ordinal);
         Assert.Contains("does not export", home.Manager.TryCli("service", "import", "dc2:app/db").Error, StringComparison.Ordinal);
         Assert.Contains($"\"{home.Client.Exec("dig", "+short", "web-dc2").Text}\"", Commands.In(home.Manager.Netns, "curl", "-s",
             "http://127.0.0.1:8500/v1/health/service/web?dc=dc2&passing").Output, StringComparison.Ordinal);

@@ -107,6 +107,17 @@ public sealed class ApiFixture : IAsyncDisposable
             : (response.StatusCode, default, JsonSerializer.Deserialize(text, OverlayNetJson.Default.ErrorBody));
     }
 
+    /// <summary>Sends a request whose answer matters only if it is a refusal.</summary>
+    public static async Task<(HttpStatusCode Status, ErrorBody? Error)> TryAsync(HttpClient http, string method, string path, string? body)
+    {
+        using var request = new HttpRequestMessage(new HttpMethod(method), path);
+        request.Content = body is null ? null : new StringContent(body, Encoding.UTF8, "application/json");
+        using var response = await http.SendAsync(request);
+        return (response.StatusCode, response.IsSuccessStatusCode
+            ? null
+            : JsonSerializer.Deserialize(await response.Content.ReadAsByteArrayAsync(), OverlayNetJson.Default.ErrorBody));
+    }
+
     public async ValueTask DisposeAsync()
     {
         Local.Dispose();
