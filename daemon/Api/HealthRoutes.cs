@@ -29,10 +29,10 @@ internal static class HealthRoutes
         }, Default.HealthReports, Success: StatusCodes.Status204NoContent, Quiet: true),
         new(Get, "/v1/nodes/{id}/probes", Access.OwnNode, "Wait until something else is asked of a node", ProbesAsync, null,
             Default.ProbeTasks,
-            Query: [("after", "the version the node has")]),
+            Query: [new("after", "the version the node has")]),
         new(Get, "/v1/endpoints/{ref}/drain", Access.Read, "How far a drain has come", DrainAsync, null, Default.DrainReport,
-            Query: [("network", "name or id of the network, where a name is on several"),
-                ("wait", "answer when it is done, or after so many seconds (at most 30)")]),
+            Query: [new("network", "name or id of the network, where a name is on several"),
+                new("wait", "answer when it is done, or after so many seconds (at most 30)")]),
     ];
 
     public static IReadOnlyList<ApiRoute> Node(ILocalNode daemon) =>

@@ -11,7 +11,7 @@ internal static class ManagerRoutes
 {
     private const string Get = "GET", Post = "POST", Patch = "PATCH", Delete = "DELETE";
 
-    private static readonly (string, string) InNetwork = ("network", "name or id of the network, where a name is on several");
+    private static readonly QueryParameter InNetwork = new("network", "name or id of the network, where a name is on several");
 
     public static IReadOnlyList<ApiRoute> All { get; } =
     [
@@ -28,7 +28,7 @@ internal static class ManagerRoutes
         new(Delete, "/v1/networks/{ref}", Access.Manage, "Remove a network that nothing is on", RemoveNetworkAsync, null, Default.Network),
         new(Get, "/v1/networks/{ref}/propagation", Access.Read, "Wait up to 5 s until a network's nodes have applied a revision",
             PropagationAsync, null, Default.PropagationReport, Quiet: true,
-            Query: [("revision", "the revision to wait for; absent: the current one")]),
+            Query: [new("revision", "the revision to wait for; absent: the current one")]),
 
         new(Get, "/v1/services", Access.Read, "List services", ListServicesAsync, null, Default.ListService, Query: [InNetwork]),
         new(Post, "/v1/services", Access.Manage, "Create a service", CreateServiceAsync,
@@ -38,16 +38,16 @@ internal static class ManagerRoutes
         new(Patch, "/v1/services/{ref}", Access.Manage, "Change a service", UpdateServiceAsync,
             Default.ServiceUpdateRequest, Default.Service, Query: [InNetwork]),
         new(Delete, "/v1/services/{ref}", Access.Manage, "Remove a service", RemoveServiceAsync, null, Default.Service,
-            Query: [InNetwork, ("force", "true: also with endpoints, which stay attached without a service")]),
+            Query: [InNetwork, new("force", "true: also with endpoints, which stay attached without a service", IsFlag: true)]),
         new(Post, "/v1/services/gc", Access.Manage, "Remove endpoints of nodes that have been silent for long and that no other node " +
             "reaches; answers with them", CollectGarbageAsync,
-            null, Default.ListEndpoint, Query: [("after", "seconds that an endpoint has been unreachable; absent: 3600"),
-                ("dry-run", "true: say which, remove none"), ("service", "name or id; absent: all"), InNetwork]),
+            null, Default.ListEndpoint, Query: [new("after", "seconds that an endpoint has been unreachable; absent: 3600"),
+                new("dry-run", "true: say which, remove none", IsFlag: true), new("service", "name or id; absent: all"), InNetwork]),
         new(Get, "/v1/services/{ref}/backends", Access.Read, "Show a service's endpoints and the shares planned for them",
             HealthRoutes.BackendsAsync, null, Default.ListBackendReport, Query: [InNetwork]),
 
         new(Get, "/v1/endpoints", Access.Read, "List endpoints", ListEndpointsAsync, null, Default.ListEndpoint,
-            Query: [("network", "name or id"), ("service", "name or id"), ("node", "name or id")]),
+            Query: [new("network", "name or id"), new("service", "name or id"), new("node", "name or id")]),
         new(Post, "/v1/endpoints", Access.OwnNode, "Allocate addresses for an endpoint and record it", CreateEndpointAsync,
             Default.EndpointCreateRequest, Default.Endpoint, StatusCodes.Status201Created),
         new(Get, "/v1/endpoints/{ref}", Access.Read, "Show an endpoint",
@@ -63,7 +63,7 @@ internal static class ManagerRoutes
         new(Patch, "/v1/nodes/{ref}", Access.Manage, "Change a node's availability or labels", UpdateNodeAsync,
             Default.NodeUpdateRequest, Default.Node),
         new(Delete, "/v1/nodes/{ref}", Access.Manage, "Remove a node and the endpoints on it", RemoveNodeAsync, null, Default.Node,
-            Query: [("force", "true: also while its daemon runs or it has endpoints")]),
+            Query: [new("force", "true: also while its daemon runs or it has endpoints", IsFlag: true)]),
         new(Post, "/v1/nodes/{ref}/tunnel/rotate", Access.Manage, "Ask a node to replace its WireGuard key",
             async call =>
                 await call.AnswerAsync(await call.Registry.RetireKeyAsync(call.Route("ref"), call.By, call.Aborted), Default.Node),
@@ -81,12 +81,12 @@ internal static class ManagerRoutes
             call => call.AnswerAsync(call.Current.ToContract(), Default.RegistrySnapshot), null, Default.RegistrySnapshot),
         new(Get, "/v1/watch", Access.Read, "Follow the registry: one JSON object a line, see docs/api.md", WatchStream.AnswerAsync,
             null, Default.WatchMessage, ContentType: "application/x-ndjson",
-            Query: [("from", "the revision the caller has; absent or negative: begin with a snapshot"),
-                ("incarnation", "of that revision")]),
+            Query: [new("from", "the revision the caller has; absent or negative: begin with a snapshot"),
+                new("incarnation", "of that revision")]),
 
         new(Get, "/v1/tokens", Access.Manage, "Show the join tokens", ShowTokensAsync, null, Default.TokenBody),
         new(Post, "/v1/tokens/rotate", Access.Manage, "Make new join tokens; the old ones end", RotateTokensAsync, null, Default.TokenBody,
-            Query: [("role", "worker or manager; absent: both")]),
+            Query: [new("role", "worker or manager; absent: both")]),
         new(Post, "/v1/tokens", Access.Manage, "Make a further join token, which ends by itself", async call => await call.AnswerAsync(
             await call.Secrets.CreateTokenAsync(await call.BodyAsync(Default.TokenCreateRequest, strict: true),
                 call.Aborted) with { Host = Host(call) },

@@ -41,12 +41,12 @@ internal static class NodeRoutes
                 await ApiCall.WriteAsync(call.Context.Response, left, Default.ErrorBody, StatusCodes.Status200OK);
             else
                 call.Context.Response.StatusCode = StatusCodes.Status204NoContent;
-        }, Success: StatusCodes.Status204NoContent, Query: [("force", "true: also with containers, as the only manager, or when no " +
-            "manager answers; then 200 with what is left to do")]),
+        }, Success: StatusCodes.Status204NoContent, Query: [new("force", "true: also with containers, as the only manager, or when no " +
+            "manager answers; then 200 with what is left to do", IsFlag: true)]),
         new(Post, "/v1/backup", Access.Local, "Write a backup of the registry to a file of this machine, and try it out",
             async call => await call.AnswerAsync(await daemon.RequireManager().BackupAsync(call.Query("file"), call.Aborted),
                 ManagersJson.Default.StepsReport),
-            null, ManagersJson.Default.StepsReport, Query: [("file", "absolute path; absent: among the manager's own backups")]),
+            null, ManagersJson.Default.StepsReport, Query: [new("file", "absolute path; absent: among the manager's own backups")]),
         new(Post, "/v1/restore", Access.Local, "Put a backup in the place of the registry", async call =>
         {
             var request = await call.BodyAsync(ManagersJson.Default.RestoreRequest, strict: true);
@@ -96,7 +96,7 @@ internal static class NodeRoutes
                 var agent = daemon.RequireAgent();
                 return call.AnswerAsync(VipConnections.Of(agent.Follower.Current, agent.Membership.NodeId, call.Route("ref"),
                     call.Query("network")), Default.ListVipConnection);
-            }, null, Default.ListVipConnection, Query: [("network", "name or id of the network, where a name is on several")]),
+            }, null, Default.ListVipConnection, Query: [new("network", "name or id of the network, where a name is on several")]),
         new(Post, "/v1/compare", Access.Local, "Compare everything with the kernel now, and mend it", call =>
         {
             daemon.RequireAgent().Reconciler.Mend();
@@ -110,22 +110,22 @@ internal static class NodeRoutes
                 ? ClusterEvents.AnswerAsync(call, daemon)
                 : EventStream.AnswerAsync(call, daemon.RequireAgent().Events),
             null, Default.ClusterEvent, ContentType: "application/x-ndjson",
-            Query: [("since", "a sequence number, or a duration such as 10m"), ("follow", "true: also what is to come"),
-                ("cluster", "true: of all managers as well, by time; since is a duration then")]),
+            Query: [new("since", "a sequence number, or a duration such as 10m"), new("follow", "true: also what is to come", IsFlag: true),
+                new("cluster", "true: of all managers as well, by time; since is a duration then", IsFlag: true)]),
         new(Get, "/v1/vip-explain", Access.Local, "What this node has to do with its floating VIPs, and why",
             call => call.AnswerAsync(VipExplainer.Explain(daemon.RequireAgent(), call.Query("vip")), Default.ListVipExplanation), null,
             Default.ListVipExplanation,
-            Query: [("vip", "name or id; absent: all")]),
+            Query: [new("vip", "name or id; absent: all")]),
         new(Get, "/v1/dns/query", Access.Local, "What this node would answer, and why", async call => await call.AnswerAsync(
             await DnsReports.QueryAsync(daemon.RequireAgent(), call.Query("name") ?? "", call.Query("type") ?? "A",
                 call.Query("from") ?? ""),
             Default.DnsQueryReport), null, Default.DnsQueryReport,
-            Query: [("name", "the name asked for"), ("type", "record type; absent: A"),
-                ("from", "name, id or address of the endpoint that asks; absent: the node")]),
+            Query: [new("name", "the name asked for"), new("type", "record type; absent: A"),
+                new("from", "name, id or address of the endpoint that asks; absent: the node")]),
         new(Get, "/v1/dns/table", Access.Local, "Every record this node owns",
             call => call.AnswerAsync(DnsReports.Table(daemon.RequireAgent(), call.Query("network") ?? ""), Default.ListDnsTableEntry), null,
             Default.ListDnsTableEntry,
-            Query: [("network", "name or id; absent: all")]),
+            Query: [new("network", "name or id; absent: all")]),
         new(Get, "/v1/dns/cache", Access.Local, "Answers of upstreams that are kept",
             call => call.AnswerAsync(DnsReports.Cache(daemon.RequireAgent()), Default.ListDnsCacheEntry), null, Default.ListDnsCacheEntry),
         new(Post, "/v1/dns/flush", Access.Local, "Forget answers of upstreams", call =>
@@ -133,6 +133,6 @@ internal static class NodeRoutes
             daemon.RequireAgent().Dns.FlushCache(call.Query("domain"));
             call.Context.Response.StatusCode = StatusCodes.Status204NoContent;
             return Task.CompletedTask;
-        }, Success: StatusCodes.Status204NoContent, Query: [("domain", "only at and below this domain")]),
+        }, Success: StatusCodes.Status204NoContent, Query: [new("domain", "only at and below this domain")]),
     ];
 }

@@ -56,7 +56,7 @@ internal static partial class OpenApiDocument
         var parameters = new JsonArray();
         foreach (Match match in PathParameter().Matches(route.Path))
             parameters.Add((JsonNode)Parameter(match.Groups[1].Value, "path", match.Groups[1].Value == "ref" ? "name or id" : "id"));
-        foreach (var (name, meaning) in route.Query)
+        foreach (var (name, meaning, _) in route.Query)
             parameters.Add((JsonNode)Parameter(name, "query", meaning));
         var operation = new JsonObject
         {

@@ -15,15 +15,16 @@ internal static class ReadableRoutes
             ContentType: Exposition.ContentType),
         new(Get, "/v1/sd/prometheus", Access.Local, "Endpoints as targets for Prometheus' http_sd",
             call => TargetsAsync(call.Context, daemon),
-            Query: [("service", "only this service, by name"), ("network", "only on this network, by name"),
-                ("port", "the port's name or number; absent: a service's first")]),
+            Query: [new("service", "only this service, by name"), new("network", "only on this network, by name"),
+                new("port", "the port's name or number; absent: a service's first")]),
     ];
 
     /// <summary>The same without a caller's identity: whoever reaches the listener may read.</summary>
-    public static void Map(IEndpointRouteBuilder app, INodeControl daemon)
+    public static void Map(IEndpointRouteBuilder app, INodeControl daemon, ILogger logger)
     {
-        app.MapGet("/metrics", context => MetricsAsync(context, daemon));
-        app.MapGet("/v1/sd/prometheus", context => TargetsAsync(context, daemon));
+        var services = new ApiServices(null) { Logger = logger };
+        foreach (var route in For(daemon).Select(route => route with { Access = Access.Anyone }))
+            app.MapMethods(route.Path, [route.Method], context => RequestHandler.HandleAsync(context, route, services));
     }
 
     private static Task MetricsAsync(HttpContext context, INodeControl daemon)

@@ -11,8 +11,8 @@ namespace OverlayNet.Daemon.Api;
 /// </summary>
 internal static class RemovalRoutes
 {
-    private static readonly (string, string) Network = ("network", "name or id of the network, where a name is on several"),
-        Force = ("force", "as in the removal");
+    private static readonly QueryParameter Network = new("network", "name or id of the network, where a name is on several"),
+        Force = new("force", "as in the removal", IsFlag: true);
 
     public static IReadOnlyList<ApiRoute> All { get; } =
     [

@@ -32,7 +32,7 @@ internal static class VipRoutes
         new("GET", "/v1/vip-leases", Access.OwnNode, "Follow the leases and bids of a node's floating VIPs: one JSON object a line",
             WatchAsync,
             null, Default.VipLeaseEvent, ContentType: "application/x-ndjson",
-            Query: [("node", "id of the node"), ("after", "the newest revision the caller has; absent: none")]),
+            Query: [new("node", "id of the node"), new("after", "the newest revision the caller has; absent: none")]),
         new("GET", "/v1/vip-leases/{set}", Access.Read, "Read a lease with quorum", async call => await call.AnswerAsync(
             await call.Registry.ReadLeaseAsync(call.Route("set"), call.Aborted), Default.VipLeaseReading), null, Default.VipLeaseReading),
         new("PUT", "/v1/vip-leases/{set}", Access.OwnNode, "Write a lease, guarded on the revision the caller saw", CommitAsync,

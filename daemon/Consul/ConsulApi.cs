@@ -77,6 +77,7 @@ internal sealed partial class ConsulApi(ILocalNode daemon, bool scripts, TimePro
     private void Write(IEndpointRouteBuilder app, string path, Func<ConsulAgent, HttpContext, Task> act) =>
         app.MapPut(path, context => GuardAsync(context, async () =>
         {
+            ConsulWriteQuery.Check(context.Request.Query);
             // Words about checks come all the time, and change nothing by themselves.
             using var span = path.Contains("/check/", StringComparison.Ordinal) ? null : Traces.Request(context, "PUT", path);
             await act(new ConsulAgent(Agent(), scripts), context);

@@ -81,7 +81,8 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         LocalApi.Map(_local, this, () => _member, _logger);
         await ServeDockerAsync(_local.Lifetime);
         await _local.StartAsync();
-        _readable = await ServeAsync(options.MetricsListen, "metrics.listen", app => ReadableRoutes.Map(app, this));
+        _readable = await ServeAsync(options.MetricsListen, "metrics.listen",
+            app => ReadableRoutes.Map(app, this, loggers.CreateLogger<NodeDaemon>()));
         _consul = await ServeAsync(options.ConsulListen, "consul.listen",
             new ConsulApi(this, options.ConsulScriptChecks, time, loggers.CreateLogger<ConsulApi>()).Map);
         Log.Ready(_logger, options.Socket, Summary);

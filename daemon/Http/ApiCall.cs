@@ -32,12 +32,8 @@ internal sealed class ApiCall(HttpContext context, ApiServices services, CallerI
     /// <returns>Null: absent or empty.</returns>
     public string? Query(string name) => Context.Request.Query[name] is [{ Length: > 0 } value, ..] ? value : null;
 
-    public bool Flag(string name) => Query(name) switch
-    {
-        null or "false" => false,
-        "true" => true,
-        var other => throw Refuse.Invalid("invalid-query", name, other, "it is neither true nor false", $"write ?{name}=true"),
-    };
+    /// <summary>The value of a parameter that its route declares with <see cref="QueryParameter.IsFlag"/>.</summary>
+    public bool Flag(string name) => Query(name) == "true";
 
     public long? Number(string name)
     {
@@ -53,7 +49,8 @@ internal sealed class ApiCall(HttpContext context, ApiServices services, CallerI
     public Task<T> BodyAsync<T>(JsonTypeInfo<T> type, bool strict, int most = RequestBody.MaxBytes) =>
         RequestBody.ReadAsync(Context.Request, type, strict && !IsOfNewerNode, Aborted, most);
 
-    private bool IsOfNewerNode =>
+    /// <summary>The caller is a node of a newer release that asks on its own behalf.</summary>
+    public bool IsOfNewerNode =>
         Caller.Kind is CallerKind.Worker or CallerKind.Manager
         && !Context.Request.Headers.ContainsKey(Protocol.ForwardedHeader)
         && Context.Request.Headers[Protocol.Header] is [{ } text, ..]

@@ -26,7 +26,7 @@ internal enum Access
 
 /// <param name="Path">In ASP.NET Core's and OpenAPI's common form: <c>/v1/networks/{ref}</c>.</param>
 /// <param name="Quiet">Too frequent for the audit log, and no news: signs of life.</param>
-/// <param name="Query">Names of query parameters with what they mean.</param>
+/// <param name="Query">The query parameters that it accepts; any other is refused.</param>
 /// <param name="Request">Null: no body.</param>
 /// <param name="Response">Null: not JSON of one type.</param>
 internal sealed record ApiRoute(
@@ -40,7 +40,7 @@ internal sealed record ApiRoute(
     int Success = StatusCodes.Status200OK,
     string ContentType = "application/json",
     bool Quiet = false,
-    params (string Name, string Meaning)[] Query)
+    params QueryParameter[] Query)
 {
     /// <summary>
     /// A change that somebody may want to follow. What nodes say all the time is none, nor is what begins or ends a membership: the work

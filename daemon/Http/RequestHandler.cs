@@ -98,6 +98,7 @@ internal static partial class RequestHandler
             caller = new CallerIdentity(CallerKind.Peer, null) { Peer = peer };
         var call = new ApiCall(context, services, caller);
         Authorize(route, call);
+        QueryValidation.Check(route, call);
         if (context.Request.Headers[Protocol.DcHeader] is [{ } dc, ..] && !IsOwn(services.Current, dc))
         {
             if (!route.CrossesDataCentres || caller.Kind == CallerKind.Peer)

@@ -26,6 +26,15 @@ internal sealed class CaptureStream(string socket, string state)
     private static readonly string[] Objects = ["service", "endpoint", "network", "node", "vip"];
     private readonly SemaphoreSlim _places = new(Most, Most);
 
+    /// <summary>The query of a capture, both on the node that is asked and on the one that captures.</summary>
+    public static QueryParameter[] Parameters { get; } =
+    [
+        .. Objects.Select(name =>
+            new QueryParameter(name, $"what to capture, one of {string.Join(", ", Objects)}; absent: VXLAN and VRRP")),
+        new("filter", "in pcap-filter's words"), new("seconds", "the most; absent: an hour"), new("megabytes", "the most; absent: 256"),
+        new("snap", "octets kept of a packet"),
+    ];
+
     /// <exception cref="RegistryException">400: a value that is none; 409: too many captures, or the program refused.</exception>
     public async Task AnswerAsync(ApiCall call, NodeAgent agent)
     {

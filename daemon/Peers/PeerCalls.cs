@@ -31,6 +31,8 @@ internal static class PeerCalls
             {
                 var node = Other(daemon, call);
                 var family = call.Number("family") ?? 4;
+                if (family is not (4 or 6))
+                    throw Refuse.Invalid("invalid-query", "family", Names.Text(family), "it is not an IP version", "give 4 or 6");
                 var agent = daemon.RequireAgent();
                 var network = Resolve.Network(agent.Follower.Current,
                     call.Query("network") ?? throw Refuse.Invalid("invalid-query", "network", null, "it is missing",
@@ -38,7 +40,7 @@ internal static class PeerCalls
                 using var limit = Limit(call);
                 var report = await AskAsync(node, () => ProbeAsync(daemon, node, network, (int)family, limit.Token), call.Aborted);
                 await call.AnswerAsync(report, Default.PathReport);
-            }, null, Default.PathReport, Query: [("network", "name or id"), ("family", "4 or 6; absent: 4")]),
+            }, null, Default.PathReport, Query: [new("network", "name or id"), new("family", "4 or 6; absent: 4")]),
         new("GET", "/v1/nodes/{ref}/doctor", Access.Local,
             "What another node finds wrong with its own host: settings, links, packet filter", async call =>
             {
@@ -52,10 +54,7 @@ internal static class PeerCalls
                 await call.AnswerAsync(report, Default.DoctorReport);
             }, null, Default.DoctorReport),
         new("GET", "/v1/nodes/{ref}/capture", Access.Local, "Packets of another node as pcapng, on a manager",
-            call => CaptureAsync(daemon, call), ContentType: CaptureStream.ContentType,
-            Query: [("service, endpoint, network, node, vip", "one of them: what to capture; absent: VXLAN and VRRP"),
-                ("filter", "in pcap-filter's words"), ("seconds", "the most; absent: an hour"), ("megabytes", "the most; absent: 256"),
-                ("snap", "octets kept of a packet")]),
+            call => CaptureAsync(daemon, call), ContentType: CaptureStream.ContentType, Query: CaptureStream.Parameters),
     ];
 
     private static async Task<PathReport> ProbeAsync(ILocalNode daemon, Node node, Network network, int family, CancellationToken cancel)

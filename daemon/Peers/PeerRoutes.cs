@@ -21,7 +21,7 @@ internal static class PeerRoutes
             new("GET", Clock, Access.Read, "What this node's clock says",
                 call => call.AnswerAsync(new PeerClock { UnixNs = WallClock.Nanoseconds }, Default.PeerClock), null, Default.PeerClock),
             new("GET", Capture, Access.Manage, "Packets of this node as pcapng", call => captures.AnswerAsync(call, agent),
-                ContentType: CaptureStream.ContentType),
+                ContentType: CaptureStream.ContentType, Query: CaptureStream.Parameters),
             new("POST", Path, Access.Read, "Listen for a probe of the way, and send one", async call =>
             {
                 var request = await call.BodyAsync(Default.PathProbeRequest, strict: false);

@@ -44,8 +44,8 @@ internal static partial class UiServer
         app.MapGet(gate.Root + "{file=index.html}", SendFileAsync);
         app.MapGet(gate.Root + "allow-changes", context => context.Response.WriteAsync(options.AllowChanges ? "true" : "false"));
         app.MapGet(gate.Root + "v1/{**path}", context => ReadAsync(context, daemon));
-        app.MapPost(gate.Root + "run", commands.RunAsync);
-        app.MapPost(gate.Root + "capture", commands.CaptureAsync);
+        app.MapPost(gate.Root + "run", WithoutQuery(commands.RunAsync));
+        app.MapPost(gate.Root + "capture", WithoutQuery(commands.CaptureAsync));
         app.MapGet(gate.Root + "capture.pcapng", commands.SendCaptureAsync);
         try
         {
@@ -64,6 +64,11 @@ internal static partial class UiServer
         await app.StopAsync(new CancellationToken(canceled: true));
         return 0;
     }
+
+    /// <summary>A command is its body alone: it must not run while a parameter such as <c>?dry-run</c> is ignored.</summary>
+    private static RequestDelegate WithoutQuery(RequestDelegate run) => context => context.Request.Query.Count == 0
+        ? run(context)
+        : UiGate.RefuseAsync(context.Response, "a command takes no query parameters; leave them out", StatusCodes.Status400BadRequest);
 
     private static async Task SendFileAsync(HttpContext context)
     {

@@ -116,6 +116,7 @@ public sealed class PageTests
                 ["-H", cookie, "-H", origin, "-d", """["node", "drain", "--help"]""", root + "run"],
             ];
             Assert.All(refused, request => Assert.Equal("403", Status(request)));
+            Assert.Equal("400", Status("-H", cookie, "-H", origin, "-d", drain, root + "run?dry-run=true"));
             Assert.Equal("active", (string?)node.CliJson("node", "ls")[0]!["availability"]);
             Assert.Equal(mayChange ? "200" : "403", Status("-H", cookie, "-H", origin, "-d", drain, root + "run"));
             Assert.Equal(mayChange ? "drain" : "active", (string?)node.CliJson("node", "ls")[0]!["availability"]);

@@ -53,6 +53,12 @@ internal sealed class RefusedRequests : IDisposable
             ["network", "create", .. Enumerable.Range(0, 1025).SelectMany(number => new[] { "--label", $"key{number}=x" }), "labelled"]));
         yield return ("it is given twice", Curl(
             "--unix-socket", Manager.Socket, "-d", """{"name":"one","name":"two"}""", "http://localhost/v1/networks"));
+
+        CommandResult Collect(string query) =>
+            Curl("--unix-socket", Manager.Socket, "-X", "POST", $"http://localhost/v1/services/gc?{query}");
+        yield return ("has no such query parameter", Collect("dry_run=true"));
+        yield return ("the query parameter is repeated", Collect("after=60&after=600"));
+        yield return ("it is neither true nor false", Collect("dry-run"));
     }
 
     private IEnumerable<(string, CommandResult)> Consul(string address)
@@ -69,6 +75,7 @@ internal sealed class RefusedRequests : IDisposable
         yield return (Unsupported, With($$""" "Check":{"HTTP":"http://{{address}}/","Interval":"5s","Body":"ping"} """));
         yield return ("is no key", With(""" "Meta":{"app.version":"1"} """));
         yield return ("is not a text", With(""" "Tags":[1] """));
+        yield return ("it is not a query parameter of Consul's API", Put("service/deregister/api?dry-run=true", ""));
     }
 
     private IEnumerable<(string, CommandResult)> Settings()

@@ -28,8 +28,7 @@ internal static class RoutePromises
                 .. route.Response is { } response
                     ? [$"answers={MessagePromises.Name(response.Type, response.Options)}"]
                     : Array.Empty<string>(),
-                // One line of the table may explain several.
-                .. route.Query.SelectMany(parameter => parameter.Name.Split(", ")).Select(name => $"?{name}"),
+                .. route.Query.Select(parameter => $"?{parameter.Name}"),
             ]);
         }
         foreach (var route in await Mapped(app => PeerRoutes.Map(app, null!, null!, null!, null!, null!)))

@@ -1,0 +1,94 @@
+using System.Globalization;
+using System.Net;
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Api;
+using OverlayNet.Daemon.Http;
+
+namespace OverlayNet.UnitTests.Daemon.Api;
+
+/// <summary>A query parameter is honoured or refused, never ignored.</summary>
+public sealed class QueryValidationTests
+{
+    [Fact]
+    public async Task Every_route_refuses_a_parameter_that_it_does_not_declare()
+    {
+        await using var api = await StartAsync();
+        var revision = api.Registry.Current.Revision;
+
+        // The route between clusters refuses a local caller before it looks at the query.
+        foreach (var route in ManagerRoutes.All.Where(route => route.Access != Access.Peer))
+        {
+            var path = route.Path.Replace("{ref}", "web", StringComparison.Ordinal);
+            var (status, error) = await ApiFixture.TryAsync(api.Local, route.Method, $"{path}?dry_run=true", null);
+            Assert.Equal((path, HttpStatusCode.BadRequest, "unknown-parameter", "dry_run"), (path, status, error?.Code, error?.Value));
+        }
+
+        Assert.Equal(revision, api.Registry.Current.Revision);
+    }
+
+    [Theory]
+    [InlineData("DELETE", "/v1/services/web?dry-run=true", "unknown-parameter", "/removal")]
+    [InlineData("DELETE", "/v1/services/web?force=true&dryRun", "unknown-parameter", "/removal")]
+    [InlineData("DELETE", "/v1/services/web?colour=red", "unknown-parameter", "takes network, force")]
+    [InlineData("DELETE", "/v1/services/web?force=1", "invalid-query", "?force=true")]
+    [InlineData("DELETE", "/v1/services/web?network=net&network=spare", "invalid-query", "once")]
+    [InlineData("POST", "/v1/networks/prune?dry-run=true", "unknown-parameter", "nothing was changed")]
+    [InlineData("POST", "/v1/services/gc?dryRun=true", "unknown-parameter", "did you mean ?dry-run=")]
+    [InlineData("POST", "/v1/services/gc?dry-run=yes", "invalid-query", "?dry-run=true")]
+    [InlineData("POST", "/v1/services/gc?dry-run", "invalid-query", "?dry-run=true")]
+    [InlineData("POST", "/v1/services/gc?dry-run=false&Dry-Run=true", "invalid-query", "once")]
+    [InlineData("GET", "/v1/managers/events?follow=yes", "invalid-query", "?follow=true")]
+    public async Task A_query_that_would_not_be_honoured_is_refused_with_a_remedy(string method, string path, string code, string remedy)
+    {
+        await using var api = await StartAsync();
+        var revision = api.Registry.Current.Revision;
+
+        var (status, error) = await ApiFixture.TryAsync(api.Local, method, path, null);
+
+        Assert.Equal((HttpStatusCode.BadRequest, code), (status, error?.Code));
+        Assert.Contains(remedy, error!.Remedy, StringComparison.Ordinal);
+        Assert.Equal(revision, api.Registry.Current.Revision);
+    }
+
+    [Theory]
+    [InlineData("POST", "/v1/services/gc?dry-run=true&after=0")]
+    [InlineData("DELETE", "/v1/services/web?Force=false&network=")]
+    [InlineData("GET", "/v1/services?")]
+    public async Task Declared_parameters_are_accepted(string method, string path)
+    {
+        await using var api = await StartAsync();
+
+        Assert.Null((await ApiFixture.TryAsync(api.Local, method, path, null)).Error);
+    }
+
+    [Fact]
+    public async Task A_request_for_another_data_centre_is_checked_before_it_is_forwarded()
+    {
+        await using var api = await StartAsync();
+        api.Local.DefaultRequestHeaders.Add(Protocol.DcHeader, "dc2");
+
+        var (_, error) = await ApiFixture.TryAsync(api.Local, "DELETE", "/v1/services/web?dry-run=true", null);
+
+        Assert.Equal("unknown-parameter", error?.Code);
+    }
+
+    [Fact]
+    public async Task A_newer_node_may_read_with_unknown_parameters_but_not_write()
+    {
+        await using var api = await StartAsync();
+        using var newer = api.Node(api.Identity);
+        newer.DefaultRequestHeaders.Add(Protocol.Header, (Protocol.Version + 1).ToString(CultureInfo.InvariantCulture));
+
+        Assert.Null((await ApiFixture.TryAsync(newer, "GET", "/v1/services?future=1", null)).Error);
+        Assert.Equal("unknown-parameter", (await ApiFixture.TryAsync(newer, "DELETE", "/v1/services/web?future=1", null)).Error?.Code);
+    }
+
+    private static async Task<ApiFixture> StartAsync()
+    {
+        var api = await ApiFixture.StartAsync();
+        await api.Registry.CreateNetworkAsync(new NetworkCreateRequest { Name = "net" });
+        await api.Registry.CreateNetworkAsync(new NetworkCreateRequest { Name = "spare" });
+        await api.Registry.CreateServiceAsync(new ServiceCreateRequest { Name = "web", Network = "net" });
+        return api;
+    }
+}
