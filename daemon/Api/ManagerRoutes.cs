@@ -42,7 +42,8 @@ internal static class ManagerRoutes
         new(Post, "/v1/services/gc", Access.Manage, "Remove endpoints of nodes that have been silent for long and that no other node " +
             "reaches; answers with them", CollectGarbageAsync,
             null, Default.ListEndpoint, Query: [new("after", "seconds that an endpoint has been unreachable; absent: 3600"),
-                new("dry-run", "true: say which, remove none", IsFlag: true), new("service", "name or id; absent: all"), InNetwork]),
+                new("dry-run", "true: say which, remove none", IsFlag: true), new("service", "name or id; absent: all"),
+                new("network", "name or id; absent: all")]),
         new(Get, "/v1/services/{ref}/backends", Access.Read, "Show a service's endpoints and the shares planned for them",
             HealthRoutes.BackendsAsync, null, Default.ListBackendReport, Query: [InNetwork]),
 
@@ -187,8 +188,9 @@ internal static class ManagerRoutes
         var after = call.Number("after") ?? 3600;
         if (after < 0)
             throw Refuse.Invalid("invalid-query", "after", Names.Text(after), "it is negative", "give seconds, such as 3600");
-        var service = call.Query("service") is { } name ? Resolve.Service(call.Current, name, call.Query("network")) : null;
-        var residual = ResidualEndpoints.Of(call.Current, service, TimeSpan.FromSeconds(after), call.Services.Time.GetUtcNow());
+        var network = call.Query("network") is { } inNetwork ? Resolve.Network(call.Current, inNetwork) : null;
+        var service = call.Query("service") is { } name ? Resolve.Service(call.Current, name, network?.Id) : null;
+        var residual = ResidualEndpoints.Of(call.Current, network, service, TimeSpan.FromSeconds(after), call.Services.Time.GetUtcNow());
         foreach (var endpoint in call.Flag("dry-run") ? [] : residual)
             await call.Registry.RemoveEndpointAsync(endpoint.Id, null, call.By, call.Aborted);
         await call.AnswerAsync([.. residual], Default.ListEndpoint);

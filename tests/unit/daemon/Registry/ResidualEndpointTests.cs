@@ -15,8 +15,10 @@ public sealed class ResidualEndpointTests
             At("gone", "silent", 10, EndpointState.Unreachable, 4000), At("recent", "silent", 11, EndpointState.Unreachable, 60),
             At("reached", "silent", 12, EndpointState.Healthy, 4000), At("elsewhere", TestRegistry.NodeA, 13, EndpointState.Unreachable,
                 4000)]);
-        Assert.Equal(["gone"], ResidualEndpoints.Of(snapshot, null, TimeSpan.FromHours(1), now).Select(e => e.Id));
+        Assert.Equal(["gone"], ResidualEndpoints.Of(snapshot, null, null, TimeSpan.FromHours(1), now).Select(e => e.Id));
         Assert.Equal(["gone", "recent"],
-            ResidualEndpoints.Of(snapshot, snapshot.Services.Values.First(), TimeSpan.Zero, now).Select(e => e.Id));
+            ResidualEndpoints.Of(snapshot, null, snapshot.Services.Values.First(), TimeSpan.Zero, now).Select(e => e.Id));
+        Assert.Equal(2, ResidualEndpoints.Of(snapshot, TestRegistry.Network(), null, TimeSpan.Zero, now).Count);
+        Assert.Empty(ResidualEndpoints.Of(snapshot, TestRegistry.Network("otherotherot", "other"), null, TimeSpan.Zero, now));
     }
 }
