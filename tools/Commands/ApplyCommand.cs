@@ -11,12 +11,13 @@ namespace OverlayNet.Tools.Commands;
 internal static class ApplyCommand
 {
     private const string Path = "/v1/apply";
+    private static readonly string[] Endings = [".yaml", ".yml", ".json"];
 
     public static Command Create(Shell shell)
     {
         var files = new Option<string[]>("--file", "-f")
         {
-            Description = "File, folder of .yaml, .yml and .json files, or - for standard " +
+            Description = "File, folder of .yaml, .yml and .json files (without its subfolders), or - for standard " +
             "input; any number",
             HelpName = "FILE",
             Required = true
@@ -43,19 +44,26 @@ internal static class ApplyCommand
         };
         command.SetAction(async (parsed, cancellation) =>
         {
-            var described = new ClusterFile(FileSection.All(parsed.RootCommandResult.Command));
-            foreach (var (file, text) in InputFiles.Read(parsed.GetValue(files)!, ".yaml", ".yml", ".json"))
+            var sections = FileSection.All(parsed.RootCommandResult.Command);
+            var described = new ClusterFile(sections);
+            foreach (var (file, text) in InputFiles.Read(parsed.GetValue(files)!, Endings))
                 described.Read(file, text);
             Refuse(parsed, described.Problems);
+            var skipped = new SkippedClusterFiles(parsed.GetValue(files)!, Endings, sections);
+            foreach (var folder in skipped.Folders(described.Set))
+                parsed.InvocationConfiguration.Error.WriteLine($"warning: subfolder {folder} is not read; to apply it, add -f {folder}");
             using var api = shell.Connect(parsed);
-            var body = await SendAsync(api, new ApplyRequest
+            var request = new ApplyRequest
             {
                 Set = described.Set,
                 Objects = [.. described.Objects.Select(item => item.Wanted)],
                 Prune = parsed.GetValue(prune),
                 DryRun = parsed.GetValue(dry),
                 Revision = parsed.GetValue(revision),
-            }, cancellation);
+            };
+            if (request.Prune && !skipped.IsEmpty)
+                request = await CheckRemovalsAsync(parsed, api, request, skipped, cancellation);
+            var body = await SendAsync(api, request, cancellation);
             var report = ApiClient.Parse(body, OverlayNetJson.Default.ApplyReport);
             var problems = report.Problems.Select(problem => problem.Object is { } place
                 ? new Problem(ClusterFile.PlaceOf(described.Objects[place], problem.Error), problem.Error.Message,
@@ -67,6 +75,16 @@ internal static class ApplyCommand
             return shell.WantsJson(parsed) ? ExitCode(report, parsed.GetValue(dry)) : Write(parsed, report, parsed.GetValue(dry));
         });
         return command;
+    }
+
+    /// <summary>Asks for a dry run, and refuses if it removes what a file in a subfolder describes.</summary>
+    /// <returns>The request, bound to the revision that was checked.</returns>
+    private static async Task<ApplyRequest> CheckRemovalsAsync(ParseResult parsed, ApiClient api, ApplyRequest request,
+        SkippedClusterFiles skipped, CancellationToken cancellation)
+    {
+        var plan = ApiClient.Parse(await SendAsync(api, request with { DryRun = true }, cancellation), OverlayNetJson.Default.ApplyReport);
+        Refuse(parsed, [.. skipped.Conflicts(request.Set, plan.Changes)]);
+        return request with { Revision = request.Revision ?? plan.Revision };
     }
 
     private static async Task<byte[]> SendAsync(ApiClient api, ApplyRequest request, CancellationToken cancellation)

@@ -7,7 +7,7 @@ namespace OverlayNet.Tools.Files;
 internal static class InputFiles
 {
     public const string StandardInput = "-";
-    private const int Most = 64 << 20;
+    public const int MaxBytes = 64 << 20;
 
     /// <param name="endings">Of files in a folder that count, such as <c>.yaml</c>.</param>
     /// <exception cref="CommandFailure">One is not there, or a folder has none.</exception>
@@ -24,11 +24,16 @@ internal static class InputFiles
         while ((read = stream.Read(buffer)) > 0)
         {
             text.Write(buffer, 0, read);
-            if (text.Length > Most)
-                throw new CommandFailure(ExitCodes.BadInput, $"{file} has more than {Most >> 20} MB", "name a text file");
+            if (text.Length > MaxBytes)
+                throw new CommandFailure(ExitCodes.BadInput, $"{file} has more than {MaxBytes >> 20} MB", "name a text file");
         }
         return SavedText.Read(text.ToArray());
     }
+
+    public static bool IsHidden(string path) => Path.GetFileName(path)[0] == '.';
+
+    public static bool HasEnding(string file, string[] endings) =>
+        endings.Contains(Path.GetExtension(file), StringComparer.OrdinalIgnoreCase);
 
     private static FileStream Open(string file)
     {
@@ -47,9 +52,9 @@ internal static class InputFiles
         if (!Directory.Exists(name))
             return [name];
         var files = Directory.EnumerateFiles(name)
-            .Where(file => Path.GetFileName(file)[0] != '.' && endings.Contains(Path.GetExtension(file), StringComparer.OrdinalIgnoreCase))
+            .Where(file => !IsHidden(file) && HasEnding(file, endings))
             .Order(StringComparer.Ordinal).ToList();
         return files.Count > 0 ? files : throw new CommandFailure(ExitCodes.BadInput, $"the folder {name} has no file that ends " +
-            $"in {string.Join(", ", endings)}", "name the file itself");
+            $"in {string.Join(", ", endings)}", "name the file itself, or the subfolder that has it");
     }
 }
