@@ -39,6 +39,19 @@ public sealed class IpvsConformanceTests() : BalancerConformance(new IpvsBalance
 
         TestConnection Connect() => Own(VipTraffic.Connect(client.Namespace, Vip(v6), 80));
     }
+
+    /// <summary>The kernel adds the local route of an IPv6 address asynchronously; one round seldom shows the race.</summary>
+    [Fact]
+    public void The_routes_of_new_IPv6_addresses_are_final_after_one_apply()
+    {
+        var (_, servers) = Start(1, v6: true);
+        for (var round = 0; round < 50; round++)
+        {
+            var service = Net.Service(servers, TcpPort()) with { Addresses = [Net.V6(1000 + round), Net.V6(2000 + round)] };
+            Apply(service);
+            Assert.Empty(Apply(service).Changes);
+        }
+    }
 }
 
 /// <inheritdoc cref="IpvsConformanceTests"/>

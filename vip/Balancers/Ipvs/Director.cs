@@ -52,6 +52,8 @@ internal sealed class Director
         foreach (var address in addresses.Missing)
             Change(findings, network, $"virtual address {address} added", () => addresses.Add(address),
                 _applied?.Addresses.Contains(address) == true);
+        foreach (var address in findings.Write ? addresses.WaitForKernelRoutes() : [])
+            findings.Failed(network, null, network.Netns, $"the kernel has not added the local route to virtual address {address} yet");
         Routes(network, addresses, findings);
     }
 

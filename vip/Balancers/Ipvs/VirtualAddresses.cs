@@ -15,6 +15,9 @@ internal sealed class VirtualAddresses
     private const byte Maker = 0x56;
     private const byte ScopeHost = 254;
     private const uint LocalTable = 255;
+
+    /// <summary>Pauses double from 1 ms up to this, about 2 s in all.</summary>
+    private const int MaxPauseMs = 1024;
     private readonly RouteAddresses _addresses;
     private readonly RouteRoutes _routes;
     private readonly VipNetwork _network;
@@ -60,6 +63,25 @@ internal sealed class VirtualAddresses
         }
         : new LinkAddress { Interface = _bridge, Address = address, PrefixLength = 32, Scope = ScopeHost, Protocol = Maker });
 
+    /// <summary>
+    /// Waits for the kernel's local routes to the IPv6 addresses of <see cref="Missing"/>, once all are added. The kernel inserts them from
+    /// a work queue (addrconf_dad_work), even without duplicate detection. Until then an address receives nothing, and
+    /// <see cref="RouteDifference"/> would miss the route that it has to remove.
+    /// </summary>
+    /// <returns>The addresses whose route did not appear in time.</returns>
+    internal IReadOnlyCollection<IPAddress> WaitForKernelRoutes()
+    {
+        var pending = Missing.Where(address => address.AddressFamily == AddressFamily.InterNetworkV6).ToHashSet();
+        for (var pauseMs = 1; pending.Count > 0; pauseMs *= 2)
+        {
+            pending.ExceptWith(LocalRoutes().Where(route => route.Protocol != Maker).Select(route => route.Destination.BaseAddress));
+            if (pending.Count == 0 || pauseMs > MaxPauseMs)
+                break;
+            Thread.Sleep(pauseMs);
+        }
+        return pending;
+    }
+
     internal void Remove(LinkAddress address) => _addresses.Delete(address);
 
     /// <summary>
@@ -70,8 +92,7 @@ internal sealed class VirtualAddresses
     internal List<(string What, Action Deed)> RouteDifference()
     {
         var changes = new List<(string, Action)>();
-        var local = _routes.Dump().Where(
-            route => route is { Table: LocalTable, Type: RouteType.Local } && route.Interface == _bridge && _bridge != 0).ToList();
+        var local = LocalRoutes();
         foreach (var address in Wanted)
         {
             var source = address.AddressFamily == AddressFamily.InterNetworkV6 ? _network.NodeAddress6 : _network.NodeAddress4;
@@ -102,6 +123,10 @@ internal sealed class VirtualAddresses
             .Select(stale => ($"local route to {stale.Destination.BaseAddress} removed", (Action)(() => _routes.Delete(stale)))));
         return changes;
     }
+
+    private List<Route> LocalRoutes() =>
+        [.. _routes.Dump().Where(
+            route => route is { Table: LocalTable, Type: RouteType.Local } && route.Interface == _bridge && _bridge != 0)];
 
     /// <summary>Kernels before 5.18 do not keep who made an address: there its shape tells.</summary>
     private static bool IsVirtual(LinkAddress address) => address.Protocol switch
