@@ -45,6 +45,16 @@ public static class RequestBody
             Error("body-too-large", "body", $"it has more than {most} bytes", "send a smaller request"));
     }
 
+    /// <summary>For a change that takes no body: options sent in one, as by <c>curl -d dry-run=true</c>, must not be ignored.</summary>
+    /// <exception cref="RegistryException">400: there is a body other than the empty ones that HTTP libraries send.</exception>
+    public static async Task RequireNoneAsync(HttpRequest request, CancellationToken cancel)
+    {
+        var text = Encoding.UTF8.GetString(await BytesAsync(request, cancel));
+        if (string.Concat(text.Where(character => !char.IsWhiteSpace(character))) is not ("" or "{}" or "null"))
+            throw Refuse.Invalid("unexpected-body", "body", null, "this route takes no body",
+                "leave it out; GET /v1/openapi.json lists the query parameters of each route");
+    }
+
     /// <exception cref="RegistryException">400: malformed, unknown, missing or mistyped; the message names line and position.</exception>
     public static T Parse<T>(ReadOnlySpan<byte> body, JsonTypeInfo<T> type, bool strict)
     {

@@ -99,6 +99,8 @@ internal static partial class RequestHandler
         var call = new ApiCall(context, services, caller);
         Authorize(route, call);
         QueryValidation.Check(route, call);
+        if (route is { Method: not "GET", Request: null })
+            await RequestBody.RequireNoneAsync(context.Request, call.Aborted);
         if (context.Request.Headers[Protocol.DcHeader] is [{ } dc, ..] && !IsOwn(services.Current, dc))
         {
             if (!route.CrossesDataCentres || caller.Kind == CallerKind.Peer)

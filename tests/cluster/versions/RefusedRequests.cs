@@ -59,6 +59,8 @@ internal sealed class RefusedRequests : IDisposable
         yield return ("has no such query parameter", Collect("dry_run=true"));
         yield return ("the query parameter is repeated", Collect("after=60&after=600"));
         yield return ("it is neither true nor false", Collect("dry-run"));
+        yield return ("this route takes no body", Curl(
+            "--unix-socket", Manager.Socket, "-d", "dry-run=true", "http://localhost/v1/services/gc"));
     }
 
     private IEnumerable<(string, CommandResult)> Consul(string address)

@@ -61,6 +61,20 @@ public sealed class QueryValidationTests
         Assert.Null((await ApiFixture.TryAsync(api.Local, method, path, null)).Error);
     }
 
+    [Theory]
+    [InlineData("dry-run=true", "unexpected-body")]
+    [InlineData("""{"dryRun":true}""", "unexpected-body")]
+    [InlineData("{ }\n", null)]
+    [InlineData("", null)]
+    public async Task Parameters_sent_as_the_body_of_a_removal_are_refused(string body, string? code)
+    {
+        await using var api = await StartAsync();
+
+        var (_, error) = await ApiFixture.TryAsync(api.Local, "DELETE", "/v1/services/web", body);
+
+        Assert.Equal((code, code is null), (error?.Code, api.Registry.Current.Services.Count == 0));
+    }
+
     [Fact]
     public async Task A_request_for_another_data_centre_is_checked_before_it_is_forwarded()
     {
