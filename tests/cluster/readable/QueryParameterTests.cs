@@ -2,7 +2,7 @@ using OverlayNet.ClusterTests.Harness;
 
 namespace OverlayNet.ClusterTests.Readable;
 
-/// <summary>An unsupported <c>?dry-run</c> removes nothing, whichever listener receives it.</summary>
+/// <summary>A query that would be ignored is refused, whichever listener receives it.</summary>
 [Collection(ReadableClusterTests.Name)]
 public sealed class QueryParameterTests(ReadableCluster readable)
 {
@@ -17,6 +17,14 @@ public sealed class QueryParameterTests(ReadableCluster readable)
             Assert.Contains("unknown-parameter", answer.Output, StringComparison.Ordinal);
         }
         readable.Manager.Cli("endpoint", "inspect", backend.Name);
+    }
+
+    [Fact]
+    public void A_path_probe_refuses_an_unknown_address_family()
+    {
+        var answer = Commands.Run("curl", "-s", "--unix-socket", readable.Manager.Socket,
+            $"http://localhost/v1/nodes/node2/path?network={ReadableCluster.Network}&family=5");
+        Assert.Contains("give 4 or 6", answer.Output, StringComparison.Ordinal);
     }
 
     [Fact]
