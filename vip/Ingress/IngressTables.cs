@@ -12,6 +12,7 @@ namespace OverlayNet.Vip.Ingress;
 /// </summary>
 internal static class IngressTables
 {
+    internal const string TablePrefix = "overlaynet-publish-";
     internal const string Ports = "ports", LoopbackPorts = "loopback";
     private const string Fronts = "fronts";
     private const uint RtnLocal = 2;
@@ -19,7 +20,7 @@ internal static class IngressTables
     /// <summary>A published port.</summary>
     internal readonly record struct Port(byte Protocol, ushort Published);
 
-    internal static string HostPrefix(string owner) => $"overlaynet-publish-{owner}-";
+    internal static string HostPrefix(string owner) => $"{TablePrefix}{owner}-";
 
     internal static NfTable HostTable(NfFamily family, string owner, int vni) =>
         new(family, string.Create(CultureInfo.InvariantCulture, $"{HostPrefix(owner)}{vni}"));
@@ -48,7 +49,8 @@ internal static class IngressTables
         var words = length / 4;
         var loopbackAddresses = family == NfFamily.IPv4 ? IPNetwork.Parse("127.0.0.0/8") : IPNetwork.Parse("::1/128");
         // The floating addresses first: while this node holds one it is an address of its own as well.
-        NfExpressions[] rules = fronts.Count > 0 ? [FrontRule(), Rule(Ports, atLoopback: false)] : [Rule(Ports, atLoopback: false)];
+        NfExpressions[] rules =
+            [.. fronts.Select(front => front.Protocol).Distinct().Order().Select(FrontRule), Rule(Ports, atLoopback: false)];
         return new OwnedTable(name, "overlaynet")
         {
             Sets = [PortSet(Ports), PortSet(LoopbackPorts), .. fronts.Count > 0 ? [FrontMap()] : Array.Empty<NfSet>()],
@@ -76,8 +78,9 @@ internal static class IngressTables
             Fronts, NfType.Concatenate(family == NfFamily.IPv4 ? NfType.IPv4Address : NfType.IPv6Address, NfType.InetProtocol,
                 NfType.InetService), length + 8, NfType.InetService, 2);
 
-        // Only where the address is the node's own: its clients elsewhere go to the holder.
-        NfExpressions FrontRule() => new NfExpressions()
+        // Only where the address is the node's own: its clients elsewhere go to the holder. One rule for each protocol, because nft
+        // does not read back a translation of ports without a match of the protocol.
+        NfExpressions FrontRule(byte protocol) => new NfExpressions().MatchL4Protocol(protocol)
             .Fib(NfFibFlags.Destination, NfFibResult.AddressType, 0).Compare(NfCompare.Equal, 0, BitConverter.GetBytes(RtnLocal))
             .Payload(NfPayloadBase.Network, family == NfFamily.IPv4 ? 16 : 24, length, 0).Meta(NfMeta.L4Protocol, words)
             .Payload(NfPayloadBase.Transport, 2, 2, words + 1)

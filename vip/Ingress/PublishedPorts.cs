@@ -23,6 +23,9 @@ public sealed class PublishedPorts(string owner, string? hostNamespace = null, T
     private Dictionary<int, List<VipNetwork>> _ways = [];
     private ILookup<int, HostTable>? _tables;
 
+    // The generation of the host's ruleset at the start of the last complete application; null: there was none.
+    private uint? _generation;
+
     /// <summary>Ports that are ours on the host by now, by table and set: whoever comes later does not get them.</summary>
     private readonly Dictionary<(NfTable Table, string Set), HashSet<IngressTables.Port>> _granted = [];
 
@@ -114,21 +117,27 @@ public sealed class PublishedPorts(string owner, string? hostNamespace = null, T
     {
         using var netns = NetworkNamespace.Open(hostNamespace ?? "/proc/self/ns/net");
         using var nft = NfTables.Open(netns);
+        // A table of the right name may be a saved copy, so after any transaction all of them are compared.
+        var generation = nft.Generation();
         var there = nft.Tables().Select(info => info.Table).ToHashSet();
-        foreach (var wanted in tables.Where(table => !config.Settled.Contains(table.Network.Vni) || !there.Contains(table.Table)))
+        foreach (var wanted in tables.Where(table => !config.Settled.Contains(table.Network.Vni) || generation != _generation))
         {
             var ours = Granted(nft, there, wanted.Table, IngressTables.Ports);
             var ports = Free(netns, wanted, ours, beyondLoopback: true, errors);
             // A process that listens on a loopback address only keeps that, and the port is published all the same.
             var loopback = Free(netns, wanted with { Ports = ports }, Granted(nft, there, wanted.Table, IngressTables.LoopbackPorts),
                 beyondLoopback: false, errors: null);
-            Mend(nft, IngressTables.Host(wanted.Table, ports, loopback, wanted.Inside, wanted.Fronts), wanted.Network.Name, write, changes);
+            var table = IngressTables.Host(wanted.Table, ports, loopback, wanted.Inside, wanted.Fronts);
+            var differed = Mend(nft, table, wanted.Network.Name, write, changes);
             if (!write)
                 continue;
             _granted[(wanted.Table, IngressTables.Ports)] = [.. ports];
             _granted[(wanted.Table, IngressTables.LoopbackPorts)] = [.. loopback];
-            StaleFlows.Forget(netns, wanted.Inside,
-                [.. ports.Where(port => port.Protocol == VipPort.Udp && !ours.Contains(port)).Select(port => port.Published)]);
+            // While the table was missing or stale, flows to any of its ports may have begun untranslated.
+            if (differed)
+                StaleFlows.Forget(netns, wanted.Inside,
+                    [.. ports.Where(port => port.Protocol == VipPort.Udp).Select(port => port.Published)],
+                    [.. wanted.Fronts.Where(front => front.Protocol == VipPort.Udp).Select(front => (front.Address, front.Port))]);
         }
         var prefix = IngressTables.HostPrefix(owner);
         there.ExceptWith(tables.Select(wanted => wanted.Table));
@@ -142,6 +151,8 @@ public sealed class PublishedPorts(string owner, string? hostNamespace = null, T
             _granted.Remove((table, IngressTables.Ports));
             _granted.Remove((table, IngressTables.LoopbackPorts));
         }
+        if (write)
+            _generation = generation;
     }
 
     private HashSet<IngressTables.Port> Granted(NfTables nft, HashSet<NfTable> there, NfTable table, string set) =>
@@ -171,13 +182,15 @@ public sealed class PublishedPorts(string owner, string? hostNamespace = null, T
         return free;
     }
 
-    private static void Mend(NfTables nft, OwnedTable table, string network, bool write, List<VipChange> changes)
+    /// <returns>Whether the kernel's table differed.</returns>
+    private static bool Mend(NfTables nft, OwnedTable table, string network, bool write, List<VipChange> changes)
     {
         if (table.IsIn(nft))
-            return;
+            return false;
         changes.Add(new VipChange(Name, network, "host", $"{table.Table} written"));
         if (write)
             table.Replace(nft);
+        return true;
     }
 
     private static List<IPAddress> UplinkAddresses(NetworkNamespace netns, string uplink)

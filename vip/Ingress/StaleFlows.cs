@@ -13,15 +13,17 @@ internal static class StaleFlows
     /// <param name="host">Where they are tracked.</param>
     /// <param name="inside">Where the ports lead to; flows that go there are right.</param>
     /// <param name="ports">UDP ports published a moment ago.</param>
-    internal static void Forget(NetworkNamespace host, IPAddress inside, HashSet<ushort> ports)
+    /// <param name="fronts">The same of floating addresses.</param>
+    internal static void Forget(NetworkNamespace host, IPAddress inside, HashSet<ushort> ports, HashSet<(IPAddress, ushort)> fronts)
     {
-        if (ports.Count == 0)
+        if (ports.Count + fronts.Count == 0)
             return;
         using var route = NetlinkSocket.Open(NetlinkProtocol.Route, host);
         var own = new RouteAddresses(route).Dump().Select(address => address.Address).ToHashSet();
         using var conntrack = Conntrack.Open(host);
         conntrack.Delete([.. conntrack.List(IngressTables.FamilyOf(inside)).Where(flow => flow.Original.Protocol == VipPort.Udp
-            && ports.Contains(flow.Original.DestinationPort)
+            && (ports.Contains(flow.Original.DestinationPort)
+                || fronts.Contains((flow.Original.Destination, flow.Original.DestinationPort)))
             && own.Contains(flow.Original.Destination) && !flow.Reply.Source.Equals(inside))]);
     }
 }

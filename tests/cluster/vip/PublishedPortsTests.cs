@@ -124,6 +124,25 @@ public sealed class PublishedPortsTests : IDisposable
     }
 
     [Fact]
+    public void A_saved_copy_of_the_table_is_replaced_although_the_network_has_not_changed()
+    {
+        var only = _net.AddContainer("only");
+        Serve(false, only);
+        var service = Service(only.AsServer(8));
+        Apply(service with { Ports = [new VipPort(VipPort.Tcp, 80, 80, Published: 9090)] });
+        var saved = _host.Run("nft", "list", "ruleset");
+        Apply(service);
+        Assert.Equal((0, ""), TestNamespace.Execute("nsenter", [$"--net={_host.Path}", "nft", "-f", "-"], $"flush ruleset\n{saved}"));
+
+        var config = _net.Config(service);
+        Assert.NotEmpty(_ingress.Apply(config with { Settled = config.Networks.Select(network => network.Vni).ToHashSet() }).Changes);
+
+        Assert.DoesNotContain("9090", _host.Run("nft", "list", "ruleset"), StringComparison.Ordinal);
+        using var connection = VipTraffic.Connect(_world, Outside(false), 8080);
+        Assert.Equal("only", connection.Server);
+    }
+
+    [Fact]
     public void Udp_is_published_too()
     {
         var only = _net.AddContainer("only");
