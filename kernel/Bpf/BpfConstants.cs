@@ -5,6 +5,9 @@ public enum BpfMapType : uint
 {
     Hash = 1,
     Array = 2,
+
+    /// <summary>Targets of tail calls. The kernel empties it when its last handle and pin are gone.</summary>
+    ProgramArray = 3,
     PerCpuHash = 5,
     PerCpuArray = 6,
     LruHash = 9,
@@ -90,6 +93,9 @@ public enum BpfHelper
     GetPseudoRandom32 = 7,
     SocketBufferStoreBytes = 9,
 
+    /// <summary>Continues in a program of a program array; returns only when that entry is empty.</summary>
+    TailCall = 12,
+
     /// <summary>tc: where the packet goes when the program returns what this gave.</summary>
     Redirect = 23,
     SocketBufferLoadBytes = 26,
@@ -97,6 +103,9 @@ public enum BpfHelper
     /// <summary>tc: makes the packet longer (by octets of 0) or shorter.</summary>
     SocketBufferChangeTail = 38,
     GetSocketCookie = 46,
+
+    /// <summary>As <see cref="SocketBufferLoadBytes"/>, counted from a header and only within the packet's linear part.</summary>
+    SocketBufferLoadBytesRelative = 68,
     SocketStorageGet = 107,
     SocketStorageDelete = 108,
     GetNetnsCookie = 122,

@@ -89,3 +89,15 @@ internal struct GenericRouteHeader
     public byte Pad1;
     public ushort Pad2;
 }
+
+/// <summary>struct tcmsg (linux/rtnetlink.h).</summary>
+internal struct TcHeader
+{
+    public byte Family;
+    public byte Pad1;
+    public ushort Pad2;
+    public int Link;
+    public uint Handle;
+    public uint Parent;
+    public uint Info;
+}

@@ -74,6 +74,9 @@ public sealed unsafe class RawSocket : IDisposable
     public void SetTrafficClass(int value) =>
         Option(Ip6 ? Libc.IPPROTO_IPV6 : Libc.IPPROTO_IP, Ip6 ? Libc.IPV6_TCLASS : Libc.IP_TOS, value);
 
+    /// <summary>The priority that packets have inside this host. Setting the traffic class of IPv4 resets it.</summary>
+    public void SetPriority(int value) => Option(Libc.SOL_SOCKET, Libc.SO_PRIORITY, value);
+
     /// <exception cref="KernelException">The kernel refused.</exception>
     public void JoinGroup(IPAddress group)
     {
