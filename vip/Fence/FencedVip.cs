@@ -27,6 +27,7 @@ public sealed partial class FencedVip : IDisposable, IVrrpCompanion
     private ImmutableDictionary<(string, long), Action<FenceInput.PromiseAnswered>> _questions =
         ImmutableDictionary<(string, long), Action<FenceInput.PromiseAnswered>>.Empty;
     private FenceNode _node;
+    private TimeSpan _gateDeadline;
     private int _unanswered;
 
     /// <summary>Starts fenced: gate shut, stale addresses removed, lease read.</summary>
@@ -63,6 +64,8 @@ public sealed partial class FencedVip : IDisposable, IVrrpCompanion
     public Exception? Failure => _runner.Failure;
 
     TimeSpan? IVrrpCompanion.NextTimer => _node.StartedAt == TimeSpan.Zero || _node.NextTimer == TimeSpan.MaxValue ? null : _node.NextTimer;
+
+    bool IVrrpCompanion.MayAnnounce => BootClock.Now < _gateDeadline;
 
     void IVrrpCompanion.RunTimers() => Step(new FenceInput.TimersDue());
 
@@ -138,6 +141,7 @@ public sealed partial class FencedVip : IDisposable, IVrrpCompanion
         {
             case FenceOutput.SetGate set:
                 _gate.SetDeadline(set.Deadline);
+                _gateDeadline = set.Deadline;
                 break;
             case FenceOutput.Permit permit:
                 _runner.AddressLifetime = permit.Deadline - BootClock.Now;

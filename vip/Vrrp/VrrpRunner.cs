@@ -17,6 +17,9 @@ public interface IVrrpCompanion
     /// <summary>When <see cref="RunTimers"/> is wanted, on the boot-time clock; null: never.</summary>
     TimeSpan? NextTimer { get; }
 
+    /// <summary>False holds back gratuitous ARP and neighbour advertisements. They leave by a packet socket, past netfilter.</summary>
+    bool MayAnnounce { get; }
+
     void RunTimers();
 }
 
@@ -281,7 +284,7 @@ public sealed partial class VrrpRunner : IDisposable
                     edge.Routing.Set([], []);
                 edge.Remove(remove.Addresses, all: router.State != VrrpState.Active);
                 break;
-            case VrrpOutput.Announce announce:
+            case VrrpOutput.Announce announce when _companion?.MayAnnounce != false:
                 edge.Announce(router.Config.Owned, announce.Count);
                 break;
             case VrrpOutput.Transition transition:

@@ -151,6 +151,23 @@ public sealed class FencedVipTests(ITestOutputHelper output)
         private static string Name(int node) => $"n{node}";
     }
 
+    [Fact]
+    public void A_holder_that_wakes_after_its_deadline_may_not_announce()
+    {
+        using var cluster = new Cluster(FenceTiming.Default);
+        cluster.Start(1, 150);
+        cluster.AwaitHolder(1);
+        IVrrpCompanion fence = cluster[1];
+        Assert.True(fence.MayAnnounce);
+
+        cluster.Freeze(1);
+        cluster.Lan.Await("the deadline has passed", () => BootClock.Now > cluster[1].Node.Deadline);
+        var frozen = (cluster[1].Node.State, fence.MayAnnounce);
+        cluster.Thaw(1);
+
+        Assert.Equal((FenceState.Holder, false), frozen);
+    }
+
     /// <summary>A restart of the daemon, an upgrade: nobody else comes between, and connections go on.</summary>
     [Fact]
     public void A_successor_on_the_same_node_takes_the_lease_over()

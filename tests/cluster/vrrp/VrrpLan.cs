@@ -72,11 +72,13 @@ public sealed class VrrpHost : IDisposable
 
     public string Run(string program, params string[] arguments) => _namespace.Run(program, arguments);
 
-    public void Start(params ImmutableArray<VrrpConfig> members)
+    public void Start(params ImmutableArray<VrrpConfig> members) => Start(companion: null, members);
+
+    public void Start(IVrrpCompanion? companion, params ImmutableArray<VrrpConfig> members)
     {
         using var netns = _namespace.Open();
         Runner = new VrrpRunner([.. members.Select(c => new VrrpMember("eth0", c))], NullLogger.Instance, netns,
-            (_, output) => Said.Enqueue(output));
+            (_, output) => Said.Enqueue(output), companion);
     }
 
     public void Stop()
