@@ -22,6 +22,8 @@ internal sealed class FloatingVipInstance : IDisposable
     // A new holder is heard a moment before the registry's word of it is here.
     private static readonly TimeSpan StrangerAfter = TimeSpan.FromSeconds(2), LookFor = TimeSpan.FromSeconds(2);
     private readonly FencedVip? _fenced;
+    private readonly KernelGate? _gate;
+    private string? _fallbackAlarm;
     private readonly VrrpRunner? _plain;
     private readonly TimeProvider _time;
     private VipTracker _tracker;
@@ -51,7 +53,7 @@ internal sealed class FloatingVipInstance : IDisposable
     public FloatingVipInstance(
         FloatingVipPlan plan, string nodeId,
         Func<string, Func<IReadOnlyList<IPAddress>>, Func<IReadOnlyList<IPAddress>>, ILeaseStore> store, VipNotifier notifier,
-        HostView host,
+        HostView host, GateDispatcher dispatcher,
         Action<FloatingVipInstance, string, string> record, TimeProvider time, ILogger logger, IPromisePeers? peers = null,
         FenceWatchdog? watchdog = null)
     {
@@ -73,15 +75,8 @@ internal sealed class FloatingVipInstance : IDisposable
                 watchdog.Probe();
                 gates.Add(watchdog.Gate(plan.Set));
             }
-            gates.Add(new NftGate(plan.Gate));
-            try
-            {
-                gates.Add(new BpfGate(plan.Gate));
-            }
-            catch (KernelException e)
-            {
-                Alarm($"no BPF gate ({e.Message}): the nft gate stands alone and follows the wall clock");
-            }
+            gates.Add(_gate = new KernelGate(GateOf(plan), dispatcher));
+            UpdateFallbackAlarm();
             _fenced = new FencedVip(
                 new FenceConfig
                 {
@@ -109,6 +104,9 @@ internal sealed class FloatingVipInstance : IDisposable
     public FloatingVipPlan Newest => _coming?.Plan ?? Plan;
 
     public FencedVip? Fenced => _fenced;
+
+    /// <summary>Its gate has tables in the host's ruleset.</summary>
+    public bool UsesNftGate => _gate?.Fallback is not null;
 
     public ImmutableArray<VrrpRouter> Routers() => _fenced?.Routers ?? _plain!.Routers;
 
@@ -150,7 +148,7 @@ internal sealed class FloatingVipInstance : IDisposable
         }
         IReadOnlyList<VrrpConfig> configs = [.. plan.Members.Select(member => member.Config)];
         if (_fenced is not null)
-            _fenced.Reconfigure(configs, SameGate(plan.Gate, before.Gate) ? null : plan.Gate, plan.First.Preempt,
+            _fenced.Reconfigure(configs, SameGate(GateOf(plan), GateOf(before)) ? null : GateOf(plan), plan.First.Preempt,
                 TimeSpan.FromMilliseconds(plan.First.PreemptDelayMs), [.. plan.Peers]);
         else
             _plain!.Reconfigure(configs);
@@ -161,8 +159,19 @@ internal sealed class FloatingVipInstance : IDisposable
     private static IEnumerable<(VipTrack Track, string? User)> Tracked(FloatingVip vip) =>
         vip.Tracks.Select(track => (track, vip.ScriptUser));
 
+    private static FenceGateConfig GateOf(FloatingVipPlan plan) => plan.Gate with
+    {
+        ServicePorts =
+        [
+            .. plan.Vips.Where(vip => vip.ServiceId is not null)
+                .SelectMany(vip => vip.Ports.Where(port => port.Protocol == PortProtocol.Tcp)
+                    .SelectMany(port => vip.AllAddresses.Select(text => new IPEndPoint(VirtualAddress.Parse(text).Address, port.Port)))),
+        ],
+    };
+
     private static bool SameGate(FenceGateConfig a, FenceGateConfig b) =>
-        a.Addresses.SequenceEqual(b.Addresses) && a.Advertisements.SequenceEqual(b.Advertisements);
+        a.Addresses.SequenceEqual(b.Addresses) && a.Advertisements.SequenceEqual(b.Advertisements)
+        && a.ServicePorts.SequenceEqual(b.ServicePorts);
 
     /// <returns>False when an interface was made anew under its name: then sockets and programs are on the old one.</returns>
     public bool Observe(HostView host)
@@ -199,6 +208,24 @@ internal sealed class FloatingVipInstance : IDisposable
         else
             _plain!.Post(null, new VrrpInput.PriorityChanged(next.Priority, next.Reason));
         return true;
+    }
+
+    /// <summary>Restores what somebody removed of the gate.</summary>
+    /// <exception cref="KernelException">The gate is incomplete: this instance must end.</exception>
+    public void RepairGate(HostView host)
+    {
+        _gate?.Repair(host.Links);
+        UpdateFallbackAlarm();
+    }
+
+    private void UpdateFallbackAlarm()
+    {
+        var (before, now) = (_fallbackAlarm, _gate?.Fallback);
+        if (now != before)
+            ImmutableInterlocked.Update(ref _alarms, alarms => alarms.RemoveAll(alarm => alarm.Text == before));
+        if (now is not null)
+            Alarm(now);
+        _fallbackAlarm = now;
     }
 
     // The routers look themselves; this says when, and again for a while: an address may go before the next one comes.

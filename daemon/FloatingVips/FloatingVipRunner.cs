@@ -8,6 +8,7 @@ using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 using OverlayNet.Kernel.Netlink;
 using OverlayNet.Kernel.Watchdog;
+using OverlayNet.Vip;
 using OverlayNet.Vip.Fence;
 using OverlayNet.Vip.Vrrp;
 
@@ -21,6 +22,9 @@ internal sealed partial class FloatingVipRunner : IDisposable
 {
     private const string Name = "floating vips";
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(200), RetryAfter = TimeSpan.FromSeconds(2);
+
+    // Notifications make the repair of gates prompt; without any it happens this often.
+    private static readonly TimeSpan RepairEvery = TimeSpan.FromSeconds(5);
     private readonly string _nodeId;
     private readonly SnapshotFollower _follower;
     private readonly RegistryLeaseStore _store;
@@ -35,7 +39,12 @@ internal sealed partial class FloatingVipRunner : IDisposable
     private readonly CancellationTokenSource _stop = new();
     private readonly PromisePeers? _peers;
     private readonly FenceWatchdog? _watchdog;
+    private readonly StaleTables _staleTables;
+    private readonly GateDispatcher _dispatcher;
     private NetlinkMonitor? _monitor;
+    private ChangeListener[] _listeners = [];
+    private bool _hostChanged;
+    private long _repairedAt;
     private Thread? _thread;
     private Task _following = Task.CompletedTask;
     private Snapshot? _planned;
@@ -52,6 +61,8 @@ internal sealed partial class FloatingVipRunner : IDisposable
         (_nodeId, _follower, _events, _time, _peers) = (nodeId, follower, events, time, peers);
         _logger = loggers.CreateLogger<FloatingVipRunner>();
         _journal = new VipJournal(stateDirectory);
+        _dispatcher = new GateDispatcher(ObjectNames.ShortId(nodeId));
+        _staleTables = new StaleTables(ObjectNames.ShortId(nodeId));
         _store = new RegistryLeaseStore(client, nodeId, loggers.CreateLogger<RegistryLeaseStore>());
         _notifier = new VipNotifier(loggers.CreateLogger<VipNotifier>());
         if (watchdog is not null)
@@ -79,7 +90,10 @@ internal sealed partial class FloatingVipRunner : IDisposable
     public void Start()
     {
         RemoveStaleAddresses();
-        _monitor = new NetlinkMonitor(null, RouteGroups.Links | RouteGroups.Routes | RouteGroups.Addresses, Notice, () => _wake.Set());
+        _monitor = new NetlinkMonitor(null, RouteGroups.Links | RouteGroups.Routes | RouteGroups.Addresses, Notice, HostChanged);
+        _listeners = [ChangeListener.OfNfTables(HostChanged), ChangeListener.OfTrafficControl(HostChanged)];
+        Supervisor.Guard(Name, "", RemoveStaleTables);
+        Supervisor.Guard(Name, "", _dispatcher.Prune);
         _notifier.Start();
         _following = Task.WhenAll(Supervisor.LoopAsync("vip leases", _store.RunAsync, _stop.Token, _time),
             Supervisor.LoopAsync("vip changes", WakeAtChangesAsync, _stop.Token, _time));
@@ -101,8 +115,12 @@ internal sealed partial class FloatingVipRunner : IDisposable
         _wake.Set();
         _thread?.Join();
         _monitor?.Dispose();
+        foreach (var listener in _listeners)
+            listener.Dispose();
         // Together: each waits for its own release.
         Parallel.ForEach(_instances.Values, instance => instance.End(keepLeases));
+        _dispatcher.Dispose();
+        _staleTables.Dispose();
         _watchdog?.Dispose();
         _stop.Cancel();
         _following.Wait();
@@ -115,17 +133,31 @@ internal sealed partial class FloatingVipRunner : IDisposable
     {
         foreach (var entry in _journal.Entries.ToList())
             Clean(entry);
+        Supervisor.Guard(Name, "", _dispatcher.Prune);
+        _dispatcher.Dispose();
+        using var staleTables = new StaleTables(ObjectNames.ShortId(_nodeId));
+        Supervisor.Guard(Name, "", () => staleTables.Remove(gatesInUse: []));
     }
 
     // A VIP's own address is written again with every renewal of its lease: that is no news, and neither is its route.
     private void Notice(RouteNotification change)
     {
-        if (change is not
+        if (change is
             {
                 Removed: false, Subject: LinkAddress { Protocol: VrrpInterface.VirtualProtocol }
             or Kernel.Netlink.Route { Protocol: VrrpInterface.VirtualProtocol }
             })
+            return;
+        if (change.Subject is Kernel.Netlink.Route)
             _wake.Set();
+        else
+            HostChanged();
+    }
+
+    private void HostChanged()
+    {
+        Volatile.Write(ref _hostChanged, true);
+        _wake.Set();
     }
 
     private async Task WakeAtChangesAsync(CancellationToken stop)
@@ -156,9 +188,17 @@ internal sealed partial class FloatingVipRunner : IDisposable
     private void Pass(NetlinkSocket socket)
     {
         var snapshot = _follower.Current;
+        var repair = Interlocked.Exchange(ref _hostChanged, false) || _time.GetElapsedTime(_repairedAt) >= RepairEvery;
+        if (repair)
+        {
+            _repairedAt = _time.GetTimestamp();
+            Supervisor.Guard(Name, "", RemoveStaleTables);
+        }
         if (Idle(snapshot))
             return;
         var host = HostView.Read(socket);
+        if (repair)
+            RepairGates(host, snapshot);
         if (!ReferenceEquals(snapshot, _planned))
         {
             _plans = FloatingVipPlanner.Plan(snapshot, _nodeId);
@@ -168,6 +208,32 @@ internal sealed partial class FloatingVipRunner : IDisposable
         }
         foreach (var plan in _plans)
             Supervisor.Guard(Name, plan.Set, () => Keep(plan, snapshot, host, socket));
+    }
+
+    // The tables of a VIP in the journal that does not run yet may be all that fences an earlier process's connections.
+    private void RemoveStaleTables()
+    {
+        var inUse = _journal.Entries.Where(entry => Instance(entry.Set)?.UsesNftGate != false).Select(entry => entry.Gate).ToList();
+        foreach (var table in _staleTables.Remove(inUse))
+            Log.StaleTable(_logger, table);
+    }
+
+    private void RepairGates(HostView host, Snapshot snapshot)
+    {
+        Supervisor.Guard(Name, "", () => _dispatcher.Reattach(host.Links, host.Addresses));
+        foreach (var (set, instance) in _instances)
+        {
+            try
+            {
+                instance.RepairGate(host);
+            }
+            catch (Exception e) when (e is KernelException or IOException)
+            {
+                Log.Restarted(_logger, set, $"its gate could not be repaired: {e.Message}", snapshot.Revision);
+                instance.Dispose();
+                _instances.TryRemove(set, out _);
+            }
+        }
     }
 
     /// <summary>A holder record with a lower epoch than one seen before is stale news: nothing acts on it.</summary>
@@ -230,8 +296,9 @@ internal sealed partial class FloatingVipRunner : IDisposable
             if (plan.First.StoreLoss == StoreLoss.HoldAll)
                 _peers?.Listen(set => Instance(set)?.Fenced);
             if (!plan.Fenced)
-                RemoveGates(plan.Gate.Name);
-            instance = new FloatingVipInstance(plan, _nodeId, _store.For, _notifier, host, Record, _time, _logger, _peers, _watchdog);
+                KernelGate.Remove(plan.Gate.Name, _dispatcher);
+            instance = new FloatingVipInstance(plan, _nodeId, _store.For, _notifier, host, _dispatcher, Record, _time, _logger, _peers,
+                _watchdog);
             _instances[plan.Set] = instance;
             _refused.TryRemove(plan.Set, out _);
             instance.Observe(host);
@@ -367,7 +434,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
             foreach (var macvlan in entry.Macvlans.Where(macvlan => links.Get(macvlan) is not null))
                 links.Delete(macvlan);
             // Only now, without addresses, may the gate go.
-            RemoveGates(entry.Gate);
+            KernelGate.Remove(entry.Gate, _dispatcher);
             lock (_journal)
                 _journal.Forget(entry.Set);
         }
@@ -375,12 +442,6 @@ internal sealed partial class FloatingVipRunner : IDisposable
         {
             Log.NotCleaned(_logger, entry.Set, e.Message);
         }
-    }
-
-    private static void RemoveGates(string name)
-    {
-        NftGate.Remove(name);
-        BpfGate.Remove(name);
     }
 
     private static void RemoveAddresses(JournalEntry entry, NetlinkSocket socket)
@@ -410,6 +471,9 @@ internal sealed partial class FloatingVipRunner : IDisposable
 
         [LoggerMessage(5, LogLevel.Error, "floating VIPs {Set}: what it left in the kernel could not be removed: {Reason}")]
         public static partial void NotCleaned(ILogger logger, string set, string reason);
+
+        [LoggerMessage(8, LogLevel.Information, "removed the stale {Table}")]
+        public static partial void StaleTable(ILogger logger, NfTable table);
 
         [LoggerMessage(7, LogLevel.Critical, "floating VIPs: {Text}")]
         public static partial void Watchdog(ILogger logger, string text);

@@ -23,6 +23,10 @@ internal sealed class HostView(IReadOnlyList<Link> links, Lazy<IReadOnlyList<Lin
             .Where(route => route.Table == MainTable && route.Type == RouteType.Unicast && route.Protocol != VrrpInterface.VirtualProtocol)
             .Select(route => route.Destination).ToHashSet()));
 
+    public IReadOnlyList<Link> Links => links;
+
+    public IReadOnlyList<LinkAddress> Addresses => addresses.Value;
+
     public Link? Link(string name) => links.FirstOrDefault(link => link.Name == name);
 
     /// <summary>Up, and the other end of the cable is there.</summary>

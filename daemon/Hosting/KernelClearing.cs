@@ -15,6 +15,8 @@ internal static class KernelClearing
     /// <exception cref="IOException">They could not be read or deleted.</exception>
     public static void RemoveStaleRules()
     {
+        using var tables = new Vip.Cleanup.StaleTables(node: null);
+        tables.Remove(gatesInUse: []);
         using var overlay = new Overlay.Overlay();
         if (overlay.RemoveStaleRules().Errors is [var error, ..])
             throw new IOException(error.ToString());

@@ -51,6 +51,12 @@ public sealed record FenceGateConfig
 
     /// <summary>Advertisements that must not leave.</summary>
     public required IReadOnlyList<GuardedAdvertisement> Advertisements { get; init; }
+
+    /// <summary>
+    /// TCP ports that the host's ruleset translates to a service. After a flush the host itself would reset their connections until the
+    /// rules are back; <see cref="BpfGate"/> drops those resets, so clients retransmit instead.
+    /// </summary>
+    public IReadOnlyList<IPEndPoint> ServicePorts { get; init; } = [];
 }
 
 /// <summary>Several gates as one: a packet passes only where all are open.</summary>

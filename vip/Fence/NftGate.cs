@@ -8,52 +8,46 @@ using OverlayNet.Vip.Vrrp;
 namespace OverlayNet.Vip.Fence;
 
 /// <summary>
-/// The gate in nftables, on every interface: what this node itself receives for, sends from or translates to and from the addresses; their
-/// ARP and neighbour discovery; advertisements that carry them. What the node merely routes passes, and so does other people's VRRP.
-/// Its deadline is a time of day (<c>meta time</c>): a step of the wall clock backwards holds it open for longer, which
-/// <see cref="BpfGate"/> does not do.
+/// The gate in nftables, for hosts where <see cref="BpfGate"/> cannot be attached. On every interface it covers what this node itself
+/// receives for, sends from or translates to and from the addresses; the kernel's ARP and neighbour discovery for them; advertisements
+/// that carry them. What the node merely routes passes, and so does other people's VRRP. Its deadline is a time of day
+/// (<c>meta time</c>): a step of the wall clock backwards holds it open for longer.
 /// </summary>
 /// <remarks>
-/// An absolute deadline makes a late write harmless; a relative time-out would revive the VIP after SIGCONT. The rules
-/// stay when the process ends, shut.
+/// An absolute deadline makes a late write harmless; a relative time-out would revive the VIP after SIGCONT. The rules stay when the
+/// process ends, shut. A saved ruleset must load before any link exists, so there is no netdev chain and links are matched by name.
 /// </remarks>
 public sealed class NftGate : IFenceGate
 {
+    internal const string TablePrefix = "overlaynet-vip-";
     private const string Lease = "lease";
+    private const int NoSuchEntry = 2;
 
     // Before destinations are translated, just after that, and after sources are.
     private const int BeforeConntrack = -350, AfterDestinations = NfPriority.DestinationNat + 10, AfterTranslation = 350;
     private const uint RtnLocal = 2, DestinationTranslated = 1 << 5;
     private const byte Icmp6 = 58, Vrrp = 112, NeighbourAdvertisement = 136, Original = 0, Reply = 1;
     // Offsets in an ARP packet over Ethernet and in a neighbour discovery message.
-    private const int ArpSender = 14, NdTarget = 8, Ip6Header = 40, Ip6NextHeader = 6;
-    private const ushort EtherTypeArp = 0x0806, EtherTypeIp6 = 0x86dd;
+    private const int ArpSender = 14, NdTarget = 8;
 
     private readonly NfTables _nftables;
     private FenceGateConfig _config;
     private TimeSpan _deadline;
-
-    // By number: a name may change while nobody is there to follow it.
-    private readonly int[] _links;
     private readonly NfTable _arp;
     private readonly NfTable _inet;
-    private readonly NfTable _netdev;
+    private string? _built;
 
-    /// <summary>Builds the gate, shut, in the calling thread's network namespace; one of that name is replaced in the same step.</summary>
-    /// <exception cref="KernelException">The kernel refused: no nf_tables, or no such interface.</exception>
-    public NftGate(FenceGateConfig config)
+    /// <summary>Builds the gate in the calling thread's network namespace; one of that name is replaced in the same step.</summary>
+    /// <param name="deadline">As <see cref="SetDeadline"/> takes it; by default the gate is shut.</param>
+    /// <exception cref="KernelException">The kernel refused.</exception>
+    public NftGate(FenceGateConfig config, TimeSpan deadline = default)
     {
-        _config = config;
-        (_arp, _inet, _netdev) = Tables(config.Name);
-        using (var route = NetlinkSocket.Open(NetlinkProtocol.Route))
-        {
-            var links = new RouteLinks(route);
-            _links = [.. config.Interfaces.Concat(config.Macvlans).Distinct().Select(name => links.Require(name).Index)];
-        }
+        (_config, _deadline) = (config, deadline);
+        (_arp, _inet) = (Table(NfFamily.Arp, config.Name), Table(NfFamily.Inet, config.Name));
         _nftables = NfTables.Open();
         try
         {
-            Build();
+            Build(config, deadline);
         }
         catch
         {
@@ -64,20 +58,27 @@ public sealed class NftGate : IFenceGate
 
     public string Name => "nft meta time";
 
+    private IEnumerable<string> Links => _config.Interfaces.Concat(_config.Macvlans).Distinct();
+
     public void SetDeadline(TimeSpan bootTime)
     {
         var batch = new NfTablesBatch();
         try
         {
-            foreach (var table in (ReadOnlySpan<NfTable>)[_arp, _inet, _netdev])
+            foreach (var table in (ReadOnlySpan<NfTable>)[_arp, _inet])
             {
                 batch.FlushChain(table, Lease);
                 if (bootTime != TimeSpan.MaxValue)
-                    batch.AddRule(table, Lease, Expired(WallNanoseconds(bootTime)));
+                    batch.AddRule(table, Lease, Expired(bootTime));
             }
 
             _nftables.Commit(ref batch);
             _deadline = bootTime;
+        }
+        catch (NetlinkException e) when (e.Errno == NoSuchEntry)
+        {
+            // The ruleset was flushed.
+            Build(_config, bootTime);
         }
         finally
         {
@@ -85,19 +86,14 @@ public sealed class NftGate : IFenceGate
         }
     }
 
-    public void Keep(FenceGateConfig config)
+    public void Keep(FenceGateConfig config) => Build(config, _deadline);
+
+    /// <summary>Builds the gate again if somebody removed or changed its tables, or loaded a saved copy of them.</summary>
+    /// <exception cref="KernelException">The kernel refused.</exception>
+    public void Repair()
     {
-        var before = _config;
-        _config = config;
-        try
-        {
-            Build();
-        }
-        catch
-        {
-            _config = before;
-            throw;
-        }
+        if (Fingerprint() is not { } found || found != _built)
+            Build(_config, _deadline);
     }
 
     public void Remove() => Remove(_nftables, _config.Name);
@@ -116,10 +112,8 @@ public sealed class NftGate : IFenceGate
         var batch = new NfTablesBatch();
         try
         {
-            var (arp, inet, netdev) = Tables(name);
-            batch.RemoveTable(arp);
-            batch.RemoveTable(inet);
-            batch.RemoveTable(netdev);
+            foreach (var info in nftables.Tables().Where(info => info.Table.Name == TablePrefix + name))
+                batch.RemoveTable(info.Table);
             nftables.Commit(ref batch);
         }
         finally
@@ -128,36 +122,57 @@ public sealed class NftGate : IFenceGate
         }
     }
 
-    private static (NfTable Arp, NfTable Inet, NfTable Netdev) Tables(string name)
+    private static NfTable Table(NfFamily family, string name) => new(family, TablePrefix + name);
+
+    // The kernel never reuses a handle, so a copy has other ones. The rule of the deadline gets a new one at every renewal.
+    private string? Fingerprint()
     {
-        var table = $"overlaynet-vip-{name}";
-        return (new(NfFamily.Arp, table), new(NfFamily.Inet, table), new(NfFamily.Netdev, table));
+        var tables = _nftables.Tables().Where(info => info.Table == _arp || info.Table == _inet).ToList();
+        if (tables.Count != 2)
+            return null;
+        return string.Join(' ', tables.Select(info =>
+        {
+            var rules = _nftables.Rules(info.Table).ToLookup(rule => rule.Chain == Lease, rule => rule.Handle);
+            var deadlineInPlace = rules[true].Count() == (_deadline == TimeSpan.MaxValue ? 0 : 1);
+            return $"{info.Handle}/{info.Flags}/{deadlineInPlace}/{string.Join(',', rules[false])}";
+        }));
     }
 
-    private void Build()
+    private void Build(FenceGateConfig config, TimeSpan deadline)
     {
+        var before = (_config, _deadline);
+        (_config, _deadline) = (config, deadline);
         var batch = new NfTablesBatch();
         try
         {
             Build(ref batch);
             _nftables.Commit(ref batch);
         }
+        catch
+        {
+            (_config, _deadline) = before;
+            throw;
+        }
         finally
         {
             batch.Dispose();
         }
+        _built = Fingerprint();
     }
 
     private void Build(ref NfTablesBatch batch)
     {
-        foreach (var table in (ReadOnlySpan<NfTable>)[_arp, _inet, _netdev])
+        // Earlier releases had this one too.
+        if (OwnedTable.Exists(_nftables, Table(NfFamily.Netdev, _config.Name)))
+            batch.RemoveTable(Table(NfFamily.Netdev, _config.Name));
+        foreach (var table in (ReadOnlySpan<NfTable>)[_arp, _inet])
         {
             batch.RemoveTable(table);
             batch.AddTable(table, "fence of a floating VIP");
             // An empty chain is an open gate: the deadline comes in the same transaction.
             batch.AddChain(table, new NfChain(Lease));
             if (_deadline != TimeSpan.MaxValue)
-                batch.AddRule(table, Lease, Expired(WallNanoseconds(_deadline)));
+                batch.AddRule(table, Lease, Expired(_deadline));
         }
 
         // The ARP family numbers its hooks 0 (in) and 1 (out), linux/netfilter_arp.h. What comes in is let in: it is how this node learns
@@ -167,8 +182,6 @@ public sealed class NftGate : IFenceGate
         batch.AddChain(_inet, NfChain.Base("translated", "filter", NfHook.PreRouting, AfterDestinations));
         batch.AddChain(_inet, NfChain.Base("output", "filter", NfHook.Output, BeforeConntrack));
         batch.AddChain(_inet, NfChain.Base("postrouting", "filter", NfHook.PostRouting, AfterTranslation));
-        batch.AddChain(
-            _netdev, NfChain.Base("egress", "filter", NfHook.NetdevEgress, 0) with { Devices = [.. _config.Interfaces.Distinct()] });
 
         foreach (var address in _config.Addresses)
         {
@@ -217,10 +230,10 @@ public sealed class NftGate : IFenceGate
     {
         var host = new IPNetwork(address, 128);
         Jump(ref batch, _inet, "output", ToThisNode(Family(NfFamily.IPv6).MatchDestination(host)));
-        foreach (var link in _links)
+        foreach (var link in Links)
         {
-            Jump(ref batch, _inet, "prerouting", OnLink(NfMeta.InputInterface, link).MatchDestination(host));
-            Jump(ref batch, _inet, "postrouting", OnLink(NfMeta.OutputInterface, link).MatchSource(host));
+            Jump(ref batch, _inet, "prerouting", Family(NfFamily.IPv6).MatchInputInterface(link).MatchDestination(host));
+            Jump(ref batch, _inet, "postrouting", Family(NfFamily.IPv6).MatchOutputInterface(link).MatchSource(host));
         }
     }
 
@@ -229,23 +242,17 @@ public sealed class NftGate : IFenceGate
         var octets = address.GetAddressBytes();
         Jump(ref batch, _arp, "output",
             new NfExpressions().Payload(NfPayloadBase.Network, ArpSender, 4, 0).Compare(NfCompare.Equal, 0, octets));
-        Jump(ref batch, _netdev, "egress",
-            EtherType(EtherTypeArp).Payload(NfPayloadBase.Network, ArpSender, 4, 0).Compare(NfCompare.Equal, 0, octets));
     }
 
     private void GuardNeighbourDiscovery(ref NfTablesBatch batch, IPAddress address)
     {
         var octets = address.GetAddressBytes();
         foreach (var family in address.IsIPv6LinkLocal
-            ? _links.Select(link => OnLink(NfMeta.OutputInterface, link))
+            ? Links.Select(link => Family(NfFamily.IPv6).MatchOutputInterface(link))
             : [Family(NfFamily.IPv6)])
             Jump(ref batch, _inet, "postrouting", family.MatchL4Protocol(Icmp6)
                 .Payload(NfPayloadBase.Transport, 0, 1, 0).Compare(NfCompare.Equal, 0, [NeighbourAdvertisement])
                 .Payload(NfPayloadBase.Transport, NdTarget, 16, 0).Compare(NfCompare.Equal, 0, octets));
-        Jump(ref batch, _netdev, "egress", EtherType(EtherTypeIp6)
-            .Payload(NfPayloadBase.Network, Ip6NextHeader, 1, 0).Compare(NfCompare.Equal, 0, [Icmp6])
-            .Payload(NfPayloadBase.Network, Ip6Header, 1, 0).Compare(NfCompare.Equal, 0, [NeighbourAdvertisement])
-            .Payload(NfPayloadBase.Network, Ip6Header + NdTarget, 16, 0).Compare(NfCompare.Equal, 0, octets));
     }
 
     private static NfExpressions Advertisement(GuardedAdvertisement guarded)
@@ -266,25 +273,20 @@ public sealed class NftGate : IFenceGate
     private static NfExpressions ToThisNode(NfExpressions match) =>
         match.Fib(NfFibFlags.Destination, NfFibResult.AddressType, 0).Compare(NfCompare.Equal, 0, BitConverter.GetBytes(RtnLocal));
 
-    private static NfExpressions OnLink(NfMeta direction, int link) =>
-        Family(NfFamily.IPv6).Meta(direction, 0).Compare(NfCompare.Equal, 0, BitConverter.GetBytes(link));
-
-    private static NfExpressions EtherType(ushort type) =>
-        new NfExpressions().Meta(NfMeta.Protocol, 0).Compare(NfCompare.Equal, 0, [(byte)(type >> 8), (byte)type]);
-
     // meta time is in host byte order; the comparison is of octets, so both sides are turned.
-    private static NfExpressions Expired(long wallNanoseconds)
+    private static NfExpressions Expired(TimeSpan bootTime)
     {
+        // Not as the time 0, which nft prints in local time and cannot always read back.
+        if (bootTime <= TimeSpan.Zero)
+            return new NfExpressions().Verdict(NfVerdict.Drop);
         Span<byte> deadline = stackalloc byte[8];
-        BinaryPrimitives.WriteInt64BigEndian(deadline, wallNanoseconds);
+        BinaryPrimitives.WriteInt64BigEndian(deadline, WallNanoseconds(bootTime));
         return new NfExpressions().Meta(NfMeta.TimeNanoseconds, 0).HostToNetwork(0, 0, 8, 8)
             .Compare(NfCompare.GreaterOrEqual, 0, deadline).Verdict(NfVerdict.Drop);
     }
 
     private static long WallNanoseconds(TimeSpan bootTime)
     {
-        if (bootTime <= TimeSpan.Zero)
-            return 0;
         // The wall clock is read first: a pause between the readings makes the deadline earlier, never later.
         var wall = WallClock.Nanoseconds;
         return wall + (bootTime.Ticks * 100 - BootClock.Nanoseconds);

@@ -10,6 +10,9 @@ namespace OverlayNet.Vip.Vrrp;
 /// </summary>
 public sealed class VrrpSocket : IDisposable
 {
+    /// <summary>TC_PRIO_CONTROL (linux/pkt_sched.h). By it the BPF gate knows the advertisements of a daemon that maintains it.</summary>
+    internal const int PacketPriority = 7;
+
     private const int TrafficClassNetworkControl = 0xc0;
     private const byte AuthenticationHeader = 51;
     private VrrpConfig _config;
@@ -142,6 +145,7 @@ public sealed class VrrpSocket : IDisposable
             sender.AttachFilter(SocketFilter.Nothing);
             sender.SetHopLimit(VrrpPacket.HopLimit);
             sender.SetTrafficClass(TrafficClassNetworkControl);
+            sender.SetPriority(PacketPriority);
             sender.Bind(source);
         }
         catch

@@ -25,7 +25,7 @@ public sealed class FenceGateTests(ITestOutputHelper output)
         Advertisements = [new(51, IPAddress.Parse(Vip4), 0)],
     };
 
-    public static TheoryData<string> Gates() => ["nft", "bpf"];
+    public static TheoryData<string> Gates() => ["nft", "bpf", "clsact"];
 
     private static IFenceGate Open(VrrpHost host, string kind, FenceGateConfig? of = null)
     {
@@ -35,8 +35,14 @@ public sealed class FenceGateTests(ITestOutputHelper output)
         {
             if (kind == "nft")
                 return new NftGate(config);
-            return new BpfGate(config);
+            return new BpfGate(config, tcx: kind == "bpf");
         });
+    }
+
+    private static void Remove(VrrpHost host, IFenceGate gate)
+    {
+        using var netns = host.Namespace.Open();
+        netns.Run(gate.Remove);
     }
 
     private static VrrpLan Lan()
@@ -73,7 +79,7 @@ public sealed class FenceGateTests(ITestOutputHelper output)
         }
         finally
         {
-            gate.Remove();
+            Remove(lan[1], gate);
         }
 
         Assert.Equal((true, true, true, true), Answers(lan[2]));
@@ -98,7 +104,7 @@ public sealed class FenceGateTests(ITestOutputHelper output)
         }
         finally
         {
-            gate.Remove();
+            Remove(lan[1], gate);
         }
     }
 
@@ -122,7 +128,7 @@ public sealed class FenceGateTests(ITestOutputHelper output)
         }
         finally
         {
-            gate.Remove();
+            Remove(lan[1], gate);
         }
     }
 
@@ -167,7 +173,7 @@ public sealed class FenceGateTests(ITestOutputHelper output)
         }
         finally
         {
-            gate.Remove();
+            Remove(lan[1], gate);
         }
     }
 
@@ -217,7 +223,7 @@ public sealed class FenceGateTests(ITestOutputHelper output)
         }
         finally
         {
-            gate.Remove();
+            Remove(lan[1], gate);
         }
     }
 
@@ -230,7 +236,8 @@ public sealed class FenceGateTests(ITestOutputHelper output)
         try
         {
             using var wire = new Capture(lan[2].Namespace, "eth0", "(vrrp or arp or icmp6) and not src host 10.77.0.2");
-            lan[1].Start(Virtual(51));
+            // Netfilter does not see packet sockets: beside the nft gate, announcements are held back as FencedVip does it.
+            lan[1].Start(kind == "nft" ? new PastDeadline() : null, Virtual(51));
             lan.Await("the router believes it is active", () => lan[1].Runner!.Routers[0].State == VrrpState.Active);
             lan.Await("it went on", () => lan[1].Said.Count(o => o is VrrpOutput.SendAdvertisement) > 3);
             Assert.DoesNotContain(wire.Lines,
@@ -241,7 +248,7 @@ public sealed class FenceGateTests(ITestOutputHelper output)
         finally
         {
             lan[1].Stop();
-            gate.Remove();
+            Remove(lan[1], gate);
         }
     }
 
@@ -284,7 +291,18 @@ public sealed class FenceGateTests(ITestOutputHelper output)
         }
         finally
         {
-            gate.Remove();
+            Remove(lan[1], gate);
+        }
+    }
+
+    private sealed class PastDeadline : IVrrpCompanion
+    {
+        public TimeSpan? NextTimer => null;
+
+        public bool MayAnnounce => false;
+
+        public void RunTimers()
+        {
         }
     }
 

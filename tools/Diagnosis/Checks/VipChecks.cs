@@ -6,6 +6,7 @@ using OverlayNet.Tools.Capture.Decode;
 using OverlayNet.Tools.Capture.Live;
 using OverlayNet.Tools.Diagnosis.Readings;
 using OverlayNet.Tools.Output;
+using OverlayNet.Vip.Fence;
 
 namespace OverlayNet.Tools.Diagnosis.Checks;
 
@@ -21,7 +22,7 @@ internal static class VipChecks
         if (vips.Count == 0)
             return [];
         var heard = Listen(input, vips);
-        return [.. vips.SelectMany(vip => Addresses(vip, input)), .. Alarms(input.Vips),
+        return [.. vips.SelectMany(vip => Addresses(vip, input)), .. Alarms(input.Vips), .. Fallbacks(input.Vips),
             .. Strangers(vips, input.Node.Snapshot, input.Host, heard)];
     }
 
@@ -62,6 +63,12 @@ internal static class VipChecks
     public static IEnumerable<Diagnosed> Alarms(IEnumerable<VipExplanation> vips) => vips
         .Where(vip => vip.State == "refused")
         .Select(vip => Diagnosed.Error("vip.refused", vip.Name, vip.Reason, null, $"overlaynet vip explain {vip.Name}"));
+
+    /// <summary>VIPs whose fence depends on the host's ruleset.</summary>
+    public static IEnumerable<Diagnosed> Fallbacks(IEnumerable<VipExplanation> vips) => vips.SelectMany(vip => vip.Alarms
+        .Where(alarm => alarm.StartsWith(KernelGate.FallbackPrefix, StringComparison.Ordinal))
+        .Select(alarm => Diagnosed.Warning("vip.nft-fence", vip.Name, alarm, vip.Gate,
+            "remove the cause that the message names; until then, drain this node before reloading its firewall")));
 
     /// <summary>Routers that are none of the cluster's and use a VRID of ours.</summary>
     public static IEnumerable<Diagnosed> Strangers(IReadOnlyList<FloatingVip> vips, RegistrySnapshot snapshot, NamespaceReading host,

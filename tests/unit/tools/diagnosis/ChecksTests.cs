@@ -38,6 +38,17 @@ public sealed class ChecksTests
         Assert.Equal(severity, LimitChecks.Conntrack("the host", count, most).SingleOrDefault()?.Finding.Severity);
 
     [Fact]
+    public void A_vip_that_nftables_fences_is_a_warning_with_the_cause()
+    {
+        const string alarm = "no BPF gate (eth0: its ingress qdisc has no egress hook)";
+        var vip = new VipExplanation { Name = "front", Id = "1", Addresses = [], Interface = "eth0", Node = "node1", State = "holder" };
+
+        Assert.Empty(VipChecks.Fallbacks([vip with { Alarms = ["one manager is a single point of failure"] }]));
+        var finding = Assert.Single(VipChecks.Fallbacks([vip with { Alarms = [alarm] }])).Finding;
+        Assert.Equal(("vip.nft-fence", "warning", alarm), (finding.Check, finding.Severity, finding.Message));
+    }
+
+    [Fact]
     public void Limits_that_cannot_be_read_are_no_fault()
     {
         Assert.Empty(LimitChecks.Conntrack("the host", null, null));

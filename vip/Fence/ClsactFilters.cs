@@ -1,0 +1,113 @@
+using OverlayNet.Kernel.Bpf;
+using OverlayNet.Kernel.Netlink;
+
+namespace OverlayNet.Vip.Fence;
+
+/// <summary>
+/// The tc filters of one <see cref="BpfGate"/>, for kernels without TCX. Filters and qdiscs are shared with other gates and other
+/// programs, so everything is read from the kernel: an instance serves one comparison.
+/// </summary>
+internal sealed class ClsactFilters(NetlinkSocket socket, string gate)
+{
+    private const string Prefix = "overlaynet-vip-";
+
+    // Ends the name of every gate's filter on a qdisc that a gate added, so that the last gate knows to delete the qdisc.
+    private const string OnOurQdisc = "+qdisc";
+
+    // Far from the small handles that other programs replace without looking.
+    private const uint FirstHandle = 0x4f4e0000;
+    private const int InvalidArgument = 22;
+    private readonly RouteTrafficControl _tc = new(socket);
+    private readonly HashSet<int> _added = [];
+    private Dictionary<int, string>? _qdiscs;
+
+    private Dictionary<int, string> Qdiscs => _qdiscs ??= _tc.IngressQdiscs();
+
+    /// <summary>Makes the program run at a hook before all filters of other programs, which may accept or redirect a packet.</summary>
+    /// <returns>Why that is not possible; null: done.</returns>
+    /// <exception cref="NetlinkException">The kernel refused.</exception>
+    public string? Attach(int link, bool egress, BpfProgram program)
+    {
+        if (!Qdiscs.TryGetValue(link, out var kind))
+        {
+            _tc.AddClsact(link);
+            Qdiscs[link] = kind = RouteTrafficControl.Clsact;
+            _added.Add(link);
+        }
+        // An ingress qdisc accepts an egress filter, and runs it at ingress.
+        if (egress && kind != RouteTrafficControl.Clsact)
+            return "its ingress qdisc has no egress hook; replace it with a clsact qdisc";
+        try
+        {
+            return PutFirst(link, egress, program);
+        }
+        catch (NetlinkException) when (_added.Contains(link) && IsEmpty(link))
+        {
+            _tc.DeleteClsact(link);
+            Qdiscs.Remove(link);
+            throw;
+        }
+    }
+
+    /// <summary>Deletes the gate's filters on every link, and each qdisc that a gate added and nobody uses any more.</summary>
+    /// <exception cref="NetlinkException">The kernel refused.</exception>
+    public void Remove()
+    {
+        foreach (var link in Qdiscs.Keys)
+        {
+            var mine = FiltersOf(link).Where(IsMine).ToList();
+            mine.ForEach(_tc.DeleteBpf);
+            if (mine.Any(IsOnOurQdisc) && IsEmpty(link))
+                _tc.DeleteClsact(link);
+        }
+    }
+
+    private string? PutFirst(int link, bool egress, BpfProgram program)
+    {
+        var all = _tc.Filters(link, egress);
+        var filters = all.Where(filter => filter.Handle != 0).ToList();
+        var programId = program.Id;
+        var current = filters.Find(filter => IsMine(filter) && filter.ProgramId == programId);
+        if (current is null || !filters.TakeWhile(IsOfAGate).Contains(current))
+        {
+            var ours = _added.Contains(link) || FiltersOf(link).Any(IsOnOurQdisc);
+            var handle = FirstHandle;
+            while (filters.Any(filter => filter.Handle == handle))
+                handle++;
+            var added = new TcFilter(link, egress, 1, handle, $"{Prefix}{gate}{(ours ? OnOurQdisc : "")}");
+            try
+            {
+                _tc.AddBpf(added, program.Fd);
+                current = added;
+            }
+            catch (NetlinkException e) when (e.Errno == InvalidArgument && all.Any(filter => filter.Priority == 1))
+            {
+                // Behind another classifier the gate still sees every packet for which that one has no verdict.
+                if (current is null)
+                    _tc.AddBpf(added with { Priority = FreePriority(all) }, program.Fd);
+                return "a tc filter of another kind has priority 1 and runs before the gate; give it a higher number";
+            }
+        }
+        // Only now, so that the hook is never without the gate.
+        foreach (var replaced in filters.Where(filter => IsMine(filter) && filter != current))
+            _tc.DeleteBpf(replaced);
+        return null;
+    }
+
+    private static ushort FreePriority(List<TcFilter> filters) =>
+        (ushort)Enumerable.Range(2, filters.Count + 1).First(priority => filters.All(filter => filter.Priority != priority));
+
+    private List<TcFilter> FiltersOf(int link) =>
+    [
+        .. _tc.Filters(link, egress: false, everyChain: true),
+        .. Qdiscs[link] == RouteTrafficControl.Clsact ? _tc.Filters(link, egress: true, everyChain: true) : [],
+    ];
+
+    private bool IsEmpty(int link) => FiltersOf(link).All(filter => filter.Handle == 0);
+
+    private bool IsMine(TcFilter filter) => filter.Name == $"{Prefix}{gate}" || filter.Name == $"{Prefix}{gate}{OnOurQdisc}";
+
+    private static bool IsOfAGate(TcFilter filter) => filter.Name?.StartsWith(Prefix, StringComparison.Ordinal) == true;
+
+    private static bool IsOnOurQdisc(TcFilter filter) => IsOfAGate(filter) && filter.Name!.EndsWith(OnOurQdisc, StringComparison.Ordinal);
+}
