@@ -17,7 +17,6 @@ public sealed class ClockAndDelayTests
     private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
 
     [Theory]
-    [Trait(GuestKernel.Needs, GuestKernel.Tcx)]
     [InlineData(-1)]
     [InlineData(1)]
     public void A_step_of_the_wall_clock_never_opens_the_pair_of_gates(int hours) =>
@@ -62,7 +61,7 @@ public sealed class ClockAndDelayTests
         }
         finally
         {
-            gate.Remove();
+            netns.Run(gate.Remove);
         }
     }
 
@@ -71,7 +70,6 @@ public sealed class ClockAndDelayTests
     /// judge stands at the switch, where a frame is seen as it was sent.
     /// </summary>
     [Theory]
-    [Trait(GuestKernel.Needs, GuestKernel.Tcx)]
     [Trait(GuestKernel.Needs, GuestKernel.Speed)]
     [InlineData(1)]
     [InlineData(2)]
