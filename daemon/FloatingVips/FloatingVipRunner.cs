@@ -8,7 +8,7 @@ using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 using OverlayNet.Kernel.Netlink;
 using OverlayNet.Kernel.Watchdog;
-using OverlayNet.Vip;
+using OverlayNet.Vip.Cleanup;
 using OverlayNet.Vip.Fence;
 using OverlayNet.Vip.Vrrp;
 

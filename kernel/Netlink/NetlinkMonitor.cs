@@ -12,15 +12,12 @@ public enum RouteGroups
     Addresses = 4,
     Routes = 8,
     All = Links | Neighbours | Addresses | Routes,
-
-    /// <summary>The forwarding sysctls.</summary>
-    Forwarding = 16,
 }
 
 /// <summary>One thing that changed in a namespace's network configuration.</summary>
 /// <param name="Removed">True when it went away, false when it is new or changed.</param>
-/// <param name="Subject">A <see cref="Link"/>, <see cref="LinkAddress"/>, <see cref="Neighbour"/>, <see cref="FdbEntry"/>,
-/// <see cref="Route"/> or <see cref="LinkForwarding"/>.</param>
+/// <param name="Subject">A <see cref="Link"/>, <see cref="LinkAddress"/>, <see cref="Neighbour"/>, <see cref="FdbEntry"/> or
+/// <see cref="Route"/>.</param>
 public sealed record RouteNotification(bool Removed, object Subject);
 
 /// <summary>
@@ -31,23 +28,9 @@ public sealed class NetlinkMonitor : IDisposable
 {
     // RTNLGRP_* (linux/rtnetlink.h).
     private const uint GroupLink = 1, GroupNeighbour = 3, GroupAddress4 = 5, GroupRoute4 = 7, GroupAddress6 = 9, GroupRoute6 = 11;
-    private const uint GroupNetconf4 = 24, GroupNetconf6 = 25;
-
-    // NFNLGRP_NFTABLES (linux/netfilter/nfnetlink.h).
-    private const uint GroupNfTables = 7;
     private const string Name = "netlink monitor";
-
-    private static readonly (RouteGroups Wanted, uint[] Numbers)[] Groups =
-    [
-        (RouteGroups.Links, [GroupLink]),
-        (RouteGroups.Neighbours, [GroupNeighbour]),
-        (RouteGroups.Addresses, [GroupAddress4, GroupAddress6]),
-        (RouteGroups.Routes, [GroupRoute4, GroupRoute6]),
-        (RouteGroups.Forwarding, [GroupNetconf4, GroupNetconf6]),
-    ];
-
     private readonly NetlinkSocket _socket;
-    private readonly NetlinkHandler _handle;
+    private readonly Action<RouteNotification> _changed;
     private readonly Action _resync;
     private readonly Thread _thread;
     private volatile bool _disposed;
@@ -63,24 +46,26 @@ public sealed class NetlinkMonitor : IDisposable
     }
 
     internal NetlinkMonitor(NetlinkSocket socket, RouteGroups groups, Action<RouteNotification> changed, Action resync)
-        : this(socket, Groups.Where(group => groups.HasFlag(group.Wanted)).SelectMany(group => group.Numbers),
-            (in message) =>
-            {
-                if (Parse(message) is { } notification)
-                    Supervisor.Guard(Name, "", () => changed(notification));
-            }, resync)
-    {
-    }
-
-    private NetlinkMonitor(NetlinkSocket socket, IEnumerable<uint> groups, NetlinkHandler handle, Action resync)
     {
         _socket = socket;
-        _handle = handle;
+        _changed = changed;
         _resync = resync;
         try
         {
-            foreach (var group in groups)
-                socket.Join(group);
+            if (groups.HasFlag(RouteGroups.Links))
+                socket.Join(GroupLink);
+            if (groups.HasFlag(RouteGroups.Neighbours))
+                socket.Join(GroupNeighbour);
+            if (groups.HasFlag(RouteGroups.Addresses))
+            {
+                socket.Join(GroupAddress4);
+                socket.Join(GroupAddress6);
+            }
+            if (groups.HasFlag(RouteGroups.Routes))
+            {
+                socket.Join(GroupRoute4);
+                socket.Join(GroupRoute6);
+            }
         }
         catch
         {
@@ -90,16 +75,6 @@ public sealed class NetlinkMonitor : IDisposable
         _thread = Supervisor.Thread(Name, Listen, () => _disposed);
         _thread.Start();
     }
-
-    /// <summary>Listens for nftables transactions, which include those of iptables-nft.</summary>
-    /// <param name="changed">Called after each one, and when notifications were lost.</param>
-    /// <exception cref="KernelException">The socket could not be made.</exception>
-    public static NetlinkMonitor OfRuleset(NetworkNamespace? netns, Action changed) =>
-        new(NetlinkSocket.Open(NetlinkProtocol.Netfilter, netns), [GroupNfTables], (in message) =>
-        {
-            if (message.Type == (NfTablesType.Subsystem | NfTablesType.NewGeneration))
-                Supervisor.Guard(Name, "", changed);
-        }, changed);
 
     /// <summary>Stops listening; no callback runs after it returns (unless it is called from one).</summary>
     public void Dispose()
@@ -119,7 +94,7 @@ public sealed class NetlinkMonitor : IDisposable
         {
             try
             {
-                if (!_socket.ReceiveNotifications(_handle))
+                if (!_socket.ReceiveNotifications(Handle))
                     return;
             }
             catch (Exception e) when (e is NetlinkOverrunException or InvalidDataException)
@@ -128,6 +103,12 @@ public sealed class NetlinkMonitor : IDisposable
                 Supervisor.Guard(Name, "", _resync);
             }
         }
+    }
+
+    private void Handle(in NetlinkMessage message)
+    {
+        if (Parse(message) is { } notification)
+            Supervisor.Guard(Name, "", () => _changed(notification));
     }
 
     internal static RouteNotification? Parse(in NetlinkMessage message) => message.Type switch
@@ -143,7 +124,6 @@ public sealed class NetlinkMonitor : IDisposable
             message.Header<NeighbourHeader>().Family == Libc.AF_BRIDGE ? RouteFdb.Parse(message) : RouteNeighbours.Parse(message)),
         RouteMessageType.NewRoute or RouteMessageType.DelRoute =>
             new RouteNotification(message.Type == RouteMessageType.DelRoute, RouteRoutes.Parse(message)),
-        RouteMessageType.NewNetconf when RouteNetconf.Parse(message) is { } forwarding => new RouteNotification(false, forwarding),
         _ => null,
     };
 }

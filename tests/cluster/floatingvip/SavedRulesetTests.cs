@@ -169,7 +169,7 @@ public sealed class SavedRulesetTests : IDisposable
         Assert.True(Pings(_cluster.Outside));
 
         using var netns = NamedNamespaces.OpenPinned(Holder.Netns);
-        using var neighbour = new OverlayNet.Vip.StaleTables("a11fe0");
+        using var neighbour = new OverlayNet.Vip.Cleanup.StaleTables("a11fe0");
         netns.Run(() => neighbour.Remove([]));
         Reload(Holder, "table ip overlaynet-publish-a11fe0-4096 { }\n" + Fences("a11fe0") + stale);
         Wait.Until("the dead node's tables are gone", () => !Nft(Holder, "list", "tables").Contains("0dead0", StringComparison.Ordinal));

@@ -4,7 +4,7 @@ using OverlayNet.Kernel.Netlink;
 using OverlayNet.Vip.Fence;
 using OverlayNet.Vip.Ingress;
 
-namespace OverlayNet.Vip;
+namespace OverlayNet.Vip.Cleanup;
 
 /// <summary>
 /// Removes from the host the tables of fences and published ports that no daemon maintains. A saved ruleset brings them back: an expired
