@@ -7,18 +7,22 @@ using NamedRule = (string Comment, OverlayNet.Kernel.Netlink.NfExpressions Expre
 namespace OverlayNet.Overlay;
 
 /// <summary>
-/// Keeps a container from taking over what the registry has given to somebody else. At the bridge, a container sends only from its own MAC,
+/// Keeps a container from taking over what the registry has given to somebody else. At its port, a container sends only from its own MAC,
 /// and neither sends from nor claims (by ARP or neighbour discovery) the address of another endpoint, a node, the gateway or the resolver.
 /// It cannot claim a service VIP either, but may send from one, as the backends of IPVS do. All other addresses pass, so a container can be
 /// a router or a VPN gateway.
 /// </summary>
+/// <remarks>
+/// Each port has an ingress chain that passes the container's ordinary packets without a look-up. One chain for the whole bridge would also
+/// see every frame from other nodes, and costs about three times as much.
+/// </remarks>
 internal static class AddressFilter
 {
-    private const string Ports = "ports", Macs = "macs", Own = "own", Assigned = "assigned", Vips = "vips", Arp = "arp_claims",
+    private const string Check = "check", Macs = "macs", Own = "own", Assigned = "assigned", Vips = "vips", Arp = "arp_claims",
         Discovery = "nd_claims";
 
-    // NF_BR_PRI_FILTER_BRIDGED, and the register after a port's name and MAC.
-    private const int Priority = -200, AddressRegister = NameRegisters + 2;
+    // The register after a port's name and MAC.
+    private const int AddressRegister = NameRegisters + 2;
     private const ushort TypeIPv4 = 0x0800, TypeArp = 0x0806, TypeIPv6 = 0x86dd;
     private const byte RouterSolicitation = 133, RouterAdvertisement = 134, NeighbourSolicitation = 135, NeighbourAdvertisement = 136,
         Redirect = 137;
@@ -26,26 +30,18 @@ internal static class AddressFilter
     private static readonly bool[] Families = [false, true];
     private static readonly ushort[] VlanTypes = [0x8100, 0x88a8];
 
-    private static readonly OwnedTable Layout = new OwnedTable(new NfTable(NfFamily.Bridge, "overlaynet-addresses"))
+    private static readonly OwnedTable Layout = new OwnedTable(new NfTable(NfFamily.Netdev, "overlaynet-addresses"))
     {
         Sets =
         [
-            Set(Ports, NameLength, NfType.InterfaceName),
             Set(Macs, NameLength + 8, NfType.InterfaceName, NfType.EtherAddress),
             Set(Of(Own, false), NameLength + 8 + 4, NfType.InterfaceName, NfType.EtherAddress, NfType.IPv4Address),
             Set(Of(Own, true), NameLength + 8 + 16, NfType.InterfaceName, NfType.EtherAddress, NfType.IPv6Address),
             .. Families.SelectMany(ipv6 => new[] { AddressSet(Of(Assigned, ipv6), ipv6), AddressSet(Of(Vips, ipv6), ipv6) }),
         ],
     }
-        .With(NfChain.Base("prerouting", "filter", NfHook.PreRouting, Priority),
+        .With(new NfChain(Check),
         [
-            // Nearly every frame ends at one of the first three.
-            Rule("not from a container", e => e.MatchInputPrefix(EndpointReconciler.PortPrefix, inverted: true).Accept()),
-            Rule("its own address", e => FromOwn(FrameType(e, 0, TypeIPv4), ipv6: false).Accept()),
-            Rule("its own address",
-                e => FromOwn(FrameType(e, 0, TypeIPv6).Meta(NfMeta.L4Protocol, 0).Compare(NfCompare.NotEqual, 0, [Icmp6]), ipv6: true)
-                    .Accept()),
-            Rule("attached by a release without this table", e => e.InputIn(Ports, inverted: true).Accept()),
             Rule("another MAC", e => Sender(e).Lookup(Macs, 0, inverted: true).Counter().Drop()),
             // These rules see what is behind one tag. The receiver takes off any number of tags of VLAN 0.
             .. from outer in VlanTypes
@@ -72,20 +68,40 @@ internal static class AddressFilter
         ]);
 
     /// <summary>Compares the whole table with the kernel.</summary>
-    /// <returns>Whether the kernel has it now.</returns>
-    internal static bool Apply(Reconciliation account, OverlayConfig config, OverlayNetwork network, NfTables kernel)
+    /// <param name="links">Names of the namespace's links: only a port that exists can have a chain.</param>
+    internal static void Apply(Reconciliation account, OverlayConfig config, OverlayNetwork network, IReadOnlySet<string> links,
+        NfTables kernel)
     {
-        var table = Layout with
+        List<NfElement> elements =
+        [
+            .. network.Endpoints.SelectMany(PortElements),
+            .. AssignedAddresses(config, network).Distinct().Select(address => Element(Assigned, address)),
+            .. network.ExtraNeighbours.Select(vip => Element(Vips, vip.Address)),
+        ];
+        // Some kernels keep the chain of a port that has gone with its container, and others do not.
+        var chains = kernel.Chains(Layout.Table).Select(info => info.Chain.Name).ToHashSet();
+        if (!WithPorts(port => links.Contains(port) || chains.Contains(port)).IsIn(kernel))
+            account.Mend(network.Name, $"set {Layout.Table}", () => WithPorts(links.Contains).Replace(kernel));
+
+        OwnedTable WithPorts(Func<string, bool> has)
         {
-            Elements =
-            [
-                .. network.Endpoints.SelectMany(PortElements),
-                .. AssignedAddresses(config, network).Distinct().Select(address => Element(Assigned, address)),
-                .. network.ExtraNeighbours.Select(vip => Element(Vips, vip.Address)),
-            ],
-        };
-        return table.IsIn(kernel)
-            || account.Mend(network.Name, $"set {table.Table}", () => table.Reconcile(kernel, _ => table.Elements, write: true));
+            var ports = network.Endpoints.Where(endpoint => has(endpoint.HostInterface)).Select(PortChain).ToList();
+            return Layout with
+            {
+                Chains = [.. Layout.Chains, .. ports.SelectMany(port => port.Chains)],
+                Rules = [.. Layout.Rules, .. ports.SelectMany(port => port.Rules)],
+                Elements = elements,
+            };
+        }
+    }
+
+    /// <summary>Puts the filter on a container's new port. Call it before the port is up.</summary>
+    /// <exception cref="NetlinkException">The port or the table is missing.</exception>
+    internal static void AddPort(LocalEndpoint endpoint, NfTables kernel)
+    {
+        // That of an earlier port with this name.
+        OwnedTable.RemoveChain(kernel, Layout.Table, endpoint.HostInterface);
+        PortChain(endpoint).AddChains(kernel);
     }
 
     /// <summary>Writes a change without reading the table.</summary>
@@ -117,6 +133,27 @@ internal static class AddressFilter
         }
     }
 
+    /// <summary>Deletes the chains of containers that have left. Call it when their ports are gone.</summary>
+    internal static void RemovePorts(IEnumerable<LocalEndpoint> endpoints, NfTables kernel)
+    {
+        foreach (var endpoint in endpoints)
+            OwnedTable.RemoveChain(kernel, Layout.Table, endpoint.HostInterface);
+    }
+
+    private static OwnedTable PortChain(LocalEndpoint endpoint) => new OwnedTable(Layout.Table).With(
+        NfChain.Base(endpoint.HostInterface, "filter", NfHook.NetdevIngress, NfPriority.Filter) with { Devices = [endpoint.HostInterface] },
+        [
+            .. new[] { endpoint.Address4, endpoint.Address6 }.OfType<IPAddress>().Select(address => Rule("its own address", e =>
+            {
+                var type = address.IsIPv6() ? TypeIPv6 : TypeIPv4;
+                e.Payload(NfPayloadBase.LinkLayer, 6, 8, 0)
+                    .Compare(NfCompare.Equal, 0, [.. Key(endpoint.Mac)[..MacAddress.Length], (byte)(type >> 8), (byte)type])
+                    .MatchSource(Only(address));
+                return (address.IsIPv6() ? e.Meta(NfMeta.L4Protocol, 0).Compare(NfCompare.NotEqual, 0, [Icmp6]) : e).Accept();
+            })),
+            Rule("everything else", e => e.Verdict(NfVerdict.Goto(Check))),
+        ]);
+
     /// <summary>The rules for a message that says where an address is.</summary>
     /// <param name="load">Loads that address into a register.</param>
     /// <param name="match">Matches the message.</param>
@@ -132,7 +169,6 @@ internal static class AddressFilter
         byte[] sender = [.. Key(endpoint.HostInterface), .. Key(endpoint.Mac)];
         return
         [
-            NfElement.Of(Ports, Key(endpoint.HostInterface)),
             NfElement.Of(Macs, sender),
             .. Addresses(endpoint).Select(address => NfElement.Of(Of(Own, address.IsIPv6()), [.. sender, .. address.GetAddressBytes()])),
         ];

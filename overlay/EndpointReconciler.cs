@@ -5,8 +5,9 @@ using OverlayNet.Kernel.Netlink;
 namespace OverlayNet.Overlay;
 
 /// <summary>Attaches the containers of one network on this node, and takes off those that are no longer desired.</summary>
+/// <param name="filterPort">Puts the address filter on a port that was just created.</param>
 internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig config, OverlayNetwork network, OwnershipMark mark, int mtu,
-    NetlinkSocket socket)
+    NetlinkSocket socket, Action<LocalEndpoint> filterPort)
 {
     internal const string PortPrefix = "ve";
     private readonly RouteLinks _links = new(socket);
@@ -138,6 +139,7 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
             PeerMtu = mtu,
             PeerNetnsFd = host.Fd,
         });
+        filterPort(endpoint);
         IntroduceToNode(endpoint);
     }
 
@@ -191,6 +193,7 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
             PeerMtu = mtu,
             PeerNetnsFd = container.Fd,
         });
+        filterPort(endpoint);
         IntroduceToNode(endpoint);
     }
 

@@ -1,4 +1,3 @@
-using System.Net.Sockets;
 using System.Text.RegularExpressions;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
@@ -18,7 +17,7 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
 
     // Reading them takes long on a host with thousands of rules.
     private (uint Generation, List<(NfFamily Family, FilterTable Table)> Tables)? _iptables;
-    private Socket? _presence;
+    private readonly RuleClaim _claim = new();
     private bool _started;
 
     /// <summary>Deletes the rules of nodes that are not on this host, for a daemon that is not a member of a cluster.</summary>
@@ -41,7 +40,7 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
         var active = config.Cluster is not null || config.Networks.Count > 0;
         if (!account.DryRun)
         {
-            Announce(active ? own : null);
+            _claim.Hold(own);
             // Later, an old table can only have come from a saved ruleset.
             if (!_started)
                 NoteEarlierRelease(nft, own, links);
@@ -73,7 +72,7 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
             new(wanted, links.Owners.Any(owner => owner != own), sysctls.IsInherited(sysctl) && config.RestrictsInheritedForwarding);
     });
 
-    public void Dispose() => _presence?.Dispose();
+    public void Dispose() => _claim.Dispose();
 
     private static HostLinks ReadLinks(NetlinkSocket route) => new(new RouteLinks(route).Dump(), new RouteAddresses(route).Dump());
 
@@ -158,7 +157,7 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
     private static List<(NfFamily Family, FilterTable Table)> Existing(Func<NfFamily, FilterTable?> read) =>
         [.. from family in Families let table = read(family) where table is not null select (family, table)];
 
-    /// <summary>A saved ruleset may bring back the tables of a node that this host was before. They would drop our VXLAN.</summary>
+    /// <summary>A saved ruleset may bring back the table of a node that this host was before. It would drop our VXLAN.</summary>
     private static void RemoveStaleTables(Reconciliation account, NfTables nft, Func<string, bool> isStale)
     {
         foreach (var info in nft.Tables())
@@ -168,41 +167,8 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
         }
     }
 
-    /// <summary>Tells other daemons on this host that a node's rules are in use, by an abstract socket, which ends with the
-    /// process.</summary>
-    /// <param name="node">Null: none.</param>
-    private void Announce(string? node)
-    {
-        if (node is null)
-        {
-            _presence?.Dispose();
-            _presence = null;
-        }
-        else if (_presence is null && !Answers(node))
-        {
-            _presence = new Socket(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
-            _presence.Bind(PresenceOf(node));
-        }
-    }
+    private static bool IsPresent(string node, HostLinks links) => links.Owners.Contains(node) || RuleClaim.IsHeld(node);
 
-    private static bool IsPresent(string node, HostLinks links) => links.Owners.Contains(node) || Answers(node);
-
-    private static bool Answers(string node)
-    {
-        using var socket = new Socket(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
-        try
-        {
-            socket.Connect(PresenceOf(node));
-            return true;
-        }
-        catch (SocketException)
-        {
-            return false;
-        }
-    }
-
-    private static UnixDomainSocketEndPoint PresenceOf(string node) => new($"\0overlaynet-node-{node}");
-
-    [GeneratedRegex("^overlaynet-(?:(?<node>[0-9a-f]{6})|publish-(?<node>[0-9a-f]{6})-[0-9]+)$")]
+    [GeneratedRegex("^overlaynet-(?<node>[0-9a-f]{6})$")]
     private static partial Regex NodeTable();
 }

@@ -52,9 +52,9 @@ internal sealed class HostTable(OverlayConfig config, HostLinks links, HostForwa
             When(_vxlan, Rule("VXLAN", e => e.To(_self).UdpPort(config.VxlanPort).NoTrack())))
         .With(NfChain.Base("output", "filter", NfHook.Output, NfPriority.Raw),
         [
-            .. When(_vxlan, Rule("VXLAN", e => e.From(_self).UdpPort(config.VxlanPort).NoTrack())),
+            .. When(_vxlan, Rule("VXLAN", e => e.UdpPort(config.VxlanPort).NoTrack())),
             // Rootless containers send through sockets of the host. The kernel's own VXLAN packets have no user.
-            Rule("VXLAN from users", e => e.UdpPort(config.VxlanPort).Meta(NfMeta.SocketUid, 0).Compare(NfCompare.NotEqual, 0, new byte[4])
+            Rule("VXLAN from users", e => e.Meta(NfMeta.SocketUid, 0).Compare(NfCompare.NotEqual, 0, new byte[4]).UdpPort(config.VxlanPort)
                 .Verdict(NfVerdict.Goto(VxlanOut))),
         ])
         .With(NfChain.Base("input", "filter", NfHook.Input, NfPriority.Filter), Input())
@@ -84,8 +84,7 @@ internal sealed class HostTable(OverlayConfig config, HostLinks links, HostForwa
 
     private IEnumerable<NamedRule> Input() =>
     [
-        .. When(_vxlan && config.Cluster is not null,
-            Rule("VXLAN", e => e.UdpPort(config.VxlanPort).Family(_ipv6).Verdict(NfVerdict.Goto(VxlanIn)))),
+        .. _vxlan && config.Cluster is not null ? VxlanInput() : [],
         // Links to networks that publish ports route loopback addresses, for the host's own clients.
         .. When(_egress,
             Rule("loopback addresses are the host's own", e => e.MatchInputPrefix(_transit).To(Loopback4).NotEstablished().Drop()),
@@ -95,12 +94,17 @@ internal sealed class HostTable(OverlayConfig config, HostLinks links, HostForwa
             Rule("the resolver is for this host and its containers", e => e.To(Only(address)).InputIn(DnsClients, inverted: true).Drop())),
     ];
 
+    private IEnumerable<NamedRule> VxlanInput()
+    {
+        // Nearly every packet ends here. It also allows asymmetric routes.
+        if (links.Having(config.UnderlayAddress) is { } underlay)
+            yield return Rule("VXLAN from a member",
+                e => FromMember(e.UdpPort(config.VxlanPort)).MatchDestination(_self).MatchInputInterface(underlay.Name).Accept());
+        yield return Rule("other VXLAN", e => e.UdpPort(config.VxlanPort).Family(_ipv6).Verdict(NfVerdict.Goto(VxlanIn)));
+    }
+
     private IEnumerable<NamedRule> ReceivedVxlan() =>
     [
-        // Saves the route look-up below, and allows asymmetric routes.
-        .. links.Having(config.UnderlayAddress) is { } underlay
-            ? [Rule("from a member", e => FromMember(e.MatchInputInterface(underlay.Name)).MatchDestination(_self).Accept())]
-            : Array.Empty<NamedRule>(),
         Rule("from a member by another link", e => FromMember(e).MatchDestination(_self).HasReversePath().Accept()),
         .. OtherVxlan(NfVerdict.Accept),
         Rule("not from a member", e => e.Counter().Drop()),

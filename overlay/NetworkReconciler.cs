@@ -6,8 +6,9 @@ namespace OverlayNet.Overlay;
 
 /// <summary>Makes one network's namespace on this node as desired: bridge, VXLAN device, the node's own link, routes, tables.</summary>
 /// <param name="tunnel">The tunnel's namespace; an encrypted network comes here only with one.</param>
+/// <param name="nft">The nftables socket of the network's namespace.</param>
 internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig config, OverlayNetwork network, NetworkNamespace host,
-    NetworkNamespace netns, NetworkNamespace? tunnel)
+    NetworkNamespace netns, NetworkNamespace? tunnel, LingeringSocket nft)
 {
     internal const string BridgeName = "br0", VxlanName = "vx0",
         NodeName = "node0", NodePortName = "node0p", IngressName = "pub0", IngressPortName = "pub0p",
@@ -51,9 +52,8 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
         network.Mtu > 0 ? network.Mtu : OverlayMtu.Of(config.UnderlayAddress, config.UnderlayMtu, network.Encrypted);
 
     /// <summary>Brings the network to its desired state as far as the kernel lets it.</summary>
-    /// <param name="nft">The nftables socket of its namespace.</param>
     /// <param name="linksOnly">See <see cref="OverlayScope.Links"/>.</param>
-    internal void Run(LingeringSocket nft, bool linksOnly = false)
+    internal void Run(bool linksOnly = false)
     {
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
         var links = new RouteLinks(socket);
@@ -68,11 +68,10 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
         var nodeLink = EnsureOwn(socket, links, bridge, tables, network.Node?.Mac, NodeName, NodePortName, NodePort);
         var ingress = EnsureOwn(socket, links, bridge, tables, network.Ingress?.Mac, IngressName, IngressPortName, LocalPort);
         var vipLink = EnsureOwn(socket, links, bridge, tables, network.VipMac, VipName, VipPortName, VipPort);
-        // Before a container's port is up.
         if (!linksOnly && config.FiltersAddresses)
-            account.Try(network.Name, "set the address filter",
-                () => nft.Use(netns, kernel => AddressFilter.Apply(account, config, network, kernel)));
-        new EndpointReconciler(account, config, network, _mark, _mtu, socket).Run(bridge, tables, linksOnly);
+            account.Try(network.Name, "set the address filter", () => nft.Use(netns,
+                kernel => AddressFilter.Apply(account, config, network, links.Dump().Select(link => link.Name).ToHashSet(), kernel)));
+        new EndpointReconciler(account, config, network, _mark, _mtu, socket, FilterPort).Run(bridge, tables, linksOnly);
         var transit = new TransitReconciler(account, config, network, _mark, host, netns).Run(socket, links);
         string?[] addressed =
             [BridgeName, nodeLink?.Name, ingress?.Name, vipLink?.Name, transit is null ? null : TransitReconciler.InsideName];
@@ -96,13 +95,19 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
         if (links.Get(BridgeName) is not { } bridge || links.Get(VxlanName) is not { } vxlan)
             return false;
         var tables = new ForwardingTables(bridge.Index, vxlan.Index);
-        var reconciler = new EndpointReconciler(account, config, network, _mark, _mtu, socket);
+        var reconciler = new EndpointReconciler(account, config, network, _mark, _mtu, socket, FilterPort);
         foreach (var endpoint in endpoints)
             reconciler.Run(endpoint, links.Get(endpoint.HostInterface), bridge, tables);
         account.Send(network.Name, socket, tables.Difference([], []));
         // For the host's routes to them.
         new TransitReconciler(account, config, network, _mark, host, netns).Run(socket, links);
         return true;
+    }
+
+    private void FilterPort(LocalEndpoint endpoint)
+    {
+        if (config.FiltersAddresses && !account.DryRun)
+            nft.Use(netns, kernel => AddressFilter.AddPort(endpoint, kernel));
     }
 
     private BridgeSpec NewBridge() => new() { Name = BridgeName, Mac = network.GatewayMac, Mtu = _mtu, Options = Bridge };

@@ -103,7 +103,7 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
     private void Compare(Reconciliation account, OverlayConfig config, OverlayNetwork network, NetworkNamespace host)
     {
         if (OpenNetns(network.Netns, network.Name, account) is { } netns)
-            new NetworkReconciler(account, config, network, host, netns, _tunnelNetns).Run(NftOf(network));
+            new NetworkReconciler(account, config, network, host, netns, _tunnelNetns, NftOf(network)).Run();
     }
 
     private LingeringSocket NftOf(OverlayNetwork network) =>
@@ -152,18 +152,20 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
                 return false;
             if (!change.Write(account, network, netns))
                 return false;
+            if (config.FiltersAddresses && change.Left.Count > 0)
+                NftOf(network).Use(netns, kernel => AddressFilter.RemovePorts(change.Left, kernel));
             if (!was.PeerLinks.SequenceEqual(network.PeerLinks))
                 new PeerLinkReconciler(account, config, network, netns, _tunnelNetns).Run();
             if (change.Left.Count > 0 && network.HostAccess)
                 TransitReconciler.ForgetContainers(account, config, network, host, change.Left);
             if (change.Arrived.Count > 0
-                && !new NetworkReconciler(account, config, network, host, netns, _tunnelNetns).Attach(change.Arrived))
+                && !new NetworkReconciler(account, config, network, host, netns, _tunnelNetns, NftOf(network)).Attach(change.Arrived))
                 return false;
         }
         if (!compareLinks)
             return true;
         var found = account.Count;
-        new NetworkReconciler(account, config, network, host, netns, _tunnelNetns).Run(NftOf(network), linksOnly: true);
+        new NetworkReconciler(account, config, network, host, netns, _tunnelNetns, NftOf(network)).Run(linksOnly: true);
         return account.Count == found;
     }
 

@@ -39,7 +39,7 @@ public sealed record OverlayConfig
     /// <summary>Forwarding that was on when an earlier release ran here is limited to our traffic.</summary>
     public bool RestrictsInheritedForwarding { get; init; }
 
-    /// <summary>False: the kernel has no nftables for bridges, so containers can use each other's addresses.</summary>
+    /// <summary>False: the kernel has no netdev family of nftables, so containers can use each other's addresses.</summary>
     public bool FiltersAddresses { get; init; } = true;
 }
 

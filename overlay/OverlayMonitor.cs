@@ -35,7 +35,8 @@ public sealed class OverlayMonitor : IDisposable
     private readonly Dictionary<string, Listener> _networks = [];
     private readonly HashSet<string> _vanished = [];
     private readonly FileSystemWatcher _pins;
-    private readonly NetlinkMonitor _host, _ruleset;
+    private readonly NetlinkMonitor _host;
+    private readonly ChangeListener _ruleset;
     private readonly ProcessWatch _processes;
     private readonly MountWatch _mounts;
 
@@ -60,7 +61,7 @@ public sealed class OverlayMonitor : IDisposable
         {
             _host = new NetlinkMonitor(netns, RouteGroups.Links | RouteGroups.Addresses | RouteGroups.Forwarding, OnHost,
                 () => Raise(new OverlayChanged(null)));
-            _ruleset = NetlinkMonitor.OfRuleset(netns, () => Raise(new HostChanged()));
+            _ruleset = netns.Run(() => ChangeListener.OfNfTables(() => Raise(new HostChanged())));
         }
         _processes = new ProcessWatch(OnProcessEnded);
         _processes.Start();
@@ -118,12 +119,13 @@ public sealed class OverlayMonitor : IDisposable
             if (_disposed)
                 return;
             _disposed = true;
-            stop = [.. _networks.Values.Select(listener => listener.Monitor), _host, _ruleset];
+            stop = [.. _networks.Values.Select(listener => listener.Monitor), _host];
             _networks.Clear();
         }
         _pins.Dispose();
         _processes.Dispose();
         _mounts.Dispose();
+        _ruleset.Dispose();
         foreach (var monitor in stop)
             monitor.Dispose();
     }

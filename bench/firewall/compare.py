@@ -16,8 +16,8 @@ def nft(namespace: str, script: str) -> None:
 
 def without_checks(ruleset: str) -> str:
     """What is left on the path of a VXLAN packet is what release a08996e has there."""
-    kept = [line for line in ruleset.splitlines() if not re.search(r'goto vxlan_|@dns_clients drop', line)]
-    return re.sub(r'ip [sd]addr \S+ (udp dport \d+ notrack)', r'\1', '\n'.join(kept))
+    kept = [line for line in ruleset.splitlines() if not re.search(r'VXLAN from a member|goto vxlan_|@dns_clients drop', line)]
+    return re.sub(r'ip daddr \S+ (udp dport \d+ notrack)', r'\1', '\n'.join(kept))
 
 
 def cpu_per_request(client: str, load: str, server_pid: int) -> float:
@@ -52,7 +52,7 @@ def main() -> None:
                 for host, ruleset in hosts.items():
                     nft(host, f'flush ruleset\n{ruleset if filtered else without_checks(ruleset)}\n')
                 for network in networks:
-                    nft(network, f'add table bridge overlaynet-addresses {"" if filtered else "{ flags dormant; }"}\n')
+                    nft(network, f'add table netdev overlaynet-addresses {"" if filtered else "{ flags dormant; }"}\n')
                 samples[filtered].append(cpu_per_request(client, load, server_pid))
     low, median, high = statistics.quantiles([100 * (on / off - 1) for on, off in zip(samples[True], samples[False])], n=4)
     measure.report('firewall', {

@@ -122,8 +122,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         KeyRotation = TunnelKeys is null ? null : new(TunnelKeys, options.TunnelRotation, Follower, Reconciler.Wake, Tell, time);
         Registry = registry;
         _promises = identity is null ? null : new PromisePeers(identity, Follower, loggers);
-        FloatingVips = new FloatingVipRunner(membership.NodeId, options.State, registry, Follower, Tell, time, loggers, _promises,
-            options.WatchdogDevice);
+        FloatingVips = new FloatingVipRunner(membership.NodeId, options.State, Sysctls, registry, Follower, Tell, time, loggers,
+            _promises, options.WatchdogDevice);
     }
 
     /// <summary>Replaced when the node's role changes; id, name and address stay.</summary>

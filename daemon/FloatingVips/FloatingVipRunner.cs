@@ -20,7 +20,7 @@ namespace OverlayNet.Daemon.FloatingVips;
 /// </summary>
 internal sealed partial class FloatingVipRunner : IDisposable
 {
-    private const string Name = "floating vips";
+    private const string Name = "floating vips", SysctlOwner = "floating-vips", MacvlanMark = "overlaynet:vip:";
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(200), RetryAfter = TimeSpan.FromSeconds(2);
 
     // Notifications make the repair of gates prompt; without any it happens this often.
@@ -40,6 +40,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     private readonly PromisePeers? _peers;
     private readonly FenceWatchdog? _watchdog;
     private readonly StaleTables _staleTables;
+    private readonly HostSysctls _sysctls;
     private readonly GateDispatcher _dispatcher;
     private NetlinkMonitor? _monitor;
     private ChangeListener[] _listeners = [];
@@ -54,13 +55,14 @@ internal sealed partial class FloatingVipRunner : IDisposable
     /// <param name="events">Kind, action, object, message, revision.</param>
     /// <param name="watchdog">Device that stands behind the fences; null: none.</param>
     public FloatingVipRunner(
-        string nodeId, string stateDirectory, RegistryClient client, SnapshotFollower follower,
+        string nodeId, string stateDirectory, HostSysctls sysctls, RegistryClient client, SnapshotFollower follower,
         Action<string, string, string, string, long> events, TimeProvider time, ILoggerFactory loggers,
         PromisePeers? peers = null, string? watchdog = null)
     {
         (_nodeId, _follower, _events, _time, _peers) = (nodeId, follower, events, time, peers);
         _logger = loggers.CreateLogger<FloatingVipRunner>();
         _journal = new VipJournal(stateDirectory);
+        _sysctls = sysctls;
         _dispatcher = new GateDispatcher(ObjectNames.ShortId(nodeId));
         _staleTables = new StaleTables(ObjectNames.ShortId(nodeId));
         _store = new RegistryLeaseStore(client, nodeId, loggers.CreateLogger<RegistryLeaseStore>());
@@ -395,7 +397,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
         };
     }
 
-    private static void MakeMacvlans(FloatingVipPlan plan, NetlinkSocket socket)
+    private void MakeMacvlans(FloatingVipPlan plan, NetlinkSocket socket)
     {
         var links = new RouteLinks(socket);
         foreach (var macvlan in plan.Macvlans)
@@ -404,14 +406,23 @@ internal sealed partial class FloatingVipRunner : IDisposable
             {
                 var parent = links.Require(macvlan.Parent);
                 links.Add(new MacvlanSpec { Name = macvlan.Name, Parent = parent.Index, Mac = new MacAddress(macvlan.Mac) });
-                links.Set(macvlan.Name, new LinkChange { Alias = $"overlaynet:vip:{plan.Set}" });
             }
-            // The parent would answer ARP for the macvlan's addresses with its own MAC address (as keepalived sets it for use_vmac).
-            Sysctl.Write($"net/ipv4/conf/{macvlan.Parent}/arp_ignore", "1");
+            links.Set(macvlan.Name, new LinkChange { Alias = MacvlanMark + plan.Set });
             // The kernel takes the higher one of this and 'all': 2 (any way back will do) lets in what 1 there would drop, as the way back
             // is the parent's.
             Sysctl.Write($"net/ipv4/conf/{macvlan.Name}/rp_filter", "2");
         }
+        ApplySysctls(socket);
+    }
+
+    /// <summary>A parent would answer ARP for its macvlan's addresses with its own MAC. keepalived sets the same for use_vmac.</summary>
+    private void ApplySysctls(NetlinkSocket socket)
+    {
+        var links = new RouteLinks(socket).Dump();
+        var parents = links.Where(link => link.Alias?.StartsWith(MacvlanMark, StringComparison.Ordinal) == true).Select(link => link.Parent)
+            .ToHashSet();
+        var wanted = links.Where(link => parents.Contains(link.Index)).Select(link => ($"net/ipv4/conf/{link.Name}/arp_ignore", "1"));
+        _sysctls.Plan(SysctlOwner, [.. wanted]).ForEach(_sysctls.Apply);
     }
 
     private void RemoveStaleAddresses()
@@ -433,6 +444,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
             var links = new RouteLinks(socket);
             foreach (var macvlan in entry.Macvlans.Where(macvlan => links.Get(macvlan) is not null))
                 links.Delete(macvlan);
+            ApplySysctls(socket);
             // Only now, without addresses, may the gate go.
             KernelGate.Remove(entry.Gate, _dispatcher);
             lock (_journal)

@@ -18,7 +18,7 @@ public sealed record KernelFeature(string Name, bool Required, bool Present, str
 /// <summary>Tries what the kernel can do, in a namespace that is thrown away.</summary>
 public static class KernelFeatures
 {
-    public const string AddressFilter = "nft-bridge";
+    public const string AddressFilter = "nft-netdev";
 
     public static IReadOnlyList<KernelFeature> Probe()
     {
@@ -35,8 +35,8 @@ public static class KernelFeatures
                     "load the kernel module vxlan"));
             features.Add(new KernelFeature("veth", true, Tries(() => links.Add(new VethSpec { Name = "probe2", PeerName = "probe3" })),
                 "load the kernel module veth"));
-            features.Add(new KernelFeature(AddressFilter, false, Tries(AddBridgeChain),
-                "containers can take over each other's addresses; use a kernel with CONFIG_NF_TABLES_BRIDGE"));
+            features.Add(new KernelFeature(AddressFilter, false, Tries(AddIngressChain),
+                "containers can take over each other's addresses; use a kernel with CONFIG_NF_TABLES_NETDEV"));
             using var generic = NetlinkSocket.Open(NetlinkProtocol.Generic);
             features.Add(new KernelFeature("ipvs", false, GenericNetlink.Resolve(generic, "IPVS") is not null,
                 "VIPs are served by nft (and ebpf); to use ipvs load the kernel module ip_vs"));
@@ -61,10 +61,11 @@ public static class KernelFeatures
             "networks cannot be encrypted; load the kernel module wireguard, or see the setting tunnel.userspace"), userspace);
     }
 
-    private static void AddBridgeChain()
+    private static void AddIngressChain()
     {
         using var nft = NfTables.Open();
-        new OwnedTable(new NfTable(NfFamily.Bridge, "probe")).With(NfChain.Base("probe", "filter", NfHook.PreRouting, 0)).Replace(nft);
+        new OwnedTable(new NfTable(NfFamily.Netdev, "probe"))
+            .With(NfChain.Base("probe", "filter", NfHook.NetdevIngress, NfPriority.Filter) with { Devices = ["lo"] }).Replace(nft);
     }
 
     private static bool Tries(Action attempt)

@@ -41,6 +41,13 @@ public sealed class LingeringSocket(BackgroundCloser closer)
         }
     }
 
+    /// <inheritdoc cref="Use{T}"/>
+    public void Use(NetworkNamespace netns, Action<NfTables> operation) => Use(netns, kernel =>
+    {
+        operation(kernel);
+        return true;
+    });
+
     internal void CloseUnlessUsedSince(long use)
     {
         lock (_gate)

@@ -12,12 +12,15 @@ public enum RouteGroups
     Addresses = 4,
     Routes = 8,
     All = Links | Neighbours | Addresses | Routes,
+
+    /// <summary>The forwarding sysctls.</summary>
+    Forwarding = 16,
 }
 
 /// <summary>One thing that changed in a namespace's network configuration.</summary>
 /// <param name="Removed">True when it went away, false when it is new or changed.</param>
-/// <param name="Subject">A <see cref="Link"/>, <see cref="LinkAddress"/>, <see cref="Neighbour"/>, <see cref="FdbEntry"/> or
-/// <see cref="Route"/>.</param>
+/// <param name="Subject">A <see cref="Link"/>, <see cref="LinkAddress"/>, <see cref="Neighbour"/>, <see cref="FdbEntry"/>,
+/// <see cref="Route"/> or <see cref="LinkForwarding"/>.</param>
 public sealed record RouteNotification(bool Removed, object Subject);
 
 /// <summary>
@@ -27,7 +30,8 @@ public sealed record RouteNotification(bool Removed, object Subject);
 public sealed class NetlinkMonitor : IDisposable
 {
     // RTNLGRP_* (linux/rtnetlink.h).
-    private const uint GroupLink = 1, GroupNeighbour = 3, GroupAddress4 = 5, GroupRoute4 = 7, GroupAddress6 = 9, GroupRoute6 = 11;
+    private const uint GroupLink = 1, GroupNeighbour = 3, GroupAddress4 = 5, GroupRoute4 = 7, GroupAddress6 = 9, GroupRoute6 = 11,
+        GroupNetconf4 = 24, GroupNetconf6 = 25;
     private const string Name = "netlink monitor";
     private readonly NetlinkSocket _socket;
     private readonly Action<RouteNotification> _changed;
@@ -65,6 +69,11 @@ public sealed class NetlinkMonitor : IDisposable
             {
                 socket.Join(GroupRoute4);
                 socket.Join(GroupRoute6);
+            }
+            if (groups.HasFlag(RouteGroups.Forwarding))
+            {
+                socket.Join(GroupNetconf4);
+                socket.Join(GroupNetconf6);
             }
         }
         catch
@@ -124,6 +133,7 @@ public sealed class NetlinkMonitor : IDisposable
             message.Header<NeighbourHeader>().Family == Libc.AF_BRIDGE ? RouteFdb.Parse(message) : RouteNeighbours.Parse(message)),
         RouteMessageType.NewRoute or RouteMessageType.DelRoute =>
             new RouteNotification(message.Type == RouteMessageType.DelRoute, RouteRoutes.Parse(message)),
+        RouteMessageType.NewNetconf when RouteNetconf.Parse(message) is { } forwarding => new RouteNotification(false, forwarding),
         _ => null,
     };
 }

@@ -58,19 +58,23 @@ public sealed record OwnedTable(NfTable Table, string? Comment = null)
     public static bool Exists(NfTables kernel, NfTable table) => kernel.Tables(table.Family).Any(there => there.Table == table);
 
     /// <summary>Deletes a table if it is there.</summary>
-    public static void Remove(NfTables kernel, NfTable table)
+    public static void Remove(NfTables kernel, NfTable table) => Send(kernel, 0, (ref batch) => batch.RemoveTable(table));
+
+    /// <summary>Deletes a chain with its rules, if it is there.</summary>
+    public static void RemoveChain(NfTables kernel, NfTable table, string chain)
     {
-        var batch = new NfTablesBatch();
         try
         {
-            batch.RemoveTable(table);
-            kernel.Commit(ref batch);
+            Send(kernel, 0, (ref batch) => batch.DeleteChain(table, chain));
         }
-        finally
+        catch (NetlinkException e) when (e.Errno == Libc.ENOENT)
         {
-            batch.Dispose();
+            // Not there.
         }
     }
+
+    /// <summary>Adds these chains and rules to a table that has others.</summary>
+    public void AddChains(NfTables kernel) => Send(kernel, 0, WriteChains);
 
     /// <summary>The elements of the table in the kernel; null when it is missing or not this one.</summary>
     public HashSet<NfElement>? Read(NfTables kernel)
@@ -81,8 +85,8 @@ public sealed record OwnedTable(NfTable Table, string? Comment = null)
         if (chains.Count != Chains.Count || !Chains.All(chain => chains.TryGetValue(chain.Name, out var there) && IsSameKind(chain, there)))
             return null;
         var rules = kernel.Rules(Table).ToLookup(rule => rule.Chain, rule => rule.Comment);
-        if (!Chains.All(
-            chain => rules[chain.Name].SequenceEqual(Rules.Where(rule => rule.Chain == chain.Name).Select(rule => rule.Comment))))
+        var wanted = Rules.ToLookup(rule => rule.Chain, rule => rule.Comment);
+        if (!Chains.All(chain => rules[chain.Name].SequenceEqual(wanted[chain.Name])))
             return null;
         if (Sets.Count == 0)
             return [];
@@ -128,10 +132,8 @@ public sealed record OwnedTable(NfTable Table, string? Comment = null)
         a.Hook == b.Hook && (a.Hook is null || (a.Type == b.Type && a.Priority == b.Priority && a.Policy == b.Policy));
 
     /// <param name="generation">0: any.</param>
-    private bool Commit(NfTables kernel, uint generation, bool make, List<NfElement> added, List<NfElement> deleted)
-    {
-        var batch = new NfTablesBatch();
-        try
+    private bool Commit(NfTables kernel, uint generation, bool make, List<NfElement> added, List<NfElement> deleted) =>
+        Send(kernel, generation, (ref batch) =>
         {
             if (make)
             {
@@ -139,16 +141,29 @@ public sealed record OwnedTable(NfTable Table, string? Comment = null)
                 batch.AddTable(Table, Comment);
                 foreach (var set in Sets)
                     batch.AddSet(Table, set);
-                foreach (var chain in Chains)
-                    batch.AddChain(Table, chain);
-                foreach (var rule in Rules)
-                    batch.AddRule(Table, rule.Chain, rule.Expressions, rule.Comment);
+                WriteChains(ref batch);
             }
-            // Deleting first: an element whose data changed has the same key.
+            // Deleting first: an element whose data changed has the same key. A run of one set's elements is one message.
             foreach (var element in deleted.OrderBy(element => element.Set, StringComparer.Ordinal))
                 batch.DeleteElement(Table, element.Set, Convert.FromHexString(element.Key));
             foreach (var element in added.OrderBy(element => element.Set, StringComparer.Ordinal))
                 batch.AddElement(Table, element.Set, Convert.FromHexString(element.Key), Convert.FromHexString(element.Data));
+        });
+
+    private void WriteChains(ref NfTablesBatch batch)
+    {
+        foreach (var chain in Chains)
+            batch.AddChain(Table, chain);
+        foreach (var rule in Rules)
+            batch.AddRule(Table, rule.Chain, rule.Expressions, rule.Comment);
+    }
+
+    private static bool Send(NfTables kernel, uint generation, BatchWriter write)
+    {
+        var batch = new NfTablesBatch();
+        try
+        {
+            write(ref batch);
             return kernel.TryCommit(ref batch, generation);
         }
         finally
@@ -156,4 +171,6 @@ public sealed record OwnedTable(NfTable Table, string? Comment = null)
             batch.Dispose();
         }
     }
+
+    private delegate void BatchWriter(ref NfTablesBatch batch);
 }

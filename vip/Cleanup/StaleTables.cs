@@ -1,4 +1,3 @@
-using System.Net.Sockets;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
 using OverlayNet.Vip.Fence;
@@ -10,16 +9,13 @@ namespace OverlayNet.Vip.Cleanup;
 /// Removes from the host the tables of fences and published ports that no daemon maintains. A saved ruleset brings them back: an expired
 /// fence silences whichever VIP has that address now, and an old published port leads nowhere. Not thread-safe.
 /// </summary>
-/// <remarks>
-/// Several daemons may share a network namespace. Each claims its tables by holding an abstract Unix socket named after its node. Such a
-/// name belongs to one namespace, stays while the process is frozen, and is never saved.
-/// </remarks>
+/// <remarks>Several daemons may share a network namespace; each holds a <see cref="RuleClaim"/>.</remarks>
 /// <param name="node">The short id in the names of this node's tables; null: the daemon is no member of a cluster.</param>
 public sealed class StaleTables(string? node) : IDisposable
 {
     // An abstract name has at most 107 octets, a table's name 255.
     private const int MaxOwnerLength = 64;
-    private Socket? _claim;
+    private readonly RuleClaim _claim = new();
 
     /// <summary>
     /// In the calling thread's network namespace, removes the tables of nodes that do not run there, and this node's unused fences.
@@ -30,14 +26,15 @@ public sealed class StaleTables(string? node) : IDisposable
     /// <exception cref="KernelException">The kernel refused.</exception>
     public IReadOnlyList<NfTable> Remove(IReadOnlyCollection<string> gatesInUse)
     {
-        Claim();
+        if (node is not null)
+            _claim.Hold(node);
         using var nftables = NfTables.Open();
         var stale = nftables.Tables().Select(info => info.Table).Where(table => IsStale(table, gatesInUse)).ToList();
         stale.ForEach(table => OwnedTable.Remove(nftables, table));
         return stale;
     }
 
-    public void Dispose() => _claim?.Dispose();
+    public void Dispose() => _claim.Dispose();
 
     private bool IsStale(NfTable table, IReadOnlyCollection<string> gatesInUse)
     {
@@ -48,39 +45,6 @@ public sealed class StaleTables(string? node) : IDisposable
             return false;
         var name = table.Name[prefix.Length..];
         var owner = name.Split('-')[0];
-        return owner == node ? fence && !gatesInUse.Contains(name) : owner.Length <= MaxOwnerLength && !IsClaimed(owner);
+        return owner == node ? fence && !gatesInUse.Contains(name) : owner.Length <= MaxOwnerLength && !RuleClaim.IsHeld(owner);
     }
-
-    private void Claim()
-    {
-        if (node is null || _claim is not null)
-            return;
-        var socket = new Socket(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
-        try
-        {
-            socket.Bind(ClaimOf(node));
-            _claim = socket;
-        }
-        catch (SocketException e) when (e.SocketErrorCode == SocketError.AddressAlreadyInUse)
-        {
-            // A predecessor that is still ending has it; the next call tries again.
-            socket.Dispose();
-        }
-    }
-
-    private static bool IsClaimed(string owner)
-    {
-        using var socket = new Socket(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
-        try
-        {
-            socket.Connect(ClaimOf(owner));
-            return true;
-        }
-        catch (SocketException e) when (e.SocketErrorCode == SocketError.ConnectionRefused)
-        {
-            return false;
-        }
-    }
-
-    private static UnixDomainSocketEndPoint ClaimOf(string owner) => new($"\0overlaynet-tables-{owner}");
 }

@@ -52,6 +52,28 @@ public sealed class ForwardingTests : IDisposable
             seen: () => string.Join('\n', Settings(Node.Netns).Split('\n').Except(before.Split('\n'))));
     }
 
+    [Fact]
+    public void A_virtual_MAC_changes_arp_ignore_until_its_last_floating_VIP_goes_and_keeps_a_value_set_since()
+    {
+        string ArpIgnore(string link) => Sysctl(Node.Netns, $"ipv4/conf/{link}/arp_ignore");
+        (string Link, string Address)[] vips = [("eth0", "192.0.2.100"), ("eth0", "192.0.2.101"), ("eth1", "203.0.113.100")];
+        foreach (var (index, (link, address)) in vips.Index())
+            Node.Cli("vip", "create", "--address", $"{address}/24", "--vrid", $"{index + 1}", "--interface", link, "--mode", "vrrp",
+                "--virtual-mac", $"vip{index}");
+        int Macvlans() => Sh(Node.Netns, "ip -o link show type macvlan").Split('\n', StringSplitOptions.RemoveEmptyEntries).Length;
+        Wait.Until("all are set up", () => Macvlans() == 3 && (ArpIgnore("eth0"), ArpIgnore("eth1")) == ("1", "1"));
+        Sh(Node.Netns, "sysctl -qw net.ipv4.conf.eth1.arp_ignore=2");
+
+        Node.Cli("vip", "rm", "vip0");
+        Wait.Until("one is gone", () => Macvlans() == 2);
+        Assert.Equal("1", ArpIgnore("eth0"));
+
+        Node.Kill();
+        Node.Start();
+        Node.Cli("leave", "--force");
+        Assert.Equal(("0", "2"), (ArpIgnore("eth0"), ArpIgnore("eth1")));
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
