@@ -20,6 +20,9 @@ internal sealed class HostTable(OverlayConfig config, HostLinks links, HostForwa
         RuntimeBridges = "runtime_bridges", Lookalikes = "other_bridges", DnsClients = "dns_clients",
         FromNetworks = "from_networks", VxlanIn = "vxlan_in", VxlanOut = "vxlan_out", VxlanForward = "vxlan_forward";
 
+    // A set of fixed size is a simpler hash table, which saves each VXLAN packet about as much as the rest of its check costs.
+    private const int FixedMembers = 8192;
+
     // ARPHRD_ETHER.
     private const ushort Ethernet = 1;
     private static readonly IPNetwork Loopback4 = IPNetwork.Parse("127.0.0.0/8"), Loopback6 = IPNetwork.Parse("::1/128");
@@ -40,16 +43,15 @@ internal sealed class HostTable(OverlayConfig config, HostLinks links, HostForwa
     {
         Sets =
         [
-            AddressSet(Members, _ipv6),
+            AddressSet(Members, _ipv6) with { Size = config.Cluster?.OtherNodes.Count > FixedMembers ? 0 : FixedMembers },
             .. new[] { Guarded, Known, RuntimeBridges, Lookalikes, DnsClients }.Select(name => Set(name, NameLength, NfType.InterfaceName)),
             Set(Bridges, 2 * NameLength, NfType.InterfaceName, NfType.InterfaceName),
             Set(BridgeMacs, NameLength + 8, NfType.InterfaceName, NfType.EtherAddress),
         ],
         Elements = [.. Elements().Distinct()],
     }
-        // Every packet between two hosts would otherwise pay for a conntrack look-up.
-        .With(NfChain.Base("prerouting", "filter", NfHook.PreRouting, NfPriority.Raw),
-            When(_vxlan, Rule("VXLAN", e => e.To(_self).UdpPort(config.VxlanPort).NoTrack())))
+        // No input chain: every packet between two hosts would pay for one more.
+        .With(NfChain.Base("prerouting", "filter", NfHook.PreRouting, NfPriority.Raw), Received())
         .With(NfChain.Base("output", "filter", NfHook.Output, NfPriority.Raw),
         [
             .. When(_vxlan, Rule("VXLAN", e => e.UdpPort(config.VxlanPort).NoTrack())),
@@ -57,10 +59,9 @@ internal sealed class HostTable(OverlayConfig config, HostLinks links, HostForwa
             Rule("VXLAN from users", e => e.Meta(NfMeta.SocketUid, 0).Compare(NfCompare.NotEqual, 0, new byte[4]).UdpPort(config.VxlanPort)
                 .Verdict(NfVerdict.Goto(VxlanOut))),
         ])
-        .With(NfChain.Base("input", "filter", NfHook.Input, NfPriority.Filter), Input())
         .With(NfChain.Base("forward", "filter", NfHook.Forward, NfPriority.Filter), Forward())
         .With(new NfChain(FromNetworks), _egress ? Egress() : [])
-        .With(new NfChain(VxlanIn), ReceivedVxlan())
+        .With(new NfChain(VxlanIn), UnusualVxlan())
         .With(new NfChain(VxlanOut), [.. OtherVxlan(NfVerdict.Accept), Rule("to a member", e => ToMember(e).Drop())])
         .With(new NfChain(VxlanForward),
         [
@@ -82,37 +83,47 @@ internal sealed class HostTable(OverlayConfig config, HostLinks links, HostForwa
         .. links.Bridges.Select(bridge => NfElement.Of(BridgeMacs, [.. Key(bridge.Name), .. Key(bridge.Mac ?? default)])),
     ];
 
-    private IEnumerable<NamedRule> Input() =>
+    private IEnumerable<NamedRule> Received() =>
     [
-        .. _vxlan && config.Cluster is not null ? VxlanInput() : [],
-        // Links to networks that publish ports route loopback addresses, for the host's own clients.
+        .. _vxlan ? ReceivedVxlan() : [],
+        // Links to networks that publish ports route loopback addresses, for the host's own clients. Replies to those get
+        // their addresses back only after this chain.
         .. When(_egress,
-            Rule("loopback addresses are the host's own", e => e.MatchInputPrefix(_transit).To(Loopback4).NotEstablished().Drop()),
+            Rule("loopback addresses are the host's own", e => e.MatchInputPrefix(_transit).To(Loopback4).Drop()),
             Rule("nobody else has loopback addresses", e => e.MatchInputPrefix(_transit).From(Loopback4).Drop())),
         // An address of a real link was set by the operator, to be reached there.
         .. config.ResolverAddresses.Where(address => links.Having(address) is null).Select(address =>
             Rule("the resolver is for this host and its containers", e => e.To(Only(address)).InputIn(DnsClients, inverted: true).Drop())),
     ];
 
-    private IEnumerable<NamedRule> VxlanInput()
+    /// <summary>VXLAN is not tracked: every packet between two hosts would pay for a look-up that has no use.</summary>
+    private IEnumerable<NamedRule> ReceivedVxlan()
     {
         // Nearly every packet ends here. It also allows asymmetric routes.
         if (links.Having(config.UnderlayAddress) is { } underlay)
             yield return Rule("VXLAN from a member",
-                e => FromMember(e.UdpPort(config.VxlanPort)).MatchDestination(_self).MatchInputInterface(underlay.Name).Accept());
-        yield return Rule("other VXLAN", e => e.UdpPort(config.VxlanPort).Family(_ipv6).Verdict(NfVerdict.Goto(VxlanIn)));
+                e => FromMember(e.UdpPort(config.VxlanPort)).MatchDestination(_self).MatchInputInterface(underlay.Name).NoTrack().Accept());
+        yield return Rule("other VXLAN", e => e.UdpPort(config.VxlanPort).Family(_ipv6).Verdict(NfVerdict.Jump(VxlanIn)));
     }
 
-    private IEnumerable<NamedRule> ReceivedVxlan() =>
+    /// <summary>The socket also takes what is sent to the host's other addresses, to broadcast and to multicast.</summary>
+    private IEnumerable<NamedRule> UnusualVxlan() =>
     [
+        Rule("to the cluster address", e => e.To(_self).NoTrack()),
+        .. When(config.Cluster is null, Rule("the members are not known", e => e.Accept())),
         Rule("from a member by another link", e => FromMember(e).MatchDestination(_self).HasReversePath().Accept()),
-        .. OtherVxlan(NfVerdict.Accept),
-        Rule("not from a member", e => e.Counter().Drop()),
+        Rule("for another host", e => e.Fib(NfFibFlags.Destination, NfFibResult.AddressType, 0)
+            .Compare(NfCompare.Equal, 0, BitConverter.GetBytes((uint)RouteType.Unicast)).Verdict(NfVerdict.Return)),
+        .. config.Networks.Select(network => Rule("not from a member", e => Vni(e, NfCompare.Equal, network.Vni).Counter().Drop())),
+        Rule("for another program", e => Vni(e, NfCompare.NotEqual, 0).Verdict(NfVerdict.Return)),
+        Rule("a fragment that ends before the VNI", e => e.Counter().Drop()),
     ];
 
-    private IEnumerable<NamedRule> OtherVxlan(NfVerdict verdict) => links.OtherVnis(config.VxlanPort).Select(vni =>
-        Rule($"VNI {vni} of another program", e => e.Payload(NfPayloadBase.Transport, 12, 3, 0)
-            .Compare(NfCompare.Equal, 0, [(byte)(vni >> 16), (byte)(vni >> 8), (byte)vni]).Verdict(verdict)));
+    private IEnumerable<NamedRule> OtherVxlan(NfVerdict verdict) => links.OtherVnis(config.VxlanPort)
+        .Select(vni => Rule("a VNI of another program", e => Vni(e, NfCompare.Equal, vni).Verdict(verdict)));
+
+    private static NfExpressions Vni(NfExpressions e, NfCompare how, int vni) =>
+        e.Payload(NfPayloadBase.Transport, 12, 3, 0).Compare(how, 0, [(byte)(vni >> 16), (byte)(vni >> 8), (byte)vni]);
 
     private IEnumerable<NamedRule> Forward() =>
     [

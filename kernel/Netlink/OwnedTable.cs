@@ -90,9 +90,10 @@ public sealed record OwnedTable(NfTable Table, string? Comment = null)
             return null;
         if (Sets.Count == 0)
             return [];
-        var sets = kernel.Sets(Table).Select(set => set.Set.Name).ToHashSet();
-        return sets.SetEquals(Sets.Select(set => set.Name))
-            ? [.. sets.SelectMany(set => kernel.Elements(Table, set), (set, element) => NfElement.Of(set, element.Key, element.Data))]
+        return kernel.Sets(Table).Select(set => (set.Set.Name, set.Set.Size)).ToHashSet()
+            .SetEquals(Sets.Select(set => (set.Name, set.Size)))
+            ? [.. Sets.SelectMany(set => kernel.Elements(Table, set.Name),
+                (set, element) => NfElement.Of(set.Name, element.Key, element.Data))]
             : null;
     }
 

@@ -59,7 +59,7 @@ public sealed class ForwardingTests : IDisposable
         (string Link, string Address)[] vips = [("eth0", "192.0.2.100"), ("eth0", "192.0.2.101"), ("eth1", "203.0.113.100")];
         foreach (var (index, (link, address)) in vips.Index())
             Node.Cli("vip", "create", "--address", $"{address}/24", "--vrid", $"{index + 1}", "--interface", link, "--mode", "vrrp",
-                "--virtual-mac", $"vip{index}");
+                "--macvlan", $"vip{index}");
         int Macvlans() => Sh(Node.Netns, "ip -o link show type macvlan").Split('\n', StringSplitOptions.RemoveEmptyEntries).Length;
         Wait.Until("all are set up", () => Macvlans() == 3 && (ArpIgnore("eth0"), ArpIgnore("eth1")) == ("1", "1"));
         Sh(Node.Netns, "sysctl -qw net.ipv4.conf.eth1.arp_ignore=2");

@@ -36,10 +36,12 @@ public sealed class VxlanSourceTests
 
         var (near, far) = (cluster.Attach("near", node, "front"), cluster.Attach("far", other, "front"));
         var bridged = AddMasqueradedContainer(cluster, other);
+        Sh(cluster.Outside, "ip route add 224.0.0.0/4 dev eth0");
         Sh(node.Netns, "sysctl -qw net.ipv4.conf.{all,eth1}.rp_filter=0");
         reach.AssertOnly([From("member", other.Netns)],
             From("member to another address", other.Netns, member, second),
             From("neighbour", cluster.Outside),
+            From("neighbour by multicast", cluster.Outside, to: family == 4 ? "224.0.0.1" : "ff02::1"),
             From("public", cluster.Public),
             From("public as a member", cluster.Public, member),
             From("container here", near.Netns),

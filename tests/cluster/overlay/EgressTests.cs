@@ -30,7 +30,7 @@ public sealed class EgressTests
         Assert.True(host.Apply().InSync);
         // VXLAN is not tracked.
         var rules = Shell.Run($"ip netns exec {host.Name} nft list table inet overlaynet-{host.Config.NodeShortId}");
-        Assert.Equal(2, rules.Split('\n').Count(line => line.Contains("udp dport 4789 notrack", StringComparison.Ordinal)));
+        Assert.Equal(2, rules.Split('\n').Count(line => line.Contains("udp dport 4789 ") && line.Contains(" notrack")));
         // Somebody deletes the tables.
         Shell.Run($"ip netns exec {host.Name} nft delete table inet overlaynet-{host.Config.NodeShortId}");
         Shell.Run($"ip netns exec {host.Netns("web")} nft flush ruleset");
