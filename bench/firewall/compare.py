@@ -1,4 +1,6 @@
 """Compares the CPU time of requests in two equal clusters, one with the filters and one without, which swap roles after each phase."""
+# bench/lib has no annotations.
+# mypy: allow-untyped-calls
 import collections
 import re
 import statistics
@@ -77,7 +79,8 @@ def main() -> None:
     figures = {}
     for processor, where in CLIENT_PROCESSORS.items():
         filtered, plain = samples[processor, True], samples[processor, False]
-        figures[f'{where}: more CPU per request with the filters, %'] = 100 * (statistics.median(a / b for a, b in zip(filtered, plain)) - 1)
+        ratio = statistics.median(a / b for a, b in zip(filtered, plain))
+        figures[f'{where}: more CPU per request with the filters, %'] = 100 * (ratio - 1)
         figures[f'{where}: CPU per request without, µs'] = statistics.median(plain)
     measure.report('firewall', figures)
 

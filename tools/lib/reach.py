@@ -13,20 +13,21 @@ import socket
 import struct
 import sys
 import threading
+from collections.abc import Callable
 
 CONNECT_TIMEOUT, VXLAN_PORT = 2.5, 4789
 
 
-def family(address):
+def family(address: str) -> socket.AddressFamily:
     return socket.AF_INET6 if ':' in address else socket.AF_INET
 
 
-def serve_udp(server):
+def serve_udp(server: socket.socket) -> None:
     while True:
         os.write(1, server.recv(200) + b'\n')
 
 
-def serve_tcp(server):
+def serve_tcp(server: socket.socket) -> None:
     while True:
         connection, _ = server.accept()
         with connection, contextlib.suppress(OSError):
@@ -34,7 +35,7 @@ def serve_tcp(server):
             os.write(1, connection.recv(200) + b'\n')
 
 
-def serve(ports):
+def serve(ports: list[str]) -> None:
     for port in map(int, ports):
         udp = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)
         udp.bind(('::', port))
@@ -44,7 +45,7 @@ def serve(ports):
     print('running', flush=True)
 
 
-def send_from(tag, source, address, port):
+def send_from(tag: bytes, source: str, address: str, port: str | int) -> None:
     with socket.socket(family(address), socket.SOCK_DGRAM) as client:
         if source:
             client.setsockopt(socket.SOL_IP, socket.IP_TRANSPARENT, 1)
@@ -52,14 +53,14 @@ def send_from(tag, source, address, port):
         client.sendto(tag, (address, int(port)))
 
 
-def send_port(tag, address, port):
+def send_port(tag: bytes, address: str, port: str) -> None:
     with contextlib.suppress(OSError):
         send_from(tag, '', address, port)
     with socket.create_connection((address, int(port)), CONNECT_TIMEOUT) as client:
         client.sendall(tag)
 
 
-def send_vxlan(tag, source, node, vni, mac, address, port):
+def send_vxlan(tag: bytes, source: str, node: str, vni: str, mac: str, address: str, port: str) -> None:
     udp = struct.pack('!4H', 9, int(port), 8 + len(tag), 0) + tag
     destination = socket.inet_aton(address)
     header = struct.pack('!2B3H2BH', 0x45, 0, 20 + len(udp), 0, 0, 64, socket.IPPROTO_UDP, 0) + destination[:3] + b'\xfa' + destination
@@ -68,11 +69,12 @@ def send_vxlan(tag, source, node, vni, mac, address, port):
     send_from(struct.pack('!2I', 0x08000000, int(vni) << 8) + frame, source, node, VXLAN_PORT)
 
 
-def send(probe):
+def send(probe: str) -> None:
     tag, kind, *arguments = probe.split(',')
+    senders: dict[str, Callable[..., None]] = {'port': send_port, 'from': send_from, 'vxlan': send_vxlan}
     # Refused, unreachable or timed out: the server then prints nothing.
     with contextlib.suppress(OSError):
-        {'port': send_port, 'from': send_from, 'vxlan': send_vxlan}[kind](tag.encode(), *arguments)
+        senders[kind](tag.encode(), *arguments)
 
 
 if sys.argv[1:2] == ['serve']:
