@@ -14,7 +14,7 @@ namespace OverlayNet.Overlay;
 /// </summary>
 /// <remarks>
 /// Each port has an ingress chain that passes the container's ordinary packets without a look-up. One chain for the whole bridge would also
-/// see every frame from other nodes, and costs about three times as much.
+/// see every frame from other nodes, and costs half as much again.
 /// </remarks>
 internal static class AddressFilter
 {
