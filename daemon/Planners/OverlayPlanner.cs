@@ -41,13 +41,13 @@ public static class OverlayPlanner
         var changes = last is null ? null : snapshot.EndpointChangesSince(last.Value.Basis.Snapshot);
         var sameRemotes = changes is not null
             && changes.All(change => change.Versions.All(endpoint => endpoint.NodeId == node.NodeId) || KeepsItsPlace(change));
-        var cluster = changes is null ? MembersOf(snapshot, node) : last!.Value.Plan.Cluster;
-        return Plan(snapshot, node, cluster, TunnelPlanner.Unchanged(last?.Plan.Tunnel, TunnelPlanner.Plan(snapshot, node)), network =>
+        var config = Plan(snapshot, node, TunnelPlanner.Unchanged(last?.Plan.Tunnel, TunnelPlanner.Plan(snapshot, node)), network =>
             planned?.GetValueOrDefault(ObjectNames.Netns(node.NodeId, network)) is var old && old is not null
                 && basis.IsSame(last!.Value.Basis, network)
                 ? old
                 : PlanNetwork(snapshot, node, network, containers[network.Id], ingress, sameRemotes ? old : null,
                     changes is null ? null : old));
+        return config with { Cluster = changes is null ? MembersOf(snapshot, node) : last!.Value.Plan.Cluster };
     }
 
     /// <summary>Most changes are of an endpoint's state or weight, which do not alter the way to it.</summary>
@@ -59,10 +59,8 @@ public static class OverlayPlanner
         new(snapshot.Nodes.Values.Where(other => other.Id != node.NodeId).Select(other => other.Address).ToHashSet(),
             !snapshot.Peers.IsEmpty);
 
-    private static OverlayConfig Plan(Snapshot snapshot, NodeFacts node, ClusterMembers? cluster, TunnelConfig? tunnel,
-        Func<Network, OverlayNetwork> plan) => new()
+    private static OverlayConfig Plan(Snapshot snapshot, NodeFacts node, TunnelConfig? tunnel, Func<Network, OverlayNetwork> plan) => new()
     {
-        Cluster = cluster,
         RestrictsInheritedForwarding = node.RestrictsInheritedForwarding,
         FiltersAddresses = node.FiltersAddresses,
         ClusterId = snapshot.ClusterId,

@@ -114,8 +114,7 @@ internal static class NftFilterTable
         };
     }
 
-    private static FilterRule WithVerdict(FilterRule rule, ReadOnlySpan<byte> verdict) =>
-        (NfVerdictCode)Number(Find(verdict, VerdictCode)) switch
+    private static FilterRule WithVerdict(FilterRule rule, ReadOnlySpan<byte> verdict) => CodeOf(verdict) switch
     {
         NfVerdictCode.Accept => rule with { Target = RuleTarget.Accept },
         NfVerdictCode.Drop => rule with { Target = RuleTarget.Drop },
@@ -124,6 +123,8 @@ internal static class NftFilterTable
         NfVerdictCode.Goto => rule with { Target = RuleTarget.Goto, Chain = Text(Find(verdict, VerdictChain)) },
         _ => rule,
     };
+
+    private static NfVerdictCode CodeOf(ReadOnlySpan<byte> verdict) => (NfVerdictCode)Number(Find(verdict, VerdictCode));
 
     private static FilterRule Narrowed(FilterRule rule, RuleMatch match) => match > rule.Match ? rule with { Match = match } : rule;
 
