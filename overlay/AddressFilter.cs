@@ -8,9 +8,9 @@ namespace OverlayNet.Overlay;
 
 /// <summary>
 /// Keeps a container from taking over what the registry has given to somebody else. At its port, a container sends only from its own MAC,
-/// and neither sends from nor claims (by ARP or neighbour discovery) the address of another endpoint, a node, the gateway or the resolver.
-/// It cannot claim a service VIP either, but may send from one, as the backends of IPVS do. All other addresses pass, so a container can be
-/// a router or a VPN gateway.
+/// and cannot claim (by ARP or neighbour discovery) the address of another endpoint, a node, the gateway, the resolver or a service VIP.
+/// It never sends from the gateway's or the resolver's address, and from another endpoint's only what it has routed. All other sources
+/// pass: a container can be a router or a VPN gateway, and the backends of IPVS answer from the VIP.
 /// </summary>
 /// <remarks>
 /// Each port has an ingress chain that passes the container's ordinary packets without a look-up. One chain for the whole bridge would also
@@ -18,7 +18,8 @@ namespace OverlayNet.Overlay;
 /// </remarks>
 internal static class AddressFilter
 {
-    private const string Check = "check", Macs = "macs", Own = "own", Assigned = "assigned", Vips = "vips", Arp = "arp_claims",
+    private const string Check = "check", Macs = "macs", Own = "own", Assigned = "assigned", Gateways = "gateways", Vips = "vips",
+        Arp = "arp_claims",
         Discovery = "nd_claims";
 
     // The register after a port's name and MAC.
@@ -28,6 +29,7 @@ internal static class AddressFilter
         Redirect = 137;
 
     private static readonly bool[] Families = [false, true];
+    private static readonly byte[] InitialTtls = [64, 128, 255];
     private static readonly ushort[] VlanTypes = [0x8100, 0x88a8];
 
     private static readonly OwnedTable Layout = new OwnedTable(new NfTable(NfFamily.Netdev, "overlaynet-addresses"))
@@ -37,7 +39,7 @@ internal static class AddressFilter
             Set(Macs, NameLength + 8, NfType.InterfaceName, NfType.EtherAddress),
             Set(Of(Own, false), NameLength + 8 + 4, NfType.InterfaceName, NfType.EtherAddress, NfType.IPv4Address),
             Set(Of(Own, true), NameLength + 8 + 16, NfType.InterfaceName, NfType.EtherAddress, NfType.IPv6Address),
-            .. Families.SelectMany(ipv6 => new[] { AddressSet(Of(Assigned, ipv6), ipv6), AddressSet(Of(Vips, ipv6), ipv6) }),
+            .. Families.SelectMany(ipv6 => new[] { Assigned, Gateways, Vips }.Select(set => AddressSet(Of(set, ipv6), ipv6))),
         ],
     }
         .With(new NfChain(Check),
@@ -49,12 +51,7 @@ internal static class AddressFilter
                select Rule("nested VLAN tags", e => FrameType(FrameType(e, 0, outer), 1, inner).Drop()),
             Rule("ARP", e => Type(e, TypeArp).Verdict(NfVerdict.Goto(Arp))),
             Rule("ICMPv6", e => Type(e, TypeIPv6).MatchL4Protocol(Icmp6).Verdict(NfVerdict.Jump(Discovery))),
-            .. Families.SelectMany(ipv6 => new[]
-            {
-                Rule("its own address", e => FromOwn(Type(e, ipv6 ? TypeIPv6 : TypeIPv4), ipv6).Accept()),
-                Rule("another's address",
-                    e => Type(e, ipv6 ? TypeIPv6 : TypeIPv4).LoadSource(ipv6).Lookup(Of(Assigned, ipv6), 0).Counter().Drop()),
-            }),
+            .. Families.SelectMany(Sources),
         ])
         .With(new NfChain(Arp), Claims(false, (e, register) => e.Payload(NfPayloadBase.Network, 14, 4, register), e => Type(e, TypeArp)))
         .With(new NfChain(Discovery),
@@ -76,6 +73,8 @@ internal static class AddressFilter
         [
             .. network.Endpoints.SelectMany(PortElements),
             .. AssignedAddresses(config, network).Distinct().Select(address => Element(Assigned, address)),
+            .. new[] { network.Gateway4, network.Gateway6 }.OfType<IPAddress>().Union(config.ResolverAddresses)
+                .Select(address => Element(Gateways, address)),
             .. network.ExtraNeighbours.Select(vip => Element(Vips, vip.Address)),
         ];
         // Some kernels keep the chain of a port that has gone with its container, and others do not.
@@ -153,6 +152,22 @@ internal static class AddressFilter
             })),
             Rule("everything else", e => e.Verdict(NfVerdict.Goto(Check))),
         ]);
+
+    /// <summary>
+    /// A packet with an initial TTL has not passed a router, so its sender uses the address as its own. Neighbour discovery always has
+    /// one. A raw socket can choose another TTL, but gets no replies.
+    /// </summary>
+    private static NamedRule[] Sources(bool ipv6)
+    {
+        NfExpressions From(NfExpressions e, string set) => Type(e, ipv6 ? TypeIPv6 : TypeIPv4).LoadSource(ipv6).Lookup(Of(set, ipv6), 0);
+        return
+        [
+            Rule("its own address", e => FromOwn(Type(e, ipv6 ? TypeIPv6 : TypeIPv4), ipv6).Accept()),
+            Rule("the gateway's address", e => From(e, Gateways).Counter().Drop()),
+            .. InitialTtls.Select(ttl => Rule("another's address", e => From(e, Assigned)
+                .Payload(NfPayloadBase.Network, ipv6 ? 7 : 8, 1, 0).Compare(NfCompare.Equal, 0, [ttl]).Counter().Drop())),
+        ];
+    }
 
     /// <summary>The rules for a message that says where an address is.</summary>
     /// <param name="load">Loads that address into a register.</param>

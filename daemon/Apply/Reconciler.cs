@@ -23,7 +23,7 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
     private static readonly TimeSpan MendDelay = TimeSpan.FromMilliseconds(100);
 
     // After a firewall reload the host is without our rules until then.
-    private static readonly TimeSpan HostDelay = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan HostDelay = TimeSpan.FromMilliseconds(2);
     private readonly Signal _wake = new();
     private readonly ConcurrentDictionary<string, byte> _suppressed = new();
     private readonly Lock _gate = new();

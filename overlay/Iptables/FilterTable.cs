@@ -51,11 +51,9 @@ internal sealed partial record FilterRule(RuleMatch Match, RuleTarget Target)
     public string Arguments { get; init; } = "";
 
     /// <summary>The short id of the node that added it; null: it is not an OverlayNet rule.</summary>
-    public string? Owner => Target == RuleTarget.Accept && OwnComment().Match(Comment ?? "") is { Success: true } match
-        ? match.Groups[1].Value
-        : null;
+    public string? Owner => OwnComment().Match(Comment ?? "") is { Success: true } match ? match.Groups[1].Value : null;
 
-    [GeneratedRegex("^overlaynet-([0-9a-z]{1,6}) (?:out|back)$")]
+    [GeneratedRegex("^overlaynet-([0-9a-z]{1,6}) (?:out|back)(?: continues)?$")]
     private static partial Regex OwnComment();
 }
 
@@ -80,7 +78,10 @@ internal sealed record FilterTable(bool DropsByPolicy, IReadOnlyDictionary<strin
 /// <param name="Links">Prefix of their names.</param>
 internal sealed record AcceptRule(string Owner, string Links, bool Inbound)
 {
-    internal string Comment => $"overlaynet-{Owner} {(Inbound ? "back" : "out")}";
+    /// <summary>It only takes the packet past the end of a chain, back to the chain that jumped there.</summary>
+    internal bool Returns { get; init; }
+
+    internal string Comment => $"overlaynet-{Owner} {(Inbound ? "back" : "out")}{(Returns ? " continues" : "")}";
 
     internal bool Is(FilterRule rule) =>
         rule.Comment == Comment && !rule.HasCommentMatch && (Inbound ? rule.Output : rule.Input) == Links + "+";

@@ -56,8 +56,9 @@ internal static class LegacyFilterTable
         {
             var index = before is null ? chains[chain].Count : chains[chain].FindIndex(other => ReferenceEquals(other, before));
             chains[chain].Insert(index, rule);
+            var (option, target) = (rule.Inbound ? "-o" : "-i", rule.Returns ? "RETURN" : "ACCEPT");
             script.Append(CultureInfo.InvariantCulture,
-                $"-I {chain} {index + 1} {(rule.Inbound ? "-o" : "-i")} {rule.Links}+ -m comment --comment \"{rule.Comment}\" -j ACCEPT\n");
+                $"-I {chain} {index + 1} {option} {rule.Links}+ -m comment --comment \"{rule.Comment}\" -j {target}\n");
         }
         return script.Append("COMMIT\n").ToString();
     }

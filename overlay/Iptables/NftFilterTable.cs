@@ -42,7 +42,8 @@ internal static class NftFilterTable
             {
                 var match = rule.Inbound ? new NfExpressions().MatchOutputPrefix(rule.Links) : new NfExpressions()
                     .MatchInputPrefix(rule.Links);
-                batch.AddRule(table, chain, match.Counter().Verdict(NfVerdict.Accept), rule.Comment, before?.Handle);
+                batch.AddRule(table, chain, match.Counter().Verdict(rule.Returns ? NfVerdict.Return : NfVerdict.Accept), rule.Comment,
+                    before?.Handle);
             }
             return kernel.TryCommit(ref batch, generation);
         }

@@ -3,19 +3,13 @@ namespace OverlayNet.Overlay.Iptables;
 /// <summary>
 /// Decides where our accept rules go. An accept in our own nftables table cannot override a drop in iptables' FORWARD chain, so they have
 /// to be in that chain: after every specific rule of the operator and of Docker, and before the catch-all that would drop the packet.
-/// Without a catch-all they are not needed. Pure.
+/// Without a catch-all they are not needed. Before the catch-all of a chain that FORWARD jumps to, they only return, so that the rules
+/// after the jump still see the packet. Pure.
 /// </summary>
 internal static class RulePlacement
 {
     // iptables refuses loops; the kernel allows 16 nested jumps.
     private const int MaxDepth = 16;
-
-    private enum Outcome
-    {
-        Continues,
-        Accepted,
-        Dropped,
-    }
 
     /// <param name="wanted">This node's rules; none when it forwards nothing.</param>
     /// <param name="isRemovable">Whether rules of a node may be deleted: they are this node's, or stale.</param>
@@ -24,10 +18,8 @@ internal static class RulePlacement
         var foreign = table.Chains.ToDictionary(chain => chain.Key, chain => chain.Value.FindAll(rule => rule.Owner is null));
         List<FilterRule> kept = [];
         List<(string, FilterRule?, AcceptRule)> inserted = [];
-        foreach (var rule in wanted)
+        foreach (var (chain, index, rule) in wanted.SelectMany(rule => Places(table with { Chains = foreign }, rule)).Distinct())
         {
-            if (Walk(table with { Chains = foreign }, FilterTable.Forward, rule.Inbound, 0) is not (Outcome.Dropped, var chain, var index))
-                continue;
             var next = foreign[chain].ElementAtOrDefault(index);
             var there = table.Chains[chain].TakeWhile(other => !ReferenceEquals(other, next)).Reverse()
                 .TakeWhile(other => other.Owner is not null).FirstOrDefault(rule.Is);
@@ -46,31 +38,54 @@ internal static class RulePlacement
         ], inserted);
     }
 
-    /// <summary>Follows a packet that no specific rule matches. Where it is dropped, the result has the place for our rule.</summary>
-    private static (Outcome, string Chain, int Index) Walk(FilterTable table, string chain, bool inbound, int depth)
+    /// <summary>Follows a packet that no specific rule matches, and puts a rule in front of everything that would drop it.</summary>
+    private static List<(string Chain, int Index, AcceptRule Rule)> Places(FilterTable table, AcceptRule ours)
     {
-        if (depth > MaxDepth || !table.Chains.TryGetValue(chain, out var rules))
-            return (Outcome.Continues, chain, 0);
-        var index = 0;
-        for (; index < rules.Count; index++)
+        List<(string, int, AcceptRule)> places = [];
+        Walk(FilterTable.Forward, last: true, 0);
+        return places;
+
+        // last: nothing but the policy follows this chain. Returns whether the packet is accepted.
+        bool Walk(string chain, bool last, int depth)
         {
-            if (rules[index] is not { Match: RuleMatch.Everything } rule)
-                continue;
-            (Outcome Outcome, string Chain, int Index) inner = rule.Target switch
+            var rules = depth > MaxDepth ? [] : table.Chains.GetValueOrDefault(chain, []);
+            var index = 0;
+            for (; index < rules.Count; index++)
             {
-                RuleTarget.Accept => (Outcome.Accepted, chain, 0),
-                RuleTarget.Drop or RuleTarget.Reject => (Outcome.Dropped, chain, 0),
-                RuleTarget.Jump or RuleTarget.Goto => Walk(table, rule.Chain!, inbound, depth + 1),
-                _ => (Outcome.Continues, chain, 0),
-            };
-            if (inner.Outcome == Outcome.Accepted || (inner is (Outcome.Dropped, _, > 0) && MayEnter(table, rule, inbound)))
-                return inner;
-            if (inner.Outcome == Outcome.Dropped)
-                return (Outcome.Dropped, chain, StartOfCatchAll(table, rules, index));
-            if (rule.Target is RuleTarget.Return or RuleTarget.Goto)
+                if (rules[index] is not { Match: RuleMatch.Everything } rule)
+                    continue;
+                var enters = rule.Chain is not null && MayEnter(table, rule, ours.Inbound);
+                if (rule.Target == RuleTarget.Goto && enters)
+                    return Walk(rule.Chain!, last, depth + 1);
+                var verdict = !enters ? Verdict(table, rule, depth) : Walk(rule.Chain!, last: false, depth + 1) ? true : null;
+                if (verdict == false)
+                    places.Add((chain, StartOfCatchAll(table, rules, index), ours with { Returns = !last }));
+                if (verdict is { } accepted)
+                    return accepted || last;
+                if (rule.Target is RuleTarget.Return or RuleTarget.Goto)
+                    break;
+            }
+            if (last && table.DropsByPolicy)
+                places.Add((chain, StartOfCatchAll(table, rules, index), ours));
+            return last;
+        }
+    }
+
+    /// <summary>What an unconditional rule does to such a packet. True: accepts it. False: drops it. Null: neither.</summary>
+    private static bool? Verdict(FilterTable table, FilterRule rule, int depth)
+    {
+        if (rule.Target is RuleTarget.Accept or RuleTarget.Drop or RuleTarget.Reject)
+            return rule.Target == RuleTarget.Accept;
+        foreach (var inner in rule.Chain is null || depth > MaxDepth ? [] : table.Chains.GetValueOrDefault(rule.Chain, []))
+        {
+            if (inner.Match != RuleMatch.Everything)
+                continue;
+            if (Verdict(table, inner, depth + 1) is { } verdict)
+                return verdict;
+            if (inner.Target is RuleTarget.Return or RuleTarget.Goto)
                 break;
         }
-        return (depth == 0 && table.DropsByPolicy ? Outcome.Dropped : Outcome.Continues, chain, StartOfCatchAll(table, rules, index));
+        return null;
     }
 
     /// <summary>

@@ -101,6 +101,12 @@ public sealed class ContainerIsolationTests : IDisposable
         foreach (var address in new[] { "100.64.0.2", "fd00:64::2" })
             client.Exec("ping", "-c1", "-W10", address).Succeeded();
 
+        // And for its neighbours, out of the link that their packets came in by.
+        Sh(router.Netns, "sysctl -qw net.ipv4.conf.{all,eth0}.send_redirects=0");
+        Sh(client.Netns, $"ip route add 198.51.100.1 via {router.Address}; ip route add 2001:db8:51::1 via {router.Address6}");
+        _reach.Listen(_cluster.Outside).AssertOnly(
+            [Probe.To("routed4", client.Netns, "198.51.100.1"), Probe.To("routed6", client.Netns, "2001:db8:51::1")]);
+
         var gone = _cluster.Attach("gone", _cluster.Nodes[1], "app");
         var probe = Probe.Forged("freed", router.Netns, gone.Address!, client.Address!);
         _reach.Listen(client.Netns).AssertOnly([], probe);

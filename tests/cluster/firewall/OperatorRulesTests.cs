@@ -49,6 +49,8 @@ public sealed class OperatorRulesTests : IDisposable
                 "-A DOCKER-USER -d $banned -j DROP\n-A DOCKER-USER -j RETURN",
             ":FORWARD ACCEPT [0:0]\n:site - [0:0]\n-A FORWARD -j site\n" +
                 "-A site -d $banned -j DROP\n-A site -m comment --comment end -j DROP",
+            ":FORWARD DROP [0:0]\n:DOCKER-USER - [0:0]\n-A FORWARD -j DOCKER-USER\n-A FORWARD -d $banned -j DROP\n" +
+                "-A DOCKER-USER -m conntrack --ctstate ESTABLISHED,RELATED -j RETURN\n-A DOCKER-USER -j DROP",
             ":FORWARD ACCEPT [0:0]\n:deny - [0:0]\n-A FORWARD -d $banned -j deny\n-A FORWARD -j deny\n-A deny -j LOG\n-A deny -j DROP",
         ];
         void Each(string script)

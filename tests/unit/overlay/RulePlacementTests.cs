@@ -20,7 +20,7 @@ public sealed class RulePlacementTests
     [InlineData("DROP", "", "FORWARD end")]
     [InlineData("DROP", "FORWARD -j a; FORWARD -o docker0 -j b; a -s 192.0.2.9/32 -j DROP; a -j RETURN; a -j DROP", "FORWARD end")]
     [InlineData("DROP", "FORWARD -s 192.0.2.9/32 -j DROP; FORWARD -j RETURN", "FORWARD -j RETURN")]
-    [InlineData("DROP", "FORWARD -g a; FORWARD -j ACCEPT", "FORWARD -g a")]
+    [InlineData("DROP", "FORWARD -g a; FORWARD -j ACCEPT; a -s 192.0.2.9/32 -j DROP", "a end")]
     // A last rule, with what logs and rejects for it.
     [InlineData("ACCEPT", "FORWARD ! -s 10.0.0.0/8 -j DROP; FORWARD -m comment --comment \"a -s b\" -j DROP; FORWARD -j ACCEPT",
         "FORWARD -m comment --comment \"a -s b\" -j DROP")]
@@ -30,16 +30,19 @@ public sealed class RulePlacementTests
     // As ufw has it.
     [InlineData("DROP", "FORWARD -j a; FORWARD -j b; FORWARD -j c; a -s 192.0.2.9/32 -j DROP; b -m limit --limit 3/min -j LOG",
         "FORWARD -j b")]
-    [InlineData("DROP", "FORWARD -j a; FORWARD -j b; FORWARD -j c; c -j REJECT", "FORWARD -j c")]
+    [InlineData("DROP", "FORWARD -j a; FORWARD -j b; FORWARD -j c; c -j REJECT", "c -j REJECT returns, FORWARD end")]
     // The operator's own chain.
-    [InlineData("ACCEPT", "FORWARD -j a; a -j b; b -s 192.0.2.9/32 -j DROP; b -j DROP", "b -j DROP")]
-    [InlineData("ACCEPT", "FORWARD -j a; a -j LOG; a -j DROP", "FORWARD -j a")]
+    [InlineData("ACCEPT", "FORWARD -j a; a -j b; b -s 192.0.2.9/32 -j DROP; b -j DROP", "b -j DROP returns")]
+    [InlineData("ACCEPT", "FORWARD -j a; a -j LOG; a -j DROP", "a -j LOG returns")]
+    [InlineData("DROP", "FORWARD -j a; FORWARD -i eth1 -j DROP; a -s 192.0.2.0/24 -j RETURN; a -j DROP", "a -j DROP returns, FORWARD end")]
+    [InlineData("ACCEPT", "FORWARD -g a; a -s 192.0.2.9/32 -j DROP; a -j DROP", "a -j DROP")]
     [InlineData("ACCEPT", "FORWARD -s 192.0.2.9/32 -j a; FORWARD -g a; a -d 224.0.0.0/4 -j DROP; a -j REJECT", "FORWARD -g a")]
     public void Both_rules_follow_specific_rules_and_precede_the_catch_all(string policy, string rules, string? place) =>
-        Assert.Equal(place is null ? [] : [place, place], Places(Plan(policy, rules)));
+        Assert.Equal(place is null ? [] : [.. place.Split(", "), .. place.Split(", ")], Places(Plan(policy, rules)));
 
     [Fact]
-    public void A_chain_that_INPUT_shares_never_gets_the_rule_for_packets_from_containers() => Assert.Equal(["FORWARD -j a", "a -j REJECT"],
+    public void A_chain_that_INPUT_shares_never_gets_the_rule_for_packets_from_containers() =>
+        Assert.Equal(["FORWARD -j a", "a -j REJECT returns"],
         Places(Plan("ACCEPT", "INPUT -j a; FORWARD -j a; a -s 192.0.2.9/32 -j DROP; a -j REJECT")));
 
     [Fact]
@@ -64,7 +67,7 @@ public sealed class RulePlacementTests
             "DOCKER-FORWARD -i new0 -j ACCEPT; DOCKER-USER -i eth0 -j DROP; DOCKER ! -i eth1 -j DROP").DockerBridges().Order());
 
     private static IEnumerable<string> Places(FilterChange change) =>
-        change.Inserted.Select(rule => $"{rule.Chain} {rule.Before?.Arguments ?? "end"}");
+        change.Inserted.Select(rule => $"{rule.Chain} {rule.Before?.Arguments ?? "end"}{(rule.Rule.Returns ? " returns" : "")}");
 
     private static FilterChange Plan(string policy, string rules) =>
         RulePlacement.Plan(Table(policy, rules), Wanted, owner => owner is "abc123" or "dead00");
