@@ -273,7 +273,8 @@ internal sealed partial class DataPlane(
         using var span = Traces.Child("apply vip");
         var report = balancers.Apply(config with { Compared = pass.Whole ? null : pass.Scope.Networks });
         span?.SetTag("overlaynet.changes", report.Changes.Count);
-        foreach (var change in report.Changes.Where(change => change.Mended && pass.Mending))
+        // A balancer knows what it had written, so its repairs count also when they come together with a change.
+        foreach (var change in report.Changes.Where(change => change.Mended))
             events("kernel", "mend", change.Network, $"{change.Balancer}, {change.Where}: {change.What}", config.Revision);
         var failures = report.Errors.Where(error => !error.NamespaceGone).ToList();
         Count("vip", report.Changes.Count, report.Changes.Count(change => change.Mended), failures.Count);

@@ -33,7 +33,8 @@ public sealed class FirewallFrontendTests : IDisposable
     {
         Sh("systemctl stop firewalld; ufw --force enable");
         Install();
-        Wait.Until("egress and the published port work", () => Egress("app") && Published());
+        Wait.Until("egress and the published port work", () => Egress("app") && Published(),
+            seen: () => $"egress {Egress("app")}, published {Published()}\n{_machine.Run("overlaynet", "doctor")}");
         Assert.Equal(["firewall.vxlan"], Findings().Select(finding => finding.Check));
         ApplyRemedy();
         AssertWorks("app");
@@ -72,7 +73,7 @@ public sealed class FirewallFrontendTests : IDisposable
         Sh("firewall-cmd --reload; firewall-cmd --permanent --add-service=overlaynet; firewall-cmd --reload");
 
         AssertWorks("app");
-        _machine.Start("python3", "-m", "http.server", "9000");
+        _machine.Start("/root/echo_server.py", "host", "9000", "0.0.0.0");
         Wait.Until("the host listens", () => _machine.Run("curl", "-sf", "http://127.0.0.1:9000/").Code == 0);
         Assert.False(Gets("app", $"{Address}:9000"));
     }
@@ -84,8 +85,9 @@ public sealed class FirewallFrontendTests : IDisposable
         _machine.Run("overlaynet", "join", "--token", manager.Cli("token", "show", "--quiet", "worker").Text, manager.Address).Succeeded();
         AddNetwork("app", 10);
         manager.Cli("service", "create", "--network", "app", "--port", "8080:80", "web");
-        Sh("ip netns add web; overlaynet attach --network app --netns web --service web");
-        _machine.Start("ip", "netns", "exec", "web", "python3", "-m", "http.server", "--bind", "::", "80");
+        Sh("ip netns add web; overlaynet attach --network app --netns web --service web --ip 10.10.0.80 --ip6 fd00:10::80");
+        _machine.Start("ip", "netns", "exec", "web", _machine.Bring(Tree.Library("echo_server.py")), "web", "80", "10.10.0.80",
+            "fd00:10::80");
         _client = _cluster.Attach("client", manager, "app");
     }
 

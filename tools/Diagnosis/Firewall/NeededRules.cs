@@ -49,9 +49,9 @@ internal static class NeededRules
         return
         [
             "# OverlayNet: run as root. The zone and the policy allow egress from every network.",
-            $"{permanent} --info-zone={Zone} >/dev/null 2>&1 || {permanent} --new-zone={Zone}",
+            $"firewall-cmd --permanent --info-zone={Zone} >/dev/null 2>&1 || {permanent} --new-zone={Zone}",
             $"{permanent} --zone={Zone} --add-interface={ObjectNames.TransitPrefix}+",
-            $"{permanent} --info-policy={Policy} >/dev/null 2>&1 || {permanent} --new-policy={Policy}",
+            $"firewall-cmd --permanent --info-policy={Policy} >/dev/null 2>&1 || {permanent} --new-policy={Policy}",
             $"{permanent} --policy={Policy} --add-ingress-zone={Zone} --add-egress-zone=ANY",
             $"{permanent} --policy={Policy} --set-priority=30000",
             $"{permanent} --policy={Policy} --set-target=ACCEPT",
