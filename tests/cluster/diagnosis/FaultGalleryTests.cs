@@ -12,6 +12,9 @@ namespace OverlayNet.ClusterTests.Diagnosis;
 [Collection(GalleryClusterTests.Name)]
 public sealed class FaultGalleryTests(GalleryCluster world)
 {
+    // Only a change of ip_forward reaches the links, and the daemon leaves it at 0.
+    private const string StopForwarding = "sysctl -q -w net.ipv4.ip_forward=1 net.ipv4.ip_forward=0";
+
     // Silence takes its time to be noticed, and the machine may be busy.
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(45);
 
@@ -72,7 +75,7 @@ public sealed class FaultGalleryTests(GalleryCluster world)
         ["a policy drops what containers send outside"] = f =>
         {
             f.Rule(f.Node(1).Netns, "forward", "", "drop");
-            f.Expect(1, "firewall.forward", "app", "nft insert rule inet guard forward");
+            f.Expect(1, "firewall.forward", "app", "nft add rule inet guard forward");
         },
         ["the underlay carries 1400 octets only"] = f =>
         {
@@ -136,8 +139,8 @@ public sealed class FaultGalleryTests(GalleryCluster world)
         ["the host does not forward"] = f =>
         {
             f.Freeze(2);
-            f.Do(f.Node(2).Netns, "sysctl -q -w net.ipv4.ip_forward=0");
-            f.Expect(2, "host.sysctl", "net.ipv4.ip_forward", "sysctl -w net.ipv4.ip_forward=1");
+            f.Do(f.Node(2).Netns, StopForwarding);
+            f.Expect(2, "host.sysctl", "net.ipv4.conf.eth0.forwarding", "sysctl -w net.ipv4.conf.eth0.forwarding=2");
         },
         ["a sysctl of the network is wrong"] = f =>
         {
@@ -375,7 +378,7 @@ public sealed class FaultGalleryTests(GalleryCluster world)
             f.Do(f.Node(2).NetworkNamespace(GalleryCluster.Network), "bridge fdb add 02:00:00:00:00:99 dev vx0 dst 192.0.2.3 self static");
             f.Do(f.Node(2).NetworkNamespace(GalleryCluster.Network),
                 $"ip neigh del {f.World.Backends[0].Address} dev br0 && sysctl -q -w net.ipv4.conf.all.rp_filter=1");
-            f.Do(f.Node(2).Netns, $"sysctl -q -w net.ipv4.ip_forward=0 && ip addr add {GalleryCluster.FloatingAddress}/32 dev eth0",
+            f.Do(f.Node(2).Netns, $"{StopForwarding} && ip addr add {GalleryCluster.FloatingAddress}/32 dev eth0",
                 $"ip addr del {GalleryCluster.FloatingAddress}/32 dev eth0");
             f.Do(f.World.Clients[1].Netns, "ip link set eth0 down");
             f.Overwrite($"/etc/netns/{f.World.Clients[1].Netns}/resolv.conf", "nameserver 192.0.2.53\n");

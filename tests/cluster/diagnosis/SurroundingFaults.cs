@@ -65,9 +65,11 @@ internal static class SurroundingFaults
         },
         ["the uplink does not pass on what comes in"] = f =>
         {
-            f.Do(f.Node(1).Netns, "sysctl -q -w net.ipv4.conf.eth0.forwarding=0", "sysctl -q -w net.ipv4.conf.eth0.forwarding=1");
+            // A running daemon turns it on again.
+            f.Freeze(1);
+            f.Do(f.Node(1).Netns, "sysctl -q -w net.ipv4.conf.eth0.forwarding=0", "sysctl -q -w net.ipv4.conf.eth0.forwarding=2");
             f.Users = () => In(f.World.Clients[0], Outside);
-            f.Expect(1, "host.sysctl", "net.ipv4.conf.eth0.forwarding", "sysctl -w net.ipv4.conf.eth0.forwarding=1").Heals();
+            f.Expect(1, "host.sysctl", "net.ipv4.conf.eth0.forwarding", "sysctl -w net.ipv4.conf.eth0.forwarding=2").Heals();
         },
         ["a node answers by another uplink than it is asked by"] = f =>
         {
