@@ -74,7 +74,12 @@ public sealed class EncryptedNetworkTests(ITestOutputHelper output)
 
         Switch("false", 1450);
         Wait.Until("the judge reads a clear network", () => world.Judge.Readable > 0);
+        Assert.False(GetsIn());
+        // Only the host's firewall keeps them out of a clear network.
+        server.Node.Kill();
+        Commands.In(server.Node.Netns, "nft", "flush", "ruleset").Succeeded();
         Assert.True(GetsIn());
+        server.Node.Start();
 
         Switch("true", 1370);
         using var judge = new Eavesdropper(world.Cluster);
