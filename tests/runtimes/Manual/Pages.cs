@@ -93,6 +93,14 @@ internal static class Pages
         new("docs/data-centres.md") { Untyped = [("overlaynet peer", "takes two clusters: DataCentreTests")] },
         new("docs/ui.md") { Untyped = [("overlaynet ui", "takes a browser: PageTests")] },
         new("docs/security.md"),
+        new("docs/firewall.md")
+        {
+            Untyped =
+            [
+                ("PROTOCOL", Sample), ("--format nft", Sample), ("iptables -A", "takes iptables: OperatorRulesTests"),
+                ("ufw", "takes ufw: FirewallFrontendTests"), ("firewall-cmd", "takes firewalld: FirewallFrontendTests"),
+            ],
+        },
         new("docs/runbooks") { Before = Served + "\n" + FloatingVip, Values = [("VIP", "front"), ("SERVICE", "web"), ("NAME", "web")] },
         new("docs/managers.md")
         {
