@@ -13,11 +13,11 @@ internal static class ApplyRoutes
 
     public static IReadOnlyList<ApiRoute> All { get; } =
     [
-        new("GET", "/v1/export", Access.Read, "Networks, services and floating VIPs as the requests that would make them",
+        new("GET", "/v1/export", Access.Read, "Export networks, services and floating VIPs in the format of POST /v1/apply",
             call => call.AnswerAsync(new ApplyRequest { Objects = WantedObjects.All(call.Current) }, Default.ApplyRequest), null,
             Default.ApplyRequest),
         new("POST", "/v1/apply", Access.Manage,
-            "Make the cluster what a description says, or say what would be done; with any problem nothing is changed", ApplyAsync,
+            "Apply a declarative cluster configuration, or preview it with dryRun; if validation fails, nothing is changed", ApplyAsync,
             Default.ApplyRequest, Default.ApplyReport),
     ];
 

@@ -47,7 +47,7 @@ internal static class EventStream
         return Duration(since) is { } duration
             ? events.Since(TimeProvider.System.GetUtcNow() - duration)
             : throw Refuse.Invalid("invalid-query", "since", since, "it is neither a sequence number nor a duration",
-                "write a number, or 30s, 10m, 2h, 1d");
+                "give an event's sequence number, or a duration such as 30s, 10m, 2h or 1d");
     }
 
     internal static async Task LineAsync(HttpResponse response, ClusterEvent entry, CancellationToken cancellation) =>

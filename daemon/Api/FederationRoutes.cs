@@ -14,30 +14,31 @@ internal static class FederationRoutes
 
     public static IReadOnlyList<ApiRoute> All { get; } =
     [
-        new(Post, "/v1/peering/tokens", Access.Manage, "Make a token by which another cluster becomes a peer",
+        new(Post, "/v1/peering/tokens", Access.Manage, "Create a token that lets another cluster peer with this cluster",
             Inviting(async (call, invitations) => await call.AnswerAsync(
                 await invitations.CreateTokenAsync(await call.BodyAsync(Default.PeerTokenRequest, strict: true), call.Aborted),
                 Default.PeerToken)), Default.PeerTokenRequest, Default.PeerToken),
-        new(Delete, "/v1/peering/tokens/{name}", Access.Manage, "End an unused peer token", Inviting(async (call, invitations) =>
+        new(Delete, "/v1/peering/tokens/{name}", Access.Manage, "Revoke an unused peer token", Inviting(async (call, invitations) =>
         {
             await invitations.RevokeTokenAsync(call.Route("name"), call.Aborted);
             call.Context.Response.StatusCode = StatusCodes.Status204NoContent;
         }), Success: StatusCodes.Status204NoContent),
-        new(Post, "/v1/peering/peers", Access.Manage, "Become a peer of the cluster that made a token",
+        new(Post, "/v1/peering/peers", Access.Manage, "Peer with the cluster that issued a peer token",
             Inviting(async (call, invitations) => await call.AnswerAsync(
                 await invitations.AddAsync(await call.BodyAsync(Default.PeerAddRequest, strict: true), call.By, call.Aborted),
                 OverlayNetJson.Default.Peer)), Default.PeerAddRequest, OverlayNetJson.Default.Peer),
-        new(Delete, "/v1/peering/peers/{name}", Access.Manage, "End everything with a peer", async call => await call.AnswerAsync(
+        new(Delete, "/v1/peering/peers/{name}", Access.Manage, "Remove a peer cluster", async call => await call.AnswerAsync(
             await call.Registry.RemovePeerAsync(call.Route("name"), call.By, call.Aborted), OverlayNetJson.Default.Peer),
             null, OverlayNetJson.Default.Peer),
-        new(Post, PeerInvitations.AcceptPath, Access.Anyone, "Between clusters: show a peer token",
+        new(Post, PeerInvitations.AcceptPath, Access.Anyone, "Internal: redeem a peer token (called by the other cluster)",
             Inviting(async (call, invitations) => await call.AnswerAsync(
                 await invitations.AcceptAsync(await call.BodyAsync(Default.PeerAcceptRequest, strict: false), call.From, call.Aborted),
                 Default.PeerAcceptResponse)), Default.PeerAcceptRequest, Default.PeerAcceptResponse),
-        new(Post, PeerFollower.ExchangePath, Access.Peer, "Between clusters: exchange offers", async call => await call.AnswerAsync(
-            await (call.Manager.Federation ?? throw call.NotManager())
-                .AnswerAsync(call.Caller.Peer!, await call.BodyAsync(Default.PeerExchange, strict: false), call.Aborted),
-            Default.PeerExchange), Default.PeerExchange, Default.PeerExchange, Quiet: true),
+        new(Post, PeerFollower.ExchangePath, Access.Peer, "Internal: exchange exported services with a peer cluster",
+            async call => await call.AnswerAsync(
+                await (call.Manager.Federation ?? throw call.NotManager())
+                    .AnswerAsync(call.Caller.Peer!, await call.BodyAsync(Default.PeerExchange, strict: false), call.Aborted),
+                Default.PeerExchange), Default.PeerExchange, Default.PeerExchange, Quiet: true),
     ];
 
     /// <summary>Before a request that names what a peer exports: that may have been exported a moment ago.</summary>

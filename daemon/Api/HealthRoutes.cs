@@ -19,25 +19,26 @@ internal static class HealthRoutes
     public static IReadOnlyList<ApiRoute> Manager { get; } =
     [
         .. RemovalRoutes.All,
-        new(Post, "/v1/nodes/{id}/health", Access.OwnNode, "Report what a node's checks have found", ReportAsync, Default.HealthReport,
-            Default.ProbeTasks, Quiet: true),
-        new(Post, "/v1/managers/health", Access.Manage, "Take what nodes have reported to another manager", async call =>
+        new(Post, "/v1/nodes/{id}/health", Access.OwnNode, "Internal: report a node's health check results", ReportAsync,
+            Default.HealthReport, Default.ProbeTasks, Quiet: true),
+        new(Post, "/v1/managers/health", Access.Manage, "Internal: accept health reports forwarded by another manager", async call =>
         {
             foreach (var report in (await call.BodyAsync(Default.HealthReports, strict: false)).Reports)
                 call.Desk.Report(report, direct: false);
             call.Context.Response.StatusCode = StatusCodes.Status204NoContent;
         }, Default.HealthReports, Success: StatusCodes.Status204NoContent, Quiet: true),
-        new(Get, "/v1/nodes/{id}/probes", Access.OwnNode, "Wait until something else is asked of a node", ProbesAsync, null,
-            Default.ProbeTasks,
-            Query: [new("after", "the version the node has")]),
-        new(Get, "/v1/endpoints/{ref}/drain", Access.Read, "How far a drain has come", DrainAsync, null, Default.DrainReport,
-            Query: [new("network", "name or id of the network, where a name is on several"),
-                new("wait", "answer when it is done, or after so many seconds (at most 30)")]),
+        new(Get, "/v1/nodes/{id}/probes", Access.OwnNode, "Internal: wait for new health probes assigned to a node", ProbesAsync,
+            null, Default.ProbeTasks,
+            Query: [new("after", "version of the probe list that the node already has")]),
+        new(Get, "/v1/endpoints/{ref}/drain", Access.Read, "Show the progress of an endpoint's drain", DrainAsync, null,
+            Default.DrainReport,
+            Query: [new("network", "network name or id; required if the name exists on several networks"),
+                new("wait", "seconds to wait for the drain to finish, at most 30; default: 0")]),
     ];
 
     public static IReadOnlyList<ApiRoute> Node(ILocalNode daemon) =>
     [
-        new(Post, "/v1/endpoints/{ref}/check", Access.Local, "The application's own word about an endpoint of this node (ttl checks)",
+        new(Post, "/v1/endpoints/{ref}/check", Access.Local, "Report the result of a TTL health check for an endpoint on this node",
             async call =>
             {
                 var word = await call.BodyAsync(Default.CheckWord, strict: true);
@@ -73,7 +74,7 @@ internal static class HealthRoutes
                 Check = HealthTargets.CheckOf(current, e.Endpoint) is { } check ? HealthSpecs.Describe(check) : null,
                 Probers = views?.Probers(e.Endpoint.Id) ?? [],
                 Held = panic && e.Endpoint.State is EndpointState.Unhealthy or EndpointState.Unreachable
-                    ? "panic: too few endpoints pass, so all of them are used"
+                    ? "panic mode: too few backends pass their health checks, so all backends receive traffic"
                     : views?.Held(e.Endpoint.Id),
             })],
             Default.ListBackendReport);
@@ -87,8 +88,8 @@ internal static class HealthRoutes
     {
         var report = await call.BodyAsync(Default.HealthReport, strict: false);
         if (report.NodeId != call.Route("id"))
-            throw Refuse.Invalid("invalid-field", "nodeId", report.NodeId, $"the path says {call.Route("id")}",
-                "send the node's own id in both places");
+            throw Refuse.Invalid("invalid-field", "nodeId", report.NodeId, $"the URL names a different node, {call.Route("id")}",
+                "send the same node id in the URL and the body");
         call.MayActFor(report.NodeId);
         call.Manager.Part?.Health.Pass(report);
         await call.AnswerAsync(call.Desk.Report(report), Default.ProbeTasks);

@@ -16,40 +16,42 @@ internal static class ManagerDutyRoutes
 
     public static IReadOnlyList<ApiRoute> All { get; } =
     [
-        new(Get, "/v1/managers", Access.Read, "The managers: reachability, lag, and what the cluster can still lose",
+        new(Get, "/v1/managers", Access.Read, "List managers with their reachability and lag, and how many more may fail",
             async call => await call.AnswerAsync(await call.Part.ReportAsync(call.Aborted), Default.ManagersReport), null,
             Default.ManagersReport),
-        new(Post, "/v1/managers/exchange", Access.Manage, "What managers tell each other each second", async call =>
+        new(Post, "/v1/managers/exchange", Access.Manage, "Internal: exchange status between managers, once per second", async call =>
         {
             var report = await call.BodyAsync(Default.ManagerReport, strict: false);
             await call.AnswerAsync(call.Part.Peers.Take(report), Default.ManagerReport);
         }, Default.ManagerReport, Default.ManagerReport, Quiet: true),
-        new(Post, "/v1/managers/store", Access.Manage, "A place in the store for a new manager", async call =>
+        new(Post, "/v1/managers/store", Access.Manage, "Internal: add a new manager as an etcd member", async call =>
         {
             var request = await call.BodyAsync(Default.StoreJoinRequest, strict: false);
             if (call.Caller.NodeId != request.NodeId)
-                throw Refuse.Forbidden(call.By, "it asks for a place in the store for another node", "do this on that node");
+                throw Refuse.Forbidden(call.By, "a manager can request etcd membership only for itself",
+                    "send the request from the manager that is joining");
             await call.AnswerAsync(await call.Part.Store.AddMemberAsync(request, call.Aborted), Default.StoreJoinResponse);
         }, Default.StoreJoinRequest, Default.StoreJoinResponse),
-        new(Get, "/v1/managers/events", Access.Read, "What happened at this manager: one JSON object a line",
+        new(Get, "/v1/managers/events", Access.Read, "List this manager's events, one JSON object per line",
             call => EventStream.AnswerAsync(call, call.Part.Events),
             null, OverlayNetJson.Default.ClusterEvent, ContentType: "application/x-ndjson",
-            Query: [new("since", "a sequence number, or a duration such as 10m"),
-                new("follow", "true: also what is to come", IsFlag: true)]),
-        new(Post, "/v1/nodes/{ref}/promote", Access.Manage, "Make a worker a manager", call => SetRoleAsync(call, NodeRole.Manager), null,
-            OverlayNetJson.Default.Node),
-        new(Post, "/v1/nodes/{ref}/demote", Access.Manage, "Make a manager a worker", call => SetRoleAsync(call, NodeRole.Worker), null,
-            OverlayNetJson.Default.Node),
-        new(Post, "/v1/nodes/{id}/certificate", Access.OwnNode, "A certificate of the node's present role", CertificateAsync,
+            Query: [new("since", "only events after this sequence number, or within a duration such as 10m"),
+                new("follow", "true: keep streaming new events", IsFlag: true)]),
+        new(Post, "/v1/nodes/{ref}/promote", Access.Manage, "Promote a worker to manager", call => SetRoleAsync(call, NodeRole.Manager),
+            null, OverlayNetJson.Default.Node),
+        new(Post, "/v1/nodes/{ref}/demote", Access.Manage, "Demote a manager to worker", call => SetRoleAsync(call, NodeRole.Worker),
+            null, OverlayNetJson.Default.Node),
+        new(Post, "/v1/nodes/{id}/certificate", Access.OwnNode, "Internal: issue a certificate for a node's current role", CertificateAsync,
             Default.CertificateRequestBody, Default.CertificateResponse),
-        new(Post, "/v1/nodes/{id}/assert", Access.OwnNode, "Say what a node has, after the registry has been replaced", async call =>
+        new(Post, "/v1/nodes/{id}/assert", Access.OwnNode, "Internal: re-register a node's endpoints after a restore", async call =>
         {
             call.MayActFor(call.Route("id"));
             var request = await call.BodyAsync(Default.AssertRequest, strict: false);
             if (request.Incarnation != call.Current.Incarnation)
                 throw Refuse.Conflict("other-incarnation", "incarnation",
                     request.Incarnation.ToString(System.Globalization.CultureInfo.InvariantCulture),
-                    $"the registry's is {call.Current.Incarnation}", "read the registry again");
+                    $"the registry was restored or recovered, and its incarnation is now {call.Current.Incarnation}",
+                    "fetch a new registry snapshot and retry");
             await call.AnswerAsync(await call.Registry.AssertAsync(call.Route("id"), request, call.By, call.Aborted),
                 Default.AssertResponse);
         }, Default.AssertRequest, Default.AssertResponse),
@@ -62,8 +64,8 @@ internal static class ManagerDutyRoutes
             await call.Part.CheckDemotionAsync(node, call.Aborted);
         else if (!call.Part.Store.IsExternal && !Tool.Etcd.IsInstalled)
             throw Refuse.Conflict("no-etcd", "node", node.Name,
-                "there is no etcd on this manager's machine, and every one of several managers runs a member",
-                "install it: apt-get install etcd-server");
+                "etcd is not installed on the current manager; with more than one manager, every manager runs etcd",
+                "install etcd on every manager: apt-get install etcd-server");
         else
             await call.Part.CheckPromotionAsync(call.Aborted);
         await call.AnswerAsync(await call.Registry.SetRoleAsync(node.Id, role, call.By, call.Aborted), OverlayNetJson.Default.Node);
@@ -88,7 +90,7 @@ internal static class ManagerDutyRoutes
         }
         catch (CryptographicException e)
         {
-            throw Refuse.Invalid("invalid-csr", "csr", null, $"it cannot be signed: {e.Message}",
+            throw Refuse.Invalid("invalid-csr", "csr", null, $"the certificate request cannot be signed: {e.Message}",
                 "send a PKCS#10 request (PEM) for an ECDSA P-256 key");
         }
     }

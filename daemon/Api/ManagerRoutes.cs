@@ -11,24 +11,25 @@ internal static class ManagerRoutes
 {
     private const string Get = "GET", Post = "POST", Patch = "PATCH", Delete = "DELETE";
 
-    private static readonly QueryParameter InNetwork = new("network", "name or id of the network, where a name is on several");
+    private static readonly QueryParameter InNetwork =
+        new("network", "network name or id; required if the name exists on several networks");
 
     public static IReadOnlyList<ApiRoute> All { get; } =
     [
         new(Get, "/v1/networks", Access.Read, "List networks", ListNetworksAsync, null, Default.ListNetwork),
         new(Post, "/v1/networks", Access.Manage, "Create a network", CreateNetworkAsync,
             Default.NetworkCreateRequest, Default.Network, StatusCodes.Status201Created),
-        new(Post, "/v1/networks/prune", Access.Manage, "Remove networks that nothing is on; answers with those removed",
+        new(Post, "/v1/networks/prune", Access.Manage, "Remove all networks without endpoints or services, and list them",
             PruneNetworksAsync, null, Default.ListNetwork),
         new(Get, "/v1/networks/{ref}", Access.Read, "Show a network",
             call => call.AnswerAsync(Resolve.Network(call.Current, call.Route("ref")), Default.Network), null, Default.Network),
-        new(Patch, "/v1/networks/{ref}", Access.Manage, "Change a network's labels or encryption, or rename an unused one",
+        new(Patch, "/v1/networks/{ref}", Access.Manage, "Change a network's labels or encryption, or rename an unused network",
             UpdateNetworkAsync,
             Default.NetworkUpdateRequest, Default.Network),
-        new(Delete, "/v1/networks/{ref}", Access.Manage, "Remove a network that nothing is on", RemoveNetworkAsync, null, Default.Network),
+        new(Delete, "/v1/networks/{ref}", Access.Manage, "Remove an unused network", RemoveNetworkAsync, null, Default.Network),
         new(Get, "/v1/networks/{ref}/propagation", Access.Read, "Wait up to 5 s until a network's nodes have applied a revision",
             PropagationAsync, null, Default.PropagationReport, Quiet: true,
-            Query: [new("revision", "the revision to wait for; absent: the current one")]),
+            Query: [new("revision", "the revision to wait for; default: the current revision")]),
 
         new(Get, "/v1/services", Access.Read, "List services", ListServicesAsync, null, Default.ListService, Query: [InNetwork]),
         new(Post, "/v1/services", Access.Manage, "Create a service", CreateServiceAsync,
@@ -38,18 +39,20 @@ internal static class ManagerRoutes
         new(Patch, "/v1/services/{ref}", Access.Manage, "Change a service", UpdateServiceAsync,
             Default.ServiceUpdateRequest, Default.Service, Query: [InNetwork]),
         new(Delete, "/v1/services/{ref}", Access.Manage, "Remove a service", RemoveServiceAsync, null, Default.Service,
-            Query: [InNetwork, new("force", "true: also with endpoints, which stay attached without a service", IsFlag: true)]),
-        new(Post, "/v1/services/gc", Access.Manage, "Remove endpoints of nodes that have been silent for long and that no other node " +
-            "reaches; answers with them", CollectGarbageAsync,
-            null, Default.ListEndpoint, Query: [new("after", "seconds that an endpoint has been unreachable; absent: 3600"),
-                new("dry-run", "true: say which, remove none", IsFlag: true), new("service", "name or id; absent: all"),
-                new("network", "name or id; absent: all")]),
-        new(Get, "/v1/services/{ref}/backends", Access.Read, "Show a service's endpoints and the shares planned for them",
+            Query: [InNetwork, new("force", "true: remove the service even if it has backends; they stay attached", IsFlag: true)]),
+        new(Post, "/v1/services/gc", Access.Manage, "Remove endpoints that have long been unreachable on nodes that send no " +
+            "heartbeats, and list them", CollectGarbageAsync,
+            null, Default.ListEndpoint, Query: [new("after", "minimum seconds that an endpoint has been unreachable; default: 3600"),
+                new("dry-run", "true: list the endpoints without removing them", IsFlag: true),
+                new("service", "only this service, by name or id; default: all"),
+                new("network", "only this network, by name or id; default: all")]),
+        new(Get, "/v1/services/{ref}/backends", Access.Read, "List a service's backends with their health and traffic share",
             HealthRoutes.BackendsAsync, null, Default.ListBackendReport, Query: [InNetwork]),
 
         new(Get, "/v1/endpoints", Access.Read, "List endpoints", ListEndpointsAsync, null, Default.ListEndpoint,
-            Query: [new("network", "name or id"), new("service", "name or id"), new("node", "name or id")]),
-        new(Post, "/v1/endpoints", Access.OwnNode, "Allocate addresses for an endpoint and record it", CreateEndpointAsync,
+            Query: [new("network", "only this network, by name or id"), new("service", "only this service, by name or id"),
+                new("node", "only this node, by name or id")]),
+        new(Post, "/v1/endpoints", Access.OwnNode, "Create an endpoint and allocate its addresses", CreateEndpointAsync,
             Default.EndpointCreateRequest, Default.Endpoint, StatusCodes.Status201Created),
         new(Get, "/v1/endpoints/{ref}", Access.Read, "Show an endpoint",
             call => call.AnswerAsync(FindEndpoint(call), Default.Endpoint), null, Default.Endpoint, Query: [InNetwork]),
@@ -64,12 +67,12 @@ internal static class ManagerRoutes
         new(Patch, "/v1/nodes/{ref}", Access.Manage, "Change a node's availability or labels", UpdateNodeAsync,
             Default.NodeUpdateRequest, Default.Node),
         new(Delete, "/v1/nodes/{ref}", Access.Manage, "Remove a node and the endpoints on it", RemoveNodeAsync, null, Default.Node,
-            Query: [new("force", "true: also while its daemon runs or it has endpoints", IsFlag: true)]),
+            Query: [new("force", "true: remove the node even if its daemon is running or it has endpoints", IsFlag: true)]),
         new(Post, "/v1/nodes/{ref}/tunnel/rotate", Access.Manage, "Ask a node to replace its WireGuard key",
             async call =>
                 await call.AnswerAsync(await call.Registry.RetireKeyAsync(call.Route("ref"), call.By, call.Aborted), Default.Node),
             null, Default.Node),
-        new(Post, "/v1/nodes/{id}/heartbeat", Access.OwnNode, "Say that a node's daemon lives", HeartbeatAsync,
+        new(Post, "/v1/nodes/{id}/heartbeat", Access.OwnNode, "Internal: send a node's heartbeat", HeartbeatAsync,
             Default.HeartbeatRequest, Default.HeartbeatResponse, Quiet: true),
 
         .. VipRoutes.All,
@@ -78,35 +81,37 @@ internal static class ManagerRoutes
 
         .. HealthRoutes.Manager,
 
-        new(Get, "/v1/snapshot", Access.Read, "The whole registry at one revision",
+        new(Get, "/v1/snapshot", Access.Read, "Return a consistent snapshot of the whole cluster state",
             call => call.AnswerAsync(call.Current.ToContract(), Default.RegistrySnapshot), null, Default.RegistrySnapshot),
-        new(Get, "/v1/watch", Access.Read, "Follow the registry: one JSON object a line, see docs/api.md", WatchStream.AnswerAsync,
+        new(Get, "/v1/watch", Access.Read, "Stream cluster state changes as JSON lines; see docs/api.md", WatchStream.AnswerAsync,
             null, Default.WatchMessage, ContentType: "application/x-ndjson",
-            Query: [new("from", "the revision the caller has; absent or negative: begin with a snapshot"),
-                new("incarnation", "of that revision")]),
+            Query: [new("from", "last revision that the client has; if omitted or negative, the stream starts with a snapshot"),
+                new("incarnation", "registry incarnation that the 'from' revision belongs to; default: the current incarnation")]),
 
         new(Get, "/v1/tokens", Access.Manage, "Show the join tokens", ShowTokensAsync, null, Default.TokenBody),
-        new(Post, "/v1/tokens/rotate", Access.Manage, "Make new join tokens; the old ones end", RotateTokensAsync, null, Default.TokenBody,
-            Query: [new("role", "worker or manager; absent: both")]),
-        new(Post, "/v1/tokens", Access.Manage, "Make a further join token, which ends by itself", async call => await call.AnswerAsync(
+        new(Post, "/v1/tokens/rotate", Access.Manage, "Replace the join tokens; the old tokens stop working", RotateTokensAsync, null,
+            Default.TokenBody,
+            Query: [new("role", "token to replace: worker or manager; default: both")]),
+        new(Post, "/v1/tokens", Access.Manage, "Create an additional join token that expires", async call => await call.AnswerAsync(
             await call.Secrets.CreateTokenAsync(await call.BodyAsync(Default.TokenCreateRequest, strict: true),
                 call.Aborted) with { Host = Host(call) },
             Default.TokenInfo), Default.TokenCreateRequest, Default.TokenInfo),
-        new(Get, "/v1/tokens/list", Access.Manage, "The join tokens without their secrets", async call => await call.AnswerAsync(
+        new(Get, "/v1/tokens/list", Access.Manage, "List join tokens without their secrets", async call => await call.AnswerAsync(
             await call.Secrets.ListTokensAsync(call.Aborted), Default.ListTokenInfo), null, Default.ListTokenInfo),
-        new(Delete, "/v1/tokens/{id}", Access.Manage, "End a further join token", async call => await call.AnswerAsync(
+        new(Delete, "/v1/tokens/{id}", Access.Manage, "Revoke an additional join token", async call => await call.AnswerAsync(
             await call.Secrets.RevokeTokenAsync(call.Route("id"), call.Aborted), Default.TokenInfo), null, Default.TokenInfo),
-        new(Get, "/v1/ca/rotation", Access.Manage, "How far the replacement of the cluster's CA is", AuthorityAsync, null,
+        new(Get, "/v1/ca/rotation", Access.Manage, "Show the progress of the cluster CA rotation", AuthorityAsync, null,
             Default.AuthorityReport),
-        new(Post, "/v1/ca/rotate", Access.Manage, "Replace the cluster's CA, in two phases and under way", async call =>
+        new(Post, "/v1/ca/rotate", Access.Manage, "Start rotating the cluster CA while the cluster keeps running", async call =>
         {
             await call.Secrets.RotateAuthorityAsync(call.Aborted);
             await AuthorityAsync(call);
         }, null, Default.AuthorityReport),
-        new(Get, "/v1/ca", Access.Anyone, "The cluster CA's certificate (PEM); two while it is being replaced", ShowAuthorityAsync,
+        new(Get, "/v1/ca", Access.Anyone, "Return the cluster CA certificate (PEM); two during a CA rotation", ShowAuthorityAsync,
             ContentType: "application/x-pem-file"),
-        new(Post, "/v1/join", Access.Anyone, "Become a member, with a join token", JoinAsync, Default.JoinRequest, Default.JoinResponse),
-        new(Get, "/v1/openapi.json", Access.Read, "This API's OpenAPI document", ShowDocumentAsync),
+        new(Post, "/v1/join", Access.Anyone, "Add the calling node to the cluster, using a join token", JoinAsync, Default.JoinRequest,
+            Default.JoinResponse),
+        new(Get, "/v1/openapi.json", Access.Read, "Return this API's OpenAPI document", ShowDocumentAsync),
         .. ManagerDutyRoutes.All,
     ];
 
@@ -145,7 +150,7 @@ internal static class ManagerRoutes
         // No node could reach a revision that does not exist, and all of them would count as stuck.
         if (revision < 0 || revision > call.Current.Revision)
             throw Refuse.Invalid("invalid-query", "revision", Names.Text(revision), $"the registry is at revision {call.Current.Revision}",
-                "give the revision of a write that was answered, or leave it out");
+                "give the revision returned by a completed write, or omit the parameter");
         var report = await call.Part.Propagation.WaitAsync(revision, () => registry.ProgressOn(network), call.Aborted);
         await call.AnswerAsync(report, Default.PropagationReport);
     }
@@ -242,8 +247,9 @@ internal static class ManagerRoutes
         var endpoint = FindEndpoint(call);
         call.MayActFor(endpoint.NodeId);
         if (endpoint.Kind == EndpointKind.External)
-            throw Refuse.Conflict("external-backend", "endpoint", endpoint.Name, "it is a part of its service",
-                "take it out there: overlaynet service update --backend-rm HOST:PORT SERVICE");
+            throw Refuse.Conflict("external-backend", "endpoint", endpoint.Name,
+                "an external backend can be removed only through its service",
+                "remove the backend with: overlaynet service update --backend-rm HOST:PORT SERVICE");
         await call.AnswerAsync(
             await call.Registry.RemoveEndpointAsync(endpoint.Id, null, call.By, call.Aborted),
             Default.Endpoint);
@@ -269,7 +275,8 @@ internal static class ManagerRoutes
         var request = await call.BodyAsync(Default.HeartbeatRequest, strict: false);
         var id = call.Route("id");
         if (request.NodeId != id)
-            throw Refuse.Invalid("invalid-field", "nodeId", request.NodeId, $"the path says {id}", "send the node's own id in both places");
+            throw Refuse.Invalid("invalid-field", "nodeId", request.NodeId, $"the URL names a different node, {id}",
+                "send the same node id in the URL and the body");
         await call.AnswerAsync(await WatchStream.HearAsync(call, request), Default.HeartbeatResponse);
     }
 
@@ -292,7 +299,7 @@ internal static class ManagerRoutes
             null => null,
             "worker" => NodeRole.Worker,
             "manager" => NodeRole.Manager,
-            var other => throw Refuse.Invalid("invalid-query", "role", other, "it is unknown", "use worker or manager"),
+            var other => throw Refuse.Invalid("invalid-query", "role", other, "unknown role", "use worker or manager"),
         };
         await call.AnswerAsync(
             await call.Secrets.RotateAsync(role, call.Aborted) with { Host = Host(call) }, Default.TokenBody);

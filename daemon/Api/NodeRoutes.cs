@@ -19,9 +19,9 @@ internal static class NodeRoutes
 
     public static IReadOnlyList<ApiRoute> For(INodeControl daemon) =>
     [
-        new(Get, "/v1/status", Access.Local, "How this node is", call => call.AnswerAsync(daemon.Status(), Default.StatusReport), null,
-            Default.StatusReport),
-        new(Post, "/v1/init", Access.Local, "Make this node the first of a new cluster", async call =>
+        new(Get, "/v1/status", Access.Local, "Show this node's status", call => call.AnswerAsync(daemon.Status(), Default.StatusReport),
+            null, Default.StatusReport),
+        new(Post, "/v1/init", Access.Local, "Create a new cluster with this node as its first manager", async call =>
         {
             var request = await call.BodyAsync(Default.InitRequest, strict: true);
             OwnAddress.Check(request.Address);
@@ -35,24 +35,24 @@ internal static class NodeRoutes
             await daemon.JoinAsync(request, call.Aborted);
             await call.AnswerAsync(daemon.Status(), Default.StatusReport);
         }, Default.JoinClusterRequest, Default.StatusReport),
-        new(Post, "/v1/leave", Access.Local, "End the membership and remove everything of it from this host", async call =>
+        new(Post, "/v1/leave", Access.Local, "Leave the cluster and remove its networks and state from this host", async call =>
         {
             if (await daemon.LeaveAsync(call.Flag("force"), call.Aborted) is { } left)
                 await ApiCall.WriteAsync(call.Context.Response, left, Default.ErrorBody, StatusCodes.Status200OK);
             else
                 call.Context.Response.StatusCode = StatusCodes.Status204NoContent;
-        }, Success: StatusCodes.Status204NoContent, Query: [new("force", "true: also with containers, as the only manager, or when no " +
-            "manager answers; then 200 with what is left to do", IsFlag: true)]),
-        new(Post, "/v1/backup", Access.Local, "Write a backup of the registry to a file of this machine, and try it out",
+        }, Success: StatusCodes.Status204NoContent, Query: [new("force", "true: leave even if this node has containers, is the only " +
+            "manager or cannot reach a manager; a 200 response lists any remaining manual steps", IsFlag: true)]),
+        new(Post, "/v1/backup", Access.Local, "Back up the registry to a file on this host and verify the backup",
             async call => await call.AnswerAsync(await daemon.RequireManager().BackupAsync(call.Query("file"), call.Aborted),
                 ManagersJson.Default.StepsReport),
-            null, ManagersJson.Default.StepsReport, Query: [new("file", "absolute path; absent: among the manager's own backups")]),
-        new(Post, "/v1/restore", Access.Local, "Put a backup in the place of the registry", async call =>
+            null, ManagersJson.Default.StepsReport, Query: [new("file", "absolute path; default: in the manager's backup directory")]),
+        new(Post, "/v1/restore", Access.Local, "Restore the registry from a backup", async call =>
         {
             var request = await call.BodyAsync(ManagersJson.Default.RestoreRequest, strict: true);
             await call.AnswerAsync(await daemon.RestoreAsync(request, call.Aborted), ManagersJson.Default.StepsReport);
         }, ManagersJson.Default.RestoreRequest, ManagersJson.Default.StepsReport),
-        new(Post, "/v1/recover", Access.Local, "From this manager, the only one left, to a working cluster", async call =>
+        new(Post, "/v1/recover", Access.Local, "Recover a cluster that has lost quorum, from this surviving manager", async call =>
         {
             var request = await call.BodyAsync(ManagersJson.Default.RecoverRequest, strict: true);
             await call.AnswerAsync(await daemon.RequireManager().RecoverAsync(request, call.Aborted), ManagersJson.Default.StepsReport);
@@ -63,7 +63,7 @@ internal static class NodeRoutes
             var request = await call.BodyAsync(Default.AttachRequest, strict: true);
             await call.AnswerAsync(await agent.Attachments.AttachAsync(request, call.Aborted), Default.AttachResponse);
         }, Default.AttachRequest, Default.AttachResponse),
-        new(Post, "/v1/detach", Access.Local, "Take an endpoint of this node off its network", async call =>
+        new(Post, "/v1/detach", Access.Local, "Detach an endpoint on this node from its network", async call =>
         {
             var agent = daemon.RequireAgent();
             var request = await call.BodyAsync(Default.DetachRequest, strict: true);
@@ -74,65 +74,67 @@ internal static class NodeRoutes
         .. HealthRoutes.Node(daemon),
         .. ReadableRoutes.For(daemon),
         .. PeerCalls.For(daemon),
-        new(Get, "/v1/doctor", Access.Local, "What is wrong on this node, with evidence and remedy",
+        new(Get, "/v1/doctor", Access.Local, "Diagnose this node and list problems with evidence and remedies",
             call => call.AnswerAsync(daemon.Doctor(), Default.DoctorReport), null, Default.DoctorReport),
-        new(Get, "/v1/firewall", Access.Local, "What the host's firewall has to allow for this node",
+        new(Get, "/v1/firewall", Access.Local, "List the traffic that the host firewall must allow for this node",
             call => call.AnswerAsync(daemon.Firewall(), FirewallJson.Default.FirewallReport), null, FirewallJson.Default.FirewallReport),
-        new(Get, "/v1/tunnel", Access.Local, "This node's WireGuard tunnel and its peers",
+        new(Get, "/v1/tunnel", Access.Local, "Show this node's WireGuard tunnel and its peers",
             call => call.AnswerAsync(TunnelFindings.Report(daemon.RequireAgent()), Default.TunnelReport), null, Default.TunnelReport),
-        new(Get, "/v1/peering", Access.Local, "Other data centres, and this node's ways to them",
+        new(Get, "/v1/peering", Access.Local, "List peer clusters and this node's routes to them",
             call => call.AnswerAsync(PeerFindings.Reports(daemon.RequireAgent()), FederationJson.Default.ListPeerReport), null,
             FederationJson.Default.ListPeerReport),
-        new(Get, "/v1/downgrade", Access.Local, "What is in use that the release before this one does not have", call =>
+        new(Get, "/v1/downgrade", Access.Local, "List features in use that the previous release does not support", call =>
         {
             daemon.RequireAgent();
             var known = daemon.Known ?? throw Refuse.Unavailable("this node has no copy of the registry yet");
             return call.AnswerAsync(NewCapabilities.Obstacles(NewCapabilities.All, known), DowngradeJson.Default.DowngradeReport);
         }, null, DowngradeJson.Default.DowngradeReport),
         new(Get, "/v1/endpoints/{ref}/connections", Access.Local,
-            "Which instance each connection of a container of this node through a VIP went to",
+            "List a local container's connections to service VIPs, with the backend of each",
             call =>
             {
                 var agent = daemon.RequireAgent();
                 return call.AnswerAsync(VipConnections.Of(agent.Follower.Current, agent.Membership.NodeId, call.Route("ref"),
                     call.Query("network")), Default.ListVipConnection);
-            }, null, Default.ListVipConnection, Query: [new("network", "name or id of the network, where a name is on several")]),
-        new(Post, "/v1/compare", Access.Local, "Compare everything with the kernel now, and mend it", call =>
+            }, null, Default.ListVipConnection,
+            Query: [new("network", "network name or id; required if the name exists on several networks")]),
+        new(Post, "/v1/compare", Access.Local, "Resync the kernel with the desired state now and repair differences", call =>
         {
             daemon.RequireAgent().Reconciler.Mend();
             call.Context.Response.StatusCode = StatusCodes.Status204NoContent;
             return Task.CompletedTask;
         }, Success: StatusCodes.Status204NoContent),
-        new(Get, "/v1/dns/upstreams", Access.Local, "Servers that names outside the cluster are asked of",
+        new(Get, "/v1/dns/upstreams", Access.Local, "List the upstream DNS servers used for external names",
             call => call.AnswerAsync(DnsReports.Upstreams(daemon.RequireAgent()), Default.ListString), null, Default.ListString),
-        new(Get, "/v1/events", Access.Local, "What happened: one JSON object a line",
+        new(Get, "/v1/events", Access.Local, "List this node's events, one JSON object per line",
             call => call.Flag("cluster")
                 ? ClusterEvents.AnswerAsync(call, daemon)
                 : EventStream.AnswerAsync(call, daemon.RequireAgent().Events),
             null, Default.ClusterEvent, ContentType: "application/x-ndjson",
-            Query: [new("since", "a sequence number, or a duration such as 10m"), new("follow", "true: also what is to come", IsFlag: true),
-                new("cluster", "true: of all managers as well, by time; since is a duration then", IsFlag: true)]),
-        new(Get, "/v1/vip-explain", Access.Local, "What this node has to do with its floating VIPs, and why",
+            Query: [new("since", "only events after this sequence number, or within a duration such as 10m"),
+                new("follow", "true: keep streaming new events", IsFlag: true),
+                new("cluster", "true: include the events of all managers, sorted by time; 'since' must then be a duration", IsFlag: true)]),
+        new(Get, "/v1/vip-explain", Access.Local, "Explain the state of each floating VIP on this node",
             call => call.AnswerAsync(VipExplainer.Explain(daemon.RequireAgent(), call.Query("vip")), Default.ListVipExplanation), null,
             Default.ListVipExplanation,
-            Query: [new("vip", "name or id; absent: all")]),
-        new(Get, "/v1/dns/query", Access.Local, "What this node would answer, and why", async call => await call.AnswerAsync(
+            Query: [new("vip", "only this floating VIP, by name or id; default: all")]),
+        new(Get, "/v1/dns/query", Access.Local, "Resolve a DNS name and explain the answer", async call => await call.AnswerAsync(
             await DnsReports.QueryAsync(daemon.RequireAgent(), call.Query("name") ?? "", call.Query("type") ?? "A",
                 call.Query("from") ?? ""),
             Default.DnsQueryReport), null, Default.DnsQueryReport,
-            Query: [new("name", "the name asked for"), new("type", "record type; absent: A"),
-                new("from", "name, id or address of the endpoint that asks; absent: the node")]),
-        new(Get, "/v1/dns/table", Access.Local, "Every record this node owns",
+            Query: [new("name", "DNS name to resolve"), new("type", "DNS record type; default: A"),
+                new("from", "resolve as this endpoint, given by name, id or address; default: as the node itself")]),
+        new(Get, "/v1/dns/table", Access.Local, "List the cluster DNS records that this node serves",
             call => call.AnswerAsync(DnsReports.Table(daemon.RequireAgent(), call.Query("network") ?? ""), Default.ListDnsTableEntry), null,
             Default.ListDnsTableEntry,
-            Query: [new("network", "name or id; absent: all")]),
-        new(Get, "/v1/dns/cache", Access.Local, "Answers of upstreams that are kept",
+            Query: [new("network", "only this network, by name or id; default: all")]),
+        new(Get, "/v1/dns/cache", Access.Local, "List cached answers from upstream DNS servers",
             call => call.AnswerAsync(DnsReports.Cache(daemon.RequireAgent()), Default.ListDnsCacheEntry), null, Default.ListDnsCacheEntry),
-        new(Post, "/v1/dns/flush", Access.Local, "Forget answers of upstreams", call =>
+        new(Post, "/v1/dns/flush", Access.Local, "Flush the DNS cache", call =>
         {
             daemon.RequireAgent().Dns.FlushCache(call.Query("domain"));
             call.Context.Response.StatusCode = StatusCodes.Status204NoContent;
             return Task.CompletedTask;
-        }, Success: StatusCodes.Status204NoContent, Query: [new("domain", "only at and below this domain")]),
+        }, Success: StatusCodes.Status204NoContent, Query: [new("domain", "flush only this domain and its subdomains; default: all")]),
     ];
 }

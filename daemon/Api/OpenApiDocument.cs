@@ -38,9 +38,9 @@ internal static partial class OpenApiDocument
             {
                 ["title"] = "OverlayNet API",
                 ["version"] = Protocol.Release,
-                ["description"] = $"Over the daemon's unix socket, or TLS 1.3 with a certificate of the cluster. Header {Protocol.Header} "
-                    + $"carries the protocol version ({Protocol.Version}); answers carry the registry's revision " +
-                        $"in {Protocol.RevisionHeader}.",
+                ["description"] = "Connect through the daemon's Unix socket, or over TLS 1.3 with a cluster client certificate. " +
+                    $"The {Protocol.Header} header carries the protocol version ({Protocol.Version}). Responses carry the " +
+                    $"registry revision in {Protocol.RevisionHeader}.",
             },
             ["paths"] = paths,
             ["components"] = new JsonObject
@@ -63,11 +63,11 @@ internal static partial class OpenApiDocument
             ["summary"] = route.Summary,
             ["description"] = route.Access switch
             {
-                Access.Anyone => "For anyone.",
-                Access.Read => "For every member of the cluster.",
-                Access.Local => "Only at the node's own unix socket.",
-                Access.OwnNode => "For a worker as far as it is about itself; for managers and the local socket.",
-                _ => "For managers and the local socket.",
+                Access.Anyone => "No client certificate is required.",
+                Access.Read => "Allowed for every node of the cluster.",
+                Access.Local => "Allowed only on the node's local Unix socket.",
+                Access.OwnNode => "Allowed for managers and on the local Unix socket. A worker may act only on its own node.",
+                _ => "Allowed for managers and on the local Unix socket.",
             },
             ["parameters"] = parameters,
             ["responses"] = new JsonObject

@@ -23,8 +23,8 @@ internal static class PortCheck
                 continue;
             var protocol = port.Protocol == PortProtocol.Tcp ? VipPort.Tcp : VipPort.Udp;
             if (call.Manager.PortHolder?.Invoke(protocol, (ushort)port.Published) is { } holder)
-                throw Refuse.Conflict("port-held", "ports", $"{port.Published}:{port.Target}", $"on this manager {holder}",
-                    "publish another port, or end that process first");
+                throw Refuse.Conflict("port-held", "ports", $"{port.Published}:{port.Target}", $"on this manager, {holder}",
+                    "publish another port, or stop the process that uses the port");
         }
     }
 }

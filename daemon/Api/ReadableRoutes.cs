@@ -11,12 +11,12 @@ internal static class ReadableRoutes
 
     public static IReadOnlyList<ApiRoute> For(INodeControl daemon) =>
     [
-        new(Get, "/metrics", Access.Local, "This node's metrics, in Prometheus' text format", call => MetricsAsync(call.Context, daemon),
-            ContentType: Exposition.ContentType),
-        new(Get, "/v1/sd/prometheus", Access.Local, "Endpoints as targets for Prometheus' http_sd",
+        new(Get, "/metrics", Access.Local, "Return this node's metrics in Prometheus text format",
+            call => MetricsAsync(call.Context, daemon), ContentType: Exposition.ContentType),
+        new(Get, "/v1/sd/prometheus", Access.Local, "List service backends as targets for Prometheus HTTP service discovery",
             call => TargetsAsync(call.Context, daemon),
             Query: [new("service", "only this service, by name"), new("network", "only on this network, by name"),
-                new("port", "the port's name or number; absent: a service's first")]),
+                new("port", "port name or number; default: the prometheus.port label, or else the service's first TCP port")]),
     ];
 
     /// <summary>The same without a caller's identity: whoever reaches the listener may read.</summary>

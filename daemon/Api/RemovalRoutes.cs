@@ -11,29 +11,29 @@ namespace OverlayNet.Daemon.Api;
 /// </summary>
 internal static class RemovalRoutes
 {
-    private static readonly QueryParameter Network = new("network", "name or id of the network, where a name is on several"),
-        Force = new("force", "as in the removal", IsFlag: true);
+    private static readonly QueryParameter Network = new("network", "network name or id; required if the name exists on several networks"),
+        Force = new("force", "true: check a forced removal", IsFlag: true);
 
     public static IReadOnlyList<ApiRoute> All { get; } =
     [
-        new("POST", "/v1/nodes/{id}/leave", Access.OwnNode, "End a node's membership, which its own daemon asks for", async call =>
+        new("POST", "/v1/nodes/{id}/leave", Access.OwnNode, "Internal: remove the calling node from the cluster", async call =>
         {
             call.MayActFor(call.Route("id"));
             await call.AnswerAsync(await call.Registry.RemoveNodeAsync(call.Route("id"), force: true, call.By, call.Aborted), Default.Node);
         }, null, Default.Node),
-        new("GET", "/v1/networks/{ref}/removal", Access.Manage, "Refuse what the removal of a network would be refused for; else show it",
+        new("GET", "/v1/networks/{ref}/removal", Access.Manage, "Check whether a network can be removed, without removing it",
             call => call.AnswerAsync(call.Registry.MayRemoveNetwork(call.Route("ref")), Default.Network), null, Default.Network),
-        new("GET", "/v1/services/{ref}/removal", Access.Manage, "Refuse what the removal of a service would be refused for; else show it",
+        new("GET", "/v1/services/{ref}/removal", Access.Manage, "Check whether a service can be removed, without removing it",
             call => call.AnswerAsync(call.Registry.MayRemoveService(call.Route("ref"), call.Query("network"), call.Flag("force")),
                 Default.Service), null, Default.Service, Query: [Network, Force]),
-        new("GET", "/v1/nodes/{ref}/removal", Access.Manage, "Refuse what the removal of a node would be refused for; else show it",
+        new("GET", "/v1/nodes/{ref}/removal", Access.Manage, "Check whether a node can be removed, without removing it",
             call => call.AnswerAsync(call.Registry.MayRemoveNode(call.Route("ref"), call.Flag("force")), Default.Node), null, Default.Node,
             Query: [Force]),
-        new("GET", "/v1/vips/{ref}/removal", Access.Manage, "Refuse what the removal of a floating VIP would be refused for; else show it",
+        new("GET", "/v1/vips/{ref}/removal", Access.Manage, "Check whether a floating VIP can be removed, without removing it",
             call => call.AnswerAsync(Resolve.Vip(call.Registry.Current, call.Route("ref")), Default.FloatingVip), null,
             Default.FloatingVip),
         new("GET", "/v1/endpoints/{ref}/removal", Access.OwnNode,
-            "Refuse what a change or the removal of an endpoint would be refused for; else show it", call =>
+            "Check whether an endpoint can be changed or removed, without changing it", call =>
             {
                 var endpoint = Resolve.Server(call.Registry.Current, call.Route("ref"), call.Query("network"));
                 call.MayActFor(endpoint.NodeId);

@@ -19,26 +19,26 @@ internal static class VipRoutes
             StatusCodes.Status201Created),
         new("GET", "/v1/vips/{ref}", Access.Read, "Show a floating VIP",
             call => call.AnswerAsync(Resolve.Vip(call.Current, call.Route("ref")), Default.FloatingVip), null, Default.FloatingVip),
-        new("PATCH", "/v1/vips/{ref}", Access.Manage, "Change a floating VIP where it is", UpdateAsync, Default.VipUpdateRequest,
+        new("PATCH", "/v1/vips/{ref}", Access.Manage, "Update a floating VIP in place", UpdateAsync, Default.VipUpdateRequest,
             Default.FloatingVip),
         new("DELETE", "/v1/vips/{ref}", Access.Manage, "Remove a floating VIP", RemoveAsync, null, Default.FloatingVip),
-        new("POST", "/v1/vips/{ref}/move", Access.Manage, "Ask the holder to hand a floating VIP to a node", MoveAsync,
+        new("POST", "/v1/vips/{ref}/move", Access.Manage, "Move a floating VIP to another node", MoveAsync,
             Default.VipMoveRequest, Default.FloatingVip),
 
-        new("GET", "/v1/vip-holders", Access.Read, "Who holds which floating VIPs, and the epochs",
+        new("GET", "/v1/vip-holders", Access.Read, "List the node that holds each floating VIP, with the lease epoch",
             call => call.AnswerAsync([.. call.Current.VipHolders.Values.OrderBy(holder => holder.Set, StringComparer.Ordinal)],
                 Default.ListVipHolder), null, Default.ListVipHolder),
 
-        new("GET", "/v1/vip-leases", Access.OwnNode, "Follow the leases and bids of a node's floating VIPs: one JSON object a line",
+        new("GET", "/v1/vip-leases", Access.OwnNode, "Stream the leases and takeover requests of a node's floating VIPs as JSON lines",
             WatchAsync,
             null, Default.VipLeaseEvent, ContentType: "application/x-ndjson",
-            Query: [new("node", "id of the node"), new("after", "the newest revision the caller has; absent: none")]),
-        new("GET", "/v1/vip-leases/{set}", Access.Read, "Read a lease with quorum", async call => await call.AnswerAsync(
+            Query: [new("node", "id of the node"), new("after", "last revision that the client has; default: none")]),
+        new("GET", "/v1/vip-leases/{set}", Access.Read, "Read a floating VIP's lease with quorum", async call => await call.AnswerAsync(
             await call.Registry.ReadLeaseAsync(call.Route("set"), call.Aborted), Default.VipLeaseReading), null, Default.VipLeaseReading),
-        new("PUT", "/v1/vip-leases/{set}", Access.OwnNode, "Write a lease, guarded on the revision the caller saw", CommitAsync,
-            Default.VipLeaseCommit, Default.VipLeaseCommitted, Quiet: true),
-        new("POST", "/v1/vip-leases/{set}/bids", Access.OwnNode, "Ask the holder for a release", BidAsync, Default.VipBid,
-            Success: StatusCodes.Status204NoContent),
+        new("PUT", "/v1/vip-leases/{set}", Access.OwnNode, "Internal: write a floating VIP's lease (compare-and-swap on its revision)",
+            CommitAsync, Default.VipLeaseCommit, Default.VipLeaseCommitted, Quiet: true),
+        new("POST", "/v1/vip-leases/{set}/bids", Access.OwnNode, "Internal: ask the node that holds a floating VIP to release it", BidAsync,
+            Default.VipBid, Success: StatusCodes.Status204NoContent),
     ];
 
     private static async Task CreateAsync(ApiCall call)
@@ -83,7 +83,8 @@ internal static class VipRoutes
         var bid = await call.BodyAsync(Default.VipBid, strict: false);
         call.MayActFor(bid.NodeId);
         if (bid.Forced)
-            throw Refuse.Invalid("invalid-field", "forced", "true", "only a move is forced", "use 'overlaynet vip move'");
+            throw Refuse.Invalid("invalid-field", "forced", "true", "a takeover request for a floating VIP cannot be forced",
+                "use 'overlaynet vip move'");
         await call.Registry.PlaceBidAsync(call.Route("set"), bid, call.Aborted);
         call.Context.Response.StatusCode = StatusCodes.Status204NoContent;
     }

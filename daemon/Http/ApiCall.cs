@@ -58,7 +58,7 @@ internal sealed class ApiCall(HttpContext context, ApiServices services, CallerI
 
     /// <summary>The refusal of what only a manager can do.</summary>
     public RegistryException NotManager() => Services.Starting is { } starting
-        ? Refuse.Unavailable($"this manager's registry is not up: {starting()}")
+        ? Refuse.Unavailable($"this manager's registry is not ready: {starting()}")
         : Refuse.Conflict("not-a-manager", "node", null, "this node is a worker", "run the command on a manager; see 'overlaynet node ls'");
 
     /// <summary>Refuses a worker that speaks for another node.</summary>
@@ -67,9 +67,9 @@ internal sealed class ApiCall(HttpContext context, ApiServices services, CallerI
     {
         if (Caller.Kind == CallerKind.Worker && Caller.NodeId != nodeId)
             throw Refuse.Forbidden(By, nodeId.Length == 0
-                ? "this is on no node, and a worker may write only what is about itself"
-                : $"it is not node {nodeId}, and a worker may write only what is about itself",
-                nodeId.Length == 0 ? "do this on a manager" : "do this on that node, or on a manager");
+                ? "the object belongs to no node, and a worker can change only its own objects"
+                : $"the object belongs to node {nodeId}, and a worker can change only its own objects",
+                nodeId.Length == 0 ? "run the command on a manager" : "run the command on a manager, or on the node that owns the object");
     }
 
     public Task AnswerAsync<T>(Written<T> written, JsonTypeInfo<T> type, int status = StatusCodes.Status200OK) =>

@@ -27,29 +27,29 @@ internal static class JsonText
     {
         at = Math.Clamp(at, 0, body.Length);
         if (at < body.Length && body[at] < ' ')
-            return ("a text goes over the end of its line", "close the quotation mark, or write \\n and \\t");
+            return ("a string contains a line break or control character", "close the quotation mark, or escape it as \\n or \\t");
         var rest = body[at..].TrimStart(" \t\r\n"u8);
         var before = body[..at].TrimEnd(" \t\r\n"u8);
         if (rest.IsEmpty)
-            return ("it ends in the middle", "close every brace, bracket and quotation mark");
+            return ("the JSON ends unexpectedly", "close every brace, bracket and quotation mark");
         var next = Encoding.UTF8.GetString(rest[..Math.Min(rest.Length, 24)]);
         var isAfterComma = before.EndsWith(","u8);
         return next[0] switch
         {
-            '}' or ']' when isAfterComma => ($"a comma stands before '{next[0]}'", "take out the comma after the last entry"),
-            ',' when isAfterComma => ("two commas follow each other", "take one of them out"),
-            '\'' => ("a text is in single quotation marks", "write \"...\""),
-            '“' or '”' or '„' or '‘' or '’' => ("a text is in typographic quotation marks", "write plain ones: \"...\""),
-            '/' or '#' => ("JSON has no comments", "take the comment out"),
+            '}' or ']' when isAfterComma => ($"trailing comma before '{next[0]}'", "remove the comma after the last entry"),
+            ',' when isAfterComma => ("two commas in a row", "remove one comma"),
+            '\'' => ("a string is in single quotation marks", "use double quotation marks: \"...\""),
+            '“' or '”' or '„' or '‘' or '’' => ("a string is in typographic quotation marks", "use plain quotation marks: \"...\""),
+            '/' or '#' => ("JSON does not allow comments", "remove the comment"),
             '"' => ("a comma is missing", "put a comma between two entries"),
-            '=' => ("'=' stands where ':' belongs", "write \"field\": value"),
+            '=' => ("expected ':' but found '='", "write \"field\": value"),
             '}' => ("a value is missing", "write \"field\": value"),
             _ when Word(next) is { Length: > 0 } word => word.ToLowerInvariant() switch
             {
                 "true" or "false" => ($"'{word}' is not lower-case", "write true or false"),
-                "yes" or "no" or "on" or "off" => ($"'{word}' is no word of JSON", "write true or false"),
-                "nan" or "infinity" or "inf" => ($"'{word}' is no number of JSON", "write a number, or leave the field out"),
-                "none" or "nil" or "null" or "undefined" => ($"'{word}' is no word of JSON", "write null, or leave the field out"),
+                "yes" or "no" or "on" or "off" => ($"'{word}' is not a JSON value", "write true or false"),
+                "nan" or "infinity" or "inf" => ($"'{word}' is not a valid JSON number", "write a number, or leave the field out"),
+                "none" or "nil" or "null" or "undefined" => ($"'{word}' is not a JSON value", "write null, or leave the field out"),
                 _ => ($"'{word}' is not in quotation marks", $"write \"{word}\""),
             },
             _ => ($"'{next[0]}' is not expected here", "write {\"field\": \"value\", ...}"),

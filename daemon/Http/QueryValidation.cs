@@ -39,6 +39,8 @@ internal static class QueryValidation
             return $"did you mean ?{meant}=";
         if (NearestWord.Of(unknown, [DryRun]) is not null)
             return "nothing was changed; for a dry run use GET /v1/KIND/{ref}/removal, or \"dryRun\":true in the body of POST /v1/apply";
-        return names.Count == 0 ? "leave it out; this route takes none" : $"leave it out; this route takes {string.Join(", ", names)}";
+        return names.Count == 0
+            ? "remove the parameter; this route takes none"
+            : $"remove the parameter; this route takes {string.Join(", ", names)}";
     }
 }

@@ -52,7 +52,7 @@ public static class RequestBody
         var text = Encoding.UTF8.GetString(await BytesAsync(request, cancel));
         if (string.Concat(text.Where(character => !char.IsWhiteSpace(character))) is not ("" or "{}" or "null"))
             throw Refuse.Invalid("unexpected-body", "body", null, "this route takes no body",
-                "leave it out; GET /v1/openapi.json lists the query parameters of each route");
+                "omit the body; GET /v1/openapi.json lists the query parameters of each route");
     }
 
     /// <exception cref="RegistryException">400: malformed, unknown, missing or mistyped; the message names line and position.</exception>
@@ -65,8 +65,8 @@ public static class RequestBody
                 $"{(NearestWord.Of(unknown.Name, known) is { } near ? $"did you mean {near}? " : "")}known " +
                     $"fields: {string.Join(", ", known)}");
         if (strict && fields.GroupBy(f => f.Name).FirstOrDefault(group => group.Count() > 1) is { } twice)
-            throw Bad("doubled-field", twice.Key, $"line {twice.Last().Line}, position {twice.Last().Position}: it is given twice",
-                "keep one of them");
+            throw Bad("doubled-field", twice.Key, $"line {twice.Last().Line}, position {twice.Last().Position}: the field is given twice",
+                "remove the duplicate field");
         foreach (var property in type.Properties)
         {
             if (property.IsRequired && fields.All(f => f.Name != property.Name))
@@ -93,7 +93,7 @@ public static class RequestBody
         {
             var (line, position) = Place(body, foreign);
             throw Bad("malformed-json", "body", string.Create(CultureInfo.InvariantCulture, $"line {line}, position {position}: byte " +
-                $"0x{body[foreign]:X2} is not UTF-8"), "save the text as UTF-8");
+                $"0x{body[foreign]:X2} is not UTF-8"), "encode the JSON as UTF-8");
         }
         var reader = new Utf8JsonReader(body);
         var entries = 0;
@@ -108,7 +108,7 @@ public static class RequestBody
                     // Of plain values: a list of objects, as in a cluster's file, is as long as the body allows.
                     entries = reader.TokenType is JsonTokenType.String or JsonTokenType.Number ? entries + 1 : 0;
                     Limits.Check(field.Name, entries, Limits.ListEntries, "entries in a list");
-                    Limits.Check(field.Name, reader.ValueSpan.Length, Limits.TextBytes, "bytes in a text");
+                    Limits.Check(field.Name, reader.ValueSpan.Length, Limits.TextBytes, "bytes in a string");
                 }
                 if (reader.TokenType != JsonTokenType.PropertyName || reader.CurrentDepth != 1)
                     continue;
@@ -121,7 +121,7 @@ public static class RequestBody
         {
             var at = Offset(body, e.LineNumber ?? 0, e.BytePositionInLine ?? 0);
             var (problem, remedy) = fields.Count > 0 && reader.CurrentDepth == 0 && reader.TokenType == JsonTokenType.EndObject
-                ? ("something follows the end of the object", "send one JSON object")
+                ? ("unexpected data after the end of the JSON object", "send one JSON object")
                 : JsonText.Explain(body, at);
             throw Bad("malformed-json", "body",
                 string.Create(CultureInfo.InvariantCulture, $"line {e.LineNumber + 1}, position {e.BytePositionInLine + 1}: {problem}"),
@@ -154,7 +154,7 @@ public static class RequestBody
         // Inside a list it is the entry that is wrong, not the list.
         if (field.EndsWith(']') && wanted is { IsGenericType: true })
             wanted = wanted.GetGenericArguments()[^1];
-        var expected = wanted is null ? "another kind of value" : Expected(wanted);
+        var expected = wanted is null ? "a value of the expected type" : Expected(wanted);
         var value = Limits.Shown(given?.ToString() ?? "");
         return new RegistryException(StatusCodes.Status400BadRequest, new ErrorBody
         {
@@ -219,7 +219,7 @@ public static class RequestBody
             return "an IP address, such as \"192.0.2.1\"";
         if (type.IsAssignableTo(typeof(IEnumerable<KeyValuePair<string, string>>)))
             return "an object of strings";
-        return type.IsAssignableTo(typeof(System.Collections.IEnumerable)) ? "a list" : "a value of the right kind";
+        return type.IsAssignableTo(typeof(System.Collections.IEnumerable)) ? "a list" : "a value of the expected type";
     }
 
     private static RegistryException Bad(string code, string field, string problem, string remedy) =>

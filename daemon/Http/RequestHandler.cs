@@ -30,7 +30,7 @@ internal static partial class RequestHandler
             ApiCall.CheckProtocol(context.Request);
             // Who is a member cannot be said before the registry is up; the caller has other managers to ask.
             if (services is { Registry: null, Starting: { } starting } && context.Features.Get<LocalCallerFeature>() is null)
-                throw Refuse.Unavailable($"this manager's registry is not up: {starting()}");
+                throw Refuse.Unavailable($"this manager's registry is not ready: {starting()}");
             var known = services.Registry?.KnownRevision ?? 0;
             try
             {
@@ -48,7 +48,7 @@ internal static partial class RequestHandler
                     // Who lives is heard, not read.
                     if (e.Error.Code is Refuse.IdentityInUse or Refuse.IdentityCopied)
                         throw;
-                    throw Refuse.Unavailable($"without a majority of the managers it cannot be said whether this is so: {e.Error.Message}");
+                    throw Refuse.Unavailable($"the managers have no quorum, so this error may be based on stale data: {e.Error.Message}");
                 }
                 if (registry.KnownRevision == known)
                     throw;
@@ -82,9 +82,9 @@ internal static partial class RequestHandler
             await RefuseAsync(context, StatusCodes.Status500InternalServerError, new ErrorBody
             {
                 Code = "internal",
-                Message = $"{route.Method} {route.Path}: {e.Message}",
+                Message = $"internal error in {route.Method} {route.Path}: {e.Message}",
                 Field = "request",
-                Remedy = "see the daemon's log; 'overlaynet doctor' may know more",
+                Remedy = "check the daemon's log ('journalctl -u overlaynetd') and run 'overlaynet doctor'",
             });
         }
     }
@@ -104,9 +104,10 @@ internal static partial class RequestHandler
         if (context.Request.Headers[Protocol.DcHeader] is [{ } dc, ..] && !IsOwn(services.Current, dc))
         {
             if (!route.CrossesDataCentres || caller.Kind == CallerKind.Peer)
-                throw Refuse.Invalid("not-across", "dc", dc, "this cannot be asked of another data centre", "run the command there");
+                throw Refuse.Invalid("not-across", "dc", dc, "this request cannot be forwarded to another data centre",
+                    "run the command on a node in that data centre");
             if (caller.Kind == CallerKind.Worker && route.Method != "GET")
-                throw Refuse.Forbidden(call.By, "a worker changes nothing in another data centre", "run the command on a manager");
+                throw Refuse.Forbidden(call.By, "a worker cannot make changes in another data centre", "run the command on a manager");
             // On a worker the route itself passes it on, to a manager.
             await (services.PassToPeer?.Invoke(call, dc) ?? (services.Starting is null ? route.Handle(call) : throw call.NotManager()));
             return;
@@ -155,13 +156,16 @@ internal static partial class RequestHandler
         if (allowed)
             return;
         if (route.Access == Access.Peer)
-            throw Refuse.Forbidden(call.From, "it is no peer of this cluster, or was removed", "overlaynet peer token create");
+            throw Refuse.Forbidden(call.From, "the caller is not a peer of this cluster, or the peering was removed",
+                "peer the clusters again, starting with 'overlaynet peer token create'");
         if (call.Caller.Peer is { } other)
-            throw Refuse.Forbidden(call.By, $"that data centre has said --allow {other.Allow}", "run the command there");
+            throw Refuse.Forbidden(call.By, $"the remote data centre does not permit this request (--allow {other.Allow})",
+                "run the command on a node in that data centre");
         Log.Forbidden(call.Services.Logger, call.By, call.From, route.Method, route.Path);
         throw call.Caller.Kind == CallerKind.Anonymous
-            ? Refuse.Forbidden(call.By, "this needs a certificate of the cluster", "join the cluster first with 'overlaynet join'")
-            : Refuse.Forbidden(call.By, "a worker may not do this", "run the command on a manager; see 'overlaynet node ls'");
+            ? Refuse.Forbidden(call.By, "this request requires a cluster client certificate",
+                "join the cluster first with 'overlaynet join'")
+            : Refuse.Forbidden(call.By, "this command must run on a manager", "run the command on a manager; see 'overlaynet node ls'");
     }
 
     private static async Task RefuseAsync(HttpContext context, int status, ErrorBody error)
@@ -176,10 +180,10 @@ internal static partial class RequestHandler
 
     private static partial class Log
     {
-        [LoggerMessage(Level = LogLevel.Error, Message = "{Method} {Path} failed")]
+        [LoggerMessage(Level = LogLevel.Error, Message = "API request {Method} {Path} failed")]
         public static partial void Failed(ILogger logger, string method, string path, Exception error);
 
-        [LoggerMessage(Level = LogLevel.Warning, Message = "{Caller} from {From} may not {Method} {Path}")]
+        [LoggerMessage(Level = LogLevel.Warning, Message = "API request denied: {Caller} from {From} is not allowed to {Method} {Path}")]
         public static partial void Forbidden(ILogger logger, string caller, string from, string method, string path);
     }
 }

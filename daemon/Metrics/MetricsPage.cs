@@ -27,9 +27,9 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
     public string Write(NodeAgent? agent, ClusterRegistry? registry)
     {
         var page = new Exposition();
-        page.Gauge("overlaynet_build_info", "The version that runs; always 1",
+        page.Gauge("overlaynet_build_info", "Version of the running daemon; always 1",
             new Sample(1, ("version", Protocol.Release), ("runtime", Environment.Version.ToString())));
-        page.Gauge("overlaynet_member", "Whether this node is a member of a cluster", agent is null ? 0 : 1);
+        page.Gauge("overlaynet_member", "1 if this host is a member of a cluster", agent is null ? 0 : 1);
         OfProcess(page);
         _meters.Write(page);
         if (agent is null)
@@ -58,62 +58,67 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
     private static void OfProcess(Exposition page)
     {
         using var process = Process.GetCurrentProcess();
-        page.Counter("process_cpu_seconds_total", "Processor time the daemon has used", process.TotalProcessorTime.TotalSeconds);
-        page.Gauge("process_resident_memory_bytes", "Memory of the daemon that is in use", process.WorkingSet64);
-        page.Gauge("process_open_fds", "Descriptors the daemon has open", Directory.GetFiles("/proc/self/fd").Length);
-        page.Gauge("process_start_time_seconds", "When the daemon was started, in seconds since 1970",
+        page.Counter("process_cpu_seconds_total", "CPU time used by the daemon, in seconds", process.TotalProcessorTime.TotalSeconds);
+        page.Gauge("process_resident_memory_bytes", "Resident memory of the daemon, in bytes", process.WorkingSet64);
+        page.Gauge("process_open_fds", "Open file descriptors of the daemon", Directory.GetFiles("/proc/self/fd").Length);
+        page.Gauge("process_start_time_seconds", "Start time of the daemon, in seconds since the Unix epoch",
             new DateTimeOffset(process.StartTime).ToUnixTimeMilliseconds() / 1000.0);
-        page.Gauge("overlaynet_threads", "Threads of the daemon", process.Threads.Count);
-        page.Gauge("overlaynet_threadpool_queue_length", "Work that waits for a thread of the pool", ThreadPool.PendingWorkItemCount);
+        page.Gauge("overlaynet_threads", "Number of threads in the daemon", process.Threads.Count);
+        page.Gauge("overlaynet_threadpool_queue_length", "Work items waiting for a thread in the daemon's thread pool",
+            ThreadPool.PendingWorkItemCount);
     }
 
     private static void OfAgent(Exposition page, NodeAgent agent, Snapshot snapshot)
     {
         var (follower, reconciler) = (agent.Follower, agent.Reconciler);
         var since = follower.SinceContact;
-        page.Gauge("overlaynet_node_info", "Who this node is; always 1", new Sample(
+        page.Gauge("overlaynet_node_info", "Name, id, role and cluster of this node; always 1", new Sample(
             1, ("node", agent.Membership.NodeName), ("node_id", agent.Membership.NodeId), ("role", Word(agent.Membership.Role)), ("cluster",
                 agent.Membership.ClusterId)));
-        page.Gauge("overlaynet_registry_synced", "Whether this node has ever had a copy of the registry", follower.Synced ? 1 : 0);
-        page.Gauge("overlaynet_registry_revision", "The newest revision of the registry that this node knows", snapshot.Revision);
-        page.Gauge("overlaynet_applied_revision", "The revision that this node's kernel and names reflect", reconciler.AppliedRevision);
-        page.Gauge("overlaynet_compared_revision", "The newest revision for which everything was compared with the kernel",
+        page.Gauge("overlaynet_registry_synced", "1 if this node has a copy of the registry (the cluster state)", follower.Synced ? 1 : 0);
+        page.Gauge("overlaynet_registry_revision", "Latest registry revision that this node has received", snapshot.Revision);
+        page.Gauge("overlaynet_applied_revision", "Registry revision that this node has applied to its kernel and DNS",
+            reconciler.AppliedRevision);
+        page.Gauge("overlaynet_compared_revision", "Latest registry revision covered by a full resync with the kernel",
             reconciler.ComparedRevision);
-        page.Gauge("overlaynet_revision_lag", "How many revisions this node's kernel is behind the newest that it knows",
+        page.Gauge("overlaynet_revision_lag", "Registry revisions that this node has received but not yet applied",
             Math.Max(0, snapshot.Revision - reconciler.AppliedRevision));
-        page.Gauge("overlaynet_registry_contact_age_seconds", "Since a manager was last heard; absent: never yet",
+        page.Gauge("overlaynet_registry_contact_age_seconds",
+            "Seconds since this node last had contact with a manager; absent before the first contact",
             since is { } age ? [new Sample(age.TotalSeconds)] : []);
-        page.Gauge("overlaynet_registry_stale", "Whether the manager that is followed has lost its majority", follower.Stale ? 1 : 0);
-        page.Gauge("overlaynet_registry_held_endpoints", "Endpoints that are used although the registry came back without them",
+        page.Gauge("overlaynet_registry_stale", "1 if the manager that this node is connected to has lost quorum", follower.Stale ? 1 : 0);
+        page.Gauge("overlaynet_registry_held_endpoints",
+            "Endpoints that this node keeps using although they are missing from a restored registry",
             follower.Held.Count);
-        page.Gauge("overlaynet_apply_failing_objects", "Objects that the last application of a revision could not bring about",
+        page.Gauge("overlaynet_apply_failing_objects", "Objects that could not be configured in the kernel at the last attempt",
             reconciler.Last.Errors.Count);
-        page.Gauge("overlaynet_withdrawals_pending", "Endpoints that are gone and still in the registry", agent.Withdrawals.Pending);
-        page.Gauge("overlaynet_part_ok", "Whether the part's last application was without an error",
+        page.Gauge("overlaynet_withdrawals_pending",
+            "Endpoints whose containers have stopped but that are not yet removed from the registry", agent.Withdrawals.Pending);
+        page.Gauge("overlaynet_part_ok", "1 if the subsystem applied its last update without errors",
             agent.Plane.Parts.Select(part => new Sample(part.Ok ? 1 : 0, ("part", part.Name))));
-        page.Gauge("overlaynet_part_revision", "The revision that the part reflects",
+        page.Gauge("overlaynet_part_revision", "Registry revision that the subsystem has applied",
             agent.Plane.Parts.Select(part => new Sample(part.Revision, ("part", part.Name))));
-        page.Gauge("overlaynet_kernel_feature_present", "Whether the kernel has what the daemon would use",
+        page.Gauge("overlaynet_kernel_feature_present", "1 if the kernel supports the feature",
             agent.Features.Select(feature => new Sample(feature.Present ? 1 : 0, ("feature", feature.Name))));
     }
 
     private void OfCatalog(Exposition page, Snapshot snapshot)
     {
-        page.Gauge("overlaynet_nodes", "Nodes of the cluster", snapshot.Nodes.Values.GroupBy(node => (node.Role, node.State))
-            .OrderBy(group => group.Key).Select(
+        page.Gauge("overlaynet_nodes", "Nodes in the cluster, by role and state",
+            snapshot.Nodes.Values.GroupBy(node => (node.Role, node.State)).OrderBy(group => group.Key).Select(
                 group => new Sample(group.Count(), ("role", Word(group.Key.Role)), ("state", Word(group.Key.State)))));
-        page.Gauge("overlaynet_networks", "Networks of the cluster", snapshot.Networks.Count);
-        page.Gauge("overlaynet_services", "Services of the cluster", snapshot.Services.Count);
+        page.Gauge("overlaynet_networks", "Networks in the cluster", snapshot.Networks.Count);
+        page.Gauge("overlaynet_services", "Services in the cluster", snapshot.Services.Count);
         if (_counts is not { } counts || !counts.IsOf(snapshot))
             _counts = counts = new CatalogCounts(snapshot);
-        page.Gauge("overlaynet_endpoints", "Containers' attachments in the cluster, by state",
+        page.Gauge("overlaynet_endpoints", "Endpoints (attached containers) in the cluster, by state",
             Enum.GetValues<EndpointState>().Select(state => new Sample(counts.Containers[(int)state], ("state", Word(state)))));
         var services = counts.Services.Select(count => (Labels: Labels(snapshot, count.Service), Count: count)).ToList();
-        page.Gauge("overlaynet_service_endpoints", "Endpoints of a service",
+        page.Gauge("overlaynet_service_endpoints", "Backends of a service, in any state",
             services.Select(entry => new Sample(entry.Count.Servers, entry.Labels)));
-        page.Gauge("overlaynet_service_endpoints_serving", "Endpoints of a service that are healthy or recovering",
+        page.Gauge("overlaynet_service_endpoints_serving", "Backends of a service that are healthy or recovering",
             services.Select(entry => new Sample(entry.Count.Serving, entry.Labels)));
-        page.Gauge("overlaynet_service_panic", "Whether all endpoints of a service are used because too few pass their checks",
+        page.Gauge("overlaynet_service_panic", "1 if a service also uses its unhealthy backends because too few pass their health checks",
             services.Select(entry => new Sample(entry.Count.Panic ? 1 : 0, entry.Labels)));
     }
 
@@ -123,21 +128,21 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
             .Select(group => (Sum: group.ToList(), Labels: Labels(snapshot, group.Key.ServiceId, group.Key.EndpointId, group.Key.Balancer)))
             .Where(entry => entry.Labels.Length > 0).OrderBy(entry => string.Join('\0', entry.Labels.Select(label => label.Value)),
                 StringComparer.Ordinal).ToList();
-        page.Gauge("overlaynet_service_active_connections", "Connections of this node's clients to an endpoint of a service that are alive",
+        page.Gauge("overlaynet_service_active_connections", "Open connections from clients on this node to a backend",
             traffic.Select(entry => new Sample(
                 entry.Sum.Sum(one => one.LiveFlows), entry.Labels)));
         page.Counter("overlaynet_service_connections_total",
-            "Connections of this node's clients to an endpoint of a service, where the balancer counts them",
+            "Connections from clients on this node to a backend; absent if the load balancer does not count them",
             Counted(one => one.Connections));
         page.Counter("overlaynet_service_packets_total",
-            "Packets of this node's clients to an endpoint of a service, where the balancer counts them", Counted(one => one.Packets));
+            "Packets from clients on this node to a backend; absent if the load balancer does not count them", Counted(one => one.Packets));
         page.Counter("overlaynet_service_bytes_total",
-            "Bytes of this node's clients to an endpoint of a service, where the balancer counts them", Counted(one => one.Octets));
+            "Bytes from clients on this node to a backend; absent if the load balancer does not count them", Counted(one => one.Octets));
         var vip = agent.Plane.Vip;
-        page.Gauge("overlaynet_balancer_usable", "Whether this node's kernel can carry VIPs by the balancer",
+        page.Gauge("overlaynet_balancer_usable", "1 if this node's kernel supports the load balancer implementation",
             vip?.Balancers.OrderBy(entry => entry.Key, StringComparer.Ordinal)
                 .Select(entry => new Sample(entry.Value.Usable ? 1 : 0, ("balancer", entry.Key))) ?? []);
-        page.Gauge("overlaynet_service_degraded", "Whether a service's wish for a balancer or scheduler could not be met on this node",
+        page.Gauge("overlaynet_service_degraded", "1 if this node cannot provide the load balancer or scheduler that a service requests",
             vip?.Paths
                 .Where(path => snapshot.Services.ContainsKey(path.ServiceId)).DistinctBy(path => path.ServiceId)
                 .OrderBy(path => path.ServiceId,
@@ -163,91 +168,102 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
     private static void OfDns(Exposition page, NodeAgent agent)
     {
         var dns = agent.Dns.GetMetrics();
-        page.Counter("overlaynet_dns_queries_total", "Queries that came", dns.Queries);
-        page.Counter("overlaynet_dns_owned_queries_total", "Queries for names of the cluster", dns.Owned);
-        page.Counter("overlaynet_dns_negative_answers_total", "Answers that a name is absent or has no record of the type", dns.Negative);
-        page.Counter("overlaynet_dns_answers_total", "Answers by response code",
+        page.Counter("overlaynet_dns_queries_total", "DNS queries received", dns.Queries);
+        page.Counter("overlaynet_dns_owned_queries_total", "DNS queries for cluster names", dns.Owned);
+        page.Counter("overlaynet_dns_negative_answers_total", "Negative DNS responses (NXDOMAIN or NODATA)", dns.Negative);
+        page.Counter("overlaynet_dns_answers_total", "DNS responses, by response code",
             dns.Rcodes.Where(
                 entry => entry.Value > 0 || entry.Key is OverlayNet.Dns.Rcode.NoError or OverlayNet.Dns.Rcode.ServFail
                     or OverlayNet.Dns.Rcode.NxDomain or OverlayNet.Dns.Rcode.Refused)
                 .OrderBy(entry => entry.Key).Select(entry => new Sample(entry.Value, ("rcode", entry.Key.ToString().ToUpperInvariant()))));
         page.Histogram("overlaynet_dns_answer_duration_seconds",
-            "From a UDP query's arrival in the daemon to the last answer of its batch; waits for upstreams are not in it",
+            "Time from receiving a UDP DNS query to sending the last response of its batch, excluding waits for upstream servers",
             new HistogramSample(OverlayNet.Dns.DnsMetrics.AnswerBounds, dns.AnswerBuckets, dns.AnswerSeconds));
-        page.Counter("overlaynet_dns_kernel_answers_total", "Queries that the kernel answered, without the daemon",
+        page.Counter("overlaynet_dns_kernel_answers_total", "DNS queries answered in the kernel, without the daemon",
             dns.Kernel?.Answered ?? 0);
-        page.Counter("overlaynet_dns_kernel_passed_total", "Queries that the kernel looked at and left to the daemon",
+        page.Counter("overlaynet_dns_kernel_passed_total", "DNS queries that the in-kernel responder passed on to the daemon",
             dns.Kernel?.Passed ?? 0);
-        page.Gauge("overlaynet_dns_kernel_names", "Questions that the kernel answers now", dns.Kernel?.Names ?? 0);
-        page.Counter("overlaynet_dns_malformed_packets_total", "Packets that were no queries", dns.Malformed);
-        page.Counter("overlaynet_dns_rate_limited_queries_total", "Queries beyond a client's rate", dns.RateLimited);
-        page.Counter("overlaynet_dns_truncated_answers_total", "Answers that did not fit a datagram", dns.Truncated);
-        page.Counter("overlaynet_dns_send_failures_total", "Answers that the kernel did not take", dns.SendFailed);
-        page.Counter("overlaynet_dns_dnstap_lost_total", "Answers that are missing in the dnstap file", dns.DnstapLost);
-        page.Counter("overlaynet_dns_tcp_accepted_total", "TCP connections that were taken", dns.TcpAccepted);
-        page.Counter("overlaynet_dns_tcp_refused_total", "TCP connections beyond the limit", dns.TcpRefused);
-        page.Gauge("overlaynet_dns_tcp_connections", "TCP connections that are open", dns.TcpConnections);
-        page.Counter("overlaynet_dns_forwarded_total", "Questions put to upstreams", dns.ForwardAsked);
-        page.Counter("overlaynet_dns_forward_coalesced_total", "Queries that joined a question already under way", dns.ForwardCoalesced);
-        page.Counter("overlaynet_dns_forward_failures_total", "Questions that no upstream answered", dns.ForwardFailed);
-        page.Counter("overlaynet_dns_forward_refused_total", "Queries refused because too many were in flight", dns.ForwardRefused);
-        page.Counter("overlaynet_dns_forward_mismatches_total", "Upstreams' answers that did not belong to their question",
+        page.Gauge("overlaynet_dns_kernel_names", "Entries in the answer table of the in-kernel DNS responder", dns.Kernel?.Names ?? 0);
+        page.Counter("overlaynet_dns_malformed_packets_total", "Packets dropped because they were not valid DNS queries", dns.Malformed);
+        page.Counter("overlaynet_dns_rate_limited_queries_total", "DNS queries that exceeded a client's rate limit", dns.RateLimited);
+        page.Counter("overlaynet_dns_truncated_answers_total", "DNS responses truncated because they did not fit in a UDP datagram",
+            dns.Truncated);
+        page.Counter("overlaynet_dns_send_failures_total", "DNS responses that could not be sent", dns.SendFailed);
+        page.Counter("overlaynet_dns_dnstap_lost_total", "DNS responses that could not be written to the dnstap file", dns.DnstapLost);
+        page.Counter("overlaynet_dns_tcp_accepted_total", "DNS TCP connections accepted", dns.TcpAccepted);
+        page.Counter("overlaynet_dns_tcp_refused_total", "DNS TCP connections refused because of the connection limit", dns.TcpRefused);
+        page.Gauge("overlaynet_dns_tcp_connections", "Open DNS TCP connections", dns.TcpConnections);
+        page.Counter("overlaynet_dns_forwarded_total", "DNS queries forwarded to upstream servers", dns.ForwardAsked);
+        page.Counter("overlaynet_dns_forward_coalesced_total", "DNS queries merged with an identical upstream query in progress",
+            dns.ForwardCoalesced);
+        page.Counter("overlaynet_dns_forward_failures_total", "Forwarded DNS queries that no upstream server answered", dns.ForwardFailed);
+        page.Counter("overlaynet_dns_forward_refused_total",
+            "DNS queries answered with SERVFAIL because too many upstream queries were in progress", dns.ForwardRefused);
+        page.Counter("overlaynet_dns_forward_mismatches_total", "Upstream DNS responses ignored because they did not match the query",
             dns.ForwardMismatches);
-        page.Gauge("overlaynet_dns_forward_in_flight", "Queries that wait for upstreams", dns.ForwardInFlight);
-        page.Counter("overlaynet_dns_cache_hits_total", "Queries answered from the cache", dns.CacheHits);
-        page.Counter("overlaynet_dns_cache_stale_total", "Queries answered from the cache past the time of the answer", dns.CacheStale);
-        page.Counter("overlaynet_dns_cache_prefetched_total", "Answers that were asked for again before they expired", dns.CachePrefetched);
-        page.Counter("overlaynet_dns_cache_evicted_total", "Answers that had to make room", dns.CacheEvicted);
-        page.Gauge("overlaynet_dns_cache_entries", "Answers in the cache", dns.CacheEntries);
-        page.Gauge("overlaynet_dns_cache_size_bytes", "Memory of the cache", dns.CacheBytes);
-        page.Gauge("overlaynet_dns_names", "Names of the cluster that are served", dns.Names);
-        page.Gauge("overlaynet_dns_revision", "The revision of what is served", dns.Revision);
-        page.Gauge("overlaynet_dns_upstream_up", "Whether an upstream answers",
+        page.Gauge("overlaynet_dns_forward_in_flight", "DNS queries waiting for an upstream server", dns.ForwardInFlight);
+        page.Counter("overlaynet_dns_cache_hits_total", "DNS queries answered from the cache", dns.CacheHits);
+        page.Counter("overlaynet_dns_cache_stale_total", "DNS queries answered from expired cache entries", dns.CacheStale);
+        page.Counter("overlaynet_dns_cache_prefetched_total", "DNS cache entries refreshed before they expired", dns.CachePrefetched);
+        page.Counter("overlaynet_dns_cache_evicted_total", "DNS cache entries evicted to free space", dns.CacheEvicted);
+        page.Gauge("overlaynet_dns_cache_entries", "Entries in the DNS cache", dns.CacheEntries);
+        page.Gauge("overlaynet_dns_cache_size_bytes", "Memory used by the DNS cache, in bytes", dns.CacheBytes);
+        page.Gauge("overlaynet_dns_names", "Cluster DNS names that this node serves", dns.Names);
+        page.Gauge("overlaynet_dns_revision", "Registry revision of the DNS records that this node serves", dns.Revision);
+        page.Gauge("overlaynet_dns_upstream_up", "1 if the upstream DNS server responds",
             dns.Upstreams.Select(upstream => new Sample(upstream.State == "up" ? 1 : 0, ("upstream", upstream.Endpoint))));
-        page.Counter("overlaynet_dns_upstream_queries_total", "Tries at an upstream",
+        page.Counter("overlaynet_dns_upstream_queries_total", "Queries sent to an upstream DNS server, including retries",
             dns.Upstreams.Select(upstream => new Sample(upstream.Queries, ("upstream", upstream.Endpoint))));
-        page.Counter("overlaynet_dns_upstream_failures_total", "Tries at an upstream without a usable answer",
+        page.Counter("overlaynet_dns_upstream_failures_total", "Queries to an upstream DNS server that got no usable response",
             dns.Upstreams.Select(upstream => new Sample(upstream.Failed, ("upstream", upstream.Endpoint))));
     }
 
     private static void OfHealth(Exposition page, NodeAgent agent)
     {
         var (targets, silent, distrusted) = agent.Health.Trust();
-        page.Gauge("overlaynet_health_targets", "Endpoints of this node that it checks", targets);
-        page.Gauge("overlaynet_health_silent_targets", "Those of them that gave no answer at all last", silent);
-        page.Gauge("overlaynet_health_prober_distrusted", "Whether this node's checks are set aside because most of its targets are silent",
+        page.Gauge("overlaynet_health_targets", "In-service backends on this node that it health-checks", targets);
+        page.Gauge("overlaynet_health_silent_targets", "In-service backends on this node whose last health check timed out", silent);
+        page.Gauge("overlaynet_health_prober_distrusted",
+            "1 if this node's health check results are ignored because most of its checks time out",
             distrusted ? 1 : 0);
-        page.Gauge("overlaynet_health_checks_running", "Checks that are under way", agent.Health.Running);
+        page.Gauge("overlaynet_health_checks_running", "Health checks in progress", agent.Health.Running);
     }
 
     private static void OfFloatingVips(Exposition page, NodeAgent agent)
     {
         var vips = VipExplainer.Explain(agent, null).Where(vip => vip.State != "absent").ToList();
-        page.Gauge("overlaynet_vip_state", "The state of a floating VIP on this node; always 1",
+        page.Gauge("overlaynet_vip_state", "State of a floating VIP on this node; always 1",
             vips.Select(vip => new Sample(1, ("vip", vip.Name), ("state", vip.State), ("mode", Word(vip.Mode)))));
-        page.Gauge("overlaynet_vip_holder", "Whether this node holds a floating VIP",
+        page.Gauge("overlaynet_vip_holder", "1 if this node holds the floating VIP",
             vips.Select(vip => new Sample(vip.State is "holder" or "active" or "unfenced" ? 1 : 0, ("vip", vip.Name))));
-        page.Gauge("overlaynet_vip_priority", "This node's priority for a floating VIP, tracking applied; 0: it must not hold it",
+        page.Gauge("overlaynet_vip_priority",
+            "This node's priority for a floating VIP, after tracking adjustments; 0 means that the node cannot hold it",
             vips.Select(vip => new Sample(vip.Priority, ("vip", vip.Name))));
-        page.Gauge("overlaynet_vip_epoch", "The epoch of a floating VIP's lease as this node has seen it",
+        page.Gauge("overlaynet_vip_epoch", "Epoch of a floating VIP's lease, as last seen by this node",
             vips.Select(vip => new Sample(vip.Epoch, ("vip", vip.Name))));
-        page.Gauge("overlaynet_vip_lease_margin_seconds", "What is left of a floating VIP's lease; absent: nobody holds one",
+        page.Gauge("overlaynet_vip_lease_margin_seconds", "Seconds until a floating VIP's lease expires; absent if no node holds the lease",
             vips.Where(vip => vip.LeaseLeftMs is not null)
                 .Select(vip => new Sample(vip.LeaseLeftMs!.Value / 1000, ("vip", vip.Name))));
-        page.Gauge("overlaynet_vip_gate_margin_seconds", "What is left until the kernel shuts the holder's gate; absent: it is shut",
+        page.Gauge("overlaynet_vip_gate_margin_seconds",
+            "Seconds until this node's kernel blocks a floating VIP unless the lease is renewed; present only on the holder",
             vips.Where(vip => vip.GateLeftMs is not null)
                 .Select(vip => new Sample(vip.GateLeftMs!.Value / 1000, ("vip", vip.Name))));
-        page.Gauge("overlaynet_vip_standing_alarms", "What an operator must mend about a floating VIP",
+        page.Gauge("overlaynet_vip_standing_alarms",
+            "Alarms and configuration remarks that 'overlaynet vip explain' lists for a floating VIP",
             vips.Select(vip => new Sample(vip.Alarms.Count, ("vip", vip.Name))));
     }
 
     private static void OfTunnel(Exposition page, TunnelReport tunnel)
     {
-        page.Gauge("overlaynet_tunnel_key_generation", "Counts this node's WireGuard keys; 0: it cannot encrypt", tunnel.Generation);
-        page.Gauge("overlaynet_tunnel_handshake_age_seconds", "Since the last handshake with a node; absent: there was none",
+        page.Gauge("overlaynet_tunnel_key_generation", "Generation number of this node's WireGuard key; 0 if the node cannot encrypt",
+            tunnel.Generation);
+        page.Gauge("overlaynet_tunnel_handshake_age_seconds",
+            "Seconds since the last WireGuard handshake with a node; absent before the first handshake",
             ByNode(peer => peer.HandshakeAgeSeconds));
-        page.Counter("overlaynet_tunnel_received_bytes_total", "From a node, by the present keys", ByNode(peer => peer.ReceivedBytes));
-        page.Counter("overlaynet_tunnel_sent_bytes_total", "To a node, by the present keys", ByNode(peer => peer.SentBytes));
+        page.Counter("overlaynet_tunnel_received_bytes_total", "Bytes received from a node over WireGuard with the current keys",
+            ByNode(peer => peer.ReceivedBytes));
+        page.Counter("overlaynet_tunnel_sent_bytes_total", "Bytes sent to a node over WireGuard with the current keys",
+            ByNode(peer => peer.SentBytes));
 
         IEnumerable<Sample> ByNode(Func<TunnelPeerReport, long?> value) =>
             tunnel.Peers.Where(peer => value(peer) is not null).Select(peer => new Sample(value(peer)!.Value, ("node", peer.Node)));
@@ -255,20 +271,20 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
 
     private static void OfManager(Exposition page, ClusterRegistry? registry)
     {
-        page.Gauge("overlaynet_manager", "Whether this node is a manager whose registry is up", registry is null ? 0 : 1);
+        page.Gauge("overlaynet_manager", "1 if this node is a manager and its registry is running", registry is null ? 0 : 1);
         var lags = registry?.NodeLags() ?? [];
-        page.Gauge("overlaynet_store_majority", "Whether the store has its majority, as this manager knows",
+        page.Gauge("overlaynet_store_majority", "1 if this manager's registry store has quorum",
             registry is null ? [] : [new Sample(registry.IsStale ? 0 : 1)]);
-        page.Gauge("overlaynet_store_confirmed_age_seconds", "Since the store last had its majority for certain",
+        page.Gauge("overlaynet_store_confirmed_age_seconds", "Seconds since this manager last confirmed that the registry store has quorum",
             registry is null || registry.Store.SinceConfirmed == TimeSpan.MaxValue
                 ? []
                 : [new Sample(registry.Store.SinceConfirmed.TotalSeconds)]);
-        page.Gauge("overlaynet_node_revision_lag", "How many revisions a node's kernel is behind, as this manager knows",
+        page.Gauge("overlaynet_node_revision_lag", "Registry revisions that a node has not yet applied, as seen by this manager",
             lags.Select(lag => new Sample(lag.Lag, ("node", lag.Name))));
-        page.Gauge("overlaynet_node_heartbeat_age_seconds", "Since a node's daemon was last heard",
+        page.Gauge("overlaynet_node_heartbeat_age_seconds", "Seconds since a node's last heartbeat",
             lags.Where(lag => lag.SecondsSinceHeartbeat is not null)
                 .Select(lag => new Sample(lag.SecondsSinceHeartbeat!.Value, ("node", lag.Name))));
-        page.Gauge("overlaynet_node_state", "The state of a node's daemon; always 1",
+        page.Gauge("overlaynet_node_state", "State of a node, as seen by this manager; always 1",
             lags.Select(lag => new Sample(1, ("node", lag.Name), ("state", Word(lag.State)))));
     }
 

@@ -13,45 +13,45 @@ internal static class DaemonInstruments
 
     /// <summary>By scope: whole (everything compared with the kernel) or change.</summary>
     public static Histogram<double> Apply { get; } = Seconds("overlaynet.apply.duration",
-        "How long an application of a revision to the kernel took", 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5,
+        "Time taken to apply a registry revision to the kernel", 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5,
         10);
 
     /// <summary>By part.</summary>
     public static Counter<long> Changes { get; } = Meter.CreateCounter<long>("overlaynet.apply.changes", "{change}",
-        "Differences between the desired state and the kernel that were brought about");
+        "Changes made to bring the kernel to the desired state");
 
     /// <summary>By part.</summary>
     public static Counter<long> Mends { get; } = Meter.CreateCounter<long>("overlaynet.apply.mends", "{change}",
-        "Those of the differences that somebody else had made");
+        "Repairs of kernel configuration that another program had changed");
 
     /// <summary>By part.</summary>
     public static Counter<long> Errors { get; } = Meter.CreateCounter<long>("overlaynet.apply.errors", "{error}",
-        "What the kernel refused while a revision was applied");
+        "Errors while applying a registry revision to the kernel");
 
     public static Histogram<double> HeartbeatLateness { get; } = Seconds("overlaynet.heartbeat.lateness",
-        "How late the heartbeat's thread woke up", 0.0001, 0.0005, 0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5);
+        "Delay between the scheduled and the actual start of a heartbeat", 0.0001, 0.0005, 0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5);
 
     public static Counter<long> HeartbeatsLost { get; } = Meter.CreateCounter<long>("overlaynet.heartbeat.lost", "{heartbeat}",
-        "Heartbeats that no manager took");
+        "Heartbeats that no manager accepted");
 
     public static Counter<long> RegistryRetries { get; } = Meter.CreateCounter<long>("overlaynet.registry.request.retries", "{request}",
-        "Requests that one manager did not answer, so that another was asked, or the same again");
+        "Requests to a manager that failed and were retried");
 
     /// <summary>By event.</summary>
     public static Counter<long> StreamEvents { get; } = Meter.CreateCounter<long>("overlaynet.registry.stream.events", "{event}",
-        "The agent's stream from a manager: lost, relisted (a whole snapshot came)");
+        "Times the update stream from a manager was lost (event=lost) or sent a full snapshot (event=relisted)");
 
     /// <summary>By VIP and state.</summary>
     public static Counter<long> VipTransitions { get; } = Meter.CreateCounter<long>("overlaynet.vip.transitions", "{transition}",
-        "Changes of a floating VIP's state on this node (VRRP or fence)");
+        "State changes of a floating VIP on this node, by new state");
 
     /// <summary>By VIP.</summary>
     public static Counter<long> VipAlarms { get; } = Meter.CreateCounter<long>("overlaynet.vip.alarms", "{alarm}",
-        "Alarms of a floating VIP on this node");
+        "Alarms raised for a floating VIP on this node");
 
     /// <summary>By result: committed, guard_failed, unknown, other_incarnation, error.</summary>
     public static Histogram<double> StoreCommit { get; } = Seconds("overlaynet.store.commit.duration",
-        "How long the store took to commit a transaction of this manager", 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5,
+        "Time taken to commit a transaction to the registry store", 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5,
         1, 5, 15);
 
     /// <summary>Makes the instruments known, and those with known labels begin at 0: an increase from nothing is not seen by

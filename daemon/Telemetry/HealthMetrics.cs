@@ -9,33 +9,33 @@ internal static class HealthMetrics
 
     /// <summary>By kind and outcome.</summary>
     public static Counter<long> Checks { get; } = Meter.CreateCounter<long>("overlaynet.health.checks", "{check}",
-        "Checks that were carried out");
+        "Health checks run by this node");
 
     /// <summary>From a probe's begin to its result.</summary>
     public static Histogram<double> Latency { get; } = Meter.CreateHistogram<double>("overlaynet.health.latency", "s",
-        "How long checks took");
+        "Duration of health checks");
 
     /// <summary>How late checks began, the measure of a prober that cannot keep up.</summary>
     public static Histogram<double> Lateness { get; } = Meter.CreateHistogram<double>("overlaynet.health.lateness", "s",
-        "How late checks began");
+        "Delay between the scheduled and the actual start of a health check");
 
     /// <summary>By the verdict that came.</summary>
     public static Counter<long> Verdicts { get; } = Meter.CreateCounter<long>("overlaynet.health.verdicts", "{verdict}",
-        "Verdicts of this node's checks that changed");
+        "Times that this node's health checks changed a backend to passing or failing");
 
     /// <summary>By state.</summary>
     public static Counter<long> Transitions { get; } = Meter.CreateCounter<long>("overlaynet.health.transitions", "{transition}",
-        "Changes of endpoints' states that this manager wrote");
+        "Backend state changes recorded by this manager, by new state");
 
     /// <summary>By reason.</summary>
     public static Counter<long> Held { get; } = Meter.CreateCounter<long>("overlaynet.health.held", "{endpoint}",
-        "Endpoints that stayed in use by protection");
+        "Times that a failing backend was kept in service by a health check safeguard");
 
     /// <summary>Endpoints taken out because clients fared badly with them.</summary>
     public static Counter<long> Ejections { get; } = Meter.CreateCounter<long>("overlaynet.health.ejections", "{endpoint}",
-        "Endpoints that were ejected by passive signals");
+        "Backends ejected because client connections to them failed (passive health checks)");
 
     /// <summary>Reports of this node that no manager took.</summary>
     public static Counter<long> ReportsLost { get; } = Meter.CreateCounter<long>("overlaynet.health.reports.lost", "{report}",
-        "Reports that no manager took, and were sent again");
+        "Health reports that no manager accepted and that were sent again");
 }

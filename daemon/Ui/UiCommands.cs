@@ -28,7 +28,9 @@ internal sealed class UiCommands(UiOptions options) : IDisposable
         if (!Fits(words, Reads) && !(options.AllowChanges && Fits(words, Changes)))
         {
             await UiGate.RefuseAsync(context.Response,
-                Fits(words, Changes) ? "this page is read-only: start it with --allow-changes" : "the page has no such command");
+                Fits(words, Changes)
+                    ? "the web UI is read-only: restart 'overlaynet ui' with --allow-changes"
+                    : "the web UI cannot run this command: run it in a terminal");
             return;
         }
         await ApiCall.WriteAsync(context.Response, await RunAsync(words), UiJson.Default.UiResult, StatusCodes.Status200OK);
@@ -40,7 +42,7 @@ internal sealed class UiCommands(UiOptions options) : IDisposable
         var words = await WordsAsync(context);
         if (!Fits(words, ["capture --network *", "capture --service *"]) || !_capturing.Wait(0))
         {
-            await UiGate.RefuseAsync(context.Response, "one capture at a time, of a network or a service");
+            await UiGate.RefuseAsync(context.Response, "capture refused: the web UI captures only one network or service at a time");
             return;
         }
         try
@@ -64,7 +66,7 @@ internal sealed class UiCommands(UiOptions options) : IDisposable
         context.Response.ContentType = "application/x-pcapng";
         return File.Exists(CaptureFile)
             ? context.Response.SendFileAsync(CaptureFile)
-            : UiGate.RefuseAsync(context.Response, "nothing was captured", StatusCodes.Status404NotFound);
+            : UiGate.RefuseAsync(context.Response, "no capture file exists: run a capture first", StatusCodes.Status404NotFound);
     }
 
     public void Dispose() => _captures.Delete(recursive: true);

@@ -28,7 +28,7 @@ internal sealed class UiGate(IReadOnlyList<string> names, Action<string> invite)
         (response.Headers.XContentTypeOptions, response.Headers.CacheControl) = ("nosniff", "no-store");
         response.Headers["Referrer-Policy"] = "same-origin";
         if (!IsOwnHost(context) || !IsOwnOrigin(request))
-            return RefuseAsync(response, "this page answers only itself, at the address that 'overlaynet ui' has printed");
+            return RefuseAsync(response, "Host or Origin not allowed: open the URL that 'overlaynet ui' printed");
         if (request is { Method: "GET", Path.Value: "/" } && Redeem(request.Query["token"]))
         {
             response.Cookies.Append(Cookie, _session,
@@ -38,7 +38,7 @@ internal sealed class UiGate(IReadOnlyList<string> names, Action<string> invite)
         }
         return IsSecret(request.Cookies[Cookie], _session)
             ? next(context)
-            : RefuseAsync(response, "open the newest address that 'overlaynet ui' has printed: each is good once");
+            : RefuseAsync(response, "not logged in: open the latest URL that 'overlaynet ui' printed; each URL works only once");
     }
 
     public static Task RefuseAsync(HttpResponse response, string why, int status = StatusCodes.Status403Forbidden)

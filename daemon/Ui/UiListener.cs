@@ -17,7 +17,8 @@ internal sealed record UiListener(IPEndPoint EndPoint, string Host, X509Certific
         var listen = options.Listen ?? "127.0.0.1:0";
         if (!Uri.TryCreate($"tcp://{listen}", UriKind.Absolute, out var uri) || uri is not { Port: >= 0, PathAndQuery: "/" }
             || AddressOf(uri.IdnHost) is not { } address)
-            throw new ConfigurationException($"--listen '{listen}': it is not HOST:PORT of this machine, such as 192.0.2.1:8443");
+            throw new ConfigurationException(
+                $"--listen '{listen}': expected HOST:PORT with an address of this host, such as 192.0.2.1:8443");
         var host = address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any) ? System.Net.Dns.GetHostName() : uri.Host;
         return new UiListener(new IPEndPoint(address, uri.Port), host,
             options.Certificate is { } file ? Read(file) : IPAddress.IsLoopback(address) ? null : SelfSigned(host, now));
@@ -43,7 +44,7 @@ internal sealed record UiListener(IPEndPoint EndPoint, string Host, X509Certific
         }
         catch (Exception e) when (e is IOException or CryptographicException or ArgumentException or UnauthorizedAccessException)
         {
-            throw new ConfigurationException($"--certificate '{file}': it is no PEM file with a certificate and its key: {e.Message}");
+            throw new ConfigurationException($"--certificate '{file}': cannot read a PEM certificate and private key: {e.Message}");
         }
     }
 

@@ -53,10 +53,10 @@ internal static partial class UiServer
         }
         catch (Exception e) when (e is IOException or SocketException)
         {
-            throw new ConfigurationException($"--listen '{options.Listen}': {e.GetBaseException().Message}");
+            throw new ConfigurationException($"--listen '{options.Listen}': cannot start the web UI: {e.GetBaseException().Message}");
         }
         if (listener.Certificate is { } certificate)
-            Console.WriteLine($"SHA-256 of the certificate: {certificate.GetCertHashString(HashAlgorithmName.SHA256)}");
+            Console.WriteLine($"Certificate fingerprint (SHA-256): {certificate.GetCertHashString(HashAlgorithmName.SHA256)}");
         gate.Invite();
         // Ctrl-C ends the command. This process stays until then, to remove what was captured.
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, signal => signal.Cancel = true);
@@ -68,7 +68,7 @@ internal static partial class UiServer
     /// <summary>A command is its body alone: it must not run while a parameter such as <c>?dry-run</c> is ignored.</summary>
     private static RequestDelegate WithoutQuery(RequestDelegate run) => context => context.Request.Query.Count == 0
         ? run(context)
-        : UiGate.RefuseAsync(context.Response, "a command takes no query parameters; leave them out", StatusCodes.Status400BadRequest);
+        : UiGate.RefuseAsync(context.Response, "this request takes no query parameters; remove them", StatusCodes.Status400BadRequest);
 
     private static async Task SendFileAsync(HttpContext context)
     {
@@ -84,7 +84,7 @@ internal static partial class UiServer
         var (path, response, aborted) = ((string?)context.Request.RouteValues["path"] ?? "", context.Response, context.RequestAborted);
         if (!Readable().IsMatch(path))
         {
-            await UiGate.RefuseAsync(response, "the page does not read that");
+            await UiGate.RefuseAsync(response, "this API path is not available through the web UI");
             return;
         }
         try
@@ -98,7 +98,8 @@ internal static partial class UiServer
         }
         catch (HttpRequestException) when (!response.HasStarted)
         {
-            await UiGate.RefuseAsync(response, "the daemon does not answer", StatusCodes.Status502BadGateway);
+            await UiGate.RefuseAsync(response, "the daemon is not responding: check 'systemctl status overlaynetd'",
+                StatusCodes.Status502BadGateway);
         }
     }
 

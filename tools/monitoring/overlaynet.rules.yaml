@@ -7,77 +7,77 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: 'The daemon of {{ $labels.instance }} does not answer; its kernel paths go on as they are.'
+          summary: 'Prometheus cannot scrape overlaynetd on {{ $labels.instance }}; the daemon may be down.'
           runbook_url: docs/runbooks/daemon-down.md
       - alert: OverlayNetNodeBehind
         expr: 'overlaynet_revision_lag > 0'
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} is {{ $value }} revisions behind what it knows.'
+          summary: '{{ $labels.instance }} has received {{ $value }} cluster state revisions that it has not applied to the kernel.'
           runbook_url: docs/runbooks/node-behind.md
       - alert: OverlayNetApplyErrors
         expr: 'overlaynet_apply_failing_objects > 0'
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} cannot bring about {{ $value }} objects.'
+          summary: '{{ $labels.instance }} failed to configure {{ $value }} network objects in the kernel.'
           runbook_url: docs/runbooks/apply-errors.md
       - alert: OverlayNetManagersUnreachable
         expr: 'overlaynet_registry_contact_age_seconds > 15'
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.instance }} has not heard a manager for {{ $value | humanizeDuration }}.'
+          summary: '{{ $labels.instance }} has had no contact with a manager for {{ $value | humanizeDuration }}.'
           runbook_url: docs/runbooks/managers-unreachable.md
       - alert: OverlayNetMajorityLost
         expr: 'overlaynet_store_majority == 0'
         for: 15s
         labels: {severity: critical}
         annotations:
-          summary: 'Manager {{ $labels.instance }} has no majority: nothing can be written.'
+          summary: 'Manager {{ $labels.instance }} has lost quorum; cluster changes are refused.'
           runbook_url: docs/runbooks/majority-lost.md
       - alert: OverlayNetNodeSilent
         expr: 'max by (node) (overlaynet_node_heartbeat_age_seconds) > 30'
         for: 30s
         labels: {severity: warning}
         annotations:
-          summary: 'The daemon of {{ $labels.node }} has been silent for {{ $value | humanizeDuration }}.'
+          summary: 'Node {{ $labels.node }} has sent no heartbeat for {{ $value | humanizeDuration }}.'
           runbook_url: docs/runbooks/node-silent.md
       - alert: OverlayNetServiceDown
         expr: 'max by (network, service) (overlaynet_service_endpoints_serving) == 0 and max by (network, service) (overlaynet_service_endpoints) > 0'
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: 'No endpoint of {{ $labels.service }} (network {{ $labels.network }}) passes its check.'
+          summary: 'Service {{ $labels.service }} on network {{ $labels.network }} has no healthy backends.'
           runbook_url: docs/runbooks/service-down.md
       - alert: OverlayNetServicePanic
         expr: 'max by (network, service) (overlaynet_service_panic) == 1'
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: 'All endpoints of {{ $labels.service }} are used because too few pass.'
+          summary: 'Service {{ $labels.service }} is in panic mode: too few backends are healthy, so unhealthy backends also receive traffic.'
           runbook_url: docs/runbooks/service-panic.md
       - alert: OverlayNetProberDistrusted
         expr: 'overlaynet_health_prober_distrusted == 1'
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} gets no answer from most of what it checks; its verdicts are set aside.'
+          summary: 'Most health checks from {{ $labels.instance }} time out, so the managers ignore its check results.'
           runbook_url: docs/runbooks/prober-distrusted.md
       - alert: OverlayNetVipUnheld
         expr: 'sum by (vip) (overlaynet_vip_holder) == 0'
         for: 15s
         labels: {severity: critical}
         annotations:
-          summary: 'Nobody holds floating VIP {{ $labels.vip }}.'
+          summary: 'No node holds floating VIP {{ $labels.vip }}.'
           runbook_url: docs/runbooks/vip-unheld.md
       - alert: OverlayNetVipTwoHolders
         expr: 'sum by (vip) (overlaynet_vip_holder) > 1'
         for: 5s
         labels: {severity: critical}
         annotations:
-          summary: '{{ $value }} nodes say that they hold floating VIP {{ $labels.vip }}.'
+          summary: '{{ $value }} nodes report that they hold floating VIP {{ $labels.vip }}.'
           runbook_url: docs/runbooks/vip-two-holders.md
       - alert: OverlayNetVipAlarm
         expr: 'increase(overlaynet_vip_alarms_total[10m]) > 0'
@@ -98,54 +98,54 @@ groups:
         for: 5s
         labels: {severity: warning}
         annotations:
-          summary: 'The holder of {{ $labels.vip }} has {{ $value }} s left before its gate shuts.'
+          summary: 'Lease renewal for floating VIP {{ $labels.vip }} is late; its node stops serving the address in {{ $value }} s.'
           runbook_url: docs/runbooks/lease-margin.md
       - alert: OverlayNetKernelChangedByOthers
         expr: 'sum by (instance, part) (increase(overlaynet_apply_mends_total[10m])) > 0'
         for: 0s
         labels: {severity: warning}
         annotations:
-          summary: 'Somebody else changed what the daemon of {{ $labels.instance }} had made ({{ $labels.part }}); it was mended.'
+          summary: 'Another program changed the {{ $labels.part }} kernel configuration on {{ $labels.instance }}; overlaynetd repaired it.'
           runbook_url: docs/runbooks/kernel-mended.md
       - alert: OverlayNetNetlinkOverruns
         expr: 'increase(overlaynet_netlink_overruns_total[10m]) > 5'
         for: 0s
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} lost notifications of the kernel {{ $value | humanize }} times.'
+          summary: '{{ $labels.instance }} lost netlink notifications (ENOBUFS) {{ $value | humanize }} times in 10 minutes.'
           runbook_url: docs/runbooks/netlink-overruns.md
       - alert: OverlayNetDnsServfail
         expr: 'sum by (instance) (rate(overlaynet_dns_answers_total{rcode="SERVFAIL"}[5m])) / sum by (instance) (rate(overlaynet_dns_queries_total[5m])) > 0.05'
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $value | humanizePercentage }} of the answers of {{ $labels.instance }} are SERVFAIL.'
+          summary: '{{ $value | humanizePercentage }} of DNS responses from {{ $labels.instance }} are SERVFAIL.'
           runbook_url: docs/runbooks/dns-servfail.md
       - alert: OverlayNetDnsUpstreamDown
         expr: 'overlaynet_dns_upstream_up == 0'
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: 'Upstream {{ $labels.upstream }} does not answer {{ $labels.instance }}.'
+          summary: 'Upstream DNS server {{ $labels.upstream }} does not answer queries from {{ $labels.instance }}.'
           runbook_url: docs/runbooks/dns-upstream-down.md
       - alert: OverlayNetHeartbeatLate
         expr: 'histogram_quantile(0.99, sum by (instance, le) (rate(overlaynet_heartbeat_lateness_seconds_bucket[5m]))) > 0.5'
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'The heartbeat''s thread of {{ $labels.instance }} wakes up {{ $value }} s late.'
+          summary: 'Heartbeats on {{ $labels.instance }} start {{ $value }} s late (99th percentile); the host may be overloaded.'
           runbook_url: docs/runbooks/heartbeat-late.md
       - alert: OverlayNetStoreSlow
         expr: 'histogram_quantile(0.99, sum by (instance, le) (rate(overlaynet_store_commit_duration_seconds_bucket[5m]))) > 0.5'
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'Commits of {{ $labels.instance }} take {{ $value }} s (99 %).'
+          summary: 'Registry writes on manager {{ $labels.instance }} take {{ $value }} s (99th percentile).'
           runbook_url: docs/runbooks/store-slow.md
       - alert: OverlayNetWithdrawalsPending
         expr: 'overlaynet_withdrawals_pending > 0'
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} cannot take {{ $value }} ended endpoints out of the registry.'
+          summary: '{{ $labels.instance }} cannot deregister {{ $value }} endpoints whose containers have stopped.'
           runbook_url: docs/runbooks/withdrawals-pending.md

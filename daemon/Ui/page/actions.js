@@ -19,7 +19,7 @@ function action(verb, name, effect, words, field = () => null) {
     controls.oninput = () => { command.textContent = ['overlaynet', ...words(controls.elements.value?.value)].join(' '); };
     controls.oninput();
     dialog.replaceChildren(h('h2', { id: 'action' }, `${verb} ${name}`), h('p', {}, effect), h('p', {}, command),
-      cluster.allowChanges ? '' : quiet('This page is read-only. Type the command, or start the page with --allow-changes.'),
+      cluster.allowChanges ? '' : quiet('The web UI is read-only. Run the command above, or restart "overlaynet ui" with --allow-changes.'),
       outcome, controls);
     dialog.showModal();
   }
@@ -30,20 +30,23 @@ export function backendActions({ endpoint: name, state, weight }, service) {
   const which = ['--network', cluster.byId.get(service.networkId).name, name];
   return state !== 'gone' && [
     ['draining', 'maintenance'].includes(state)
-      ? action('Activate', name, 'It gets new connections again.', () => ['endpoint', 'activate', ...which])
-      : action('Drain', name, `It gets no new connections. Open ones are ended after ${service.drainSeconds} s.`,
+      ? action('Activate', name, 'The backend will receive new connections again.', () => ['endpoint', 'activate', ...which])
+      : action('Drain', name,
+        `The backend will receive no new connections. Open connections are closed after ${service.drainSeconds} s.`,
         () => ['endpoint', 'drain', '--detach', ...which]),
-    action('Weigh', name, 'Its share of new connections is its weight divided by the sum of all weights.',
+    action('Set weight', name, "A backend's share of new connections is its weight divided by the sum of all backends' weights.",
       value => ['endpoint', 'set-weight', ...which, value],
       () => h('label', {}, 'Weight ', h('input', { name: 'value', type: 'number', min: 0, max: 65535, value: weight, required: true }))),
   ];
 }
 
 export const nodeAction = ({ name, availability }) => availability === 'active'
-  ? action('Drain', name, 'It takes no new containers, and its backends get no new connections.', () => ['node', 'drain', name])
-  : action('Activate', name, 'It takes containers and connections again.', () => ['node', 'activate', name]);
+  ? action('Drain', name, 'The node will accept no new containers, and its backends will receive no new connections.',
+    () => ['node', 'drain', name])
+  : action('Activate', name, 'The node will accept new containers and connections again.', () => ['node', 'activate', name]);
 
 export const moveAction = ({ name }, holder) =>
-  action('Move', name, 'The other node takes the address and keeps it, whatever the priorities say. Open connections end.',
+  action('Move', name,
+    'The floating VIP will move to the selected node and stay there regardless of priorities. Open connections are closed.',
     node => ['vip', 'move', name, node],
-    () => choice('To', 'value', cluster.snapshot.nodes.filter(node => node.name !== holder).map(node => [node.name, node.name])));
+    () => choice('Target node', 'value', cluster.snapshot.nodes.filter(node => node.name !== holder).map(node => [node.name, node.name])));

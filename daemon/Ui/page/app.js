@@ -20,7 +20,7 @@ function content(route, id) {
   if (!cluster.status) return quiet('Loading…');
   if (search.value.trim()) return views.search(search.value.trim());
   if (!id || !route.one) return route.all();
-  return cluster.byId.has(id) ? route.one(cluster.byId.get(id)) : h('h1', {}, 'It has been removed');
+  return cluster.byId.has(id) ? route.one(cluster.byId.get(id)) : h('h1', {}, 'This object no longer exists');
 }
 
 function draw() {

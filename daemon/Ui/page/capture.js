@@ -24,11 +24,12 @@ async function start({ target }) {
 export function capture() {
   const targets = kind => cluster.snapshot[`${kind}s`].map(({ id, name }) => [`--${kind} ${id}`, `${kind} ${name}`]);
   return [
-    h('h1', {}, 'Capture'),
-    quiet(`On ${cluster.status.nodeName}, for 10 s or 2,000 packets. "overlaynet capture" has filters, and takes several nodes.`),
-    form(start, choice('Of', 'target', [...targets('network'), ...targets('service')]),
-      h('button', { id: 'start', disabled: isRunning }, isRunning ? 'Capturing…' : 'Start'),
-      !isRunning && packets.length > 0 && h('a', { href: 'capture.pcapng', download: true }, 'Save for Wireshark')),
+    h('h1', {}, 'Packet capture'),
+    quiet(`Captures on ${cluster.status.nodeName} for 10 s or 2,000 packets. `,
+      'To filter packets or capture on several nodes, run "overlaynet capture".'),
+    form(start, choice('Network or service', 'target', [...targets('network'), ...targets('service')]),
+      h('button', { id: 'start', disabled: isRunning }, isRunning ? 'Capturing…' : 'Start capture'),
+      !isRunning && packets.length > 0 && h('a', { href: 'capture.pcapng', download: true }, 'Download for Wireshark (pcapng)')),
     packets.length > 0 && h('pre', { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'Packets' }, packets.join('\n')),
   ];
 }

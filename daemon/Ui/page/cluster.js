@@ -45,7 +45,7 @@ export async function follow() {
     const began = performance.now();
     isAsked = false;
     if (!document.hidden) {
-      cluster.trouble = await read().then(() => '', error => `Not up to date: ${error.message}`);
+      cluster.trouble = await read().then(() => '', error => `Refresh failed, so this page may be out of date: ${error.message}`);
       shortest = Math.min(1.5 * shortest + 1, performance.now() - began);
       changed();
     }

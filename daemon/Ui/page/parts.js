@@ -6,8 +6,8 @@ const pages = new Map();
 addEventListener('hashchange', () => pages.clear());
 
 const TONES = {
-  good: ['healthy', 'ready', 'active', 'heard', 'direct', 'gateway', 'connected'],
-  bad: ['unhealthy', 'unreachable', 'down', 'gone', 'error', 'silent', 'none', 'nobody'],
+  good: ['healthy', 'ready', 'active', 'reachable', 'direct', 'gateway', 'connected'],
+  bad: ['unhealthy', 'unreachable', 'down', 'gone', 'error', 'disconnected', 'none'],
 };
 const SIGNS = { good: '●', warn: '▲', bad: '✖' };
 
@@ -38,7 +38,7 @@ export function table(name, rows, columns, whenEmpty = 'None.') {
 
 export function sparkline(values, top) {
   const points = values.map((value, index) => `${100 * index / Math.max(1, values.length - 1)},${21 - 20 * value / (top || 1)}`);
-  return h('svg', { width: 100, height: 22, role: 'img', 'aria-label': `at most ${Math.max(0, ...values).toFixed(1)} a second` },
+  return h('svg', { width: 100, height: 22, role: 'img', 'aria-label': `Peak: ${Math.max(0, ...values).toFixed(1)} per second` },
     h('polyline', { points: points.join(' ') }));
 }
 

@@ -10,7 +10,7 @@ const traces = new Map();
 export function trace(service) {
   const clients = cluster.snapshot.endpoints.filter(({ kind, nodeId, networkId, netns }) =>
     kind === 'container' && netns && nodeId === cluster.status.nodeId && networkId === service.networkId);
-  if (clients.length === 0) return quiet('A trace begins at a container of this node, and it has none on this network.');
+  if (clients.length === 0) return quiet("To trace a request, first attach a container on this node to the service's network.");
   async function start({ client }) {
     traces.set(service.id, {});
     changed();
@@ -19,7 +19,8 @@ export function trace(service) {
   }
   const last = traces.get(service.id);
   return [
-    form(start, choice('From', 'client', clients.map(({ id, name }) => [id, name])), h('button', { id: 'trace' }, 'Trace')),
+    form(start, choice('From container', 'client', clients.map(({ id, name }) => [id, name])),
+      h('button', { id: 'trace' }, 'Trace')),
     h('div', { 'aria-live': 'polite' }, last && (last.paths ? picture(last, service) : quiet(last.failure ?? 'Tracing…'))),
   ];
 }
@@ -32,7 +33,8 @@ function picture({ from, hops, paths }, service) {
   const behind = path.hops.filter(hop => ![route, vip, underlay].some(stage => stage.includes(hop)));
   const probe = path.probe ? [{ ok: path.probe.outcome === 'answered', message: `${path.address}: ${path.probe.outcome}` }] : [];
   const stages = [box(from, [...route, ...hops]), box(service.name, [...vip, ...probe]), boxes(behind), boxes(underlay)];
-  return h('ol', { class: 'way', 'aria-label': 'From the client to the nodes' }, stages.map(stage => stage && h('li', {}, stage)));
+  return h('ol', { class: 'way', 'aria-label': 'Request path from the client to the backends' },
+    stages.map(stage => stage && h('li', {}, stage)));
 }
 
 function boxes(hops) {
@@ -44,6 +46,6 @@ function boxes(hops) {
 
 function box(name, hops) {
   const fault = hops.find(hop => !hop.ok);
-  return h('div', { class: fault ? 'hop broken' : 'hop' }, fault ? badge(`${name}: broken`, 'bad') : badge(name, 'good'),
+  return h('div', { class: fault ? 'hop broken' : 'hop' }, fault ? badge(`${name}: failed`, 'bad') : badge(name, 'good'),
     h('div', {}, (fault ?? hops.at(-1))?.message), fault?.remedy && h('code', {}, fault.remedy));
 }

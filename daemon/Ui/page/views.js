@@ -34,20 +34,20 @@ export function overview() {
     ...servicesWithStatus().filter(({ id, status }) => failing.has(id) || status.healthy === 0).map(service => ({
       severity: service.status.healthy === 0 && service.status.total > 0 ? 'error' : 'warning',
       object: link('services', service),
-      message: `${service.status.healthy} of ${service.status.total} backends serve`,
+      message: `${service.status.healthy} of ${service.status.total} backends are healthy`,
     })),
     ...snapshot.nodes.filter(node => node.state !== 'ready' && node.availability !== 'drain')
-      .map(node => ({ severity: 'error', object: node.name, message: `is ${node.state}` })),
+      .map(node => ({ severity: 'error', object: node.name, message: `node is ${node.state}` })),
     ...status.parts.filter(part => !part.ok).map(part => ({ severity: 'error', object: part.name, message: part.lastError ?? part.detail })),
   ];
   return [
     h('h1', {}, 'Overview'),
-    quiet(`As ${status.nodeName} sees it. Nodes: ${snapshot.nodes.length}, networks: ${snapshot.networks.length}, `,
+    quiet(`Cluster state as seen from ${status.nodeName}. Nodes: ${snapshot.nodes.length}, networks: ${snapshot.networks.length}, `,
       `services: ${snapshot.services.length}, containers: ${containers(() => true).length}.`),
     h('div', { 'aria-live': 'polite' }, wrong.length > 0 ? findings(wrong) : badge('No node or service reports a fault.', 'good')),
-    h('h2', {}, 'Doctor'),
-    h('div', { class: 'controls' }, h('button', { onclick: examine, disabled: !doctor }, 'Examine again'),
-      !doctor ? 'Examining…' : doctor.failure ?? `Findings at ${clock(doctor.at)}: ${doctor.findings.length}`),
+    h('h2', {}, 'Diagnostics (overlaynet doctor)'),
+    h('div', { class: 'controls' }, h('button', { onclick: examine, disabled: !doctor }, 'Run checks again'),
+      !doctor ? 'Running checks…' : doctor.failure ?? `Findings at ${clock(doctor.at)}: ${doctor.findings.length}`),
     findings(doctor?.findings ?? []),
     h('h2', {}, 'Nodes'),
     table('Nodes', faultsFirst(snapshot.nodes, node => node.state !== 'ready'), {
@@ -60,7 +60,7 @@ export function overview() {
 // A node or a network, with what is on it.
 export const place = object => [
   h('h1', {}, object.name),
-  quiet(list(addresses(object), `id ${object.id}`, labels(object))),
+  quiet(list(addresses(object), `ID ${object.id}`, labels(object))),
   table('Containers', containers(({ nodeId, networkId }) => [nodeId, networkId].includes(object.id)), {
     Container: one => one.name, State: one => badge(one.state), Addresses: addresses, Node: one => link('nodes', find(one.nodeId)),
     Network: one => link('networks', find(one.networkId)), Service: one => link('services', find(one.serviceId)), Labels: labels,
@@ -72,16 +72,16 @@ export const networks = () => [
   table('Networks', cluster.snapshot.networks, {
     Name: network => link('networks', network), Subnets: addresses, VNI: network => network.vni & VNI_MASK,
     Containers: network => containers(({ networkId }) => networkId === network.id).length,
-    Traffic: network => list(network.encrypted ? 'encrypted' : 'not encrypted', network.internal && 'internal'), Labels: labels,
-  }, 'None yet: overlaynet network create app'),
+    Options: network => list(network.encrypted ? 'encrypted' : 'not encrypted', network.internal && 'internal'), Labels: labels,
+  }, 'No networks. Create one with: overlaynet network create app'),
 ];
 
 export const services = () => [
   h('h1', {}, 'Services'),
   table('Services', faultsFirst(servicesWithStatus(), ({ status }) => status.healthy < Math.max(1, status.total)), {
-    Name: one => link('services', one), Serving: one => serving(one.status), Network: one => link('networks', find(one.networkId)),
-    VIP: addresses, Ports: ports, Labels: labels,
-  }, 'None yet: overlaynet service create --network app --port 80 web'),
+    Name: one => link('services', one), 'Healthy backends': one => serving(one.status),
+    Network: one => link('networks', find(one.networkId)), 'Service VIP': addresses, Ports: ports, Labels: labels,
+  }, 'No services. Create one with: overlaynet service create --network app --port 80 web'),
 ];
 
 export function service(one) {
@@ -90,20 +90,20 @@ export function service(one) {
   const top = backends.reduce((most, { rates }) => Math.max(most, ...rates), 0);
   return [
     h('h1', {}, one.name),
-    quiet('On ', link('networks', find(one.networkId)), ': ', list(addresses(one), ports(one), labels(one),
+    quiet('Network ', link('networks', find(one.networkId)), ': ', list(addresses(one), ports(one), labels(one),
       one.peering?.remotes.map(remote => `${one.peering.imported ? 'imported from' : 'fails over to'} ${remote.peer}`),
       one.peering?.exportedTo.map(peer => `exported to ${peer}`))),
     table('Backends', faultsFirst(backends, ({ state }) => toneOf(state) === 'bad'), {
       Backend: backend => backend.endpoint, State: backend => badge(backend.state), Node: backend => backend.node,
       Address: backend => backend.address4 ?? backend.address6,
       Share: ({ share }) => [h('meter', { value: share, 'aria-hidden': 'true' }), ` ${Math.round(100 * share)} %`],
-      Open: backend => backend.liveFlows,
+      'Open connections': backend => backend.liveFlows,
       'Connections/s': ({ rates }) => rates.length > 0 ? [sparkline(rates, top), ` ${rates.at(-1).toFixed(1)}`] : null,
-      Check: ({ probers: [own] }) => own && (own.passing === false ? own.reason : `${own.latencyMs.toFixed(1)} ms`),
+      'Health check': ({ probers: [own] }) => own && (own.passing === false ? own.reason : `${own.latencyMs.toFixed(1)} ms`),
       Actions: backend => backendActions(backend, one),
     }, 'No backends in this cluster.'),
-    quiet(`Connections are those of clients on ${cluster.status.nodeName}.`),
-    h('h2', {}, 'The way of its name'),
+    quiet(`Connection counts include only clients on ${cluster.status.nodeName}.`),
+    h('h2', {}, 'Request path'),
     trace(one),
   ];
 }
@@ -114,42 +114,45 @@ export function vips() {
     h('h1', {}, 'Floating VIPs'),
     table('Floating VIPs', cluster.snapshot.vips, {
       Name: vip => vip.name, Addresses: addresses, Mode: vip => vip.mode,
-      Holder: vip => here(vip).holder ? badge(here(vip).holder, 'good') : here(vip).mode === 'fenced' ? badge('nobody') : null,
-      Epoch: vip => here(vip).epoch, 'Lease left': vip => here(vip).leaseLeftMs && `${(here(vip).leaseLeftMs / 1000).toFixed(1)} s`,
-      [`On ${cluster.status.nodeName}`]: vip => long(list(here(vip).state, here(vip).reason, here(vip).alarms)),
+      Holder: vip => here(vip).holder ? badge(here(vip).holder, 'good') : here(vip).mode === 'fenced' ? badge('none') : null,
+      Epoch: vip => here(vip).epoch,
+      'Lease expires in': vip => here(vip).leaseLeftMs && `${(here(vip).leaseLeftMs / 1000).toFixed(1)} s`,
+      [`State on ${cluster.status.nodeName}`]: vip => long(list(here(vip).state, here(vip).reason, here(vip).alarms)),
       Actions: vip => vip.mode === 'fenced' && moveAction(vip, here(vip).holder),
-    }, 'None yet: overlaynet vip create --help'),
+    }, 'No floating VIPs. To create one, see: overlaynet vip create --help'),
     cluster.snapshot.vips.filter(({ id }) => cluster.moves.has(id)).map(vip => [
-      h('h2', {}, `Holders of ${vip.name}`),
+      h('h2', {}, `Holder history of ${vip.name}`),
       h('ol', { class: 'way' }, cluster.moves.get(vip.id).map(({ nodeId, epoch, sinceUnixMs }) => h('li', {}, h('div', { class: 'hop' },
-        h('strong', {}, find(nodeId)?.name ?? nodeId), h('div', { class: 'quiet' }, `epoch ${epoch}, from ${clock(sinceUnixMs)}`))))),
+        h('strong', {}, find(nodeId)?.name ?? nodeId), h('div', { class: 'quiet' }, `epoch ${epoch}, since ${clock(sinceUnixMs)}`))))),
     ]),
     cluster.snapshot.vips.length > 0
-      && [h('h2', {}, 'Their events'), eventTable(cluster.events.filter(event => event.kind.startsWith('vip')))],
+      && [h('h2', {}, 'Floating VIP events'), eventTable(cluster.events.filter(event => event.kind.startsWith('vip')))],
   ];
 }
 
 export const sites = () => [
   h('h1', {}, 'Data centres'),
   table('Peers', cluster.peers, {
-    Peer: peer => peer.name, Managers: ({ silence }) => silence ? [badge('silent'), long(silence.reason)] : badge('heard'),
-    'Ways from here': peer => long(Object.entries(peer.ways).map(([node, way]) => [badge(`${node}: ${way}`, toneOf(way)), ' '])),
-    Offers: peer => long(list(peer.offers)), Allowed: peer => peer.allow,
-  }, 'No peers: overlaynet peer --help'),
-  h('h2', {}, `Tunnels of ${cluster.status.nodeName}`),
+    'Peer cluster': peer => peer.name,
+    Managers: ({ silence }) => silence ? [badge('unreachable'), long(silence.reason)] : badge('reachable'),
+    'Routes to its nodes': peer => long(Object.entries(peer.ways).map(([node, way]) => [badge(`${node}: ${way}`, toneOf(way)), ' '])),
+    'Services offered': peer => long(list(peer.offers)), 'Access to this cluster': peer => peer.allow,
+  }, 'No peer clusters. To add one, see: overlaynet peer --help'),
+  h('h2', {}, `WireGuard tunnels on ${cluster.status.nodeName}`),
   table('Tunnels', cluster.tunnel?.peers ?? [], {
-    To: peer => peer.node, State: peer => badge(peer.connected ? 'connected' : 'silent'), At: peer => peer.endpoint,
-    Handshake: peer => peer.handshakeAgeSeconds == null ? 'never' : `${peer.handshakeAgeSeconds} s ago`,
-    'Bytes in': peer => peer.receivedBytes.toLocaleString(), 'Bytes out': peer => peer.sentBytes.toLocaleString(),
-  }, 'This node shares no encrypted network with another.'),
+    Node: peer => peer.node, State: peer => badge(peer.connected ? 'connected' : 'disconnected'), Address: peer => peer.endpoint,
+    'Latest handshake': peer => peer.handshakeAgeSeconds == null ? 'never' : `${peer.handshakeAgeSeconds} s ago`,
+    'Bytes received': peer => peer.receivedBytes.toLocaleString(), 'Bytes sent': peer => peer.sentBytes.toLocaleString(),
+  }, 'No WireGuard tunnels: this node shares no encrypted network with another node.'),
 ];
 
 const eventTable = rows => table('Events', rows, {
-  Time: event => clock(event.time), What: event => `${event.kind} ${event.action}`, Object: event => event.object,
+  Time: event => clock(event.time), Event: event => `${event.kind} ${event.action}`, Object: event => event.object,
   Message: event => long(event.message),
-}, 'Nothing has happened in the last hour.');
+}, 'No events in the last hour.');
 
-export const events = () => [h('h1', {}, 'Events'), quiet(`Of ${cluster.status.nodeName}, the newest first.`), eventTable(cluster.events)];
+export const events = () =>
+  [h('h1', {}, 'Events'), quiet(`Events recorded on ${cluster.status.nodeName}, newest first.`), eventTable(cluster.events)];
 
 export function search(text) {
   const wanted = text.toLowerCase();
@@ -166,7 +169,7 @@ export function search(text) {
     h('p', { class: 'quiet', role: 'status' }, `Found: ${found.length}`),
     table('Results', found, {
       Name: ({ view, id, object }) => link(view, { id, name: object.name }), Kind: ({ kind }) => kind,
-      Addresses: ({ object }) => addresses(object), Id: ({ object }) => object.id, Labels: ({ object }) => labels(object),
+      Addresses: ({ object }) => addresses(object), ID: ({ object }) => object.id, Labels: ({ object }) => labels(object),
     }, ''),
   ];
 }
