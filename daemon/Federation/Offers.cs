@@ -147,6 +147,8 @@ internal static class Offers
     private static void Require(string field, bool holds)
     {
         if (!holds)
-            throw Refuse.Invalid("invalid-offer", field, null, "a value is missing, doubled or out of range", "upgrade both clusters");
+            throw Refuse.Invalid("invalid-offer", field, null,
+                "the peer cluster's list of nodes and exports has a missing, duplicate or out-of-range value",
+                "upgrade both clusters to the same release");
     }
 }

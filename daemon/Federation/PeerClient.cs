@@ -27,7 +27,7 @@ internal sealed class PeerClient(string name, HttpMessageHandler handler, IReadO
         if (status == HttpStatusCode.OK)
             return RequestBody.Parse(answer, answerType, strict: false);
         var error = RequestBody.Parse(answer, OverlayNetJson.Default.ErrorBody, strict: false);
-        throw Failure("peer-refuses", $"refuses: {Plain(error.Message)}", $"there: {Plain(error.Remedy)}");
+        throw Failure("peer-refuses", $"refused the request: {Plain(error.Message)}", $"in the peer cluster: {Plain(error.Remedy)}");
     }
 
     /// <param name="isCommand">A person's request: it may take long, and is not sent again once it may have arrived.</param>
@@ -46,7 +46,7 @@ internal sealed class PeerClient(string name, HttpMessageHandler handler, IReadO
             try
             {
                 using var response = await _http.SendAsync(request, timeout.Token);
-                reason = "its managers have no majority";
+                reason = "the peer's managers have no majority";
                 if (response.StatusCode == HttpStatusCode.ServiceUnavailable)
                     continue;
                 _first = index;
@@ -55,13 +55,13 @@ internal sealed class PeerClient(string name, HttpMessageHandler handler, IReadO
             catch (Exception e) when (e is HttpRequestException or OperationCanceledException or ObjectDisposedException
                 && !cancel.IsCancellationRequested)
             {
-                reason = e is HttpRequestException ? e.GetBaseException().Message : "no answer in time";
+                reason = e is HttpRequestException ? e.GetBaseException().Message : "the request timed out";
                 if (isCommand && e is not HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError })
                     break;
             }
         }
-        throw Failure("peer-silent", $"does not answer at {string.Join(", ", managers)}: {Plain(reason)}",
-            "check that its managers run, and that TCP passes to them");
+        throw Failure("peer-silent", $"is unreachable at {string.Join(", ", managers)}: {Plain(reason)}",
+            "check that the peer's managers are running and that their API port (TCP 7373 by default) is reachable");
     }
 
     public void Dispose() => _http.Dispose();

@@ -47,7 +47,7 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
     public async Task<PeerExchange> AnswerAsync(Peer peer, PeerExchange question, CancellationToken cancel)
     {
         if (registry.IsStale)
-            throw Refuse.Unavailable("this manager has no majority");
+            throw Refuse.Unavailable("this manager cannot reach a majority of the managers");
         await TakeAsync(peer, question, cancel);
         return await SayAsync(peer, question.Has, cancel);
     }
@@ -58,8 +58,9 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
         var (peer, request, response) = (PeeringRules.Named(registry.Current, name), call.Context.Request, call.Context.Response);
         var client = await ClientOfAsync(peer, call.Aborted);
         if (peer.Silence is { } silence)
-            throw client.Failure("peer-silent", $"is silent since {DateTimeOffset.FromUnixTimeMilliseconds(silence.SinceUnixMs):u}",
-                "'overlaynet peer ls' says why");
+            throw client.Failure("peer-silent",
+                $"has been unreachable since {DateTimeOffset.FromUnixTimeMilliseconds(silence.SinceUnixMs):u}",
+                "run 'overlaynet peer ls' to see the reason");
         var (status, body) = await client.SendAsync(new HttpMethod(request.Method), request.Path + request.QueryString,
             await RequestBody.BytesAsync(request, call.Aborted), request.Method != "GET" || request.Query.ContainsKey("wait"),
             call.Aborted);

@@ -28,7 +28,8 @@ internal sealed class PeerInvitations(ClusterRegistry registry, ClusterSecrets s
     public async Task RevokeTokenAsync(string name, CancellationToken cancel)
     {
         if (!(await TokensAsync(cancel)).Any(token => token.Name == name))
-            throw Refuse.NotFound("peer token", name, "there is no unused one for this name", "a used one ends with 'overlaynet peer rm'");
+            throw Refuse.NotFound("peer token", name, "there is no unused peer token with this name",
+                "if the token was already used, remove the peer with 'overlaynet peer rm'");
         await EndTokensAsync(name, [], cancel);
     }
 
@@ -36,19 +37,20 @@ internal sealed class PeerInvitations(ClusterRegistry registry, ClusterSecrets s
     public async Task<Written<Peer>> AddAsync(PeerAddRequest request, string by, CancellationToken cancel)
     {
         if (request.Token.Trim().Split('-') is not ["ONPEER", "1", var fingerprint, var tokenSecret] || !PeerSecrets.IsOne(tokenSecret))
-            throw Refuse.Invalid("invalid-token", "token", null, "it is no peer token, or cut off",
-                "copy all that 'overlaynet peer token create' prints in the other cluster");
+            throw Refuse.Invalid("invalid-token", "token", null, "the value is not a peer token, or is incomplete",
+                "copy the whole token that 'overlaynet peer token create' prints in the other cluster");
         var host = HostPort.Parse(request.Host)?.ToString()
             ?? throw Refuse.Invalid("invalid-host", "host", request.Host, "it is not HOST or HOST:PORT",
-                "name a manager of the other cluster");
+                "give the address of a manager of the other cluster");
         var snapshot = registry.Current;
         PeeringRules.CheckNew(snapshot, request.Name, request.Allow);
         if (snapshot.Peers.Values.FirstOrDefault(peer => Find(peer.Site.Authorities, fingerprint) is not null) is { } known)
-            throw Refuse.Conflict("already-peers", "token", null, $"it is of peer {known.Name}", $"overlaynet peer rm {known.Name}");
+            throw Refuse.Conflict("already-peers", "token", null, $"the token is from cluster '{known.Name}', which is already a peer",
+                $"to add the peer again, first run 'overlaynet peer rm {known.Name}'");
         using var anybody = new PeerClient(request.Name, ClusterTls.CreateUnverifiedHandler(), [host], null);
         var pem = Encoding.ASCII.GetString((await anybody.SendAsync(HttpMethod.Get, "/v1/ca", [], false, cancel)).Body);
         using var authority = Find(pem, fingerprint) ?? throw Refuse.Invalid("wrong-cluster", "host", request.Host,
-            "it is no manager of the cluster that made the token", "name one of that cluster's managers");
+            "the host is not a manager of the cluster that created the token", "give the address of one of that cluster's managers");
         using var client = new PeerClient(request.Name, ClusterTls.CreateHandler(authority), [host], null);
         var ask = new PeerAcceptRequest(tokenSecret, PeerSecrets.New(), snapshot.ClusterId,
             [.. snapshot.Peers.Values.Select(peer => peer.Slot)], await SiteAsync(cancel));
@@ -61,7 +63,8 @@ internal sealed class PeerInvitations(ClusterRegistry registry, ClusterSecrets s
     public async Task<PeerAcceptResponse> AcceptAsync(PeerAcceptRequest request, string from, CancellationToken cancel)
     {
         if ((await TokensAsync(cancel)).Find(one => one.Key == KeyOf(request.TokenSecret)) is not { IsOver: false } token)
-            throw Refuse.Forbidden(from, "the token is used, revoked or older than ten minutes", "overlaynet peer token create");
+            throw Refuse.Forbidden(from, "the peer token was already used, was revoked or is older than ten minutes",
+                "create a new token with 'overlaynet peer token create'");
         await registry.ConfirmAsync(cancel);
         var slot = Enumerable.Range(0, PeeringRules.Slots).Except(request.UsedSlots)
             .Except(registry.Current.Peers.Values.Select(peer => peer.Slot)).FirstOrDefault(PeeringRules.Slots);
@@ -76,7 +79,8 @@ internal sealed class PeerInvitations(ClusterRegistry registry, ClusterSecrets s
         Offers.Check(new PeerOffer(other.Site, []));
         Limits.Check("peers", (uint)other.Slot + 1L, PeeringRules.Slots, "peers of both clusters together");
         if (!PeerSecrets.IsOne(secret))
-            throw Refuse.Invalid("invalid-secret", "secret", null, "it is not 32 bytes in hexadecimal", "use 'overlaynet peer add'");
+            throw Refuse.Invalid("invalid-secret", "secret", null, "the peering secret is not 32 bytes in hexadecimal",
+                "use 'overlaynet peer add'");
         return new Peer
         {
             Id = Names.Id("clusterId", other.ClusterId),

@@ -45,7 +45,8 @@ internal sealed class BackendNames(ClusterRegistry registry, string nodeId, Func
         var refused = addresses.Select(address => (address, Problem: ExternalAddresses.Problem(snapshot, address)))
             .Where(entry => entry.Problem is not null).ToList();
         if (refused.Count > 0)
-            problem = $"left out {string.Join("; ", refused.Select(entry => $"{entry.address}: {entry.Problem}"))}";
+            problem = "ignored addresses that cannot be external backends: " +
+                $"{string.Join("; ", refused.Select(entry => $"{entry.address}: {entry.Problem}"))}";
         Say(snapshot, host, problem);
         _dueAt[host] = time.GetTimestamp() +
             (long)(Math.Clamp(ttl.TotalSeconds, Least.TotalSeconds, Most.TotalSeconds) * time.TimestampFrequency);
@@ -93,12 +94,12 @@ internal sealed class BackendNames(ClusterRegistry registry, string nodeId, Func
         var answers = await Task.WhenAll(ask(host, "A"), ask(host, "AAAA"));
         // Half an answer would take the other family's servers away.
         if (answers.FirstOrDefault(answer => answer.Rcode is not (Rcode.NoError or Rcode.NxDomain)) is { } failed)
-            return ([], TimeSpan.Zero, $"its name servers give no answer ({failed.Rcode}): the last addresses stay");
+            return ([], TimeSpan.Zero, $"DNS lookup of the external backend failed ({failed.Rcode}); keeping the last known addresses");
         var records = answers.SelectMany(answer => answer.Answers).ToList();
         var addresses = records.Where(record => record.Type is "A" or "AAAA").Select(record => IPAddress.Parse(record.Data)).Distinct()
             .OrderBy(address => address.ToString(), StringComparer.Ordinal).ToList();
         return addresses.Count == 0
-            ? ([], TimeSpan.Zero, "the name has no address: the last ones stay")
+            ? ([], TimeSpan.Zero, "the external backend's name has no A or AAAA record; keeping the last known addresses")
             : (addresses, TimeSpan.FromSeconds(records.Min(record => record.Ttl)), null);
     }
 
@@ -111,7 +112,7 @@ internal sealed class BackendNames(ClusterRegistry registry, string nodeId, Func
             _said.Remove(host);
         else
             _said[host] = problem;
-        events("service", problem is null ? "backend-found" : "backend-problem", host, problem ?? "the name is answered again",
-            snapshot.Revision);
+        events("service", problem is null ? "backend-found" : "backend-problem", host,
+            problem ?? "the external backend's name resolves again", snapshot.Revision);
     }
 }

@@ -74,9 +74,9 @@ public sealed record BackupFile(BackupHeader Header, IReadOnlyList<Put> Content)
             }
             var trailer = last is null ? null : JsonSerializer.Deserialize(last, BackupJson.Default.BackupTrailer);
             if (header?.Format != FormatName || trailer is null)
-                throw new InvalidDataException($"{path} is not a backup of a registry, or its end is missing");
+                throw new InvalidDataException($"{path} is not a registry backup, or is truncated");
             if (trailer.Keys != content.Count || trailer.Sha256 != Convert.ToHexStringLower(digest.GetHashAndReset()))
-                throw new InvalidDataException($"{path} is not what was written: its digest does not fit");
+                throw new InvalidDataException($"{path} is corrupt: its checksum does not match");
             return new BackupFile(header, content);
         }
         catch (Exception e) when (e is JsonException or IOException or UnauthorizedAccessException or FormatException)
@@ -105,7 +105,7 @@ public sealed record BackupFile(BackupHeader Header, IReadOnlyList<Put> Content)
         }
         catch (Exception e) when (e is ArgumentException or JsonException or FormatException)
         {
-            throw new InvalidDataException($"it cannot be restored: {e.Message}", e);
+            throw new InvalidDataException($"the backup cannot be restored: {e.Message}", e);
         }
     }
 }

@@ -88,7 +88,7 @@ public sealed class EtcdProcess(EtcdPlace place)
     internal static void RequireInstalled()
     {
         if (!Tool.Etcd.IsInstalled)
-            throw new RegistryStoreException("there is no etcd on this machine; install it: apt-get install etcd-server");
+            throw new RegistryStoreException("etcd is not installed on this host; install it: apt-get install etcd-server");
     }
 
     /// <summary>The CAs it trusts (<see cref="TrustBundle.Hash"/>): those there were when it was started, since it reads its own

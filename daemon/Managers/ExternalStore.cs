@@ -34,8 +34,8 @@ internal static class ExternalStore
             if ((await there.RangeAsync(Keys.Node(""), limit: 1, cancel: cancel)).Items.Count == 0)
                 return there;
             await there.DisposeAsync();
-            throw new RegistryStoreException($"etcd at {client.Members[0].Authority} holds the registry of " +
-                $"cluster {there.Identity.ClusterId} already; join that cluster, or delete what is under {EtcdStore.DefaultPrefix} in it");
+            throw new RegistryStoreException($"etcd at {client.Members[0].Authority} already holds the registry of cluster " +
+                $"{there.Identity.ClusterId}; join that cluster, or delete the etcd keys under {EtcdStore.DefaultPrefix}");
         }
         return await EtcdStore.CreateAsync(client,
             new StoreIdentity(Guid.NewGuid().ToString("N")[..16], StoreIdentity.Next(0, time.GetUtcNow())), [], cancel: cancel);

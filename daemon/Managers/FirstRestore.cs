@@ -21,11 +21,11 @@ internal static class FirstRestore
         var (backup, before) = ManagerPart.LoadBackup(request.File);
         var name = Names.Label("nodeName", request.NodeName ?? options.NodeName);
         var address = request.Address ?? options.NodeAddress ?? before.FindNode(name).Value?.Address
-            ?? throw Refuse.Invalid("invalid-address", "address", null, "it is not known which address other nodes reach this one at",
-                "give it with --address");
+            ?? throw Refuse.Invalid("invalid-address", "address", null, "cannot determine the address at which other nodes reach this host",
+                "give the address with --address");
         var known = before.Nodes.Values.FirstOrDefault(node => node.Name == name);
         if (before.Nodes.Values.FirstOrDefault(node => node.Address.Equals(address) && node.Name != name) is { } other)
-            throw Refuse.Conflict("address-taken", "address", address.ToString(), $"node '{other.Name}' of the backup has it",
+            throw Refuse.Conflict("address-taken", "address", address.ToString(), $"node '{other.Name}' in the backup has this address",
                 $"restore as that node (--name {other.Name}), or give another address");
         var node = (known ?? new Node
         {
@@ -63,13 +63,14 @@ internal static class FirstRestore
         }, certificate, key, await secrets.TrustPemAsync(cancel));
         return new Result(saved, restored, node,
         [
-            $"{request.File}: {backup.Content.Count} keys at revision {backup.Header.Revision} of " +
+            $"read backup {request.File}: {backup.Content.Count} keys, revision {backup.Header.Revision}, " +
                 $"incarnation {backup.Header.Incarnation}, taken {backup.Header.TakenAt:u} on {backup.Header.Node}",
-            $"this machine is node {name} ({node.Id}){(known is null ? ", a new one" : ", as in the backup")}, and the manager of " +
-                $"cluster {identity.ClusterId}",
-            $"the registry is in SQLite, incarnation {identity.Incarnation}; nodes that reach {address} find it by themselves",
-            "no address is given out, and no lease of a floating VIP is granted for its longest time, until every node has said what it " +
-                "has; declare lost ones so: overlaynet node rm --force NAME",
+            $"this host is now the manager of cluster {identity.ClusterId}, as node {name} ({node.Id}), " +
+                $"{(known is null ? "a new node" : "as in the backup")}",
+            $"restored the registry into SQLite (incarnation {identity.Incarnation}); " +
+                $"nodes that can reach {address} reconnect automatically",
+            "no addresses are allocated until every node has reported its endpoints, and floating VIP leases are granted only after the " +
+                "old leases have expired; remove nodes that will not return: overlaynet node rm --force NAME",
         ]);
     }
 

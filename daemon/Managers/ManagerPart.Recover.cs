@@ -26,7 +26,8 @@ internal sealed partial class ManagerPart
             FileOps.CreateDirectory(Path.GetDirectoryName(path)!, FileOps.PrivateDirectory);
             backup.Save(path);
             var tried = BackupFile.Load(path).Try();
-            _events.Append("registry", "backup", path, $"incarnation {backup.Header.Incarnation}, {backup.Content.Count} keys",
+            _events.Append("registry", "backup", path,
+                $"wrote a backup of {backup.Content.Count} keys, incarnation {backup.Header.Incarnation}",
                 backup.Header.Revision);
             return new StepsReport
             {
@@ -34,20 +35,20 @@ internal sealed partial class ManagerPart
                 Revision = backup.Header.Revision,
                 Steps =
                 [
-                    $"read {backup.Content.Count} keys at revision {backup.Header.Revision} of " +
-                        $"incarnation {backup.Header.Incarnation}{(backup.Header.Confirmed ? ", confirmed by a majority" : ", as this manager had them: no majority to confirm that they are the newest")}",
-                    $"wrote {path} ({new FileInfo(path).Length} bytes, mode 0600: it holds the cluster's CA key)",
-                    $"restored it into a store that was thrown " +
-                        $"away: {tried.Nodes.Count} nodes, {tried.Networks.Count} networks, {tried.Services.Count} services, {tried.Endpoints.Count} endpoints",
+                    $"read {backup.Content.Count} keys at revision {backup.Header.Revision} of incarnation {backup.Header.Incarnation}, " +
+                        $"{(backup.Header.Confirmed ? "confirmed by a majority" : "possibly stale: the managers have no majority")}",
+                    $"wrote {path} ({new FileInfo(path).Length} bytes, mode 0600 because it contains the cluster's CA key)",
+                    $"verified the backup with a test restore: {tried.Nodes.Count} nodes, {tried.Networks.Count} networks, " +
+                        $"{tried.Services.Count} services, {tried.Endpoints.Count} endpoints",
                     .. ObjectSize.Problem(backup.Content) is { } problem
-                        ? [$"only a single manager can restore it: {problem}"]
+                        ? [$"this backup can be restored only on a single manager (SQLite), not into etcd: {problem}"]
                         : (string[])[],
                 ],
             };
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
         {
-            throw Refuse.Unavailable($"the backup could not be made: {e.Message}");
+            throw Refuse.Unavailable($"the backup failed: {e.Message}");
         }
     }
 
@@ -57,8 +58,9 @@ internal sealed partial class ManagerPart
     {
         RefuseExternal();
         if (Store.Record is null)
-            throw Refuse.Conflict("embedded", "registry", null, "it is this machine's own and needs no others",
-                "use 'overlaynet restore FILE' if its file is damaged");
+            throw Refuse.Conflict("embedded", "registry", null,
+                "this cluster has a single manager (SQLite), so there is no majority to recover",
+                "if the registry database is damaged, run 'overlaynet restore FILE'");
         var steps = new List<string>();
         void Step(string text)
         {
@@ -69,16 +71,17 @@ internal sealed partial class ManagerPart
         var others = snapshot.Nodes.Values.Where(n => n.Role == NodeRole.Manager && n.Id != NodeId).OrderBy(n => n.Name,
             StringComparer.Ordinal).ToList();
         foreach (var unknown in request.Destroyed.Where(name => others.All(n => n.Name != name)))
-            throw Refuse.Invalid("unknown-manager", "destroyed", unknown, "there is no other manager of this name",
-                $"the others are {string.Join(", ", others.Select(n => n.Name))}");
+            throw Refuse.Invalid("unknown-manager", "destroyed", unknown, "there is no other manager with this name",
+                $"choose from the other managers: {string.Join(", ", others.Select(n => n.Name))}");
         await RefuseWhileAMajorityLivesAsync(request, others, cancel);
-        Step($"no majority: of {others.Count + 1} managers this one is left; declared destroyed: {string.Join(", ", request.Destroyed)}");
+        Step($"the {others.Count + 1} managers have no majority; recovering from this manager; declared destroyed: " +
+            $"{string.Join(", ", request.Destroyed)}");
 
         var backup = await ExportAsync(cancel);
-        Step($"read {backup.Content.Count} keys at revision {backup.Header.Revision}, incarnation {backup.Header.Incarnation}, from this " +
-            $"manager's own member");
+        Step($"read {backup.Content.Count} keys at revision {backup.Header.Revision}, incarnation {backup.Header.Incarnation}, " +
+            "from the local etcd member");
         var kept = Keep("before-recover", backup);
-        Step($"kept them in {kept}");
+        Step($"saved a backup of the current registry to {kept}");
         var lost = others.Where(n => request.Destroyed.Contains(n.Name)).Select(n => n.Id).ToHashSet();
         var waiting = snapshot.Nodes.Keys.Where(id => !lost.Contains(id)).ToList();
         var identity = new StoreIdentity(backup.Header.ClusterId,
@@ -101,26 +104,28 @@ internal sealed partial class ManagerPart
         var (backup, restored) = LoadBackup(request.File);
         if (Store.Record is not null && ObjectSize.Problem(backup.Content) is { } problem)
             throw Refuse.Conflict("too-large", "file", request.File,
-                $"etcd, which holds the registry of several managers, would not take it: {problem}",
-                "restore it on a machine that is a member of nothing, make the object smaller there, and add the managers again");
+                $"the backup has an object that is too large for etcd, which a cluster with several managers uses: {problem}",
+                "restore the backup on a host that is not in a cluster, make the object smaller, then add the managers again");
         if (backup.Header.ClusterId != _identity.Current.Membership.ClusterId)
             throw Refuse.Conflict("other-cluster", "file", request.File,
-                $"it is of cluster {backup.Header.ClusterId}, and this node belongs to {_identity.Current.Membership.ClusterId}",
-                "restore it on a machine of that cluster, or on one that is a member of none");
+                $"the backup is from cluster {backup.Header.ClusterId}, " +
+                    $"but this node belongs to cluster {_identity.Current.Membership.ClusterId}",
+                "restore the backup on a manager of that cluster, or on a host that is not in a cluster");
         if (!request.Force && IsWorking)
-            throw Refuse.Conflict("registry-works", "registry", null, "it works, and what was written since the backup would be lost",
-                "say --force if that is what you want; 'overlaynet backup' first keeps what there is");
-        Step($"{request.File}: {backup.Content.Count} keys at revision {backup.Header.Revision} of " +
+            throw Refuse.Conflict("registry-works", "registry", null,
+                "the registry is healthy, and a restore would discard all changes made since the backup",
+                "add --force to restore anyway; run 'overlaynet backup' first to save the current state");
+        Step($"read backup {request.File}: {backup.Content.Count} keys, revision {backup.Header.Revision}, " +
             $"incarnation {backup.Header.Incarnation}, taken {backup.Header.TakenAt:u} on {backup.Header.Node}");
         string? kept = null;
         try
         {
             kept = Keep("before-restore", await ExportAsync(cancel));
-            Step($"kept what was there in {kept}");
+            Step($"saved a backup of the current registry to {kept}");
         }
         catch (RegistryException e) when (!IsWorking)
         {
-            Step($"nothing of the present registry could be kept: {e.Message}");
+            Step($"could not back up the current registry before the restore: {e.Message}");
         }
         var nodes = restored.Nodes;
         var known = Math.Max(backup.Header.Incarnation, Math.Max(Snapshot.Incarnation, Store.Switch?.Identity.Incarnation ?? 0));
@@ -130,7 +135,7 @@ internal sealed partial class ManagerPart
         if (self is not null && !nodes.ContainsKey(NodeId))
         {
             await Registry!.RegisterNodeAsync(self, "restore", cancel);
-            Step("this manager had joined after the backup; it is recorded again");
+            Step("registered this manager again, because it joined the cluster after the backup was taken");
         }
         return report with { Steps = steps };
     }
@@ -164,15 +169,16 @@ internal sealed partial class ManagerPart
             // The registry that was kept is still in its place, and the disk may lack the room.
             if (kept is not null)
                 File.Delete(kept);
-            throw Refuse.Unavailable($"{e.Message}; the registry stays as it was");
+            throw Refuse.Unavailable($"{e.Message}; the registry is unchanged");
         }
         await Ready.WaitAsync(cancel);
         // The new registry may be at the revision that the old one had, so a change of that tells nothing.
         while (Registry!.Current.Incarnation != identity.Incarnation)
             await Task.Delay(LookForRegistry, _time, cancel);
-        step("no address is given out, and no lease of a floating VIP is granted for its longest time, until every node that may live " +
-            "has said what it has");
-        step("destroyed machines: 'overlaynet node rm --force NAME'; new managers: 'overlaynet join' with the manager token");
+        step("no addresses are allocated until every remaining node has reported its endpoints, " +
+            "and floating VIP leases are granted only after the old leases have expired");
+        step("next, remove any destroyed nodes with 'overlaynet node rm --force NAME', " +
+            "and add managers with 'overlaynet join' and the manager token");
         return new StepsReport { Steps = steps, Incarnation = identity.Incarnation, Revision = Registry.Current.Revision };
     }
 
@@ -181,22 +187,24 @@ internal sealed partial class ManagerPart
         var alive = await Task.WhenAll(others.Select(node => AnswersAsync(node, cancel)));
         var reachable = others.Where((_, i) => alive[i]).ToList();
         if (reachable.FirstOrDefault(n => request.Destroyed.Contains(n.Name)) is { } living)
-            throw Refuse.Conflict("not-destroyed", "destroyed", living.Name, "it answers", "leave it out, or stop it for good first");
+            throw Refuse.Conflict("not-destroyed", "destroyed", living.Name, "this manager is still reachable",
+                "leave the manager out of --destroyed, or shut it down permanently first");
         var voters = others.Count + 1;
         if (IsWorking)
-            throw Refuse.Conflict("majority-lives", "registry", null, "a majority of the managers works",
-                "nothing needs to be recovered; see 'overlaynet node ls'");
+            throw Refuse.Conflict("majority-lives", "registry", null, "a majority of the managers is working",
+                "no recovery is needed; check the managers with 'overlaynet node ls --managers'");
         if ((reachable.Count + 1) * 2 > voters)
             throw Refuse.Conflict("majority-lives", "registry", null,
-                $"{reachable.Count + 1} of {voters} managers answer, a majority: they find together by themselves " +
-                    $"({string.Join(", ", reachable.Select(n => n.Name))})", "wait a few seconds, and see 'overlaynet node ls'");
+                $"{reachable.Count + 1} of {voters} managers are reachable (this manager and " +
+                    $"{string.Join(", ", reachable.Select(n => n.Name))}), which is a majority; they elect a leader automatically",
+                "wait a few seconds, then check with 'overlaynet node ls --managers'");
         var unsaid = others.Except(reachable).Where(n => !request.Destroyed.Contains(n.Name)).Select(n => n.Name).ToList();
         if (unsaid.Count > 0)
             throw Refuse.Conflict("say-destroyed", "destroyed", string.Join(", ", unsaid),
-                "no answer, which does not tell whether they are destroyed or only cut off; if they live, they may still be the " +
-                    "registry, and there would be two",
-                $"make sure that they are off for good, then: overlaynet " +
-                    $"recover {string.Join(' ', unsaid.Select(n => $"--destroyed {n}"))}");
+                "these managers are unreachable, but may only be cut off by a network partition; if they are still running, " +
+                    "a recovery would create two separate registries (split brain)",
+                "make sure that these managers are permanently off, then run: " +
+                    $"overlaynet recover {string.Join(' ', unsaid.Select(n => $"--destroyed {n}"))}");
     }
 
     private async Task<bool> AnswersAsync(Node node, CancellationToken cancel)
@@ -249,7 +257,7 @@ internal sealed partial class ManagerPart
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw Refuse.Unavailable($"no file could be written to keep the present registry in: {e.Message}");
+            throw Refuse.Unavailable($"cannot back up the current registry before replacing it: {e.Message}");
         }
     }
 
@@ -307,14 +315,15 @@ internal sealed partial class ManagerPart
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Error, "backup: {Reason}")]
+        [LoggerMessage(1, LogLevel.Error, "backup: the scheduled registry backup failed: {Reason}")]
         public static partial void BackupFailed(ILogger logger, string reason);
     }
 
     private void RefuseExternal()
     {
         if (Store.IsExternal)
-            throw Refuse.Conflict("external-store", "registry", null, "it is in an etcd that somebody else runs",
-                "restore that etcd with its own means; then set it as 'store' and start the managers");
+            throw Refuse.Conflict("external-store", "registry", null,
+                "the registry is in an external etcd, which OverlayNet does not restore",
+                "restore that etcd with its own tools, set its address as 'store', then start the managers");
     }
 }

@@ -203,8 +203,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             throw Refuse.Unavailable(e.Message);
         }
         if (members.FirstOrDefault(m => m.Member.Name == node.Id) is { } member && !ManagerStore.IsSafeWithout(members, member.Member.ID))
-            throw Refuse.Conflict("no-quorum", "node", node.Name, "without it no majority of the managers would be left",
-                "bring the other managers back first; see 'overlaynet node ls'");
+            throw Refuse.Conflict("no-quorum", "node", node.Name, "without this manager, the remaining managers would have no majority",
+                "bring the unreachable managers back first; see 'overlaynet node ls --managers'");
     }
 
     /// <exception cref="RegistryException">The registry cannot be in etcd, which several managers need.</exception>
@@ -214,17 +214,20 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             return;
         var all = await sqlite.RangeAsync("", cancel: cancel);
         if (ObjectSize.Problem(all.Items.Select(item => new Put(item.Key, item.Value))) is { } problem)
-            throw Refuse.Conflict("too-large", "registry", null, $"several managers have it in etcd, which would not take it: {problem}",
+            throw Refuse.Conflict("too-large", "registry", null,
+                $"a second manager moves the registry into etcd, and an object is too large for etcd: {problem}",
                 "make that object smaller, or remove it");
     }
 
     private static string Summary(int voters, int reachable, int quorum, bool writable)
     {
         var of = $"{reachable} of {voters} managers reachable, {quorum} needed";
-        return !writable ? $"{of}: writes are refused; names and VIPs go on. See 'overlaynet recover' if the others are destroyed"
-            : reachable == quorum ? $"{of}: the loss of {(voters == 1 ? "it" : "one more")} stops " +
+        return !writable
+            ? $"{of}: writes are refused; DNS and service VIPs keep working, but fenced floating VIPs go down by default. " +
+                "If the other managers are destroyed, see 'overlaynet recover'"
+            : reachable == quorum ? $"{of}: the loss of {(voters == 1 ? "this manager" : "one more")} stops " +
                 $"writes{(voters == 2 ? "; two managers tolerate no loss, add a third" : "")}"
-            : $"{of}: {reachable - quorum} more may be lost";
+            : $"{of}: the cluster tolerates the loss of {reachable - quorum} more";
     }
 
     private async Task StopAsync()
@@ -335,8 +338,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             await secrets.AdvanceAuthorityAsync(trust.Phase, _stop.Token);
             _events.Append("ca", trust.Phase == AuthorityPhase.Trusting ? "renewing" : "replaced", trust.Signer,
                 trust.Phase == AuthorityPhase.Trusting
-                    ? "every node trusts the new CA: it signs from now on, and the join tokens are new"
-                    : "every node has a certificate of the new CA: the old one is not trusted any more");
+                    ? "every node trusts the new CA, which now signs certificates; the join tokens were replaced"
+                    : "every node has a certificate from the new CA; the old CA is no longer trusted");
         }
         catch (RegistryException)
         {

@@ -17,7 +17,7 @@ internal sealed partial class ManagerStore
         var content = await sqlite.RangeAsync("", cancel: cancel);
         ThrowIfTooLarge(Puts(content.Items));
         var record = NewCluster(StoreIdentity.Next(sqlite.Identity.Incarnation, _time.GetUtcNow()));
-        Log.Step(_logger, "converting to etcd: starting a cluster of one member");
+        Log.Step(_logger, "migrating the registry from SQLite to etcd: starting a single-member etcd cluster");
         await Process.StopAsync();
         RemoveData(except: null);
         try
@@ -27,7 +27,8 @@ internal sealed partial class ManagerStore
             var etcd = await FillAsync(sqlite.Identity with { Incarnation = record.Incarnation }, Puts(content.Items), async import =>
             {
                 var last = await sqlite.SealAsync(true, cancel);
-                Log.Step(_logger, $"converting to etcd: {content.Items.Count} keys are copied, SQLite is sealed at revision {last}");
+                Log.Step(_logger,
+                    $"migrating the registry to etcd: copied {content.Items.Count} keys; SQLite is read-only from revision {last}");
                 var now = await sqlite.RangeAsync("", cancel: cancel);
                 await import.PutAsync(Puts(now.Items.Where(item => item.ModRevision > content.Revision)), cancel);
                 await import.DeleteAsync(content.Items.Select(item => item.Key).Except(now.Items.Select(item => item.Key)), cancel);
@@ -35,7 +36,7 @@ internal sealed partial class ManagerStore
             record.Save(_options.State);
             Record = record;
             Switch.Replace(etcd);
-            Log.Step(_logger, $"converted to etcd, incarnation {record.Incarnation}");
+            Log.Step(_logger, $"migrated the registry to etcd, incarnation {record.Incarnation}");
         }
         catch
         {
@@ -59,18 +60,18 @@ internal sealed partial class ManagerStore
         try
         {
             await Process.StopAsync();
-            step("this manager's etcd is stopped; its data is kept until the new one serves");
+            step("stopped this manager's etcd; its data is kept until the new etcd is running");
             await Process.StartAsync(record);
             await ServesAsync(record, cancel);
-            step($"a new etcd cluster of one member runs, token {record.Token}: members of the old one are strangers to it");
+            step($"started a new single-member etcd cluster (cluster token {record.Token}), separate from the old one");
             etcd = await FillAsync(identity, content, null, cancel);
-            step($"{content.Count} keys are in it, incarnation {identity.Incarnation}");
+            step($"wrote {content.Count} keys to the new etcd, incarnation {identity.Incarnation}");
             record.Save(_options.State);
         }
         catch
         {
             await ReturnToAsync(old);
-            step("that failed: the new etcd is removed, and this manager's former one goes on with all it had");
+            step("replacing etcd failed; removed the new etcd and went back to the previous etcd with its data intact");
             throw;
         }
         Record = record;
@@ -79,7 +80,7 @@ internal sealed partial class ManagerStore
         else
             await Switch.Replace(etcd).DisposeAsync();
         RemoveData(except: record.DataDirectory);
-        step("it counts from now on; agents read the whole registry anew");
+        step("switched to the new etcd; all nodes reload the registry");
     }
 
     /// <summary>Whatever of it fails is done by the supervision, which starts the etcd of the record that counts.</summary>
@@ -93,7 +94,7 @@ internal sealed partial class ManagerStore
         }
         catch (Exception e) when (e is RegistryStoreException or IOException)
         {
-            Log.PutOff(_logger, "the return to the former etcd", e.Message);
+            Log.PutOff(_logger, "rollback to the previous etcd", e.Message);
         }
     }
 
@@ -113,16 +114,17 @@ internal sealed partial class ManagerStore
                 await import.FinishAsync(identity, cancel);
             }
             return await EtcdStore.OpenAsync(ClientOptions(), cancel: cancel)
-                ?? throw new RegistryStoreException("etcd does not have the registry that was just put into it");
+                ?? throw new RegistryStoreException("the registry is missing from etcd right after it was imported");
         }
         catch (GrpcException e) when (e.IsOutOfSpace)
         {
-            throw new RegistryStoreException($"the registry does not fit into the etcd of this manager, which may " +
-                $"have {_options.StoreQuota >> 20} MiB (manager.storeQuota)", e);
+            throw new RegistryStoreException("the registry exceeds this manager's etcd quota of " +
+                $"{_options.StoreQuota >> 20} MiB (manager.storeQuota)",
+                e);
         }
         catch (GrpcException e) when (Process.Running is null)
         {
-            throw new RegistryStoreException($"etcd ended: {Process.LastWords()}", e);
+            throw new RegistryStoreException($"etcd exited: {Process.LastWords()}", e);
         }
     }
 
@@ -132,7 +134,7 @@ internal sealed partial class ManagerStore
     private static void ThrowIfTooLarge(IEnumerable<Put> content)
     {
         if (ObjectSize.Problem(content) is { } problem)
-            throw new TooLargeException($"{problem}; make it smaller, or remove it, and try again");
+            throw new TooLargeException($"{problem}; make the object smaller or remove it, then try again");
     }
 
     /// <summary>The CA's key is in it: it must not lie about for ever, and a backup of today is better.</summary>

@@ -65,7 +65,7 @@ internal sealed partial class ManagerStore
             ThrowIfWithoutPlace(request);
             // A large registry takes longer than the other's patience, who asks again.
             await ConvertAsync(_stop.Token);
-            var store = Etcd ?? throw new RegistryStoreException("this manager's store is not open");
+            var store = Etcd ?? throw new RegistryStoreException("this manager has not opened its registry store yet");
             var started = _time.GetTimestamp();
             while (true)
             {
@@ -94,7 +94,7 @@ internal sealed partial class ManagerStore
     private void ThrowIfWithoutPlace(StoreJoinRequest request)
     {
         if (_rejoining || Switch is not { } store || Math.Max(request.Incarnation, NewestElsewhere()) > store.Identity.Incarnation)
-            throw Refuse.Unavailable("this manager has no place in the registry's store itself at present");
+            throw Refuse.Unavailable("this manager cannot add an etcd member now, because it has to join the etcd cluster itself first");
     }
 
     private async Task<StoreJoinResponse> AddLearnerAsync(EtcdStore store, StoreJoinRequest request, CancellationToken cancel)
@@ -108,15 +108,16 @@ internal sealed partial class ManagerStore
                 continue;
             if (!IsSafeWithout(members, member.Member.ID))
                 throw Refuse.Conflict("no-quorum", "member", member.Peer,
-                    "it has to be removed first, and without it no majority of the store's members would be left",
-                    "bring its manager back, or see 'overlaynet recover'");
+                    "this etcd member must be removed first, but the remaining members would have no majority",
+                    "bring that member's manager back, or see 'overlaynet recover'");
             await RemoveMemberAsync(store, member,
-                isItself ? "its manager joins with an empty disk" : "it does not answer, and a new manager joins", cancel);
+                isItself ? "its manager is rejoining with an empty disk" : "the member is unreachable and a new manager is joining",
+                    cancel);
         }
         var added = await store.Client.ReadAsync(
             EtcdMethods.MemberAdd, new MemberAddRequest { PeerURLs = { request.PeerUrl }, IsLearner = true }, MemberAddResponse.Parser,
             cancel, DutyCall);
-        Log.Step(_logger, $"a member is added as a learner: {request.PeerUrl}");
+        Log.Step(_logger, $"added an etcd member as a learner: {request.PeerUrl}");
         return new StoreJoinResponse
         {
             Token = Record!.Token,
@@ -172,7 +173,7 @@ internal sealed partial class ManagerStore
             }
             if (Process.Trust != _identity.Current.TrustHash && await MayRestartAsync(store, isTurn(), cancel))
             {
-                Log.Step(_logger, "other CAs are to be trusted: etcd is started anew");
+                Log.Step(_logger, "restarting etcd because the trusted CAs changed");
                 await Process.StopAsync();
                 await Process.StartAsync(record);
                 await ServesAsync(record, cancel);
@@ -219,7 +220,7 @@ internal sealed partial class ManagerStore
                 continue;
             if (!IsSafeWithout(members, member.Member.ID))
             {
-                Log.PutOff(_logger, $"removal of member {member.Member.Name}", "no majority would be left without it");
+                Log.PutOff(_logger, $"removal of etcd member {member.Member.Name}", "the remaining members would have no majority");
                 continue;
             }
             if (member.Member.Name == Place.Name)
@@ -231,7 +232,10 @@ internal sealed partial class ManagerStore
                 return;
             }
             await RemoveMemberAsync(store, member,
-                isNobodys ? "it is no manager's" : $"it has not answered for {_options.ManagerDeadAfter.TotalMinutes:0} minutes", cancel);
+                isNobodys
+                    ? "the member does not belong to any manager"
+                    : $"the member has been unreachable for {_options.ManagerDeadAfter.TotalMinutes:0} minutes",
+                    cancel);
             return;
         }
         await MendSpaceAsync(store, members, cancel);
@@ -245,7 +249,7 @@ internal sealed partial class ManagerStore
         if (alarms.Alarms.All(a => a.Alarm != AlarmType.Nospace))
             return;
         var revision = await store.RevisionAsync(cancel);
-        Log.Step(_logger, $"no space: compacting to revision {revision}, defragmenting");
+        Log.Step(_logger, $"etcd is out of space: compacting to revision {revision} and defragmenting");
         try
         {
             await store.Client.ReadAsync(EtcdMethods.Compact, new CompactionRequest { Revision = revision, Physical = true },
@@ -269,7 +273,7 @@ internal sealed partial class ManagerStore
                 },
                 AlarmResponse.Parser, cancel);
         }
-        Log.Step(_logger, "no space: mended, the alarm is off");
+        Log.Step(_logger, "freed space in etcd and cleared the NOSPACE alarm");
     }
 
     /// <summary>Whether the other members say that this machine's is none of them (any more).</summary>

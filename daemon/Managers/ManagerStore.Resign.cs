@@ -16,11 +16,11 @@ internal sealed partial class ManagerStore
         {
             var members = await MembersAsync(store, cancel);
             if (members.FirstOrDefault(m => m.Member.Name == Place.Name) is { } self && IsSafeWithout(members, self.Member.ID))
-                await RemoveMemberAsync(store, self, "its manager gives up its place", cancel);
+                await RemoveMemberAsync(store, self, "its node is no longer a manager", cancel);
         }
         catch (Exception e) when (e is RegistryStoreException or HttpRequestException or IOException)
         {
-            Log.PutOff(_logger, "leaving the store", e.Message);
+            Log.PutOff(_logger, "leaving the etcd cluster", e.Message);
         }
     }
 }

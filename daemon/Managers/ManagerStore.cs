@@ -105,7 +105,7 @@ internal sealed partial class ManagerStore : IAsyncDisposable
                     var external = await EtcdStore.OpenAsync(
                         ExternalStore.ClientOptions(_options, Place.Name, _loggers.CreateLogger<EtcdStore>(), _time),
                         cancel: _attempt.Token)
-                        ?? throw new RegistryStoreException("the etcd that 'store' names holds no registry");
+                        ?? throw new RegistryStoreException("the external etcd (setting 'store') contains no OverlayNet registry");
                     Switch = new StoreSwitch(external);
                     Trouble = "";
                     Log.Open(_logger, external.Identity.ClusterId, external.Identity.Incarnation);
@@ -232,7 +232,7 @@ internal sealed partial class ManagerStore : IAsyncDisposable
             if (await EtcdStore.OpenAsync(ClientOptions(), stale: true, cancel: cancel) is { } store)
                 return store;
         }
-        throw new RegistryStoreException("etcd holds no registry: an import was broken off, or it is another program's");
+        throw new RegistryStoreException("etcd contains no registry: an import was interrupted, or this etcd belongs to another program");
     }
 
     private async Task ServesAsync(StoreRecord record, CancellationToken cancel)
@@ -253,7 +253,7 @@ internal sealed partial class ManagerStore : IAsyncDisposable
                     // A removed member ends with code 0, again and again, until its data is gone: asked for is who is a member.
                     if (await IsRemovedAsync(record, cancel))
                         await ForgetMemberAsync();
-                    throw new RegistryStoreException($"etcd ended: {Process.LastWords()}", e);
+                    throw new RegistryStoreException($"etcd exited: {Process.LastWords()}", e);
                 }
                 await Task.Delay(Pause, _time, cancel);
             }
@@ -270,7 +270,7 @@ internal sealed partial class ManagerStore : IAsyncDisposable
         // A learner does not answer questions about members; those it was started with do.
         var voters = OtherClients(record).ToList();
         if (voters.Count == 0)
-            throw new RegistryStoreException("this machine's member is a learner and knows of no other");
+            throw new RegistryStoreException("the local etcd member is a learner and knows no voting member that could promote it");
         for (var attempt = 0; ; attempt++)
         {
             try
@@ -333,31 +333,31 @@ internal sealed partial class ManagerStore : IAsyncDisposable
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Information, "store: etcd is open, cluster {ClusterId}, incarnation {Incarnation}")]
+        [LoggerMessage(1, LogLevel.Information, "store: connected to etcd, cluster {ClusterId}, incarnation {Incarnation}")]
         public static partial void Open(ILogger logger, string clusterId, long incarnation);
 
-        [LoggerMessage(2, LogLevel.Warning, "store: not open yet: {Reason}")]
+        [LoggerMessage(2, LogLevel.Warning, "store: cannot open the registry yet, retrying: {Reason}")]
         public static partial void NotOpen(ILogger logger, string reason);
 
-        [LoggerMessage(3, LogLevel.Warning, "store: no majority, reading what this member has: {Reason}")]
+        [LoggerMessage(3, LogLevel.Warning, "store: etcd has no majority; reading possibly stale data from the local member: {Reason}")]
         public static partial void Stale(ILogger logger, string reason);
 
-        [LoggerMessage(4, LogLevel.Information, "store: this machine's member votes")]
+        [LoggerMessage(4, LogLevel.Information, "store: etcd learner promoted to voter")]
         public static partial void Promoted(ILogger logger);
 
-        [LoggerMessage(5, LogLevel.Warning, "store: this machine's member has been removed from its cluster; its data goes")]
+        [LoggerMessage(5, LogLevel.Warning, "store: the local etcd member was removed from the etcd cluster; deleting its data")]
         public static partial void Removed(ILogger logger);
 
         [LoggerMessage(6, LogLevel.Information, "store: {Step}")]
         public static partial void Step(ILogger logger, string step);
 
-        [LoggerMessage(7, LogLevel.Warning, "store: etcd has ended ({Words}); starting it again")]
+        [LoggerMessage(7, LogLevel.Warning, "store: etcd exited ({Words}); restarting it")]
         public static partial void Restarting(ILogger logger, string words);
 
-        [LoggerMessage(8, LogLevel.Warning, "store: {Duty} put off: {Reason}")]
+        [LoggerMessage(8, LogLevel.Warning, "store: {Duty} failed or was postponed: {Reason}")]
         public static partial void PutOff(ILogger logger, string duty, string reason);
 
-        [LoggerMessage(9, LogLevel.Warning, "store: member {Name} at {Peer} is removed: {Why}")]
+        [LoggerMessage(9, LogLevel.Warning, "store: removed etcd member {Name} at {Peer}: {Why}")]
         public static partial void MemberRemoved(ILogger logger, string name, string peer, string why);
     }
 }

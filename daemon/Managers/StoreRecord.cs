@@ -33,12 +33,13 @@ public sealed record StoreRecord
         try
         {
             return JsonSerializer.Deserialize(File.ReadAllBytes(path), StoreRecordJson.Default.StoreRecord)
-                ?? throw new JsonException("it says nothing");
+                ?? throw new JsonException("the file is empty");
         }
         catch (JsonException e)
         {
             throw new InvalidDataException(
-                $"{path} cannot be read: {e.Message}; move it away, and join as a manager again or 'overlaynet restore FILE'", e);
+                $"{path} cannot be read: {e.Message}; move the file away, then join as a manager again or run 'overlaynet restore FILE'",
+                e);
         }
     }
 

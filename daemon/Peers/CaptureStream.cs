@@ -30,9 +30,11 @@ internal sealed class CaptureStream(string socket, string state)
     public static QueryParameter[] Parameters { get; } =
     [
         .. Objects.Select(name =>
-            new QueryParameter(name, $"what to capture, one of {string.Join(", ", Objects)}; absent: VXLAN and VRRP")),
-        new("filter", "in pcap-filter's words"), new("seconds", "the most; absent: an hour"), new("megabytes", "the most; absent: 256"),
-        new("snap", "octets kept of a packet"),
+            new QueryParameter(name,
+                $"the object to capture; give only one of {string.Join(", ", Objects)} (default: all VXLAN and VRRP packets)")),
+        new("filter", "capture filter in pcap-filter syntax"), new("seconds",
+            "maximum duration in seconds (default: 3600)"), new("megabytes", "maximum size in megabytes (default: 256)"),
+        new("snap", "bytes to keep of each packet (snapshot length)"),
     ];
 
     /// <exception cref="RegistryException">400: a value that is none; 409: too many captures, or the program refused.</exception>
@@ -42,7 +44,8 @@ internal sealed class CaptureStream(string socket, string state)
         var most = Limit("megabytes", call.Query("megabytes"), 1, MostMegabytes, DefaultMegabytes) * 1_000_000L;
         if (!await _places.WaitAsync(TimeSpan.Zero, call.Aborted))
             throw Refuse.Conflict("too-many-captures", "node", agent.Membership.NodeName,
-                string.Create(CultureInfo.InvariantCulture, $"{Most} captures run on it already"), "end one of them");
+                string.Create(CultureInfo.InvariantCulture, $"{Most} packet captures are already running on this node"),
+                    "stop one of the running captures");
         try
         {
             using var ends = CancellationTokenSource.CreateLinkedTokenSource(
@@ -51,14 +54,14 @@ internal sealed class CaptureStream(string socket, string state)
             try
             {
                 agent.Events.Append("capture", "start", agent.Membership.NodeName,
-                    $"for {call.By} from {call.From}: {string.Join(' ', arguments)}");
+                    $"packet capture started for {call.By} from {call.From}: {string.Join(' ', arguments)}");
                 await PassAsync(process, call.Context.Response, most, agent.Membership.NodeName, ends.Token);
             }
             finally
             {
                 process.Kill();
                 await process.WaitForExitAsync(CancellationToken.None);
-                agent.Events.Append("capture", "end", agent.Membership.NodeName, $"for {call.By}");
+                agent.Events.Append("capture", "end", agent.Membership.NodeName, $"packet capture for {call.By} ended");
             }
         }
         catch (OperationCanceledException)
@@ -86,7 +89,7 @@ internal sealed class CaptureStream(string socket, string state)
             if (query(name) is not { } value)
                 continue;
             if (value.Length > LongestText || value.Any(char.IsControl))
-                throw Refuse.Invalid("invalid-query", name, null, "it is too long, or has control characters",
+                throw Refuse.Invalid("invalid-query", name, null, "the value is too long or has control characters",
                     string.Create(CultureInfo.InvariantCulture, $"give at most {LongestText} characters"));
             arguments.Add($"--{name}={value}");
         }
@@ -95,7 +98,7 @@ internal sealed class CaptureStream(string socket, string state)
 
     private static int Limit(string name, string? text, int least, int most, int otherwise) => text is null ? otherwise
         : int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number >= least && number <= most ? number
-        : throw Refuse.Invalid("invalid-query", name, text, "it is out of range",
+        : throw Refuse.Invalid("invalid-query", name, text, "the value is out of range",
             string.Create(CultureInfo.InvariantCulture, $"give {least} to {most}"));
 
     private Process Start(List<string> arguments)
@@ -110,7 +113,7 @@ internal sealed class CaptureStream(string socket, string state)
         catch (IOException e)
         {
             throw Refuse.Conflict("no-program", "node", null, $"{program} cannot be started: {e.Message}",
-                "install overlaynet beside overlaynetd");
+                "install overlaynet in the same directory as overlaynetd");
         }
     }
 
@@ -148,7 +151,7 @@ internal sealed class CaptureStream(string socket, string state)
         string? Line(string start) => lines.FirstOrDefault(line => line.StartsWith(start, StringComparison.Ordinal))?[start.Length..];
         return Refuse.Conflict("capture-refused", "node", node,
             Line("overlaynet: ") ?? lines.FirstOrDefault()
-                ?? "its capture ended at once", Line("remedy: ") ?? "run 'overlaynet capture' on that node");
+                ?? "the packet capture on the node exited immediately", Line("remedy: ") ?? "run 'overlaynet capture' on that node");
     }
 
     private static string Text(int value) => value.ToString(CultureInfo.InvariantCulture);

@@ -43,7 +43,8 @@ internal sealed class HostExamination(string socket, string state, TimeProvider 
                 ["--socket", socket, "doctor", "--json", "--state", state, .. Checks.SelectMany(check => (string[])["--only", check])],
                 Timeout);
             return JsonSerializer.Deserialize(result.Output, OverlayNetJson.Default.DoctorReport)
-                ?? throw Refuse.Conflict("no-report", "node", null, "the program said nothing", "run 'overlaynet doctor' on that node");
+                ?? throw Refuse.Conflict("no-report", "node", null, "'overlaynet doctor' produced no report on the node",
+                    "run 'overlaynet doctor' on that node");
         }
         catch (Exception e) when (e is IOException or JsonException)
         {

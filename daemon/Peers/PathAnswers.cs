@@ -20,15 +20,19 @@ internal sealed class PathAnswers
     public PathProbeStarted Begin(Snapshot snapshot, string self, string caller, PathProbeRequest request)
     {
         if (request.Family is not (4 or 6))
-            throw Refuse.Invalid("invalid-probe", "family", request.Family.ToString(CultureInfo.InvariantCulture), "it is no IP version",
+            throw Refuse.Invalid("invalid-probe", "family", request.Family.ToString(CultureInfo.InvariantCulture),
+                "the IP version is not 4 or 6",
                 "send 4 or 6");
         if (request.Port is < 1 or > ushort.MaxValue)
-            throw Refuse.Invalid("invalid-probe", "port", request.Port.ToString(CultureInfo.InvariantCulture), "it is no port",
+            throw Refuse.Invalid("invalid-probe", "port", request.Port.ToString(CultureInfo.InvariantCulture),
+                "the value is not a port number",
                 "send 1 to 65535");
         if (request.Token.Length is 0 or > LongestToken || request.Token.Length % 2 != 0 || !request.Token.All(char.IsAsciiHexDigit))
-            throw Refuse.Invalid("invalid-probe", "token", null, "it is no hexadecimal number", $"send up to {LongestToken} digits");
+            throw Refuse.Invalid("invalid-probe", "token", null, "the probe token is not a hexadecimal number",
+                $"send up to {LongestToken} digits");
         if (_running.Count >= Most)
-            throw Refuse.Conflict("too-many-probes", "node", null, $"{Most} run already", "try again in a second");
+            throw Refuse.Conflict("too-many-probes", "node", null, $"{Most} path probes are already running on this node",
+                "try again in a second");
         var socket = PathSocket.Open(snapshot, self, caller, request.Network, request.Family, Convert.FromHexString(request.Token));
         var id = Interlocked.Increment(ref _last).ToString(CultureInfo.InvariantCulture);
         var port = socket.Port;
@@ -42,7 +46,7 @@ internal sealed class PathAnswers
     public Task<int> EndAsync(string id, CancellationToken cancel) =>
         _running.TryGetValue(id, out var running)
             ? running.WaitAsync(cancel)
-            : throw Refuse.NotFound("probe", id, "there is none", "begin another one");
+            : throw Refuse.NotFound("probe", id, "there is no path probe with this id", "start a new probe");
 
     private async Task<int> RunAsync(string id, PathSocket socket, int port)
     {

@@ -36,9 +36,9 @@ internal sealed class PathSocket : IDisposable
                 && (family == 6 ? own.Address6 : own.Address4) is { } address
                 ? address
                 : throw Refuse.Conflict("not-in-network", "network", network.Name,
-                    $"node {snapshot.Nodes.GetValueOrDefault(node)?.Name ?? node} has no IPv{(family == 6 ? '6' : '4')} address of its " +
-                        $"own " +
-                        $"in it", "probe a network that has endpoints on both nodes");
+                    $"node {snapshot.Nodes.GetValueOrDefault(node)?.Name ?? node} has no IPv{(family == 6 ? '6' : '4')} address " +
+                        "in this network",
+                    "probe a network that has endpoints on both nodes");
         var (own, other) = (AddressOf(self), AddressOf(peer));
         try
         {
@@ -49,8 +49,9 @@ internal sealed class PathSocket : IDisposable
         }
         catch (Exception e) when (e is KernelException or SocketException)
         {
-            throw Refuse.Conflict("not-in-network", "network", network.Name, $"no socket can be had in its namespace: {e.Message}",
-                "see 'overlaynet doctor' on that node");
+            throw Refuse.Conflict("not-in-network", "network", network.Name,
+                $"cannot open a socket in the network's namespace: {e.Message}",
+                "run 'overlaynet doctor' on that node");
         }
     }
 

@@ -17,7 +17,7 @@ internal static class PeerCalls
 
     public static IReadOnlyList<ApiRoute> For(ILocalNode daemon) =>
     [
-        new("GET", "/v1/nodes/{ref}/clock", Access.Local, "Another node's clock against this node's", async call =>
+        new("GET", "/v1/nodes/{ref}/clock", Access.Local, "Compare another node's clock with this node's clock", async call =>
         {
             var node = Other(daemon, call);
             using var limit = Limit(call);
@@ -27,7 +27,7 @@ internal static class PeerCalls
             await call.AnswerAsync(offset, Default.ClockOffset);
         }, null, Default.ClockOffset),
         new("GET", "/v1/nodes/{ref}/path", Access.Local,
-            "Datagrams through the overlay to another node and from it, counted where they arrive", async call =>
+            "Send test datagrams to and from another node through an overlay network, and count those that arrive", async call =>
             {
                 var node = Other(daemon, call);
                 var family = call.Number("family") ?? 4;
@@ -35,14 +35,14 @@ internal static class PeerCalls
                     throw Refuse.Invalid("invalid-query", "family", Names.Text(family), "it is not an IP version", "give 4 or 6");
                 var agent = daemon.RequireAgent();
                 var network = Resolve.Network(agent.Follower.Current,
-                    call.Query("network") ?? throw Refuse.Invalid("invalid-query", "network", null, "it is missing",
-                        "name the network that is to be probed"));
+                    call.Query("network") ?? throw Refuse.Invalid("invalid-query", "network", null, "the parameter is required",
+                        "name the network to probe"));
                 using var limit = Limit(call);
                 var report = await AskAsync(node, () => ProbeAsync(daemon, node, network, (int)family, limit.Token), call.Aborted);
                 await call.AnswerAsync(report, Default.PathReport);
-            }, null, Default.PathReport, Query: [new("network", "name or id"), new("family", "4 or 6; absent: 4")]),
+            }, null, Default.PathReport, Query: [new("network", "network name or id"), new("family", "IP version, 4 or 6 (default: 4)")]),
         new("GET", "/v1/nodes/{ref}/doctor", Access.Local,
-            "What another node finds wrong with its own host: settings, links, packet filter", async call =>
+            "Run the host checks (settings, interfaces, firewall) on another node", async call =>
             {
                 var node = Other(daemon, call);
                 using var limit = Limit(call);
@@ -53,7 +53,7 @@ internal static class PeerCalls
                 }, call.Aborted);
                 await call.AnswerAsync(report, Default.DoctorReport);
             }, null, Default.DoctorReport),
-        new("GET", "/v1/nodes/{ref}/capture", Access.Local, "Packets of another node as pcapng, on a manager",
+        new("GET", "/v1/nodes/{ref}/capture", Access.Local, "Capture packets on another node as pcapng (managers only)",
             call => CaptureAsync(daemon, call), ContentType: CaptureStream.ContentType, Query: CaptureStream.Parameters),
     ];
 
@@ -89,7 +89,8 @@ internal static class PeerCalls
         var membership = daemon.RequireAgent().Membership;
         if (membership.Role != NodeRole.Manager)
             throw Refuse.Conflict("not-a-manager", "node", membership.NodeName,
-                "it is a worker, and only managers may capture on other nodes", "run the command on a manager; see 'overlaynet node ls'");
+                "this node is a worker, and only managers can capture on other nodes",
+                "run the command on a manager; see 'overlaynet node ls'");
         using var request = new HttpRequestMessage(
             HttpMethod.Get, HostPort.Of(node).ToUri(PeerRoutes.Capture + call.Context.Request.QueryString));
         using var response = await AskAsync(
@@ -119,8 +120,8 @@ internal static class PeerCalls
     {
         var agent = daemon.RequireAgent();
         var node = Resolve.Node(agent.Follower.Current, call.Route("ref"));
-        return node.Id != agent.Membership.NodeId ? node : throw Refuse.Conflict("is-this-node", "node", node.Name, "it is this node " +
-            "itself", "name another one; see 'overlaynet node ls'");
+        return node.Id != agent.Membership.NodeId ? node : throw Refuse.Conflict("is-this-node", "node", node.Name,
+            "the target is the local node", "name another node; see 'overlaynet node ls'");
     }
 
     private static async Task<T> AskAsync<T>(Node node, Func<Task<T>> ask, CancellationToken aborted)
@@ -133,9 +134,9 @@ internal static class PeerCalls
             || (e is OperationCanceledException && !aborted.IsCancellationRequested))
         {
             throw Refuse.Conflict("node-unreachable", "node", node.Name,
-                $"its daemon does not answer " +
-                    $"on {node.Address} port {node.ApiPort}: {(e is OperationCanceledException ? "no answer in time" : (e.InnerException ?? e).Message)}",
-                $"let TCP {node.ApiPort} pass between the nodes; see 'overlaynet doctor' on {node.Name}");
+                $"the node's daemon is unreachable on {node.Address} port {node.ApiPort}: " +
+                    $"{(e is OperationCanceledException ? "the request timed out" : (e.InnerException ?? e).Message)}",
+                $"allow TCP {node.ApiPort} between the nodes; run 'overlaynet doctor' on {node.Name}");
         }
     }
 
@@ -155,7 +156,7 @@ internal static class PeerCalls
         {
             // An older daemon's: it has no such route.
         }
-        return Refuse.Conflict("node-refuses", "node", node.Name, $"it answers {(int)response.StatusCode}",
-            "its daemon may be older than this one: see 'overlaynet node ls'");
+        return Refuse.Conflict("node-refuses", "node", node.Name, $"the node's daemon answered with HTTP status {(int)response.StatusCode}",
+            "check with 'overlaynet node ls' whether that node runs an older release");
     }
 }

@@ -18,20 +18,21 @@ internal static class PeerRoutes
     {
         ApiRoute[] routes =
         [
-            new("GET", Clock, Access.Read, "What this node's clock says",
+            new("GET", Clock, Access.Read, "Get the time of this node's clock",
                 call => call.AnswerAsync(new PeerClock { UnixNs = WallClock.Nanoseconds }, Default.PeerClock), null, Default.PeerClock),
-            new("GET", Capture, Access.Manage, "Packets of this node as pcapng", call => captures.AnswerAsync(call, agent),
+            new("GET", Capture, Access.Manage, "Capture packets on this node as pcapng", call => captures.AnswerAsync(call, agent),
                 ContentType: CaptureStream.ContentType, Query: CaptureStream.Parameters),
-            new("POST", Path, Access.Read, "Listen for a probe of the way, and send one", async call =>
+            new("POST", Path, Access.Read, "Start a path probe: exchange test datagrams with another node through an overlay network",
+                async call =>
             {
                 var request = await call.BodyAsync(Default.PathProbeRequest, strict: false);
                 await call.AnswerAsync(paths.Begin(agent.Follower.Current, agent.Membership.NodeId, call.Caller.NodeId!, request),
                     Default.PathProbeStarted);
             }, Default.PathProbeRequest, Default.PathProbeStarted, Quiet: true),
-            new("GET", Path + "/{id}", Access.Read, "What came of a probe", async call =>
+            new("GET", Path + "/{id}", Access.Read, "Get the result of a path probe", async call =>
                 await call.AnswerAsync(new PathProbeSeen { Arrived = await paths.EndAsync(call.Route("id"), call.Aborted) },
                     Default.PathProbeSeen), null, Default.PathProbeSeen),
-            new("GET", Doctor, Access.Read, "What is wrong with this node's host: settings, links, packet filter", async call =>
+            new("GET", Doctor, Access.Read, "Run the host checks (settings, interfaces, firewall) on this node", async call =>
                 await call.AnswerAsync(await host.ReportAsync().WaitAsync(call.Aborted), Default.DoctorReport), null, Default.DoctorReport,
                 Quiet: true),
         ];

@@ -66,7 +66,7 @@ internal readonly struct AddressPool
     {
         var offset = Prefixes.Offset(_prefix, address);
         if (offset == 0)
-            return Prefixes.Bits(address) == 32 ? "it is the network's own address" : "it is the subnet-router anycast address";
+            return Prefixes.Bits(address) == 32 ? "it is the network address" : "it is the subnet-router anycast address";
         if (Prefixes.Bits(address) == 32 && offset == Prefixes.LastOffset(_prefix))
             return "it is the broadcast address";
         return address.Equals(_gateway) ? "it is the gateway" : null;

@@ -19,7 +19,7 @@ internal static class Applying
             Names.Label("set", request.Set);
         if (request is { Prune: true, Set: null })
             throw Refuse.Invalid("missing-field", "set", null,
-                "only what an earlier request of the same set made is removed, and this one names none",
+                "--prune removes only objects that a file with the same name created, and this file has no name",
                 "write a name at the top of the file: 'name: shop'");
         var trial = registry.Trial();
         var revision = trial.Current.Revision;
@@ -67,8 +67,9 @@ internal static class Applying
                 if (IsSame(before?.Object, after?.Object))
                     unchanged++;
                 else if (changedAt > asOf)
-                    changed.Add((step, Refuse.Conflict("changed-meanwhile", step.Kind, step.Name, $"somebody has changed it since " +
-                        $"revision {Names.Text(asOf.Value)}", "look at the difference again: --dry-run").Error));
+                    changed.Add((step, Refuse.Conflict("changed-meanwhile", step.Kind, step.Name,
+                        $"the object was changed by someone else after revision {Names.Text(asOf.Value)}",
+                        "review the changes again with --dry-run").Error));
                 else
                     plan.Add(
                         new Planned(step, new ObjectChange
@@ -109,8 +110,8 @@ internal static class Applying
                 cancel.ThrowIfCancellationRequested();
                 if ((step.Find(registry.Current) is null) != (change.Before is null))
                     throw Refuse.Conflict("changed-meanwhile", step.Kind, step.Name,
-                        $"somebody else has {(change.Before is null ? "made" : "removed")} it since it was compared",
-                        "look at the difference again, and repeat the command");
+                        $"the object was {(change.Before is null ? "created" : "removed")} by someone else after the changes were computed",
+                        "review the changes again, then repeat the command");
                 // VIPs of one group are changed with each other: what we have written ourselves is no news.
                 var asOf = step.Group is { } name ? groups.GetValueOrDefault(name, report.Revision) : report.Revision;
                 var revision = await step.Change(registry, asOf, cancel);

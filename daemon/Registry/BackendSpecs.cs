@@ -21,7 +21,7 @@ internal static class BackendSpecs
         {
             var backend = Parse(spec);
             if (backends.Any(other => other.Place() == backend.Place()))
-                throw Refuse.Invalid("duplicate-backend", Field, spec, "the service has this backend already", "name each backend once");
+                throw Refuse.Invalid("duplicate-backend", Field, spec, "the service already has this backend", "list each backend once");
             backends.Add(backend);
         }
         return backends.Count <= Most ? backends : throw Refuse.Invalid("too-many-backends", Field, specs![Most], $"a service has at " +
@@ -73,7 +73,8 @@ internal static class BackendSpecs
                 || label.AsSpan().ContainsAnyExcept("abcdefghijklmnopqrstuvwxyz0123456789-_")) || labels[^1].All(char.IsAsciiDigit))
             throw Malformed(spec, $"'{host}' is neither an address nor a DNS name");
         if (labels.Length == 1)
-            throw Malformed(spec, $"'{host}' is a name of one label, which means something else on each machine; write the full name");
+            throw Malformed(spec,
+                $"'{host}' is a short host name, which may resolve differently on each node; use the fully qualified name");
         return name;
     }
 
@@ -88,31 +89,31 @@ internal static class ExternalAddresses
     // and their host.
     private static readonly (IPNetwork Range, string What)[] Never =
     [
-        (IPNetwork.Parse("0.0.0.0/8"), "it is no machine's address"),
-        (IPNetwork.Parse("127.0.0.0/8"), "it is a loopback address, another machine on each node"),
-        (IPNetwork.Parse("169.254.0.0/16"), "it is a link-local address, another machine on each link"),
+        (IPNetwork.Parse("0.0.0.0/8"), "it is not a valid host address"),
+        (IPNetwork.Parse("127.0.0.0/8"), "it is a loopback address, which means a different host on each node"),
+        (IPNetwork.Parse("169.254.0.0/16"), "it is a link-local address, which is valid only on one link"),
         (IPNetwork.Parse("224.0.0.0/4"), "it is a multicast address"),
-        (IPNetwork.Parse("240.0.0.0/4"), "it is no machine's address"),
-        (IPNetwork.Parse("::/127"), "it is a loopback address, another machine on each node"),
-        (IPNetwork.Parse("fe80::/10"), "it is a link-local address, another machine on each link"),
+        (IPNetwork.Parse("240.0.0.0/4"), "it is a reserved address, not a host address"),
+        (IPNetwork.Parse("::/127"), "it is a loopback address, which means a different host on each node"),
+        (IPNetwork.Parse("fe80::/10"), "it is a link-local address, which is valid only on one link"),
         (IPNetwork.Parse("ff00::/8"), "it is a multicast address"),
-        (ObjectNames.IngressNodes6, "it is the cluster's own"),
-        (IPNetwork.Parse("fd6f:7665:726c:6179::/64"), "it is the cluster's own"),
+        (ObjectNames.IngressNodes6, "the address is reserved for OverlayNet's internal use"),
+        (IPNetwork.Parse("fd6f:7665:726c:6179::/64"), "the address is reserved for OverlayNet's internal use"),
     ];
 
     /// <returns>What speaks against it; null: nothing.</returns>
     public static string? Problem(Snapshot snapshot, IPAddress address)
     {
         if (address.IsIPv4MappedToIPv6)
-            return "it is an IPv4 address in the form of an IPv6 one";
+            return "it is an IPv4-mapped IPv6 address";
         if (Never.FirstOrDefault(never => never.Range.Contains(address)).What is { } what)
             return what;
         if (snapshot.Networks.Values.FirstOrDefault(
             network => network.Subnet4?.Contains(address) == true || network.Subnet6?.Contains(address) == true) is { } inside)
-            return $"it lies in network '{inside.Name}' of this cluster";
+            return $"the address is inside overlay network '{inside.Name}' of this cluster";
         return snapshot.Vips.Values.FirstOrDefault(
             vip => vip.AllAddresses.Any(own => IPAddress.TryParse(own.Split('/')[0], out var held) && held.Equals(address))) is { } vip
-            ? $"it is floating VIP '{vip.Name}' of this cluster"
+            ? $"the address is floating VIP '{vip.Name}' of this cluster"
             : null;
     }
 }

@@ -42,8 +42,10 @@ public sealed partial class ClusterRegistry
                 return changed;
             }, cancel);
         foreach (var name in written.Value)
-            Record(Kinds.Service, "backend", name, "its name's answer", written.Revision,
-                addresses.Count == 0 ? $"{host} has no address that can be used" : $"{host} is {string.Join(", ", addresses)}");
+            Record(Kinds.Service, "backend", name, "DNS lookup", written.Revision,
+                addresses.Count == 0
+                    ? $"external backend {host} has no usable address"
+                    : $"external backend {host} resolves to {string.Join(", ", addresses)}");
         return written.Value;
     }
 
@@ -56,8 +58,8 @@ public sealed partial class ClusterRegistry
         if (request != new EndpointUpdateRequest { State = request.State, Weight = request.Weight }
             || request.State is not (null or EndpointState.Healthy or EndpointState.Draining))
             throw Refuse.Invalid("external-backend", "endpoint", reference,
-                "it is an external backend, of which only drain and weight can be changed so",
-                "change the rest at its service: overlaynet service update --backend");
+                "this is an external backend; endpoint commands can only drain it, activate it or change its weight",
+                "change other settings on its service: overlaynet service update --backend");
         var found = Resolve.External(Current, reference, network) ?? throw Refuse.NotFound(Kinds.Endpoint, reference);
         var written = await WriteAsync(
             draft =>
@@ -102,7 +104,9 @@ public sealed partial class ClusterRegistry
             if (wanted.RemoveAll(backend => backend.Place() == gone.Place()) == 0)
                 throw Refuse.Invalid("unknown-backend", "removeBackends", gone.Place(),
                     $"service '{before.Name}' has no such external backend",
-                    before.Backends.Count == 0 ? "it has none" : $"it has {Some([.. before.Backends.Select(backend => backend.Place())])}");
+                    before.Backends.Count == 0
+                        ? "check the service name; this service has no external backends"
+                        : $"choose from: {Some([.. before.Backends.Select(backend => backend.Place())])}");
         }
         foreach (var added in BackendSpecs.Parse(request.AddBackends))
         {
@@ -125,11 +129,11 @@ public sealed partial class ClusterRegistry
         {
             if (network.Internal)
                 throw Refuse.Invalid("backend-on-internal", "backends", first.Place(),
-                    $"network '{network.Name}' is internal: nothing leads from it to a machine outside",
+                    $"network '{network.Name}' is internal, so it has no route to external backends",
                     "put the service on a network that is not internal");
             if (NewCapabilities.OlderNode(draft.Snapshot) is { } older)
                 throw Refuse.Conflict("node-too-old", "backends", first.Place(),
-                    $"the daemon of node '{older.Name}' is of an earlier release and would not send it anything",
+                    $"node '{older.Name}' runs an earlier release, which does not support external backends",
                     "upgrade that node first, or leave --backend out");
         }
         service = service with
@@ -143,8 +147,8 @@ public sealed partial class ClusterRegistry
         CheckBackendPorts(service);
         if (service.Health is { } check && !HealthTargets.NeedsPort(check.Kind))
             throw Refuse.Invalid("health-needs-container", "health", HealthSpecs.Describe(check),
-                "it is made inside a container, which an external backend is not",
-                "use a check that other nodes can make, such as tcp or http:/healthz");
+                "this type of health check needs a container, and the service has external backends",
+                "use a network check, such as tcp or http:/healthz");
         // With nothing to decide when they serve, they serve.
         return service.Health is not null ? service : service with
         {
@@ -162,10 +166,10 @@ public sealed partial class ClusterRegistry
                 return backend;
             if (ExternalAddresses.Problem(draft.Snapshot, address) is { } problem)
                 throw Refuse.Invalid("backend-not-outside", "backends", backend.Place(), problem,
-                    "give the address by which every node reaches the machine; a container joins by 'overlaynet attach --service'");
+                    "give an address outside the cluster that every node can reach; add containers with 'overlaynet attach --service'");
             if ((address.AddressFamily == AddressFamily.InterNetwork ? network.Subnet4 : network.Subnet6) is null)
                 throw Refuse.Invalid("no-such-family", "backends", backend.Place(),
-                    $"network '{network.Name}' has no subnet of that family, so no client there could ask for it",
+                    $"network '{network.Name}' has no subnet of this address family, so its clients could not reach the backend",
                     $"give an address of the other family, or create a network " +
                         $"with {(address.AddressFamily == AddressFamily.InterNetwork ? "--subnet" : "--subnet6")}");
             return backend with { Servers = [Begin(service, address, draft.NowUnixMs)] };
@@ -178,18 +182,18 @@ public sealed partial class ClusterRegistry
         if (service.Ports.FirstOrDefault(port => port.Published != 0 && port.Mode == PublishMode.Host) is not null
             || (service.PublishPolicy == PublishPolicy.Local && service.Ports.Any(port => port.Published != 0)))
             throw Refuse.Invalid("backend-on-no-node", "backends", service.Backends[0].Place(),
-                "it is on no node, and the service's published ports answer only with the backends of the node that is asked",
+                "an external backend is not on any node, but the service's published ports use only backends on the local node",
                 "use --publish-mode ingress and --publish-policy cluster");
         if (service.Backends.FirstOrDefault(backend => backend.Port != 0) is not { } ported)
             return;
         if (service.Ports.Count == 0)
             throw Refuse.Invalid("backend-port", "backends", ported.Place(),
-                "the service answers on every port, and it is not said which one leads there",
-                $"name it with --port, as in --port {Names.Text(ported.Port)}, or leave the backend's port out");
+                "the backend has a port, but the service defines no port to forward to it",
+                $"add a service port, such as --port {Names.Text(ported.Port)}, or leave the backend's port out");
         if (service.Ports.DistinctBy(port => port.Target).Count() > 1)
             throw Refuse.Invalid("backend-port", "backends", ported.Place(),
-                "the service has several ports, and one port there cannot stand for all of them",
-                "leave the backend's port out: it is asked at the service's own ports, as containers are");
+                "the service has several ports, which cannot all be forwarded to a single backend port",
+                "leave the backend's port out, so that traffic goes to the service's target ports");
     }
 
     private static ExternalServer Begin(Service service, IPAddress address, long nowUnixMs) =>

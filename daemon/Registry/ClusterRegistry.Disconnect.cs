@@ -45,6 +45,7 @@ public sealed partial class ClusterRegistry
             }, cancel);
         if (written.Value)
             Record(Kinds.Endpoint, "lost", lost.Name, why, written.Revision,
-                $"unreachable since {DateTimeOffset.FromUnixTimeMilliseconds(lost.StateSinceUnixMs):u}; removed");
+                "removed the endpoint, which had been " +
+                    $"unreachable since {DateTimeOffset.FromUnixTimeMilliseconds(lost.StateSinceUnixMs):u}");
     }
 }

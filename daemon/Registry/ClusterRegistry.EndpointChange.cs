@@ -79,8 +79,9 @@ public sealed partial class ClusterRegistry
         if (request.Leave)
             return ServedServices.Keep(endpoint, id => id != service.Id);
         if (endpoint.ServiceId is null || endpoint.ServiceId == service.Id)
-            throw Refuse.Invalid("invalid-field", "further", service.Name, "it is the endpoint's first service",
-                "change the endpoint itself");
+            throw Refuse.Invalid("invalid-field", "further", service.Name,
+                "this is the endpoint's primary service, not an additional service",
+                "set the weight or state on the endpoint itself");
         var before = endpoint.FurtherServices.FirstOrDefault(further => further.ServiceId == service.Id)
             ?? Begin(draft, service.Id, hasPath: true);
         var after = before with
@@ -105,7 +106,8 @@ public sealed partial class ClusterRegistry
             return service is null ? null : before;
         if (service is null)
             throw Refuse.Invalid("health-without-service", "health", words[0],
-                "the endpoint is a member of no service, so no traffic depends on a check", "name its service with --service");
+                "the endpoint does not belong to a service, so a health check would have no effect",
+                "add the endpoint to a service with --service");
         var check = HealthSpecs.Parse(words, before ?? service.Health);
         if (check is not null)
             CheckHealthPort(service with { Health = check });
@@ -116,9 +118,9 @@ public sealed partial class ClusterRegistry
     {
         if (snapshot.EndpointsNamed(name, network).FirstOrDefault(e => e.Kind == EndpointKind.Container) is { } namesake)
             throw Refuse.Conflict("name-taken", "name", name,
-                $"an endpoint of network '{network.Name}' on node '{snapshot.Nodes.GetValueOrDefault(namesake.NodeId)?.Name}' has this " +
-                    $"name already",
-                "choose another name with --name, or detach that one first");
+                $"an endpoint of network '{network.Name}' on node '{snapshot.Nodes.GetValueOrDefault(namesake.NodeId)?.Name}' already " +
+                    "has this name",
+                "choose another name with --name, or detach the other endpoint first");
     }
 
     /// <summary>Records compare lists and labels by reference.</summary>

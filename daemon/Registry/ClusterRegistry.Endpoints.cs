@@ -13,7 +13,8 @@ public sealed partial class ClusterRegistry
         EndpointCreateRequest request, string by = "local", CancellationToken cancel = default)
     {
         if (request.Kind != EndpointKind.Container)
-            throw Refuse.Invalid("invalid-kind", "kind", "node", "a node's own endpoint comes with its first container's",
+            throw Refuse.Invalid("invalid-kind", "kind", "node",
+                "endpoints of kind node are created automatically with a node's first container on the network",
                 "create endpoints of kind container");
         if (request.Netns.Length > 0 && request.Netns[0] != '/')
             throw Refuse.Invalid("invalid-netns", "netns", request.Netns, "it is not an absolute path", "write it as /run/netns/NAME");
@@ -70,7 +71,8 @@ public sealed partial class ClusterRegistry
     {
         var endpoint = Resolve.Endpoint(Current, reference, network);
         if (endpoint.Kind == EndpointKind.Node)
-            throw Refuse.Conflict("node-endpoint", "endpoint", endpoint.Name, "it is a node's own, which goes with the last container's",
+            throw Refuse.Conflict("node-endpoint", "endpoint", endpoint.Name,
+                "this is the node's own endpoint, which is removed automatically with the node's last container on the network",
                 "detach the containers of that node from the network");
         var written = await WriteAsync(
             draft =>
@@ -103,19 +105,21 @@ public sealed partial class ClusterRegistry
         {
             return existing.NodeId == node.Id && existing.NetworkId == network.Id
                 ? existing
-                : throw Refuse.Conflict("id-taken", "id", template.Id, $"endpoint '{existing.Name}' has this id already",
+                : throw Refuse.Conflict("id-taken", "id", template.Id, $"endpoint '{existing.Name}' already has this id",
                     "choose another id");
         }
         if (node.Availability != NodeAvailability.Active)
-            throw Refuse.Conflict("node-not-active", "node", node.Name, $"it takes no new work ({node.Availability})".ToLowerInvariant(),
+            throw Refuse.Conflict("node-not-active", "node", node.Name,
+                $"the node does not accept new endpoints (availability: {node.Availability})".ToLowerInvariant(),
                 $"activate it with 'overlaynet node activate {node.Name}', or attach on another node");
         if (network.Encrypted)
             EncryptionRules.RequireTunnels([node], "network", network.Name, network.Subnet6 is not null);
         var services = ServicesOn(draft.Snapshot, network, serviceReference ?? "");
         if (services.Count > 1 && health is { Count: > 0 })
             throw Refuse.Invalid("health-of-several", "health", health[0],
-                $"the endpoint is a member of {Some([.. services.Select(one => $"'{one.Name}'")])}, each with its own check",
-                "leave it out, and set the services' checks: overlaynet service update --health");
+                $"the endpoint belongs to several services ({Some([.. services.Select(one => $"'{one.Name}'")])}), " +
+                    "and each service has its own health check",
+                "leave --health out, and set the check on each service: overlaynet service update --health");
         var service = services.FirstOrDefault();
         ThrowIfNamed(draft.Snapshot, network, template.Name);
         template = ServedServices.Set(template, [.. services.Select(one => one.Id)],
@@ -170,7 +174,7 @@ public sealed partial class ClusterRegistry
         if (endpoint.FurtherServices.Count > 0 && NewCapabilities.OlderNode(snapshot) is { } older)
             throw Refuse.Conflict("node-too-old", "service",
                 string.Join(',', endpoint.Served().Select(id => snapshot.Services.GetValueOrDefault(id)?.Name ?? id)),
-                $"the daemon of node '{older.Name}' is of an earlier release and knows one service for each endpoint",
+                $"node '{older.Name}' runs an earlier release, which supports only one service per endpoint",
                 "upgrade that node first, or name one service");
     }
 
@@ -179,7 +183,7 @@ public sealed partial class ClusterRegistry
         {
             { Value: { } service } => service,
             { Ambiguous: true } several => throw Refuse.Ambiguous(
-                Kinds.Service, reference, several.Candidates.Select(s => s.Id), "give more of the id"),
+                Kinds.Service, reference, several.Candidates.Select(s => s.Id), "give more characters of the id"),
             _ => throw Refuse.NotFound(Kinds.Service, reference, $"network '{network.Name}' has no such service",
                 $"create it first: overlaynet service create --network {network.Name} {reference}"),
         };
@@ -224,14 +228,15 @@ public sealed partial class ClusterRegistry
         if (network.Subnet4 is not null)
         {
             if (draft.State.Key(Keys.Mac(network.Id, endpoint.Mac)).Mod != 0)
-                throw Refuse.Conflict("mac-taken", "mac", endpoint.Mac, $"another endpoint of network '{network.Name}' has it",
+                throw Refuse.Conflict("mac-taken", "mac", endpoint.Mac,
+                    $"another endpoint of network '{network.Name}' has this MAC address",
                     "choose another MAC, or leave it out");
             draft.Claim(Keys.Mac(network.Id, endpoint.Mac), endpoint.Id);
             return;
         }
         if (endpoint.Mac == network.GatewayMac || draft.State.Key(Keys.Mac(network.Id, endpoint.Mac)).Mod != 0)
             throw Refuse.Conflict("mac-taken", "ip6", endpoint.Address6!.ToString(),
-                "its last 32 bits are those of another address of the network, and so would be its MAC",
+                "the last 32 bits match another address in the network, so both would get the same MAC address",
                 "choose an address that differs in the last 32 bits, or leave it out");
         draft.Claim(Keys.Mac(network.Id, endpoint.Mac), endpoint.Id);
     }

@@ -68,8 +68,8 @@ public sealed partial class ClusterRegistry
             return new VipLeaseCommitted { Outcome = VipLeaseOutcome.Conflict };
         if (lease.Holder is { } holder
             && (!snapshot.Nodes.TryGetValue(holder, out var node) || FloatingVipRules.PriorityOf(vips[0], node) == 0))
-            throw Refuse.Conflict("not-a-candidate", "holder", holder, "this node may not hold the VIP",
-                "give it a priority, or the labels the VIP asks for");
+            throw Refuse.Conflict("not-a-candidate", "holder", holder, "this node is not eligible to hold the floating VIP",
+                "give the node a priority, or the node labels that the floating VIP requires");
         // Renewed like this, it would keep an address that somebody else may be given: not before it has heard of the change. (An IPv6
         // router's link-local address is made of its VRID.)
         var addresses = vips.SelectMany(AddressesOf).ToHashSet();
@@ -77,7 +77,8 @@ public sealed partial class ClusterRegistry
             return new VipLeaseCommitted { Outcome = VipLeaseOutcome.Conflict };
         if (table.Leases.TryGetValue(set, out var known) && known.Revision == request.GuardRevision && !Follows(known.Value, lease))
             throw Refuse.Conflict("stale-epoch", "epoch", $"{lease.Incarnation}.{lease.Epoch}",
-                $"it does not follow {known.Value.Incarnation}.{known.Value.Epoch}", "read the lease again");
+                $"the floating VIP lease's epoch is not the successor of the stored epoch {known.Value.Incarnation}.{known.Value.Epoch}",
+                "read the lease again");
 
         var puts = new List<Put> { new(Keys.Lease(set), JsonSerializer.SerializeToUtf8Bytes(lease, OverlayNetJson.Default.VipLease)) };
         var moved = !snapshot.VipHolders.TryGetValue(set, out var before)
@@ -127,7 +128,7 @@ public sealed partial class ClusterRegistry
             throw Refuse.NotFound(Kinds.Vip, set);
         if (!snapshot.Nodes.TryGetValue(bid.NodeId, out var node) || FloatingVipRules.PriorityOf(vips[0], node) == 0)
             throw Refuse.Conflict("not-a-candidate", "node", snapshot.Nodes.GetValueOrDefault(bid.NodeId)?.Name ?? bid.NodeId,
-                "it takes no part in this VIP",
+                "this node is not eligible to hold the floating VIP",
                 $"choose one of {string.Join(", ", FloatingVipRules.Members(snapshot, vips[0]).Select(member => member.Name))}");
         try
         {
@@ -138,7 +139,8 @@ public sealed partial class ClusterRegistry
                 Puts = [new Put(Keys.Bid(set, bid.NodeId), JsonSerializer.SerializeToUtf8Bytes(bid, OverlayNetJson.Default.VipBid))],
             }, cancel);
             if (result.Outcome != CommitOutcome.Committed)
-                throw Refuse.Unavailable("the bid was not written: the VIP was changed meanwhile, or the store does not say");
+                throw Refuse.Unavailable("could not record the node's request for the floating VIP lease: the floating VIP changed, " +
+                    "or the registry did not confirm the write");
         }
         catch (RegistryStoreException e)
         {
@@ -154,14 +156,15 @@ public sealed partial class ClusterRegistry
         var vip = Resolve.Vip(Current, reference);
         var node = Resolve.Node(Current, nodeReference);
         if (vip.Mode != FloatingVipMode.Fenced)
-            throw Refuse.Conflict("not-fenced", "vip", vip.Name, "plain VRRP goes by priorities alone",
-                "remove it and create it with other priorities, or in fenced mode");
+            throw Refuse.Conflict("not-fenced", "vip", vip.Name,
+                "a floating VIP in plain VRRP mode cannot be moved by command; only priorities select the holder",
+                "recreate the floating VIP with other priorities, or in fenced mode");
         if (Current.VipHolders.GetValueOrDefault(vip.LeaseSet)?.NodeId is null)
-            throw Refuse.Conflict("no-holder", "vip", vip.Name, "nobody holds it, so nobody can hand it over",
-                $"see 'overlaynet vip explain {vip.Name}' on its nodes");
+            throw Refuse.Conflict("no-holder", "vip", vip.Name, "no node holds this floating VIP, so it cannot be moved",
+                $"run 'overlaynet vip explain {vip.Name}' on the floating VIP's nodes");
         await PlaceBidAsync(vip.LeaseSet, new VipBid { NodeId = node.Id, Priority = FloatingVipRules.PriorityOf(vip, node), Forced = true },
             cancel);
-        Record(Kinds.Vip, "move", vip.Name, by, Current.Revision, $"to {node.Name}");
+        Record(Kinds.Vip, "move", vip.Name, by, Current.Revision, $"move to {node.Name} requested");
         return vip;
     }
 

@@ -33,7 +33,7 @@ public sealed partial class ClusterRegistry
                 if (!changes)
                     return before;
                 if (role == NodeRole.Worker && draft.Snapshot.Nodes.Values.Count(n => n.Role == NodeRole.Manager) == 1)
-                    throw Refuse.Conflict("last-manager", "node", before.Name, "it is the only manager",
+                    throw Refuse.Conflict("last-manager", "node", before.Name, "this node is the only manager",
                         "promote another node first: overlaynet node promote NODE");
                 // Two demotions at once must not both count the other as staying.
                 draft.GuardUnchanged(Keys.Managers);
@@ -59,8 +59,8 @@ public sealed partial class ClusterRegistry
         foreach (var endpoint in request.Endpoints.OrderByDescending(e => e.Kind))
         {
             if (endpoint.NodeId != nodeId)
-                throw Refuse.Invalid("invalid-field", "endpoints", endpoint.Id, $"it is on node {endpoint.NodeId}",
-                    "a node speaks for itself only");
+                throw Refuse.Invalid("invalid-field", "endpoints", endpoint.Id, $"the endpoint belongs to another node, {endpoint.NodeId}",
+                    "report only the endpoints of the calling node");
             Names.Id("endpoints", endpoint.Id);
             string? why = null;
             var isNew = false;
@@ -94,9 +94,9 @@ public sealed partial class ClusterRegistry
         if (!draft.Snapshot.Nodes.ContainsKey(endpoint.NodeId))
             throw Refuse.NodeUnknown(endpoint.NodeId);
         if (!draft.Snapshot.Networks.TryGetValue(endpoint.NetworkId, out var network))
-            return ("its network is not in the registry any more", false);
+            return ("the endpoint's network no longer exists in the registry", false);
         if (endpoint.Kind == EndpointKind.Container && draft.State.Key(Keys.EndpointName(network.Id, endpoint.Name)).Mod != 0)
-            return ("another endpoint has its name by now", false);
+            return ("another endpoint now has the same name", false);
         endpoint = ServedServices.Keep(endpoint, draft.Snapshot.Services.ContainsKey);
         if (draft.Reclaim(network, Keys.Endpoint(endpoint.Id), endpoint.Address4, endpoint.Address6) is { } why)
             return (why, false);

@@ -29,7 +29,7 @@ public sealed partial class ClusterRegistry
         if (written.Value.Name != before || request.Labels is not null || request.Encrypted is not null)
             Record(Kinds.Network, "update", written.Value.Name, by, written.Revision,
                 written.Value.Name != before ? $"renamed from {before}"
-                : request.Encrypted switch { true => "encrypted", false => "not encrypted", null => "labels" });
+                : request.Encrypted switch { true => "encrypted", false => "encryption turned off", null => "labels" });
         return written;
     }
 
@@ -41,8 +41,8 @@ public sealed partial class ClusterRegistry
         CheckMtu(draft.Snapshot, network.Mtu, network.Encrypted);
         if (nodes.FirstOrDefault(node => node.State != NodeState.Ready) is { } silent)
             throw Refuse.Conflict("node-not-ready", "encrypted", value,
-                $"the daemon of node '{silent.Name}' is silent, and its kernel would go on sending as it does",
-                $"bring it back, or remove it with 'overlaynet node rm {silent.Name}'");
+                $"node '{silent.Name}' is unreachable and would keep sending with the old encryption setting",
+                $"bring the node back, or remove it with 'overlaynet node rm {silent.Name}'");
         draft.Put(network);
         return network;
     }
@@ -52,11 +52,11 @@ public sealed partial class ClusterRegistry
         if (name == network.Name)
             return network;
         if (draft.Snapshot.FindNetwork(name).Value is { } other && other.Name == name)
-            throw Refuse.Conflict("name-taken", "name", name, "a network has this name already",
+            throw Refuse.Conflict("name-taken", "name", name, "a network with this name already exists",
                 "choose another name, or remove that network first");
         if (draft.Snapshot.EndpointsOf(network).Any())
-            throw Refuse.Conflict("network-in-use", "network", network.Name, "containers are on it, and kernel objects carry its name",
-                "detach them first");
+            throw Refuse.Conflict("network-in-use", "network", network.Name, "the network cannot be renamed while containers are attached",
+                "detach the containers first");
         var renamed = network with { Name = name };
         draft.Put(renamed);
         // Whatever comes into the network meanwhile puts this key.

@@ -63,7 +63,7 @@ public sealed partial class ClusterRegistry
         if (draft.Snapshot.Networks.TryGetValue(id, out var existing))
             return existing;
         if (draft.Snapshot.FindNetwork(wanted.Name).Value is { } other && other.Name == wanted.Name)
-            throw Refuse.Conflict("name-taken", "name", wanted.Name, "a network has this name already",
+            throw Refuse.Conflict("name-taken", "name", wanted.Name, "a network with this name already exists",
                 "choose another name, or remove that network first");
         var subnet4 = wanted.Subnet4;
         if (subnet4 is null && wanted.Subnet6 is null)
@@ -115,7 +115,7 @@ public sealed partial class ClusterRegistry
             .Concat(draft.Snapshot.EndpointsOf(network).Where(e => e.Kind == EndpointKind.Container).Select(e => $"endpoint '{e.Name}'"))
             .ToList();
         if (users.Count > 0)
-            throw Refuse.Conflict("network-in-use", "network", network.Name, $"it is in use by {Some(users)}",
+            throw Refuse.Conflict("network-in-use", "network", network.Name, $"the network is in use by {Some(users)}",
                 "detach the endpoints ('overlaynet detach') and remove the services ('overlaynet service rm') first");
         draft.Delete(Keys.Network(id));
         draft.GuardUnchanged(Keys.Allocation(id));
@@ -133,8 +133,8 @@ public sealed partial class ClusterRegistry
         if (wanted is { } vni)
         {
             return taken.TryGetValue(vni, out var owner)
-                ? throw Refuse.Conflict("vni-taken", "vni", Names.Text(vni), $"network '{owner}' has it",
-                    "choose another VNI, or leave it out to have one chosen")
+                ? throw Refuse.Conflict("vni-taken", "vni", Names.Text(vni), $"network '{owner}' already uses this VNI",
+                    "choose another VNI, or leave it out to have one assigned automatically")
                 : vni;
         }
         // The next after the last, not the lowest free one: a node that lags behind may still carry a removed network's frames.
@@ -171,15 +171,15 @@ public sealed partial class ClusterRegistry
         var field = Prefixes.Bits(subnet.BaseAddress) == 32 ? "subnet" : "subnet6";
         if (FindHostRoute(snapshot, subnet) is var (node, route))
             throw Refuse.Conflict("subnet-overlaps-host", field, subnet.ToString(),
-                $"it overlaps {route}, which node '{node.Name}' reaches in another way",
-                "choose a subnet that no node has a route to, or leave it out to have one chosen");
+                $"the subnet overlaps the existing route {route} on node '{node.Name}'",
+                "choose a subnet that no node has a route to, or leave it out to have one assigned automatically");
         if (FindBackend(snapshot, subnet) is { } backend)
             throw Refuse.Conflict("subnet-overlaps-backend", field, subnet.ToString(),
-                $"{backend.Name} lies in it, an external backend of service '{snapshot.Services[backend.ServiceId!].Name}'",
-                "choose another subnet, or leave it out to have one chosen");
+                $"the subnet contains {backend.Name}, an external backend of service '{snapshot.Services[backend.ServiceId!].Name}'",
+                "choose another subnet, or leave it out to have one assigned automatically");
         if (!allowOverlap && FindOverlap(snapshot, subnet) is var (network, other))
             throw Refuse.Conflict("subnet-overlap", field, subnet.ToString(), $"it overlaps {other} of network '{network.Name}'",
-                "choose another subnet, leave it out to have one chosen, or isolate the two with --allow-overlap");
+                "choose another subnet, leave it out to have one assigned, or use --allow-overlap to keep both networks isolated");
     }
 
     private static (Network Network, IPNetwork Subnet)? FindOverlap(Snapshot snapshot, IPNetwork subnet)
@@ -219,8 +219,9 @@ public sealed partial class ClusterRegistry
             var most = OverlayMtu.Of(node.Address, node.UnderlayMtu, encrypted);
             if (mtu > most)
                 throw Refuse.Invalid("mtu-too-large", "mtu", Names.Text(mtu),
-                    $"node '{node.Name}' carries at most {most} (its underlay's {node.UnderlayMtu} less the encapsulation)",
-                    $"use {most} or less, or 0 to have it derived");
+                    $"node '{node.Name}' supports an MTU of at most {most} (its underlay MTU {node.UnderlayMtu} minus " +
+                        "the encapsulation overhead)",
+                    $"use {most} or less, or 0 to derive the MTU from the underlay");
         }
     }
 

@@ -83,7 +83,7 @@ public sealed partial class ClusterRegistry
             _liveness.Heard(heartbeat);
         if (!written.Value.Address.Equals(node.Address) || written.Value.Name != node.Name)
             Record(Kinds.Node, "move", written.Value.Name, node.Name, written.Revision,
-                $"from {node.Name} at {node.Address} to {written.Value.Name} at {written.Value.Address}");
+                $"node changed from {node.Name} at {node.Address} to {written.Value.Name} at {written.Value.Address}");
         if (node.State != NodeState.Ready)
         {
             Log.NodeReady(_options.Logger, node.Name);
@@ -117,7 +117,7 @@ public sealed partial class ClusterRegistry
         {
             Log.NodeCopied(_options.Logger, node.Name, node.Address, from);
             Record(Kinds.Node, "copy-refused", node.Name, from, Current.Revision,
-                $"another machine with its identity asks for its place; the node is at {node.Address}");
+                $"refused another host that uses this node's identity (a clone); the original node is at {node.Address}");
         }
         throw Refuse.Identity(verdict == SessionVerdict.Copy ? Refuse.IdentityCopied : Refuse.IdentityInUse, node);
     }
@@ -220,15 +220,15 @@ public sealed partial class ClusterRegistry
     private static void CheckNodeName(Snapshot snapshot, Node node)
     {
         if (snapshot.Nodes.Values.FirstOrDefault(n => n.Name == node.Name && n.Id != node.Id) is { } other)
-            throw Refuse.Conflict("name-taken", "name", node.Name, $"node {other.Id} at {other.Address} has this name already",
-                $"choose another name with --name, or remove the old one with 'overlaynet node rm --force {other.Name}'");
+            throw Refuse.Conflict("name-taken", "name", node.Name, $"node {other.Id} at {other.Address} already has this name",
+                $"choose another name with --name, or remove the old node with 'overlaynet node rm --force {other.Name}'");
     }
 
     private static void CheckNodeAddress(Snapshot snapshot, Node node)
     {
         if (snapshot.Nodes.Values.FirstOrDefault(n => n.Address.Equals(node.Address) && n.Id != node.Id) is { } other)
-            throw Refuse.Conflict("address-taken", "address", node.Address.ToString(), $"node '{other.Name}' has this address already",
-                $"give this node's own address, or remove the old one with 'overlaynet node rm --force {other.Name}'");
+            throw Refuse.Conflict("address-taken", "address", node.Address.ToString(), $"node '{other.Name}' already has this address",
+                $"give this node's own address, or remove the old node with 'overlaynet node rm --force {other.Name}'");
     }
 
     private static (Node Node, bool Done) PlanNodeRemoval(Draft draft, string id, string reference, bool force)
@@ -236,7 +236,7 @@ public sealed partial class ClusterRegistry
         if (!draft.Snapshot.Nodes.TryGetValue(id, out var node))
             throw Refuse.NotFound(Kinds.Node, reference);
         if (node.Role == NodeRole.Manager && draft.Snapshot.Nodes.Values.Count(n => n.Role == NodeRole.Manager) == 1)
-            throw Refuse.Conflict("last-manager", "node", node.Name, "it is the only manager", "make another node a manager first");
+            throw Refuse.Conflict("last-manager", "node", node.Name, "this node is the only manager", "make another node a manager first");
         if (node.Role == NodeRole.Manager)
         {
             draft.GuardUnchanged(Keys.Managers);
@@ -244,12 +244,12 @@ public sealed partial class ClusterRegistry
         }
         var endpoints = draft.Snapshot.EndpointsOf(node).OrderBy(e => e.Kind).ToList();
         if (!force && node.State == NodeState.Ready)
-            throw Refuse.Conflict("node-ready", "node", node.Name, "its daemon is running",
-                "run 'overlaynet leave' on it first, or use --force");
+            throw Refuse.Conflict("node-ready", "node", node.Name, "the node's daemon is still running",
+                "run 'overlaynet leave' on that node first, or use --force");
         if (!force && endpoints.Count > 0)
             throw Refuse.Conflict("node-in-use", "node", node.Name,
-                $"it has endpoints: {Some([.. endpoints.Select(e => $"'{e.Name}'")])}",
-                "detach them first, or use --force to remove them with it");
+                $"the node still has endpoints: {Some([.. endpoints.Select(e => $"'{e.Name}'")])}",
+                "detach the endpoints first, or use --force to remove them with the node");
         // Containers' endpoints come first, nodes' own last, in as many commits as it takes.
         foreach (var endpoint in endpoints.Take(MaxChunk))
             RemoveEndpoint(draft, draft.Snapshot.Networks[endpoint.NetworkId], endpoint);
@@ -348,7 +348,7 @@ public sealed partial class ClusterRegistry
                 return;
             Log.NodeSilent(_options.Logger, node.Name, NodeState.Unmanaged, silence.TotalSeconds);
             Record(Kinds.Node, "unmanaged", node.Name, "registry", written.Revision,
-                $"no heartbeat for {silence.TotalSeconds:F0} s; its endpoints stay");
+                $"no heartbeat for {silence.TotalSeconds:F0} s; the node's endpoints are kept");
         }
         catch (Exception e) when (e is RegistryException or OperationCanceledException)
         {
@@ -359,8 +359,8 @@ public sealed partial class ClusterRegistry
     private static void CheckReachable(IPAddress address)
     {
         if (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any) || IsMulticast(address))
-            throw Refuse.Invalid("invalid-address", "address", address.ToString(), "no other node can reach it",
-                "give this machine's address on the network between the nodes");
+            throw Refuse.Invalid("invalid-address", "address", address.ToString(), "other nodes cannot reach this address",
+                "give this host's address on the network that connects the nodes");
     }
 
     private static bool IsMulticast(IPAddress address) =>
@@ -369,7 +369,7 @@ public sealed partial class ClusterRegistry
     private static partial class Log
     {
         [LoggerMessage(Level = LogLevel.Warning,
-            Message = "Node {Node} lives at {Address}; another machine with its identity asks for its place, from {From}, and is refused")]
+            Message = "Node {Node} is running at {Address}; refused another host at {From} that uses the same node identity (a clone)")]
         public static partial void NodeCopied(ILogger logger, string node, IPAddress address, string from);
     }
 }

@@ -19,8 +19,9 @@ public sealed partial class ClusterRegistry
                 PeeringRules.CheckNew(draft.Snapshot, peer.Name, peer.Allow);
                 if (draft.Snapshot.Peers.Keys.Append(draft.Snapshot.ClusterId)
                     .Any(id => TunnelAddresses.Prefix(id) == TunnelAddresses.Prefix(peer.Id)))
-                    throw Refuse.Conflict("already-peers", "cluster", peer.Id, "it is the same cluster, or a peer already",
-                        "run 'overlaynet peer rm' on both sides first");
+                    throw Refuse.Conflict("already-peers", "cluster", peer.Id,
+                        "the other cluster is this cluster itself, or is already a peer",
+                        "run 'overlaynet peer rm' in both clusters first");
                 if (draft.Snapshot.Peers.Values.Any(other => other.Slot == peer.Slot)
                     || (tokenKey is not null && draft.State.Key(tokenKey).Mod == 0))
                     throw Refuse.Conflict("peer-race", "name", peer.Name, "another peer was added at the same time", "use a new token");
@@ -32,7 +33,8 @@ public sealed partial class ClusterRegistry
                 draft.Put(peer);
                 return peer;
             }, cancel);
-        Record(Kinds.Peer, "create", peer.Name, by, written.Revision, $"cluster {peer.Id}, allowed: {peer.Allow}");
+        Record(Kinds.Peer, "create", peer.Name, by, written.Revision,
+            $"added cluster {peer.Id} as a peer with access level '{peer.Allow}'");
         return written;
     }
 
@@ -67,7 +69,7 @@ public sealed partial class ClusterRegistry
             }, cancel);
         if (written.Value is { } peer)
             Record(Kinds.Peer, peer.Silence is null ? "heard" : "silent", peer.Name, "registry", written.Revision,
-                peer.Silence?.Reason ?? "its managers answer again");
+                peer.Silence?.Reason ?? "the peer's managers are reachable again");
 
         static string Text(Peer peer) => JsonSerializer.Serialize(peer, OverlayNetJson.Default.Peer);
     }

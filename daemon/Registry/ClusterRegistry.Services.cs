@@ -174,7 +174,7 @@ public sealed partial class ClusterRegistry
     {
         if (mode == EndpointMode.Dnsrr && (vip4 ?? vip6) is { } vip)
             throw Refuse.Invalid("vip-without-vip-mode", vip4 is null ? "vip6" : "vip", vip.ToString(),
-                "a service in endpoint mode dnsrr has no VIP", "leave it out, or use --endpoint-mode vip");
+                "a service in endpoint mode dnsrr has no service VIP", "leave the address out, or use --endpoint-mode vip");
     }
 
     private static (Service Service, bool Done) PlanServiceRemoval(Draft draft, string id, string reference, bool force)
@@ -184,7 +184,7 @@ public sealed partial class ClusterRegistry
         var members = draft.Snapshot.EndpointsOf(service).OrderBy(e => e.Name, StringComparer.Ordinal).ToList();
         if (members.Count > 0 && !force)
             throw Refuse.Conflict("service-in-use", "service", service.Name,
-                $"it has endpoints: {Some([.. members.Select(e => $"'{e.Name}'")])}",
+                $"the service still has endpoints: {Some([.. members.Select(e => $"'{e.Name}'")])}",
                 "detach them first ('overlaynet detach'), or use --force to leave them attached without a service");
         if (members.Count > 0)
         {
@@ -228,8 +228,8 @@ public sealed partial class ClusterRegistry
         if (service.Health is { } check && HealthTargets.NeedsPort(check.Kind)
             && HealthTargets.PortOf(service, check) == 0 && service.Backends.All(backend => backend.Port == 0))
             throw Refuse.Invalid("health-without-port", "health", HealthSpecs.Describe(check),
-                "it names no port, and the service has none of that transport",
-                "name one, as in tcp:5432 or http:8080/path, or give the service a --port");
+                "the health check names no port, and the service has no port with the check's protocol",
+                "add a port to the check, as in tcp:5432 or http:8080/path, or give the service a --port");
     }
 
     private static void CheckNames(Snapshot snapshot, Network network, Service service)
@@ -241,10 +241,10 @@ public sealed partial class ClusterRegistry
             var names = other.Aliases.Append(other.Name).ToHashSet();
             if (names.Contains(service.Name))
                 throw Refuse.Conflict("name-taken", "name", service.Name,
-                    $"service '{other.Name}' of network '{network.Name}' has this name or alias already", "choose another name");
+                    $"service '{other.Name}' of network '{network.Name}' already has this name or alias", "choose another name");
             if (service.Aliases.FirstOrDefault(names.Contains) is { } alias)
                 throw Refuse.Conflict("name-taken", "aliases", alias,
-                    $"service '{other.Name}' of network '{network.Name}' has this name or alias already", "choose another alias");
+                    $"service '{other.Name}' of network '{network.Name}' already has this name or alias", "choose another alias");
         }
     }
 
@@ -252,7 +252,7 @@ public sealed partial class ClusterRegistry
     {
         if (network.Internal && service.Ports.FirstOrDefault(p => p.Published != 0) is { } port)
             throw Refuse.Invalid("publish-on-internal", "ports", $"{port.Published}:{port.Target}",
-                $"network '{network.Name}' is internal: nothing outside reaches it, not by a published port either",
+                $"network '{network.Name}' is internal, so its services cannot publish ports",
                 $"leave the published port out (--port {port.Target}), or put the service on a network that is not internal");
     }
 
@@ -271,7 +271,7 @@ public sealed partial class ClusterRegistry
                     throw Refuse.Conflict("port-taken", "ports", $"{port.Published}:{port.Target}",
                         $"port {port.Published}/{(port.Protocol == PortProtocol.Tcp ? "tcp" : "udp")} is published by service "
                         + $"'{other.Name}' of network '{snapshot.Networks.GetValueOrDefault(other.NetworkId)?.Name}'",
-                        "publish another port, or remove that one first");
+                        "publish another port, or remove the port from the other service first");
             }
         }
     }
@@ -281,5 +281,5 @@ public sealed partial class ClusterRegistry
 
     private static string Vips(Service service) => service.EndpointMode == EndpointMode.Dnsrr
         ? "dnsrr"
-        : $"VIP {string.Join(", ", new[] { service.Vip4, service.Vip6 }.Where(v => v is not null))}";
+        : $"service VIP {string.Join(", ", new[] { service.Vip4, service.Vip6 }.Where(v => v is not null))}";
 }

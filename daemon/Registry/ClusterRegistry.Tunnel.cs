@@ -14,7 +14,8 @@ public sealed partial class ClusterRegistry
                 EncryptionRules.RequireTunnels([node], "node", node.Name);
                 return node with { RetiredKey = node.Tunnel!.Active.PublicKey };
             }), cancel);
-        Record(Kinds.Node, "rotate", written.Value.Name, by, written.Revision, $"key {written.Value.RetiredKey} is to be replaced");
+        Record(Kinds.Node, "rotate", written.Value.Name, by, written.Revision,
+            $"requested rotation of WireGuard key {written.Value.RetiredKey}");
         return written;
     }
 

@@ -67,8 +67,8 @@ public sealed partial class ClusterRegistry
         var (old, fresh) = (AddressesOf(before), AddressesOf(after));
         if (!FamiliesOf(before).SetEquals(FamiliesOf(after)))
             throw Refuse.Invalid("invalid-field", "addresses", string.Join(", ", after.Addresses),
-                "each family is a virtual router of its own, and they cannot change while the VIP is held",
-                "keep an address of each family, or create another VIP of the same --sync-group");
+                "the address families (IPv4, IPv6) of an existing floating VIP cannot be changed",
+                "keep the same address families, or create another floating VIP in the same --sync-group");
         foreach (var address in fresh.Except(old))
             ClaimAddress(draft, after, address);
         var gone = old.Except(fresh).ToList();

@@ -53,9 +53,10 @@ public sealed partial class ClusterRegistry
             draft.GuardAlive(Keys.Service(front.Id));
         }
         if (snapshot.FindVip(vip.Name).Candidates.Any(other => other.Name == vip.Name))
-            throw Refuse.Conflict("name-taken", "name", vip.Name, "a floating VIP has this name already", "choose another name");
+            throw Refuse.Conflict("name-taken", "name", vip.Name, "a floating VIP with this name already exists", "choose another name");
         if (snapshot.Vips.Values.FirstOrDefault(other => other.Interface == vip.Interface && other.Vrid == vip.Vrid) is { } rival)
-            throw Refuse.Conflict("vrid-taken", "vrid", Names.Text(vip.Vrid), $"floating VIP '{rival.Name}' uses it on {vip.Interface}",
+            throw Refuse.Conflict("vrid-taken", "vrid", Names.Text(vip.Vrid),
+                $"floating VIP '{rival.Name}' already uses this VRID on {vip.Interface}",
                 "choose another --vrid");
         foreach (var address in AddressesOf(vip))
             ClaimAddress(draft, vip, address);
@@ -75,21 +76,23 @@ public sealed partial class ClusterRegistry
     {
         var snapshot = draft.Snapshot;
         if (snapshot.Nodes.Values.FirstOrDefault(node => node.Address.Equals(address)) is { } owner)
-            throw Refuse.Conflict("address-taken", "addresses", address.ToString(), $"it is node '{owner.Name}'s own address",
-                "choose a free address of the segment");
+            throw Refuse.Conflict("address-taken", "addresses", address.ToString(), $"this is the address of node '{owner.Name}'",
+                "choose an unused address in the hosts' subnet");
         if (snapshot.Networks.Values.FirstOrDefault(
             network => (network.Subnet4 is { } four && four.Contains(address))
                 || (network.Subnet6 is { } six && six.Contains(address))) is { } network)
-            throw Refuse.Conflict("address-in-network", "addresses", address.ToString(), $"it lies in overlay network '{network.Name}'",
-                "choose an address of the hosts' segment");
+            throw Refuse.Conflict("address-in-network", "addresses", address.ToString(),
+                $"the address is inside overlay network '{network.Name}'",
+                "choose an address in the hosts' subnet");
         var (taken, restsUntil) = draft.State.VipAddresses[address];
         if (taken is not null)
             throw Refuse.Conflict("address-taken", "addresses", address.ToString(),
-                $"floating VIP '{snapshot.Vips.GetValueOrDefault(taken)?.Name ?? taken}' has it",
-                "choose another address, or remove that VIP first");
+                $"floating VIP '{snapshot.Vips.GetValueOrDefault(taken)?.Name ?? taken}' already has this address",
+                "choose another address, or remove that floating VIP first");
         // By the moment it is known whose rest it is: another VIP may have had the address since.
         if (restsUntil > draft.NowUnixMs && vip.GivenUp.GetValueOrDefault(address.ToString()) != restsUntil)
-            throw Refuse.Conflict("address-rests", "addresses", address.ToString(), "its last holder may still answer for it",
+            throw Refuse.Conflict("address-rests", "addresses", address.ToString(),
+                "the address was released recently and is quarantined, because its last holder may still be using it",
                 string.Create(CultureInfo.InvariantCulture, $"try again in {Math.Ceiling((restsUntil - draft.NowUnixMs) / 1000.0):0} s"));
         draft.GuardUnchanged(Keys.VipAddress(address));
         draft.Mark(Keys.VipAddress(address), vip.Id);
@@ -111,29 +114,32 @@ public sealed partial class ClusterRegistry
         if (own.Where(entry => entry.Value > 0).GroupBy(entry => entry.Value).FirstOrDefault(group => group.Count() > 1) is { } equal)
             throw Refuse.Invalid("equal-priority", "priorities", Names.Text(equal.Key),
                 $"nodes {string.Join(" and ", equal.Select(entry => snapshot.Nodes[entry.Key].Name).Order(StringComparer.Ordinal))} have " +
-                    $"it both", "give each node a priority of its own");
+                    "the same priority",
+                "give each node a different priority");
         if (vip.Mode == FloatingVipMode.Vrrp && FloatingVipRules.Members(snapshot, vip)
             .GroupBy(node => FloatingVipRules.PriorityOf(vip, node)).FirstOrDefault(group => group.Count() > 1) is { } tie)
             throw Refuse.Invalid("equal-priority", "priorities", Names.Text(tie.Key),
-                $"in plain VRRP nodes {string.Join(" and ", tie.Select(node => node.Name))} would tie and the higher address win",
-                "give each node its own: --priority NODE=N");
+                $"nodes {string.Join(" and ", tie.Select(node => node.Name))} have the same priority, " +
+                    "so in plain VRRP the higher IP address would win",
+                "give each node a different priority: --priority NODE=N");
         return vip;
     }
 
     private static void CheckService(Network network, Service service, FloatingVip vip)
     {
         if (service.EndpointMode != EndpointMode.Vip)
-            throw Refuse.Invalid("service-without-vip", "service", service.Name, "its endpoint mode is dnsrr, so it has no balancer",
+            throw Refuse.Invalid("service-without-vip", "service", service.Name,
+                "the service uses endpoint mode dnsrr, so it has no load balancer for a floating VIP to forward to",
                 "use a service with --endpoint-mode vip");
         if (network.Internal)
             throw Refuse.Invalid("service-on-internal", "service", service.Name,
-                $"its network '{network.Name}' is internal: nothing outside reaches it",
+                $"the service's network '{network.Name}' is internal and accepts no traffic from outside",
                 "use a service on a network that is not internal");
         foreach (var port in vip.Ports)
         {
             if (service.Ports.Count > 0 && !service.Ports.Any(p => p.Port == port.Target && p.Protocol == port.Protocol))
                 throw Refuse.Invalid("no-such-port", "ports", $"{port.Target}/{port.Protocol.ToString().ToLowerInvariant()}",
-                    $"service '{service.Name}' does not have it",
+                    $"service '{service.Name}' does not have this port",
                     $"use one of {string.Join(", ", service.Ports.Select(p => $"{p.Port}/{p.Protocol.ToString().ToLowerInvariant()}"))}");
         }
     }
@@ -151,8 +157,8 @@ public sealed partial class ClusterRegistry
                 : null;
             if (differs is not null)
                 throw Refuse.Conflict("sync-group-differs", differs, vip.Name,
-                    $"floating VIP '{other.Name}' of sync group '{vip.SyncGroup}' has another",
-                    "give all VIPs of a group the same, as they move together");
+                    $"floating VIP '{other.Name}' in sync group '{vip.SyncGroup}' has a different value for this setting",
+                    "use the same value for all floating VIPs in the sync group");
         }
         static bool Same<T>(IReadOnlyDictionary<string, T> a, IReadOnlyDictionary<string, T> b) =>
             a.Count == b.Count && a.All(entry => b.TryGetValue(entry.Key, out var value) && Equals(entry.Value, value));

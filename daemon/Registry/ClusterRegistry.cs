@@ -192,8 +192,8 @@ public sealed partial class ClusterRegistry : IAsyncDisposable
         }
         catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
         {
-            throw Refuse.Unavailable($"the registry did not confirm the write within {WriteTimeout.TotalSeconds:0} s; it may still come " +
-                $"about, look before you repeat it");
+            throw Refuse.Unavailable($"the registry did not confirm the write within {WriteTimeout.TotalSeconds:0} s; " +
+                "the change may still be applied, so check before you retry");
         }
     }
 
@@ -268,11 +268,11 @@ public sealed partial class ClusterRegistry : IAsyncDisposable
                     draft.ReleasePending();
             }
         }
-        throw Refuse.Unavailable($"the registry changed under this request {MaxAttempts} times");
+        throw Refuse.Unavailable($"the request conflicted with concurrent registry changes {MaxAttempts} times");
     }
 
     private static RegistryException TooLarge(string problem) => Refuse.Invalid(
-        "too-large", "request", null, $"the registry cannot hold it: {problem}",
+        "too-large", "request", null, $"the object is too large for the registry: {problem}",
         "give fewer or shorter labels, or spread them over several objects");
 
     private async Task<CommitResult> CommitAsync(Transaction transaction)
@@ -510,13 +510,14 @@ public sealed partial class ClusterRegistry : IAsyncDisposable
 
     private static partial class Log
     {
-        [LoggerMessage(Level = LogLevel.Warning, Message = "The registry's watch broke off before revision {Next}: {Error}")]
+        [LoggerMessage(Level = LogLevel.Warning,
+            Message = "The watch for registry changes was interrupted before revision {Next}: {Error}")]
         public static partial void WatchBroken(ILogger logger, long next, string error);
 
         [LoggerMessage(Level = LogLevel.Error, Message = "The registry cannot be read: {Error}")]
         public static partial void LoadFailed(ILogger logger, string error);
 
-        [LoggerMessage(Level = LogLevel.Warning, Message = "Freed addresses are kept for now: {Error}")]
+        [LoggerMessage(Level = LogLevel.Warning, Message = "Could not release quarantined IP addresses for reuse yet: {Error}")]
         public static partial void SweepPutOff(ILogger logger, string error);
 
         [LoggerMessage(Level = LogLevel.Warning, Message = "Node {Node} is {State}: no heartbeat for {Seconds:F0} s")]
@@ -525,7 +526,7 @@ public sealed partial class ClusterRegistry : IAsyncDisposable
         [LoggerMessage(Level = LogLevel.Information, Message = "Node {Node} is ready")]
         public static partial void NodeReady(ILogger logger, string node);
 
-        [LoggerMessage(Level = LogLevel.Warning, Message = "The state of nodes could not be written: {Error}")]
+        [LoggerMessage(Level = LogLevel.Warning, Message = "Could not write node states to the registry: {Error}")]
         public static partial void NodeStateNotWritten(ILogger logger, string error);
 
         [LoggerMessage(Level = LogLevel.Warning, Message = "Network {Network} ({Subnet}) overlaps the route {Route} of node {Node}")]

@@ -28,8 +28,8 @@ public static class Disconnection
         if (policy is { LostAfterSeconds: > 0, StopOnClientAfterSeconds: > 0 }
             && policy.LostAfterSeconds <= policy.StopOnClientAfterSeconds)
             throw Refuse.Invalid("lost-before-stopped", "lostAfter", $"{Names.Text(policy.LostAfterSeconds)}s",
-                $"the cut-off node stops the service only after {Names.Text(policy.StopOnClientAfterSeconds)} s, so a replacement could " +
-                    $"run beside it",
+                $"a disconnected node stops the service only after {Names.Text(policy.StopOnClientAfterSeconds)} s, " +
+                    "so the old container and its replacement could run at the same time",
                 "give a longer --lost-after, or a shorter --stop-on-client-after");
         return policy == new DisconnectPolicy() ? null : policy;
     }

@@ -52,8 +52,8 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
     public void RequireAsOf(long? revision, string key, string kind, string name)
     {
         if (State.Key(key).Mod > revision)
-            throw Refuse.Conflict("changed-meanwhile", kind, name, "somebody else has changed it since it was compared",
-                "look at the difference again, and repeat the command");
+            throw Refuse.Conflict("changed-meanwhile", kind, name, "the object was changed by someone else after the changes were computed",
+                "review the changes again, then repeat the command");
     }
 
     /// <summary>A guard on a key that is not among the objects in memory.</summary>
@@ -159,7 +159,7 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
         {
             if (address is not null && (table.Pending.Contains(address)
                 || (table.Entries.TryGetValue(address, out var entry) && entry.Owner is { } owner && owner != ownerKey)))
-                return $"{address} belongs to another by now";
+                return $"address {address} is now allocated to something else";
         }
         foreach (var address in addresses)
         {
@@ -241,7 +241,8 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
         if (wanted is null)
             return;
         if (pool is null)
-            throw Refuse.Invalid("no-such-family", field, wanted.ToString(), $"network '{network.Name}' has no subnet of that family",
+            throw Refuse.Invalid("no-such-family", field, wanted.ToString(),
+                $"network '{network.Name}' has no subnet of this address family",
                 "leave the address out");
         if (!pool.Value.Contains(wanted))
             throw Refuse.Invalid("address-outside-subnet", field, wanted.ToString(),
@@ -250,10 +251,10 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
             throw Refuse.Invalid("address-reserved", field, wanted.ToString(), $"{why} of network '{network.Name}'",
                 "choose another address, or leave it out");
         if (table.Pending.Contains(wanted))
-            throw Refuse.Conflict("address-taken", field, wanted.ToString(), "somebody is being given it just now",
+            throw Refuse.Conflict("address-taken", field, wanted.ToString(), "the address is being allocated to another request",
                 "choose another address, or leave it out");
         if (table.Entries.TryGetValue(wanted, out var entry) && entry.Owner is not null)
-            throw Refuse.Conflict("address-taken", field, wanted.ToString(), $"{Describe(entry.Owner)} has it",
+            throw Refuse.Conflict("address-taken", field, wanted.ToString(), $"the address is in use by {Describe(entry.Owner)}",
                 "choose another address, or leave it out");
     }
 
@@ -263,11 +264,11 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
         return new RegistryException(StatusCodes.Status503ServiceUnavailable, new ErrorBody
         {
             Code = "recovering",
-            Message = $"registry: it was restored, and no address is given out before every node has said what it has; waiting " +
-                $"for {string.Join(", ", names)}",
+            Message = "registry: after a restore or recovery, no addresses are allocated until every node has reported its endpoints; " +
+                $"waiting for {string.Join(", ", names)}",
             Field = "registry",
-            Remedy = $"start the daemons there, or declare nodes lost that will not come back: overlaynet node rm " +
-                $"--force {string.Join(' ', names)}",
+            Remedy = "start the daemon on those nodes, or remove the nodes that will not return: " +
+                $"overlaynet node rm --force {string.Join(' ', names)}",
         });
     }
 

@@ -17,16 +17,18 @@ internal static class EncryptionRules
         {
             if (NodeTunnel.Of(node) is null)
             {
-                var (why, remedy) = node.Features.Count == 0 ? ("has not said yet whether it can encrypt", "try again when it has")
+                var (why, remedy) = node.Features.Count == 0 ? ("has not yet reported whether it supports WireGuard",
+                    "try again once the node's daemon is running")
                     : !node.Features.Contains(NewCapabilities.VipSettingsFeature) ? ("runs an earlier release", "upgrade that node first")
                     : ("has no WireGuard", $"on {node.Name}, {WireGuardRemedy}; then restart its daemon");
                 throw Refuse.Invalid("encrypted-unsupported", field, value,
-                    $"node '{node.Name}' {why}, and nothing is sent in the clear instead", remedy);
+                    $"node '{node.Name}' {why}, and OverlayNet never falls back to unencrypted traffic", remedy);
             }
             var left = withIp6 ? OverlayMtu.Of(node.Address, node.UnderlayMtu, true) : OverlayMtu.OfTunnel(node.Address, node.UnderlayMtu);
             if (left < LeastMtu6)
                 throw Refuse.Invalid("mtu-too-small", field, value,
-                    $"the MTU {node.UnderlayMtu} of node '{node.Name}' leaves {left} for IPv6 in the tunnel, which needs {LeastMtu6}",
+                    $"the MTU {node.UnderlayMtu} of node '{node.Name}' leaves {left} bytes inside the WireGuard tunnel, " +
+                        $"but IPv6 needs {LeastMtu6}",
                     $"raise that node's MTU to {node.UnderlayMtu + LeastMtu6 - left}");
         }
     }
@@ -37,7 +39,7 @@ internal static class EncryptionRules
     {
         if (!network.Encrypted)
             throw Refuse.Invalid("encrypted-differs", "encrypted", "true", $"network '{network.Name}' is not encrypted",
-                $"overlaynet network update --encrypted {network.Name}");
+                $"encrypt the network first: overlaynet network update --encrypted {network.Name}");
     }
 
     /// <summary>Other nodes hand these values to their kernels.</summary>
@@ -47,6 +49,7 @@ internal static class EncryptionRules
         var bytes = new byte[KeyBytes];
         if (!tunnel.Keys().All(key => key is { Generation: > 0, Port: > 0 and <= ushort.MaxValue, PublicKey: not null }
             && Convert.TryFromBase64String(key.PublicKey, bytes, out _) && Convert.ToBase64String(bytes) == key.PublicKey))
-            throw Refuse.Invalid("invalid-key", "tunnel", null, "it is no WireGuard key with a port", "send 32 bytes in base64");
+            throw Refuse.Invalid("invalid-key", "tunnel", null, "the value is not a valid WireGuard public key and port",
+                "send a 32-byte key in base64 and a port number");
     }
 }

@@ -38,16 +38,17 @@ public static class HealthSpecs
             first = 1;
             check = ParseKind(words[0]);
             if (check is null && words.Count > 1)
-                throw Wrong(words[1], "there is no check that it could be a setting of", "leave the settings out, or name a check");
+                throw Wrong(words[1], "a health check setting was given, but there is no check to apply it to",
+                    "leave the settings out, or name a check type");
         }
         else if (check is null)
         {
-            throw Wrong(words[0], "there is no check that it could be a setting of", Kinds);
+            throw Wrong(words[0], "a health check setting was given, but there is no check to apply it to", Kinds);
         }
         for (var i = first; i < words.Count; i++)
             check = Set(check!, words[i]);
         if (check is not null && check.TimeoutMs > check.IntervalMs && check.Kind != CheckKind.Ttl)
-            throw Wrong($"timeout={check.TimeoutMs}ms", $"it is longer than the interval of {check.IntervalMs} ms",
+            throw Wrong($"timeout={check.TimeoutMs}ms", $"the timeout is longer than the interval of {check.IntervalMs} ms",
                 "lengthen the interval, or shorten the timeout");
         return check;
     }
@@ -94,7 +95,7 @@ public static class HealthSpecs
                 't' => (byte)'\t',
                 '0' => 0,
                 '\\' => (byte)'\\',
-                _ => throw Wrong(text, $"'\\{escape}' is no escape", @"write \xHH, \r, \n, \t, \0 or \\"),
+                _ => throw Wrong(text, $"'\\{escape}' is not a valid escape sequence", @"write \xHH, \r, \n, \t, \0 or \\"),
             });
         }
         return [.. bytes];
@@ -149,7 +150,7 @@ public static class HealthSpecs
             case "exec" when rest.Length > 0:
                 return new HealthCheck { Kind = CheckKind.Exec, Command = rest };
             case "exec":
-                throw Wrong(word, "it names no command", "write exec:COMMAND, such as exec:'pg_isready -h 10.10.0.5'");
+                throw Wrong(word, "the exec check has no command", "write exec:COMMAND, such as exec:'pg_isready -h 10.10.0.5'");
             case "ttl":
                 return new HealthCheck
                 {
@@ -159,7 +160,7 @@ public static class HealthSpecs
                     Successes = 1,
                 };
             default:
-                throw Wrong(word, "it is no check", Kinds);
+                throw Wrong(word, "unknown health check type", Kinds);
         }
     }
 
@@ -167,7 +168,7 @@ public static class HealthSpecs
     {
         var equals = word.IndexOf('=', StringComparison.Ordinal);
         if (equals < 1)
-            throw Wrong(word, "it is no setting", Settings);
+            throw Wrong(word, "health check settings have the form NAME=VALUE", Settings);
         var (key, value) = (word[..equals], word[(equals + 1)..]);
         var isHttp = check.Kind is CheckKind.Http or CheckKind.Https;
         switch (key)
@@ -216,7 +217,7 @@ public static class HealthSpecs
                         "yes" => true,
                         "no" => false,
                         _ =>
-                    throw Wrong(word, "it is neither yes nor no", "write verify=yes")
+                    throw Wrong(word, "the value must be yes or no", "write verify=yes")
                     }
                 };
             case "send" when check.Kind == CheckKind.Udp:
@@ -226,7 +227,7 @@ public static class HealthSpecs
                 _ = Bytes(value);
                 return check with { Expect = value.Length == 0 ? null : value };
             default:
-                throw Wrong(word, $"'{key}' is no setting of a check of kind {check.Kind.ToString().ToLowerInvariant()}", Settings);
+                throw Wrong(word, $"'{key}' is not a setting of {check.Kind.ToString().ToLowerInvariant()} health checks", Settings);
         }
     }
 
@@ -241,29 +242,29 @@ public static class HealthSpecs
 
     private static string CheckPath(string word, string path) => path.AsSpan().IndexOfAnyExceptInRange('!', '~') < 0
         ? path
-        : throw Wrong(word, "the path has characters that cannot be in one", "write blanks and others as %XX");
+        : throw Wrong(word, "the path has characters that are not allowed in a URL", "percent-encode spaces and special characters as %XX");
 
     /// <summary>Letters of a protobuf name, so few that its length is one octet on the wire.</summary>
     private static string GrpcService(string word, string name) =>
         name.Length < 128 && name.All(c => char.IsAsciiLetterOrDigit(c) || c is '.' or '_' or '-' or '/')
             ? name
-            : throw Wrong(word, "it is no name of a gRPC service", "write grpc:50051/package.Service");
+            : throw Wrong(word, "it is not a valid gRPC service name", "write grpc:50051/package.Service");
 
     private static string Token(string word, string value) =>
         value.Length > 0 && value.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_')
             ? value.ToUpperInvariant()
-            : throw Wrong(word, "it is no method", "write method=GET, HEAD, POST ...");
+            : throw Wrong(word, "it is not a valid HTTP method", "write method=GET, HEAD, POST ...");
 
     private static string Printable(string word, string value) => value.Length > 0 && value.AsSpan().IndexOfAnyExceptInRange('!', '~') < 0
         ? value
-        : throw Wrong(word, "it cannot be a host", "write host=www.example.com");
+        : throw Wrong(word, "it is not a valid HTTP host name", "write host=www.example.com");
 
     private static string Header(string word, string value)
     {
         var colon = value.IndexOf(':', StringComparison.Ordinal);
         return colon > 0 && value.AsSpan().IndexOfAnyExceptInRange(' ', '~') < 0 && value.AsSpan(0, colon).IndexOfAny(" \t") < 0
             ? value
-            : throw Wrong(word, "it is no header", "write header='Name: value'");
+            : throw Wrong(word, "it is not a valid HTTP header", "write header='Name: value'");
     }
 
     private static string Statuses(string word, string value)
@@ -273,7 +274,7 @@ public static class HealthSpecs
             var ends = part.Split('-');
             if (ends.Length > 2 || ends.Any(
                 end => !int.TryParse(end, NumberStyles.None, CultureInfo.InvariantCulture, out var code) || code is < 100 or > 999))
-                throw Wrong(word, "it is no list of status codes", "write status=200-399 or status=200,204");
+                throw Wrong(word, "it is not a list of HTTP status codes", "write status=200-399 or status=200,204");
         }
         return value;
     }

@@ -18,8 +18,8 @@ internal static class Limits
     public static void Check(string field, long count, int most, string unit)
     {
         if (count > most)
-            throw Refuse.Invalid("over-limit", field, null, $"it is over the limit of {Names.Text(most)} {unit}",
-                $"send at most {Names.Text(most)}; the manual's page on sizing has all limits");
+            throw Refuse.Invalid("over-limit", field, null, $"the request is over the limit of {Names.Text(most)} {unit}",
+                $"use at most {Names.Text(most)}; see docs/sizing.md for all limits");
     }
 
     /// <summary>As much of a text as is worth repeating in a refusal.</summary>

@@ -52,14 +52,14 @@ internal static class MacAddresses
         if ((mac[0] & 1) != 0 || !mac.ContainsAnyExcept((byte)0))
             throw Refuse.Invalid("invalid-mac", "mac", text, "it is not a unicast address", remedy);
         if (wanted == network.GatewayMac)
-            throw Refuse.Conflict("mac-taken", "mac", text, $"the gateway of network '{network.Name}' has it", remedy);
+            throw Refuse.Conflict("mac-taken", "mac", text, $"the gateway of network '{network.Name}' has this MAC address", remedy);
         if (wanted == ObjectNames.VipMac)
-            throw Refuse.Conflict("mac-taken", "mac", text, "service VIPs use it", remedy);
+            throw Refuse.Conflict("mac-taken", "mac", text, "this MAC address is reserved for service VIPs", remedy);
         var own = Derive(network.Id, address);
         if (wanted != own && (wanted.StartsWith(own[..PrefixLength], StringComparison.Ordinal)
             || wanted.StartsWith(OtherFamily(own), StringComparison.Ordinal)))
             throw Refuse.Invalid("invalid-mac", "mac", text,
-                $"network '{network.Name}' gives {own[..PrefixLength]}... to its other addresses", remedy);
+                $"network '{network.Name}' reserves the prefix {own[..PrefixLength]}... for generated MAC addresses", remedy);
         return wanted;
     }
 

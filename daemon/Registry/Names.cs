@@ -32,7 +32,7 @@ internal static class Names
     /// <summary>The name of a new service. C libraries take a number for an IPv4 address (inet_aton(3)) and never ask for it.</summary>
     /// <inheritdoc cref="Served"/>
     public static string NewService(string field, string? value) => IsNumber(Served(field, value))
-        ? throw Refuse.Invalid("invalid-name", field, value, "programs take a number for an IPv4 address",
+        ? throw Refuse.Invalid("invalid-name", field, value, "an all-digit name is parsed as an IPv4 address",
             "use a letter, too: web-" + value)
         : value!;
 
@@ -44,7 +44,8 @@ internal static class Names
         foreach (var value in values ?? [])
         {
             if (value.Length > MaxHostName)
-                throw Refuse.Invalid("invalid-name", field, value, $"it has {value.Length} characters", $"use at most {MaxHostName}");
+                throw Refuse.Invalid("invalid-name", field, value, $"the name is too long ({value.Length} characters)",
+                    $"use at most {MaxHostName}");
             foreach (var label in value.Split('.'))
                 Served(field, label);
         }
@@ -58,11 +59,12 @@ internal static class Names
     private static string Label(string field, string? value, string letters, string remedy)
     {
         if (string.IsNullOrEmpty(value))
-            throw Refuse.Invalid("invalid-name", field, value, "a name is needed", remedy);
+            throw Refuse.Invalid("invalid-name", field, value, "a name is required", remedy);
         if (value == "tasks")
-            throw Refuse.Invalid("invalid-name", field, value, "it is reserved for the names of a service's endpoints", remedy);
+            throw Refuse.Invalid("invalid-name", field, value,
+                "this name is reserved for the DNS names of a service's backends (tasks.SERVICE)", remedy);
         if (value.Length > MaxLabel)
-            throw Refuse.Invalid("invalid-name", field, value, $"it has {value.Length} characters", remedy);
+            throw Refuse.Invalid("invalid-name", field, value, $"the name is too long ({value.Length} characters)", remedy);
         if (value.AsSpan().ContainsAnyExcept(letters) || !char.IsAsciiLetterOrDigit(value[0]) || !char.IsAsciiLetterOrDigit(value[^1]))
             throw Refuse.Invalid("invalid-name", field, value, "it is not a DNS label", remedy);
         return value;
@@ -81,7 +83,7 @@ internal static class Names
         const string remedy = "use 4-64 lower-case letters, digits, '-', '_' and '.', beginning with a letter or digit";
         if (value is null || value.Length is < 4 or > 64
             || value.AsSpan().ContainsAnyExcept("abcdefghijklmnopqrstuvwxyz0123456789-_.") || !char.IsAsciiLetterOrDigit(value[0]))
-            throw Refuse.Invalid("invalid-id", field, value, "it cannot be an id", remedy);
+            throw Refuse.Invalid("invalid-id", field, value, "it is not a valid id", remedy);
         return value;
     }
 
@@ -108,7 +110,7 @@ internal static class Names
         if (int.TryParse(number, NumberStyles.None, CultureInfo.InvariantCulture, out var count)
             && count * unit is var seconds && (seconds == 0 || (seconds >= least && seconds <= most)))
             return (int)seconds;
-        throw Refuse.Invalid("invalid-duration", field, text, $"it is no duration from {Text(least)} s to 366 days",
+        throw Refuse.Invalid("invalid-duration", field, text, $"it is not a duration from {Text(least)} s to 366 days",
             "write 90s, 10m, 2h or 1d, or 0 for never");
     }
 
@@ -116,15 +118,16 @@ internal static class Names
     {
         null or "" => "wrr",
         "rr" or "wrr" or "lc" or "wlc" or "sh" or "mh" or "sed" or "nq" => value,
-        _ => throw Refuse.Invalid("invalid-scheduler", "scheduler", value, "it is unknown", "use rr, wrr, lc, wlc, sh, mh, sed or nq"),
+        _ => throw Refuse.Invalid("invalid-scheduler", "scheduler", value, "unknown load-balancing scheduler",
+            "use rr, wrr, lc, wlc, sh, mh, sed or nq"),
     };
 
     /// <summary>A network interface's name as the kernel takes it (dev_valid_name).</summary>
     public static string Interface(string value)
     {
         if (value.Length is 0 or > 15 || value is "." or ".." or "lo" || value.Any(c => c is '/' or ':' or <= ' ' or > '~'))
-            throw Refuse.Invalid("invalid-interface", "interface", value, "it cannot be the name of a network interface",
-                "use up to 15 characters without '/', ':' and blanks, not 'lo'");
+            throw Refuse.Invalid("invalid-interface", "interface", value, "it is not a valid network interface name",
+                "use up to 15 characters without '/', ':' or spaces; 'lo' is not allowed");
         return value;
     }
 
@@ -136,8 +139,9 @@ internal static class Names
         foreach (var (key, value) in labels)
         {
             if (key.Length is 0 or > 128 || value.Length > 4096)
-                throw Refuse.Invalid("invalid-label", "labels", key, "a label's key has 1-128 characters and its value at most 4096",
-                    "shorten it");
+                throw Refuse.Invalid("invalid-label", "labels", key,
+                    "a label key must have 1-128 characters, and a label value at most 4096",
+                    "shorten the label");
         }
         return labels;
     }

@@ -52,8 +52,8 @@ internal sealed record NetworkSpec
         var least = subnet6 is null ? MinMtu : MinMtu6;
         if (request.Mtu != 0 && (request.Mtu < least || request.Mtu > MaxMtu))
             throw Refuse.Invalid("invalid-mtu", "mtu", Names.Text(request.Mtu),
-                $"IPv{(subnet6 is null ? 4 : 6)} needs at least {least}, and at most {MaxMtu} fit",
-                "use 0 to have it derived from the underlay");
+                $"the MTU must be at least {least} for IPv{(subnet6 is null ? 4 : 6)}, and at most {MaxMtu}",
+                "use 0 to derive the MTU from the underlay");
         return new NetworkSpec
         {
             Name = name,
@@ -89,16 +89,16 @@ internal sealed record NetworkSpec
                 bits == 32 ? "give IPv6 subnets with --subnet6" : "give IPv4 subnets with --subnet");
         var longest = bits == 32 ? LongestPrefix4 : LongestPrefix6;
         if (length < ShortestPrefix || length > longest)
-            throw Refuse.Invalid("invalid-subnet", field, text, $"its length /{length} is out of range",
+            throw Refuse.Invalid("invalid-subnet", field, text, $"the prefix length /{length} is out of range",
                 $"use /{ShortestPrefix} to /{longest}");
         if (Prefixes.HasHostBits(address, length))
-            throw Refuse.Invalid("invalid-subnet", field, text, "the address has bits beyond the prefix",
+            throw Refuse.Invalid("invalid-subnet", field, text, "the address has host bits set beyond the prefix length",
                 $"write {Prefixes.Of(address, length)}");
         var subnet = Prefixes.Of(address, length);
         foreach (var special in NotUsable)
         {
             if (Prefixes.Overlap(subnet, special))
-                throw Refuse.Invalid("invalid-subnet", field, text, $"addresses of {special} have a meaning of their own",
+                throw Refuse.Invalid("invalid-subnet", field, text, $"the subnet overlaps the special-purpose range {special}",
                     bits == 32
                         ? "use a private prefix (RFC 1918), such as " + example
                         : "use a unique local prefix (RFC 4193), such as " + example);
@@ -111,12 +111,12 @@ internal sealed record NetworkSpec
         if (text is null)
             return null;
         if (subnet is null)
-            throw Refuse.Invalid("invalid-ip-range", "ipRange", text, "it needs a subnet to be part of", "give --subnet too");
+            throw Refuse.Invalid("invalid-ip-range", "ipRange", text, "an IP range requires a subnet", "give --subnet too");
         if (Prefixes.Parse(text) is not var (address, length) || Prefixes.Bits(address) != 32)
             throw Refuse.Invalid("invalid-ip-range", "ipRange", text, "it is not an IPv4 prefix in CIDR form",
                 $"write a part of {subnet}, such as 10.1.0.128/25");
         if (Prefixes.HasHostBits(address, length))
-            throw Refuse.Invalid("invalid-ip-range", "ipRange", text, "the address has bits beyond the prefix",
+            throw Refuse.Invalid("invalid-ip-range", "ipRange", text, "the address has host bits set beyond the prefix length",
                 $"write {Prefixes.Of(address, length)}");
         if (length < subnet.Value.PrefixLength || !subnet.Value.Contains(address))
             throw Refuse.Invalid("invalid-ip-range", "ipRange", text, $"it is outside the subnet {subnet}", $"choose a part of {subnet}");
@@ -129,7 +129,7 @@ internal sealed record NetworkSpec
             return null;
         var address = Names.Address(field, text, bits);
         if (subnet is null)
-            throw Refuse.Invalid("invalid-gateway", field, text, "it needs a subnet to be part of", $"give --{subnetField} too");
+            throw Refuse.Invalid("invalid-gateway", field, text, "a gateway requires a subnet", $"give --{subnetField} too");
         if (!subnet.Value.Contains(address))
             throw Refuse.Invalid("invalid-gateway", field, text, $"it is outside the subnet {subnet}", $"choose an address of {subnet}");
         var offset = Prefixes.Offset(subnet.Value, address);

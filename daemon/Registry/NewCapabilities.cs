@@ -21,7 +21,7 @@ internal sealed record NewCapability(string Name, string Remedy)
 internal sealed record NewVipSetting(string Name, string Option, string Field, Func<FloatingVip, bool> Uses,
     Func<FloatingVip, string> Value)
 {
-    public NewCapability Capability => new($"{Name} ({Option})", $"remove the VIP, and create it without {Option.Split(' ')[0]}")
+    public NewCapability Capability => new($"{Name} ({Option})", $"remove the floating VIP, and create it without {Option.Split(' ')[0]}")
     {
         UsedBy = snapshot => snapshot.Vips.Values.Where(Uses).Select(vip => $"vip {vip.Name}").Order(StringComparer.Ordinal),
         Stores = [Stores ?? $"{nameof(FloatingVip)}.{Field}"],
@@ -46,14 +46,17 @@ internal static class NewCapabilities
         new("VRRP routers outside the cluster", "--partner", "partners", vip => vip.Partners.Count > 0,
             vip => string.Join(", ", vip.Partners)),
         new("VRRP passwords", "--auth-pass", "authPass", vip => vip.AuthPass is not null, _ => ""),
-        new("VRRP checksums over the message alone", "--checksum message", "messageChecksum", vip => vip.MessageChecksum, _ => "true"),
-        new("Addresses that are in no advertisement", "--excluded-address", "excluded", vip => vip.Excluded.Count > 0,
+        new("VRRP checksums without the IP pseudo-header",
+            "--checksum message", "messageChecksum", vip => vip.MessageChecksum, _ => "true"),
+        new("Floating VIP addresses excluded from VRRP advertisements", "--excluded-address", "excluded", vip => vip.Excluded.Count > 0,
             vip => string.Join(", ", vip.Excluded)),
-        new("Routes that follow", "--route", "routes", vip => vip.Routes.Count > 0, vip => string.Join(" ", vip.Routes)),
-        new("Routing rules that follow", "--rule", "rules", vip => vip.Rules.Count > 0, vip => string.Join(" ", vip.Rules)),
-        new("Programs for one state", "--notify STATE=PATH", "notifyStates", vip => vip.NotifyStates.Count > 0,
+        new("Routes that move with a floating VIP", "--route", "routes", vip => vip.Routes.Count > 0, vip => string.Join(" ", vip.Routes)),
+        new("Routing rules that move with a floating VIP",
+            "--rule", "rules", vip => vip.Rules.Count > 0, vip => string.Join(" ", vip.Rules)),
+        new("Notify programs for a single VRRP state", "--notify STATE=PATH", "notifyStates", vip => vip.NotifyStates.Count > 0,
             vip => string.Join(", ", vip.NotifyStates.Keys)),
-        new("A user for scripts", "--script-user", "scriptUser", vip => vip.ScriptUser is not null, vip => vip.ScriptUser!),
+        new("A user account for track and notify scripts",
+            "--script-user", "scriptUser", vip => vip.ScriptUser is not null, vip => vip.ScriptUser!),
         new("Tracked files", "--track file:PATH", "tracks", vip => vip.Tracks.Any(track => track.Kind == VipTrackKind.File),
             vip => $"file:{vip.Tracks.First(track => track.Kind == VipTrackKind.File).Target}")
         {
@@ -82,7 +85,7 @@ internal static class NewCapabilities
                 .Select(network => $"network {network.Name}").Order(StringComparer.Ordinal),
             Stores = ["Network.encrypted"],
         },
-        new("Other data centres", "overlaynet peer rm NAME")
+        new("Peer clusters in other data centres", "overlaynet peer rm NAME")
         {
             UsedBy = snapshot => snapshot.Peers.Values.Select(peer => $"peer {peer.Name}").Order(StringComparer.Ordinal),
             Stores = ["Service.peering"],
@@ -113,7 +116,7 @@ internal static class NewCapabilities
         if (VipSettings.FirstOrDefault(setting => setting.Uses(vip)) is { } setting
             && OlderNode(snapshot) is { } older)
             throw Refuse.Conflict("node-too-old", setting.Field, setting.Value(vip) is { Length: > 0 } value ? value : null,
-                $"the daemon of node '{older.Name}' is of an earlier release and would do without it",
+                $"node '{older.Name}' runs an earlier release, which would ignore this setting",
                 $"upgrade that node first, or leave {setting.Option} out");
     }
 

@@ -68,7 +68,8 @@ internal sealed class ObjectSteps(ApplyRequest request, string by,
             var labels = WantedObjects.WithSet(wanted.Labels, network.Labels.GetValueOrDefault(WantedObjects.SetLabel));
             // A file that was written before the network was encrypted must not end that by the way.
             if (network.Encrypted && !wanted.Encrypted)
-                throw Refuse.Conflict("encrypted-differs", "encrypted", "false", "the network is encrypted, and a file does not end that",
+                throw Refuse.Conflict("encrypted-differs", "encrypted", "false",
+                    "the network is encrypted, and applying a file cannot turn encryption off",
                     $"write 'encrypted: true', or run 'overlaynet network update --encrypted=false {network.Name}'");
             var update = new NetworkUpdateRequest { Labels = labels, Encrypted = wanted.Encrypted == network.Encrypted ? null : true };
             return (await registry.UpdateNetworkAsync(network.Id, update, by, cancel, asOf)).Revision;
@@ -107,8 +108,9 @@ internal sealed class ObjectSteps(ApplyRequest request, string by,
     private void CheckSet(string kind, string name, IReadOnlyDictionary<string, string> labels)
     {
         if (request.Set is { } set && labels.GetValueOrDefault(WantedObjects.SetLabel) is { } other && other != set)
-            throw Refuse.Conflict("other-set", kind, name, $"the files named '{other}' made it, and these are named '{set}'",
-                "take it out of the one or the other, or give them one name");
+            throw Refuse.Conflict("other-set", kind, name,
+                $"the object was created by a file with 'name: {other}', but this file has 'name: {set}'",
+                "remove the object from one of the files, or give both files the same name");
     }
 
     private static (string, WantedObject)? FindNetwork(Snapshot snapshot, string name) =>

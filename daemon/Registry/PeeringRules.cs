@@ -14,12 +14,13 @@ internal static class PeeringRules
     {
         Names.Label("name", name);
         if (allow is not ("none" or "read" or "manage"))
-            throw Refuse.Invalid("invalid-allow", "allow", allow, "it is unknown", "use none, read or manage");
+            throw Refuse.Invalid("invalid-allow", "allow", allow, "unknown access level for a peer cluster", "use none, read or manage");
         if (name is "all" or Nearest || snapshot.Nodes.Values.Any(node => node.Dc == name))
-            throw Refuse.Invalid("invalid-name", "name", name, "it is reserved, or this cluster's own data centre",
-                "choose another --name: it is only this cluster's word for the other one");
+            throw Refuse.Invalid("invalid-name", "name", name, "the name is reserved, or is the name of this cluster's own data centre",
+                "choose another --name; it is only the local name for the peer cluster");
         if (snapshot.PeerNamed(name) is not null)
-            throw Refuse.Conflict("name-taken", "name", name, "a peer has this name already", $"choose another, or 'overlaynet peer rm {name}'");
+            throw Refuse.Conflict("name-taken", "name", name, "a peer with this name already exists",
+                $"choose another name, or run 'overlaynet peer rm {name}' first");
         Limits.Check("peers", snapshot.Peers.Count + 1, Slots, "peers");
         Limits.Check("nodes", snapshot.Nodes.Count, MostNodes, "nodes in a cluster with peers");
         EncryptionRules.RequireTunnels(snapshot.Nodes.Values, "peer", name, withIp6: true);
@@ -43,14 +44,16 @@ internal static class PeeringRules
         if (peering.ExportedTo.Count + peering.Remotes.Count == 0)
             return service with { Peering = null };
         if (network.Internal)
-            throw Refuse.Invalid("network-internal", "network", network.Name, "nothing leaves or enters an internal network",
+            throw Refuse.Invalid("network-internal", "network", network.Name,
+                "a service on an internal network cannot be exported, imported or failed over to a peer cluster",
                 "use a network without --internal");
         if (peering.Remotes.Count > 0 && (service.EndpointMode != EndpointMode.Vip || service.Balancer == BalancerKind.Ipvs))
-            throw Refuse.Invalid("peering-needs-vip", "service", service.Name, "other data centres are reached by a VIP of ebpf or nft",
+            throw Refuse.Invalid("peering-needs-vip", "service", service.Name,
+                "import and failover to a peer cluster require a service VIP with the ebpf or nft balancer",
                 "use --endpoint-mode vip and --balancer auto");
         if (peering is { Imported: true, ExportedTo.Count: > 0 })
-            throw Refuse.Invalid("export-of-import", "service", service.Name, "what is imported is not passed on",
-                "export it in the cluster where it runs");
+            throw Refuse.Invalid("export-of-import", "service", service.Name, "an imported service cannot be exported again",
+                "export the service from the cluster where it runs");
         return service with
         {
             Peering = peering,
@@ -83,8 +86,9 @@ internal static class PeeringRules
         string failover)
     {
         if (import.Length > 0 && failover.Length > 0)
-            throw Refuse.Invalid("failover-of-import", "failover", failover, "an import stands for one peer's service",
-                "create a service of that name with --failover alone");
+            throw Refuse.Invalid("failover-of-import", "failover", failover,
+                "an imported service belongs to one peer cluster and cannot also have failover",
+                "create a service with the same name and --failover instead of importing it");
         var own = $"{network.Name}/{service.Name}";
         List<RemoteService> wanted = import.Split(':') switch
         {
@@ -97,7 +101,8 @@ internal static class PeeringRules
         if (failover == Nearest && wanted.Count == 0)
             throw NotExported("failover", failover, "no peer exports", own);
         if (snapshot.ServicesOf(network).FirstOrDefault(other => other.Id != service.Id && ImportOf(other) == import) is { } twin)
-            throw Refuse.Conflict("imported", "import", import, $"service '{twin.Name}' of this network stands for it", "use that one");
+            throw Refuse.Conflict("imported", "import", import, $"service '{twin.Name}' on this network already imports this service",
+                "use the existing service");
         return peering with { Imported = import.Length > 0, Nearest = failover == Nearest, Remotes = wanted.ConvertAll(Checked) };
 
         RemoteService Checked(RemoteService remote)
@@ -106,16 +111,18 @@ internal static class PeeringRules
                 return kept;
             var field = import.Length > 0 ? "import" : "failover";
             Named(snapshot, remote.Peer);
-            var export = ExportOf(snapshot, remote) ?? throw NotExported(field, remote.Peer, "it does not export", remote.Export);
+            var export = ExportOf(snapshot, remote) ?? throw NotExported(field, remote.Peer, "the peer does not export", remote.Export);
             return (export.Ip4 && network.Subnet4 is not null) || (export.Ip6 && network.Subnet6 is not null)
                 ? remote
-                : throw Refuse.Invalid("no-common-family", field, remote.Peer, $"{remote.Export} there has no address family of this network",
-                    "use a network with a subnet of its family");
+                : throw Refuse.Invalid("no-common-family", field, remote.Peer,
+                    $"the peer's service {remote.Export} and this network have no address family in common",
+                    "use a network with a subnet in the exported service's address family");
         }
     }
 
     private static RegistryException NotExported(string field, string value, string who, string export) => Refuse.Conflict("not-exported",
-        field, value, $"{who} {export} to this cluster", "run 'overlaynet service export' there; 'overlaynet peer ls' shows what is offered");
+        field, value, $"{who} {export} to this cluster",
+            "run 'overlaynet service export' in the peer cluster; 'overlaynet peer ls' lists its exports");
 
     private static IEnumerable<string> List(string names) =>
         names.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries).Distinct();

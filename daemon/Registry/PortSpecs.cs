@@ -24,13 +24,13 @@ public static class PortSpecs
             var port = Parse(spec, mode);
             var target = (port.Protocol, port.Target);
             if (!first.TryAdd(target, port) && (first[target].Published == 0 || port.Published == 0))
-                throw Refuse.Invalid("duplicate-port", "ports", spec, "the service has this port already", "name each port once");
+                throw Refuse.Invalid("duplicate-port", "ports", spec, "the service already has this port", "list each port once");
             if (port.Published != 0 && !published.Add((port.Protocol, port.Published)))
                 throw Refuse.Invalid("duplicate-port", "ports", spec, $"port {port.Published} is published twice",
                     "publish each port once");
             if (port.Name is not null && !names.Add((port.Protocol, port.Name)))
-                throw Refuse.Invalid("duplicate-port", "ports", spec, "the service has a port by this name already",
-                    "give each port a name of its own");
+                throw Refuse.Invalid("duplicate-port", "ports", spec, "the service already has a port with this name",
+                    "give each port a different name");
             ports.Add(port);
         }
         return Distinct(ports);

@@ -22,17 +22,18 @@ internal static class Refuse
         Make(StatusCodes.Status409Conflict, code, field, value, problem, remedy);
 
     public static RegistryException NotFound(string kind, string reference) =>
-        NotFound(kind, reference, "there is none by this name or id", $"list what there is with 'overlaynet {kind} ls'");
+        NotFound(kind, reference, $"no {kind} with this name or id exists", $"run 'overlaynet {kind} ls' to see the existing names");
 
     public static RegistryException NotFound(string kind, string reference, string problem, string remedy) =>
         Make(StatusCodes.Status404NotFound, "not-found", kind, reference, problem, remedy);
 
     public static RegistryException Ambiguous(string kind, string reference, IEnumerable<string> candidates, string remedy) => Make(
-        StatusCodes.Status409Conflict, "ambiguous", kind, reference, $"it fits several: {string.Join(", ", candidates)}", remedy);
+        StatusCodes.Status409Conflict, "ambiguous", kind, reference,
+            $"the name or id matches more than one {kind}: {string.Join(", ", candidates)}", remedy);
 
     public static RegistryException NodeUnknown(string nodeId) => Make(
-        StatusCodes.Status410Gone, "node-unknown", "node", nodeId, "it is not (or no longer) a member of this cluster",
-        "leave with 'overlaynet leave' on that node and join it again");
+        StatusCodes.Status410Gone, "node-unknown", "node", nodeId, "the node is not (or no longer) a member of this cluster",
+        "run 'overlaynet leave' on that node, then join it again");
 
     public static RegistryException Forbidden(string caller, string what, string remedy) => Make(
         StatusCodes.Status403Forbidden, "forbidden", "caller", caller, what, remedy);
@@ -43,13 +44,13 @@ internal static class Refuse
     public static RegistryException Identity(string code, Node node) => Make(
         StatusCodes.Status409Conflict, code, "node", node.Name,
         code == IdentityCopied
-            ? $"another machine has the same identity and lives, at {node.Address}: this one works on a copy of its state directory, and " +
-                $"does nothing in its name"
-            : $"another machine with the same identity was heard a moment ago, at {node.Address}: this one waits until it is certain " +
-                $"that the other has ended",
-        "make this machine a node of its own: 'overlaynet leave', then 'overlaynet join' with a token of 'overlaynet token show worker'. "
-        + $"If it is the other one that has to go, stop that one, remove {OwnSessionFile} from the state directory here, and restart the " +
-            $"daemon");
+            ? $"another host with the same node identity is running at {node.Address}; " +
+                "this host has a copy of its state directory and is not allowed to act as the node"
+            : $"another host with the same node identity sent a heartbeat a moment ago from {node.Address}; " +
+                "this host is waiting until the other host is known to have stopped",
+        "to make this host a separate node, run 'overlaynet leave', then 'overlaynet join' with the token from " +
+            $"'overlaynet token show worker'. To replace the other host instead, stop it, remove {OwnSessionFile} from this " +
+            "host's state directory, and restart the daemon");
 
     /// <summary>Codes of <see cref="Identity"/>: it may still turn out that the other has ended, and that it lives.</summary>
     public const string IdentityInUse = "identity-in-use", IdentityCopied = "identity-copied";
@@ -62,7 +63,7 @@ internal static class Refuse
         Code = "no-store",
         Message = problem,
         Field = "registry",
-        Remedy = "names and VIPs go on from the last snapshot; see 'overlaynet status' and try again once the registry writes",
+        Remedy = "check 'overlaynet status' and retry when the registry is writable; DNS and service VIPs keep working from cached state",
     });
 
     private static RegistryException Make(int status, string code, string field, string? value, string problem, string remedy) =>

@@ -100,8 +100,8 @@ internal sealed class RegistryState
                 peers.Add(change.Peer);
         }
         if (cluster.Format > ClusterRecord.KnownFormat)
-            throw new RegistryStoreException($"the registry has format {cluster.Format}, and this release knows up " +
-                $"to {ClusterRecord.KnownFormat}: upgrade this manager to the release of the others");
+            throw new RegistryStoreException($"the registry has format version {cluster.Format}, but this release supports only up to " +
+                $"{ClusterRecord.KnownFormat}: upgrade this manager to the release of the other managers");
         Dc = cluster.Dc;
         Snapshot = Snapshot.From(new RegistrySnapshot
         {

@@ -10,7 +10,7 @@ public static class Resolve
     {
         { Value: { } node } => node,
         { Ambiguous: true } several => throw Refuse.Ambiguous(
-            Kinds.Node, reference, several.Candidates.Select(n => n.Id), "give more of the id"),
+            Kinds.Node, reference, several.Candidates.Select(n => n.Id), "give more characters of the id"),
         _ => throw Refuse.NotFound(Kinds.Node, reference),
     };
 
@@ -19,7 +19,7 @@ public static class Resolve
     {
         { Value: { } network } => network,
         { Ambiguous: true } several => throw Refuse.Ambiguous(
-            Kinds.Network, reference, several.Candidates.Select(n => n.Id), "give more of the id"),
+            Kinds.Network, reference, several.Candidates.Select(n => n.Id), "give more characters of the id"),
         _ => throw Refuse.NotFound(Kinds.Network, reference),
     };
 
@@ -28,7 +28,7 @@ public static class Resolve
     {
         { Value: { } vip } => vip,
         { Ambiguous: true } several => throw Refuse.Ambiguous(
-            Kinds.Vip, reference, several.Candidates.Select(v => v.Id), "give more of the id"),
+            Kinds.Vip, reference, several.Candidates.Select(v => v.Id), "give more characters of the id"),
         _ => throw Refuse.NotFound(Kinds.Vip, reference),
     };
 
@@ -40,7 +40,7 @@ public static class Resolve
             { Value: { } service } => service,
             { Ambiguous: true } several => throw Refuse.Ambiguous(
                 Kinds.Service, reference, several.Candidates.Select(s => $"{s.Id} on {NetworkName(snapshot, s.NetworkId)}"),
-                "say which network with --network, or give the id"),
+                "select the network with --network, or give the id"),
             _ => throw Refuse.NotFound(Kinds.Service, reference),
         };
 
@@ -52,7 +52,7 @@ public static class Resolve
             { Value: { } endpoint } => endpoint,
             { Ambiguous: true } several => throw Refuse.Ambiguous(
                 Kinds.Endpoint, reference, several.Candidates.Select(e => $"{e.Id} on {NetworkName(snapshot, e.NetworkId)}"),
-                "say which network with --network, or give the id"),
+                "select the network with --network, or give the id"),
             _ => throw Refuse.NotFound(Kinds.Endpoint, reference),
         };
 

@@ -29,8 +29,9 @@ internal static class ServedNames
                 draft.GuardUnchanged(Keys.ServiceName(network.Id, name));
             else if (!endpoint.Serves(service.Id))
                 throw Refuse.Conflict("name-taken", name == endpoint.Name ? "name" : "aliases", name,
-                    $"it belongs to service '{service.Name}' of network '{network.Name}', which this endpoint is no member of",
-                    $"choose another, or make it a member with --service {service.Name}");
+                    $"the name belongs to service '{service.Name}' of network '{network.Name}', " +
+                        "and this endpoint is not a backend of that service",
+                    $"choose another name, or add the endpoint to the service with --service {service.Name}");
         }
     }
 
@@ -47,8 +48,8 @@ internal static class ServedNames
             if (endpoint.Kind == EndpointKind.Container && !endpoint.Serves(service.Id) && !IsFollowed(endpoint)
                 && endpoint.Aliases.Append(endpoint.Name).FirstOrDefault(names.Contains) is { } name)
                 throw Refuse.Conflict("name-taken", name == service.Name ? "name" : "aliases", name,
-                    $"endpoint '{endpoint.Name}' of network '{network.Name}' answers to it",
-                    "choose another name, or detach that endpoint and attach it under another, or as a member once the service is there");
+                    $"endpoint '{endpoint.Name}' of network '{network.Name}' already has this name or alias",
+                    "choose another name, or detach that endpoint, create the service, and attach the endpoint again with --service");
         }
         foreach (var name in names)
             draft.GuardUnchanged(Keys.EndpointName(network.Id, name));

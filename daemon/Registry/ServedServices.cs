@@ -28,7 +28,8 @@ internal static class ServedServices
 
     /// <summary>The same endpoint with fewer services; the first that stays becomes the first.</summary>
     public static Endpoint Keep(Endpoint endpoint, Func<string, bool> stays) =>
-        Set(endpoint, [.. endpoint.Served().Where(stays)], _ => throw new InvalidOperationException("nothing is added"));
+        Set(endpoint, [.. endpoint.Served().Where(stays)],
+            _ => throw new InvalidOperationException("internal error: a service was added to an endpoint during a removal"));
 
     /// <summary>An endpoint's labels as one of its further services sees them.</summary>
     public static IReadOnlyDictionary<string, string> LabelsFor(Endpoint endpoint, FurtherService further) =>

@@ -149,7 +149,7 @@ public sealed partial class Snapshot
             return From(message.Snapshot);
         if (message.Incarnation != Incarnation)
             throw new InvalidOperationException(
-                $"changes of incarnation {message.Incarnation} do not apply to a snapshot of incarnation {Incarnation}");
+                $"cannot apply changes from registry incarnation {message.Incarnation} to cached state from incarnation {Incarnation}");
         if (message.Revision <= Revision)
             return this;
         var builder = new Builder(this) { Revision = message.Revision };

@@ -23,7 +23,7 @@ internal static class StateFile
         try
         {
             using var stream = File.OpenRead(path);
-            var content = JsonSerializer.Deserialize(stream, type) ?? throw new JsonException("it says nothing");
+            var content = JsonSerializer.Deserialize(stream, type) ?? throw new JsonException("the file is empty");
             return format(content) is var found && found <= known ? content : throw Newer(path, found, known);
         }
         catch (Exception e) when (e is FileNotFoundException or DirectoryNotFoundException && new FileInfo(path).LinkTarget is null)
@@ -68,7 +68,8 @@ internal static class StateFile
 
     private static InvalidDataException Newer(string path, int found, int known) =>
         new(string.Create(CultureInfo.InvariantCulture,
-            $"{path} has format {found}, and this release knows up to {known}: install the release that wrote it, or a later one"));
+            $"{path} has format version {found}, but this release supports only up to {known}: install the release that wrote the file, " +
+                "or a later one"));
 
     /// <summary>Of what does not fit the type any more; null: it does not say.</summary>
     private static int? FormatOf(string path)

@@ -6,8 +6,8 @@ namespace OverlayNet.Daemon.Registry;
 /// <summary>Another process works on the same state directory.</summary>
 /// <param name="Pid">Who holds it; null when it could not be read.</param>
 public sealed class StateLockedException(string directory, int? pid) : Exception(
-    $"the state directory {directory} is in use by {(pid is null ? "another process" : $"process {pid}")}; "
-    + "stop it first, or give this daemon a state directory of its own (--state)")
+    $"the state directory {directory} is in use by {(pid is null ? "another process" : $"process {pid}")}; stop that process first, " +
+        "or give this daemon its own state directory (--state)")
 {
     public int? Pid { get; } = pid;
 }

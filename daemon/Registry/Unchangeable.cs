@@ -23,7 +23,7 @@ internal static class Unchangeable
         void Compare<T>(string field, T wants, T has, bool isNamed)
         {
             if (isNamed && !EqualityComparer<T>.Default.Equals(wants, has))
-                throw Refused(field, wants, has, "network", "create another network, move its containers there, and remove this one");
+                throw Refused(field, wants, has, "network", "create a new network, move the containers to it, and remove this network");
         }
     }
 
@@ -42,12 +42,14 @@ internal static class Unchangeable
         {
             if (!EqualityComparer<T>.Default.Equals(wants, has))
                 throw Refused(field, wants, has, "floating VIP",
-                    $"remove it ('overlaynet vip rm {vip.Name}') and apply again: its addresses are silent for some seconds");
+                    $"remove the floating VIP ('overlaynet vip rm {vip.Name}') and apply again; " +
+                        "its addresses are unreachable for a few seconds");
         }
     }
 
     private static RegistryException Refused<T>(string field, T wants, T has, string kind, string remedy) =>
-        Refuse.Conflict("unchangeable", field, Text(wants), $"the {kind} has {Text(has)}, and this cannot be changed",
+        Refuse.Conflict("unchangeable", field, Text(wants),
+            $"the {kind} has the value {Text(has)}, and this setting cannot be changed after creation",
             $"write {Text(has)}, or {remedy}");
 
     private static string Text<T>(T value) => value switch

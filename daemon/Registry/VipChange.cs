@@ -10,8 +10,9 @@ internal static class VipChange
     public static VipCreateRequest Merge(FloatingVip vip, VipUpdateRequest request)
     {
         if (request is { Unicast: false } && (request.Partners?.Count ?? vip.Partners.Count) > 0)
-            throw Refuse.Invalid("invalid-field", "unicast", "false", "the VIP has partners, which are spoken to by unicast",
-                "remove them as well: --partner ''");
+            throw Refuse.Invalid("invalid-field", "unicast", "false",
+                "the floating VIP has partners (VRRP routers outside the cluster), which require unicast",
+                "remove the partners as well: --partner ''");
         var service = request.Service is null ? vip.ServiceId : Text(request.Service);
         return new VipCreateRequest
         {
@@ -98,8 +99,8 @@ internal static class VipChange
         {
             if (!before.AllAddresses.SequenceEqual(after.AllAddresses) && NewCapabilities.OlderNode(snapshot) is { } older)
                 throw Refuse.Conflict("node-too-old", "addresses", string.Join(", ", after.AllAddresses),
-                    $"the daemon of node '{older.Name}' is of an earlier release and cannot change them under the lease",
-                    "upgrade that node first, or create another VIP");
+                    $"node '{older.Name}' runs an earlier release, which cannot change the addresses of a fenced floating VIP",
+                    "upgrade that node first, or create another floating VIP");
             return;
         }
         (string Field, string? Value) form = before.Version != after.Version ? ("version", Names.Text(after.Version))
@@ -110,8 +111,9 @@ internal static class VipChange
         if (form.Field.Length > 0 && FloatingVipRules.Members(snapshot, before)
             .FirstOrDefault(node => node.State != NodeState.Ready) is { } away)
             throw Refuse.Conflict("node-away", form.Field, form.Value,
-                $"node '{away.Name}' does not hear of it, would understand the others no more and own the addresses as well",
-                "start its daemon, or remove the node, and try again");
+                $"node '{away.Name}' is unreachable and would miss this change; " +
+                    "it would then reject the other nodes' VRRP advertisements and become a second master",
+                "start the daemon on that node, or remove the node, and try again");
     }
 
     private static string? Text(string given) => given.Length == 0 ? null : given;

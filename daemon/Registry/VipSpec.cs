@@ -18,7 +18,7 @@ internal static class VipSpec
         var addresses = request.Addresses.Select(text => Address("addresses", text)).ToList();
         var excluded = (request.Excluded ?? []).Select(text => Address("excluded", text)).ToList();
         if (addresses.Count == 0)
-            throw Refuse.Invalid("missing-field", "addresses", null, "a floating VIP has an address",
+            throw Refuse.Invalid("missing-field", "addresses", null, "a floating VIP requires at least one address",
                 "give one with --address 192.0.2.100/24");
         if (addresses.GroupBy(a => a.Address).FirstOrDefault(g => g.Count() > 1) is { } twice)
             throw Refuse.Invalid("duplicate-address", "addresses", twice.Key.ToString(), "it is listed twice", "list it once");
@@ -28,9 +28,10 @@ internal static class VipSpec
         if (request.Vrid is < 1 or > 255)
             throw Refuse.Invalid("invalid-vrid", "vrid", Names.Text(request.Vrid),
                 request.Vrid == 0 ? "0 is reserved (RFC 9568 section 5.2.3)" : "it is out of range",
-                "choose 1 to 255, one that nobody else uses on the segment");
+                "choose a VRID from 1 to 255 that no other VRRP router on the network segment uses");
         if (request.Mode == FloatingVipMode.Vrrp && request.StoreLoss != StoreLoss.Release)
-            throw Refuse.Invalid("invalid-field", "storeLoss", Word(request.StoreLoss), "plain VRRP has no lease to lose",
+            throw Refuse.Invalid("invalid-field", "storeLoss", Word(request.StoreLoss),
+                "this setting applies only to fenced mode; plain VRRP does not depend on the managers",
                 "leave --store-loss out, or use --mode fenced");
         var partners = (request.Partners ?? []).Select(text => Partner(text, addresses)).ToList();
         var vip = new FloatingVip
@@ -55,7 +56,8 @@ internal static class VipSpec
             AnnounceMs = (request.AnnounceMs ?? 0) is var announce and (0 or >= 1000)
                 ? Delay("announceMs", announce)
                 : throw Refuse.Invalid(
-                    "invalid-field", "announceMs", Names.Text(request.AnnounceMs!.Value), "every neighbour has to take each one",
+                    "invalid-field", "announceMs", Names.Text(request.AnnounceMs!.Value),
+                    "the interval is too short: every host on the segment has to process each gratuitous ARP",
                     "use 1000 ms or more, or 0 for none"),
             Profile = request.Profile,
             StoreLoss = request.StoreLoss,
@@ -84,7 +86,7 @@ internal static class VipSpec
         if (!int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var priority)
             || priority > 254 || (equals < 0 && priority == 0))
             throw Refuse.Invalid("invalid-priority", "priorities", spec, "it is not [NODE=]PRIORITY",
-                "use 1 to 254, such as 100 or node1=150; NODE=0 keeps a node out");
+                "use 1 to 254, such as 100 or node1=150; NODE=0 excludes a node");
         return (equals < 0 ? null : spec[..equals], priority);
     }
 
@@ -96,11 +98,12 @@ internal static class VipSpec
             throw Refuse.Invalid("invalid-address", field, text, "it is not an IP address", remedy);
         if (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any)
             || IPAddress.IsLoopback(address) || address.IsIPv6Multicast || address.GetAddressBytes() is [>= 224, _, _, _])
-            throw Refuse.Invalid("invalid-address", field, text, "no node can own it", "choose an address of the interface's subnet");
+            throw Refuse.Invalid("invalid-address", field, text, "this is not a unicast address that a node can hold",
+                "choose an address in the interface's subnet");
         var length = address.IsIPv6LinkLocal ? MaxLinkLocalPrefix : Prefixes.Bits(address);
         if (slash >= 0 && (!int.TryParse(text.AsSpan(slash + 1), NumberStyles.None, CultureInfo.InvariantCulture, out length)
             || length < 1 || length > Prefixes.Bits(address)))
-            throw Refuse.Invalid("invalid-address", field, text, $"its prefix length is not 1 to {Prefixes.Bits(address)}", remedy);
+            throw Refuse.Invalid("invalid-address", field, text, $"the prefix length must be 1 to {Prefixes.Bits(address)}", remedy);
         return new VirtualAddress(address, length);
     }
 
@@ -134,10 +137,10 @@ internal static class VipSpec
             throw Refuse.Invalid("invalid-address", "partners", text, "it is not an IP address",
                 "write the other router's own address, such as 192.0.2.7");
         if (addresses.All(a => a.Address.AddressFamily != partner.AddressFamily))
-            throw Refuse.Invalid("invalid-address", "partners", text, "the VIP has no address of that family",
-                "give the other router's address of the VIP's family");
+            throw Refuse.Invalid("invalid-address", "partners", text, "the floating VIP has no address in this address family",
+                "give the other router's address in the floating VIP's address family");
         return addresses.All(a => !a.Address.Equals(partner)) ? partner : throw Refuse.Invalid(
-            "invalid-address", "partners", text, "it is the VIP itself", "write the other router's own address");
+            "invalid-address", "partners", text, "this is the floating VIP's own address", "write the other router's own address");
     }
 
     // In fenced mode the lease decides, which nobody outside the cluster has.
@@ -152,7 +155,7 @@ internal static class VipSpec
                  })
             if (given)
                 throw Refuse.Invalid("invalid-field", field, null,
-                    "it is for plain VRRP: in fenced mode the registry's lease decides, which no router outside the cluster has",
+                    "this setting applies only to plain VRRP; in fenced mode a lease from the managers selects the holder",
                     $"leave {option} out, or use --mode vrrp");
     }
 
@@ -160,7 +163,8 @@ internal static class VipSpec
     private static void CheckWire(FloatingVip vip, IReadOnlyList<VirtualAddress> addresses)
     {
         if (vip.AdvertMs % 10 != 0)
-            throw Refuse.Invalid("invalid-advert", "advertMs", Names.Text(vip.AdvertMs), "the wire carries hundredths of a second",
+            throw Refuse.Invalid("invalid-advert", "advertMs", Names.Text(vip.AdvertMs),
+                "VRRP encodes the advertisement interval in hundredths of a second",
                 "choose a multiple of 10 ms");
         foreach (var family in addresses.GroupBy(a => a.Address.AddressFamily))
         {
@@ -188,10 +192,11 @@ internal static class VipSpec
     private static void CheckPorts(FloatingVip vip, VipCreateRequest request)
     {
         if (request.Service is null && vip.Ports.Count > 0)
-            throw Refuse.Invalid("missing-field", "service", null, "ports belong to a service",
-                "name it with --service, or leave --port out");
+            throw Refuse.Invalid("missing-field", "service", null, "ports of a floating VIP require a service to forward to",
+                "name the service with --service, or leave --port out");
         if (request.Service is not null && vip.Ports.Count == 0)
-            throw Refuse.Invalid("missing-field", "ports", null, "a service is answered on ports", "name them with --port 80");
+            throw Refuse.Invalid("missing-field", "ports", null, "a floating VIP with a service requires at least one port",
+                "give the ports with --port, such as --port 80");
         if (vip.Ports.GroupBy(port => (port.Protocol, port.Port)).FirstOrDefault(group => group.Count() > 1) is { } twice)
             throw Refuse.Invalid("duplicate-port", "ports", Names.Text(twice.Key.Port), "it is listed twice", "list it once");
     }
@@ -208,15 +213,16 @@ internal static class VipSpec
     }
 
     private static string? Program(string field, string? path) => path is null or ['/', ..] ? path : throw Refuse.Invalid(
-        "invalid-program", field, path, "it is not an absolute path", "write it as /usr/local/sbin/moved, the same on every node");
+        "invalid-program", field, path, "it is not an absolute path",
+        "give an absolute path that exists on every node, such as /usr/local/sbin/moved");
 
     // What useradd takes.
     private static string? User(string? name) =>
         name is null || (name.Length <= 32 && (char.IsAsciiLetterLower(name.FirstOrDefault()) || name.FirstOrDefault() == '_')
             && name.All(c => char.IsAsciiLetterOrDigit(c) || c is '_' or '-' or '.'))
             ? name
-            : throw Refuse.Invalid("invalid-user", "scriptUser", name, "it is not a user's name",
-                "name a user that every node has, such as keepalived_script");
+            : throw Refuse.Invalid("invalid-user", "scriptUser", name, "it is not a valid user name",
+                "name a user that exists on every node, such as keepalived_script");
 
     private static Dictionary<string, string> States(VipCreateRequest request)
     {
@@ -225,7 +231,7 @@ internal static class VipSpec
         foreach (var (state, path) in request.NotifyStates ?? [])
         {
             if (!words.Contains(state))
-                throw Refuse.Invalid("invalid-field", "notifyStates", state, "the VIP has no such state",
+                throw Refuse.Invalid("invalid-field", "notifyStates", state, "it is not a floating VIP state",
                     $"use one of {string.Join(", ", words)}");
             Program("notifyStates", path);
         }
@@ -268,7 +274,7 @@ internal static class VipSpec
             case VipTrackKind.Route when Prefixes.Parse(track.Target) is null:
                 throw Refuse.Invalid("invalid-track", "tracks", spec, $"'{track.Target}' is not a prefix", remedy);
             case VipTrackKind.Process when track.Target.Length is 0 or > 15:
-                throw Refuse.Invalid("invalid-track", "tracks", spec, "a process's name (its comm) has 1 to 15 characters", remedy);
+                throw Refuse.Invalid("invalid-track", "tracks", spec, "a process name (its comm) must have 1 to 15 characters", remedy);
         }
         return track;
     }

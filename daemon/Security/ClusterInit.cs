@@ -26,8 +26,8 @@ public static class ClusterInit
         var domain = Domain(request.ClusterDomain ?? ClusterRecord.DefaultDomain);
         var dc = Names.Label("dc", request.Dc ?? ClusterRecord.DefaultDc);
         var address = request.Address ?? throw Refuse.Invalid("missing-field", "address", null,
-            "this node has no default route to take its address from",
-            "say which address other nodes reach this one at: --address ADDRESS");
+            "this host has no default route from which to detect its address",
+            "give the address at which other nodes reach this host: --address ADDRESS");
         var first = (node ?? new Node { Id = "", Name = "", Dc = "", Address = address }) with
         {
             Id = RandomNumberGenerator.GetHexString(12, lowercase: true),
@@ -90,7 +90,7 @@ public static class ClusterInit
                 ],
             }, cancel);
             if (result.Outcome == CommitOutcome.Unknown)
-                throw Refuse.Unavailable("the store did not say whether the cluster was created; try again");
+                throw Refuse.Unavailable("the registry store did not confirm that the cluster was created; try again");
             if (result.Outcome != CommitOutcome.GuardFailed)
                 return;
             var page = await store.RangeAsync(Keys.Cluster, limit: 1, cancel: cancel);
@@ -105,8 +105,8 @@ public static class ClusterInit
     }
 
     private static RegistryException AlreadyInitialised(IRegistryStore store) => Refuse.Conflict(
-        "already-initialised", "registry", store.Identity.ClusterId, "it is a cluster already",
-        "use it as it is, or 'overlaynet leave --force' and begin again");
+        "already-initialised", "registry", store.Identity.ClusterId, "a cluster is already initialised in this registry",
+        "keep using the existing cluster, or run 'overlaynet leave --force' and start again");
 
     private static string Domain(string domain)
     {

@@ -83,8 +83,8 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
     {
         var (incarnation, (record, revision)) = (store.Identity.Incarnation, await ReadAuthorityAsync(cancel));
         if (record.Phase != AuthorityPhase.Stable)
-            throw Refuse.Conflict("rotation-under-way", "ca", null, "it is being replaced already",
-                "see 'overlaynet ca show' for whom it waits");
+            throw Refuse.Conflict("rotation-under-way", "ca", null, "a CA rotation is already in progress",
+                "run 'overlaynet ca show' to see which nodes the rotation is waiting for");
         using var next = CertificateAuthority.Create(store.Identity.ClusterId, time);
         await ReplaceAuthorityAsync(record with { NextCertificatePem = next.CertificatePem, NextKeyPem = next.ExportKeyPem() }, revision,
             incarnation, [], cancel);
@@ -129,8 +129,9 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
     public async Task<TokenInfo> CreateTokenAsync(TokenCreateRequest request, CancellationToken cancel = default)
     {
         if (request.TtlSeconds is < 0 or > 366L * 86400)
-            throw Refuse.Invalid("invalid-ttl", "ttlSeconds", Names.Text(request.TtlSeconds), "it is not from a second to a year",
-                "give seconds, such as 3600");
+            throw Refuse.Invalid("invalid-ttl", "ttlSeconds", Names.Text(request.TtlSeconds),
+                "the token lifetime must be between one second and one year",
+                "give the lifetime in seconds, such as 3600");
         using var authority = await AuthorityAsync(cancel);
         var secret = RandomNumberGenerator.GetBytes(JoinToken.SecretLength);
         var token = new FurtherToken(
@@ -219,7 +220,7 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
     public async Task<TokenVerdict> JudgeAsync(string token, CancellationToken cancel = default)
     {
         if (JoinToken.Parse(token) is not { } parsed)
-            return new TokenVerdict(null, "it is no join token");
+            return new TokenVerdict(null, "the value is not a join token");
         var (tokens, _) = await ReadTokensAsync(cancel);
         // Both are always compared, each in constant time.
         var isWorker = CryptographicOperations.FixedTimeEquals(JoinToken.Hash(NodeRole.Worker, parsed.Secret), tokens.Worker.Hash);
@@ -230,10 +231,10 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
             return new TokenVerdict(isManager ? NodeRole.Manager : NodeRole.Worker);
         return further switch
         {
-            [] => new TokenVerdict(null, "it may have been rotated or revoked, or be another cluster's"),
-            [{ UsedBy: { } by }] => new TokenVerdict(null, $"it let in one node and is used up, by {by}"),
+            [] => new TokenVerdict(null, "the token was rotated or revoked, or belongs to another cluster"),
+            [{ UsedBy: { } by }] => new TokenVerdict(null, $"the single-use token was already used by {by}"),
             [var t] when IsOver(t) =>
-                new TokenVerdict(null, $"it expired at {DateTimeOffset.FromUnixTimeMilliseconds(t.ExpiresAtUnixMs):u}"),
+                new TokenVerdict(null, $"the token expired at {DateTimeOffset.FromUnixTimeMilliseconds(t.ExpiresAtUnixMs):u}"),
             [var t, ..] => new TokenVerdict(t.Role, "", t.Once ? t.Id : null),
         };
     }
@@ -272,7 +273,8 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
             if (result.Outcome == CommitOutcome.Committed)
                 return;
             if (result.Outcome == CommitOutcome.Unknown)
-                throw Refuse.Unavailable("the store did not say whether the tokens were changed; look before you repeat it");
+                throw Refuse.Unavailable("the registry did not confirm the change to the join tokens; " +
+                    "check 'overlaynet token ls' before you retry");
             if (result.Outcome == CommitOutcome.OtherIncarnation)
                 await Task.Delay(TimeSpan.FromMilliseconds(200), time, cancel);
         }
@@ -296,7 +298,7 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
         }, cancel);
         _trust = null;
         if (result.Outcome != CommitOutcome.Committed)
-            throw Refuse.Unavailable("the CA's record changed meanwhile; see 'overlaynet ca show'");
+            throw Refuse.Unavailable("the CA was changed by another request at the same time; see 'overlaynet ca show'");
     }
 
     /// <summary>What a new cluster's first transaction has to put.</summary>

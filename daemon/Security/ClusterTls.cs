@@ -113,8 +113,8 @@ public static class ClusterTls
         if (MemberOf(certificate, identity.Authorities) is not null)
             return true;
         refused?.Invoke(certificate, certificate.NotAfter < DateTime.Now
-            ? $"it expired at {certificate.NotAfter.ToUniversalTime():u}"
-            : "it is not of this cluster's CA");
+            ? $"the certificate expired at {certificate.NotAfter.ToUniversalTime():u}"
+            : "the certificate was not issued by this cluster's CA");
         return false;
     }
 

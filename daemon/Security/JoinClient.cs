@@ -39,8 +39,8 @@ public static class JoinClient
         string stateDirectory, string token, string host, JoinDetails details, CancellationToken cancel = default)
     {
         if (JoinToken.Parse(token) is not { } parsed)
-            throw Refuse.Invalid("token-invalid", "token", null, "it is not a join token, or a part of it is missing",
-                "copy all of what 'overlaynet token show worker' prints on a manager");
+            throw Refuse.Invalid("token-invalid", "token", null, "the value is not a join token, or is incomplete",
+                "copy the whole token that 'overlaynet token show worker' prints on a manager");
         if (HostPort.Parse(host) is not { } manager)
             throw Refuse.Invalid("invalid-host", "host", host, "it is not a host, host:port or [IPv6]:port",
                 "write it as 192.0.2.1 or 192.0.2.1:7373");
@@ -87,10 +87,10 @@ public static class JoinClient
             throw new RegistryException(StatusCodes.Status503ServiceUnavailable, new ErrorBody
             {
                 Code = "no-manager",
-                Message = $"host '{manager}': no manager answers there: {e.InnerException?.Message ?? e.Message}",
+                Message = $"host '{manager}': no manager answers at this address: {e.InnerException?.Message ?? e.Message}",
                 Field = "host",
                 Value = manager.ToString(),
-                Remedy = $"check that a manager runs there and that TCP port {manager.Port} is reachable from this machine",
+                Remedy = $"check that a manager is running on that host and that TCP port {manager.Port} is reachable from this host",
             });
         }
     }
@@ -142,7 +142,8 @@ public static class JoinClient
             // Not a certificate: refused below like a wrong one.
         }
         throw Refuse.Invalid("ca-mismatch", "host", manager.ToString(),
-            "its CA is not the one the token names: it is another cluster, or somebody in between; nothing secret was sent",
+            "the host's CA does not match the join token: the host belongs to another cluster, or the connection was intercepted; " +
+                "no secret was sent",
             "check the host, and fetch a fresh token with 'overlaynet token show worker' on a manager of the right cluster");
     }
 
@@ -162,7 +163,7 @@ public static class JoinClient
         }
         catch (JsonException)
         {
-            throw new HttpRequestException($"the manager answered {(int)response.StatusCode} without saying why");
+            throw new HttpRequestException($"the manager answered with HTTP status {(int)response.StatusCode} and no error message");
         }
     }
 
@@ -173,7 +174,7 @@ public static class JoinClient
         if (ClusterTls.MemberOf(certificate, TrustBundle.Parse(answer.Ca)) is not { } subject
             || subject.NodeId != answer.NodeId || subject.Role != answer.Role
             || signed is null || !signed.ExportSubjectPublicKeyInfo().AsSpan().SequenceEqual(key.ExportSubjectPublicKeyInfo()))
-            throw new HttpRequestException("the manager answered with a certificate that is not this node's");
+            throw new HttpRequestException("the manager returned a certificate that was not issued for this node");
     }
 
     private static async Task<IPAddress> AddressTowardsAsync(HostPort manager, CancellationToken cancel)

@@ -27,12 +27,14 @@ public sealed partial class JoinService(
         if (verdict.Role is not { } role)
             throw Refused(request, from, verdict.Problem);
         if (role == NodeRole.Manager && !acceptManagers)
-            throw Refuse.Conflict("one-manager", "token", "manager", "this manager cannot take in another: there is no etcd on its machine",
-                "install it there (apt-get install etcd-server), or join as a worker, with the token of 'overlaynet token show worker'");
+            throw Refuse.Conflict("one-manager", "token", "manager",
+                "cannot add another manager: etcd is not installed on the existing manager",
+                "install etcd on the existing manager (apt-get install etcd-server) and restart its daemon, " +
+                    "or join as a worker with the token from 'overlaynet token show worker'");
         if (role == NodeRole.Manager && needsEtcd && !request.HasEtcd)
             throw Refuse.Conflict("no-etcd", "token", "manager",
-                "there is no etcd on the joining machine, and every one of several managers runs a member",
-                "install it there: apt-get install etcd-server");
+                "etcd is not installed on the joining host, and every manager runs an etcd member",
+                "install etcd on the joining host: apt-get install etcd-server");
         var node = new Node
         {
             Id = Rebuilt(request)?.Id ?? RandomNumberGenerator.GetHexString(12, lowercase: true),
@@ -54,11 +56,11 @@ public sealed partial class JoinService(
         }
         catch (CryptographicException e)
         {
-            throw Refuse.Invalid("invalid-csr", "csr", null, $"it cannot be signed: {e.Message}",
+            throw Refuse.Invalid("invalid-csr", "csr", null, $"the certificate request cannot be signed: {e.Message}",
                 "send a PKCS#10 request (PEM) for an ECDSA P-256 key");
         }
         if (verdict.OnceId is { } once && !await secrets.UseUpAsync(once, node.Name, cancel))
-            throw Refused(request, from, "it let in one node and is used up");
+            throw Refused(request, from, "the single-use token was already used");
         try
         {
             await registry.RegisterNodeAsync(node, $"token from {from}", cancel);
@@ -92,20 +94,20 @@ public sealed partial class JoinService(
     private RegistryException Refused(JoinRequest request, string from, string why)
     {
         Log.TokenRefused(_logger, from, request.NodeName, why);
-        events?.Append(Kinds.Node, "join-refused", request.NodeName, $"wrong token, from {from}: {why}");
+        events?.Append(Kinds.Node, "join-refused", request.NodeName, $"refused a join request with an invalid token from {from}: {why}");
         return new RegistryException(StatusCodes.Status403Forbidden, new ErrorBody
         {
             Code = "token-invalid",
-            Message = $"token: this cluster does not accept it; {why}",
+            Message = $"token: this cluster does not accept the join token; {why}",
             Field = "token",
-            Remedy = "ask a manager for the current one with 'overlaynet token show worker', or for a further one with 'overlaynet token " +
-                "create worker'",
+            Remedy = "on a manager, get the current token with 'overlaynet token show worker', " +
+                "or create a new token with 'overlaynet token create worker'",
         });
     }
 
     private static partial class Log
     {
-        [LoggerMessage(Level = LogLevel.Warning, Message = "Join refused: wrong token from {From}, calling itself {Node}: {Why}")]
+        [LoggerMessage(Level = LogLevel.Warning, Message = "Join refused: invalid token from {From} (node name {Node}): {Why}")]
         public static partial void TokenRefused(ILogger logger, string from, string node, string why);
 
         [LoggerMessage(Level = LogLevel.Information, Message = "Node {Node} ({NodeId}) joined as {Role} from {From}")]

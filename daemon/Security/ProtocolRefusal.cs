@@ -10,7 +10,7 @@ internal static class ProtocolRefusal
     public static RegistryException Of(int version) => new(StatusCodes.Status400BadRequest, new ErrorBody
     {
         Code = "protocol-version",
-        Message = $"protocol version '{version}': this node speaks {Protocol.Version} and understands one version more or less",
+        Message = $"protocol version '{version}': this node uses version {Protocol.Version} and supports only one version older or newer",
         Field = "protocolVersion",
         Value = version.ToString(CultureInfo.InvariantCulture),
         Remedy = version < Protocol.Version

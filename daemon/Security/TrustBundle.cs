@@ -15,7 +15,7 @@ public static class TrustBundle
     {
         var authorities = new X509Certificate2Collection();
         authorities.ImportFromPem(pem);
-        return authorities.Count > 0 ? [.. authorities] : throw new CryptographicException("there is no certificate in it");
+        return authorities.Count > 0 ? [.. authorities] : throw new CryptographicException("the CA bundle contains no certificate");
     }
 
     /// <summary>Names the set, whatever its order: what nodes report and are compared by.</summary>

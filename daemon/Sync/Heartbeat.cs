@@ -99,10 +99,10 @@ public sealed partial class Heartbeat(
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Warning, "heartbeat: not heard: {Reason}")]
+        [LoggerMessage(1, LogLevel.Warning, "heartbeat: no manager accepted this node's heartbeat: {Reason}")]
         public static partial void Failed(ILogger logger, string reason);
 
-        [LoggerMessage(2, LogLevel.Information, "heartbeat: heard again")]
+        [LoggerMessage(2, LogLevel.Information, "heartbeat: a manager is accepting this node's heartbeats again")]
         public static partial void Restored(ILogger logger);
     }
 }

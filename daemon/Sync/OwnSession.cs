@@ -196,15 +196,15 @@ public sealed partial class OwnSession
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Error, "{Problem}. Remedy: {Remedy}")]
+        [LoggerMessage(1, LogLevel.Error, "Duplicate node identity: {Problem}. Remedy: {Remedy}")]
         public static partial void Copied(ILogger logger, string problem, string? remedy);
 
         [LoggerMessage(2, LogLevel.Warning,
-            "{File} cannot be read, so managers have to say first whether this machine is its node: {Reason}")]
+            "{File} cannot be read; waiting for a manager to confirm this node's identity: {Reason}")]
         public static partial void Unreadable(ILogger logger, string file, string reason);
 
         [LoggerMessage(3, LogLevel.Warning,
-            "{File} is not written; after a restart managers have to say first whether this machine is its node: {Reason}")]
+            "{File} cannot be written; after a restart, a manager must confirm this node's identity first: {Reason}")]
         public static partial void NotSaved(ILogger logger, string file, string reason);
     }
 }

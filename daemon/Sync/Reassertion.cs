@@ -19,7 +19,9 @@ internal sealed class Reassertion(string nodeId, RegistryClient client, EventLog
         var answer = await client.AssertAsync(nodeId, new AssertRequest { Incarnation = next.Incarnation, Endpoints = living },
             cancellation);
         events.Append("registry", "reassert", nodeId,
-            $"{living.Count} endpoints told to incarnation {next.Incarnation}, {answer.Restored.Count} of them taken " +
-                $"back{(answer.Refused.Count > 0 ? $", refused: {string.Join("; ", answer.Refused)}" : "")}", next.Revision);
+            $"reported {living.Count} running endpoints to the replaced registry (incarnation {next.Incarnation}); " +
+                $"{answer.Restored.Count} of them were registered " +
+                $"again{(answer.Refused.Count > 0 ? $", refused: {string.Join("; ", answer.Refused)}" : "")}",
+            next.Revision);
     }
 }

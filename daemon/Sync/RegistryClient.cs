@@ -246,8 +246,8 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
             throw new RegistryException(StatusCodes.Status502BadGateway, new ErrorBody
             {
                 Code = "not-understood",
-                Message = $"manager {manager.Authority} says what this daemon ({Protocol.Release}) cannot read: {e.Message}",
-                Remedy = "upgrade this node to the manager's release; names and VIPs go on from the last snapshot",
+                Message = $"this daemon ({Protocol.Release}) cannot parse the response from manager {manager.Authority}: {e.Message}",
+                Remedy = "upgrade this node to the manager's release; DNS and service VIPs keep working from cached state",
             }, e);
         }
     }
@@ -375,7 +375,8 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
                 if (Distance(response) is { } version)
                 {
                     selector.Failed(manager);
-                    last = new HttpRequestException($"it speaks protocol version {version}, this node {Protocol.Version}");
+                    last = new HttpRequestException($"the manager uses protocol version {version}, " +
+                        $"but this node uses version {Protocol.Version}");
                     // It says so itself, and what to do.
                     if (IsGranted(response))
                         response.Dispose();
@@ -410,7 +411,7 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
             Code = "no-manager",
             Message = $"no manager answers " +
                 $"({string.Join(", ", managers.Select(m => m.Authority))}): {last?.InnerException?.Message ?? last?.Message}",
-            Remedy = "names and VIPs go on from the last snapshot; bring a manager back, or see 'overlaynet status'",
+            Remedy = "bring a manager back, or check 'overlaynet status'; DNS and service VIPs keep working from cached state",
         }, last);
     }
 
@@ -441,7 +442,7 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
         throw new RegistryException((int)response.StatusCode, error ?? new ErrorBody
         {
             Code = "unexpected-answer",
-            Message = $"the manager answered {(int)response.StatusCode} {response.ReasonPhrase}",
+            Message = $"the manager answered with HTTP status {(int)response.StatusCode} {response.ReasonPhrase}",
         });
     }
 

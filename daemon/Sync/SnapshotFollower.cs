@@ -248,24 +248,27 @@ public sealed partial class SnapshotFollower(
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Information, "registry: read from disk, revision {Revision}, {Endpoints} endpoints")]
+        [LoggerMessage(1, LogLevel.Information, "registry: loaded cached state from disk, revision {Revision}, {Endpoints} endpoints")]
         public static partial void Loaded(ILogger logger, long revision, int endpoints);
 
-        [LoggerMessage(2, LogLevel.Warning, "registry: stream lost, serving revision {Revision}: {Reason}")]
+        [LoggerMessage(2, LogLevel.Warning,
+            "registry: lost the connection to the managers; serving cached state at revision {Revision}: {Reason}")]
         public static partial void Lost(ILogger logger, long revision, string reason);
 
-        [LoggerMessage(3, LogLevel.Information, "registry: whole snapshot, incarnation {Incarnation}, revision {Revision}")]
+        [LoggerMessage(3, LogLevel.Information,
+            "registry: received a full snapshot from a manager, incarnation {Incarnation}, revision {Revision}")]
         public static partial void Relisted(ILogger logger, long incarnation, long revision);
 
-        [LoggerMessage(5, LogLevel.Warning, "registry: incarnation {Incarnation}, revision {Revision}, lacks {Count} endpoints of " +
-            "services that it has: they stay in use until they are put back, or do not answer")]
+        [LoggerMessage(5, LogLevel.Warning,
+            "registry: {Count} known service backends are missing from the replaced registry (incarnation {Incarnation}, " +
+                "revision {Revision}); they stay in use until they are registered again or stop responding")]
         public static partial void Holding(ILogger logger, int count, long incarnation, long revision);
 
         [LoggerMessage(6, LogLevel.Error,
-            "registry: {Damage}. Nothing is known of the cluster until a manager answers; the kernel stays as it is")]
+            "registry: the cached cluster state is unusable: {Damage}. Kernel state is left unchanged until a manager is reachable")]
         public static partial void Damaged(ILogger logger, string damage);
 
-        [LoggerMessage(4, LogLevel.Error, "registry: snapshot of revision {Revision} not saved: {Reason}")]
+        [LoggerMessage(4, LogLevel.Error, "registry: could not save the cached state of revision {Revision} to disk: {Reason}")]
         public static partial void SaveFailed(ILogger logger, long revision, string reason);
     }
 }

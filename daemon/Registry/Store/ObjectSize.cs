@@ -18,8 +18,8 @@ public static class ObjectSize
         foreach (var put in content)
         {
             if (put.Value.Length > MaxBytes)
-                return $"'{put.Key}' has {put.Value.Length} bytes, and etcd takes {MaxBytes} of an object (its limit for a request, " +
-                    $"max-request-bytes, is {MaxRequestBytes})";
+                return $"'{put.Key}' has {put.Value.Length} bytes, " +
+                    $"but an object in etcd may have at most {MaxBytes} (max-request-bytes is {MaxRequestBytes})";
         }
         return null;
     }

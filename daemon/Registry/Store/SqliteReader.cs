@@ -23,7 +23,7 @@ internal sealed class SqliteReader(string path)
     public RangePage Range(string prefix, string? after, int limit, long? atRevision) => Read((connection, revision, compacted) =>
     {
         if (atRevision > revision)
-            throw new RegistryStoreException($"revision {atRevision} is yet to come; the registry is at {revision}");
+            throw new RegistryStoreException($"revision {atRevision} does not exist yet; the registry is at revision {revision}");
         if (atRevision < compacted)
             throw new CompactedException(atRevision.Value, compacted);
         using var command = connection.CreateCommand();

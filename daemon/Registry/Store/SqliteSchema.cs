@@ -112,7 +112,7 @@ internal static class SqliteSchema
         var version = Convert.ToInt32(Scalar(connection, "PRAGMA user_version"), null);
         if (version > Version)
             throw new RegistryStoreException(
-                $"the registry database {path} has version {version}; this program knows up to {Version}: upgrade it");
+                $"the registry database {path} has version {version}, but this release supports only up to {Version}: upgrade OverlayNet");
         if (version == 1)
         {
             using var upgrade = connection.BeginTransaction();
@@ -125,13 +125,13 @@ internal static class SqliteSchema
         {
             var check = Scalar(connection, "PRAGMA quick_check(1)") as string;
             if (check != "ok")
-                throw Damaged(path, check ?? "no answer", null);
+                throw Damaged(path, check ?? "the integrity check returned no result", null);
             return;
         }
         if (Convert.ToInt64(Scalar(connection, "SELECT count(*) FROM sqlite_master"), null) != 0)
-            throw Damaged(path, "it is a database of another program", null);
+            throw Damaged(path, "the database belongs to another program", null);
         if (mustExist)
-            throw Damaged(path, "it is empty", null);
+            throw Damaged(path, "the database is empty", null);
         using var transaction = connection.BeginTransaction();
         Execute(connection, Create);
         using var insert = connection.CreateCommand();
@@ -144,6 +144,7 @@ internal static class SqliteSchema
     }
 
     private static RegistryStoreException Damaged(string path, string why, Exception? inner) => new(
-        $"the registry database {path} cannot be read: {why}; restore a backup with 'overlaynet restore FILE', "
-        + "or move the file away to begin an empty cluster", inner);
+        $"the registry database {path} cannot be read: {why}; restore a backup with 'overlaynet restore FILE', " +
+            "or move the file away to start an empty cluster",
+        inner);
 }

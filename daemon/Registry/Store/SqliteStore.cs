@@ -93,7 +93,7 @@ public sealed partial class SqliteStore : IRegistryStore
         SqliteStoreOptions options, StoreIdentity identity, IEnumerable<Put> content, CancellationToken cancel = default)
     {
         if (File.Exists(options.Path))
-            throw new RegistryStoreException($"the registry database {options.Path} exists already; nothing was written");
+            throw new RegistryStoreException($"the registry database {options.Path} already exists; nothing was written");
         using (var connection = SqliteSchema.Open(options.Path, identity))
         {
         }
@@ -147,7 +147,7 @@ public sealed partial class SqliteStore : IRegistryStore
         KeyRange.CheckPrefix(prefix);
         if (fromRevision > Volatile.Read(ref _revision) + 1)
             throw new RegistryStoreException(
-                $"cannot watch from revision {fromRevision}: the registry is at {Volatile.Read(ref _revision)}");
+                $"cannot watch from revision {fromRevision}: the registry is only at revision {Volatile.Read(ref _revision)}");
         var next = Math.Max(fromRevision, 1);
         while (true)
         {
@@ -359,7 +359,7 @@ public sealed partial class SqliteStore : IRegistryStore
 
     private static string Explain(Exception error) => error switch
     {
-        SqliteException { SqliteErrorCode: SqliteSchema.Full } => "the disk is full; free some space, writes go on by themselves",
+        SqliteException { SqliteErrorCode: SqliteSchema.Full } => "the disk is full; free some space, and writes resume automatically",
         SqliteException { SqliteErrorCode: SqliteSchema.Corrupt or SqliteSchema.NotADatabase } =>
             $"{error.Message}; stop the daemon and restore a backup with 'overlaynet restore FILE'",
         _ => error.Message,
@@ -417,7 +417,7 @@ public sealed partial class SqliteStore : IRegistryStore
         [LoggerMessage(Level = LogLevel.Error, Message = "{Error}")]
         public static partial void WriteFailed(ILogger logger, string error);
 
-        [LoggerMessage(Level = LogLevel.Warning, Message = "Compaction put off: {Error}")]
+        [LoggerMessage(Level = LogLevel.Warning, Message = "Compaction of the registry database failed and will be retried: {Error}")]
         public static partial void CompactionFailed(ILogger logger, string error);
     }
 }

@@ -46,7 +46,7 @@ internal sealed class EtcdChannel : IDisposable
             await talk.RequestStream.CompleteAsync();
             return await talk.ResponseStream.MoveNext(cancel)
                 ? talk.ResponseStream.Current
-                : throw new GrpcException(Address.Authority, GrpcCode.Unavailable, "the answer is empty", sent: true);
+                : throw new GrpcException(Address.Authority, GrpcCode.Unavailable, "the response is empty", sent: true);
         }
         catch (Exception e) when (e is RpcException or OperationCanceledException or IOException)
         {
@@ -123,7 +123,7 @@ internal sealed class EtcdChannel : IDisposable
         }
         if (status is null or { StatusCode: StatusCode.DeadlineExceeded or StatusCode.Cancelled })
             return new GrpcException(Address.Authority, GrpcCode.DeadlineExceeded,
-                timeout is { } limit ? $"no answer within {limit.TotalSeconds:0.#} s" : "the stream broke off", sent: true, e);
+                timeout is { } limit ? $"no response within {limit.TotalSeconds:0.#} s" : "the stream was interrupted", sent: true, e);
         return new GrpcException(Address.Authority, (GrpcCode)status.Value.StatusCode, status.Value.Detail, sent: true, e);
     }
 
@@ -134,8 +134,8 @@ internal sealed class EtcdChannel : IDisposable
     {
         var parts = path.Split('/');
         return new Method<TRequest, TAnswer>(type, parts[1], parts[2],
-            Marshallers.Create<TRequest>(Write, _ => throw new NotSupportedException("requests are only sent")),
-            Marshallers.Create<TAnswer>((_, _) => throw new NotSupportedException("answers are only read"),
+            Marshallers.Create<TRequest>(Write, _ => throw new NotSupportedException("the etcd client cannot decode requests")),
+            Marshallers.Create<TAnswer>((_, _) => throw new NotSupportedException("the etcd client cannot encode responses"),
                 context => parser.ParseFrom(context.PayloadAsReadOnlySequence())));
     }
 

@@ -54,7 +54,7 @@ internal sealed partial class EtcdClient : IAsyncDisposable
     public EtcdClient(EtcdClientOptions options)
     {
         if (options.Members.Count == 0)
-            throw new ArgumentException("an etcd cluster has at least one member", nameof(options));
+            throw new ArgumentException("at least one etcd member address is required", nameof(options));
         _options = options;
         _members = [.. options.Members.OrderBy(m => m.ToString(), StringComparer.Ordinal)];
         _home = Preferred;
@@ -343,10 +343,10 @@ internal sealed partial class EtcdClient : IAsyncDisposable
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Warning, "etcd: leaving member {From} for {To}: {Reason}")]
+        [LoggerMessage(1, LogLevel.Warning, "etcd: switching from member {From} to member {To}: {Reason}")]
         public static partial void Moved(ILogger logger, string from, string to, string reason);
 
-        [LoggerMessage(2, LogLevel.Information, "etcd: back at member {Member}")]
+        [LoggerMessage(2, LogLevel.Information, "etcd: switched back to the preferred member {Member}")]
         public static partial void Returned(ILogger logger, string member);
     }
 }

@@ -76,7 +76,7 @@ internal sealed class EtcdImport(EtcdClient client, string prefix)
     private static RequestOp PutOp(string key, ByteString value) =>
         new() { RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = value } };
 
-    private static RegistryStoreException HoldsOne() => new("etcd holds a registry already");
+    private static RegistryStoreException HoldsOne() => new("etcd already contains an OverlayNet registry");
 
     private async Task SendAsync(IEnumerable<RequestOp> operations, CancellationToken cancel)
     {
@@ -100,8 +100,9 @@ internal sealed class EtcdImport(EtcdClient client, string prefix)
         catch (GrpcException e) when (e.IsTooLarge)
         {
             var key = (group[0].RequestPut?.Key ?? group[0].RequestDeleteRange.Key).ToStringUtf8();
-            throw new RegistryStoreException($"etcd does not take '{key}' of {group[0].CalculateSize()} bytes: {e.Text} (its limit for a " +
-                $"request is max-request-bytes)", e);
+            throw new RegistryStoreException($"etcd rejected key '{key}' ({group[0].CalculateSize()} bytes): " +
+                $"{e.Text} (see etcd's max-request-bytes limit)",
+                e);
         }
     }
 
@@ -119,6 +120,6 @@ internal sealed class EtcdImport(EtcdClient client, string prefix)
             if (await client.WriteAsync(EtcdMethods.Txn, request, TxnResponse.Parser, cancel, LongCall) is { } answer)
                 return answer.Succeeded;
         }
-        throw new RegistryStoreException("etcd did not take the registry's content");
+        throw new RegistryStoreException("importing the registry into etcd failed");
     }
 }

@@ -110,7 +110,7 @@ public sealed partial class EtcdStore : IRegistryStore
             }
         }
         return await OpenAsync(options, prefix, cancel: cancel)
-            ?? throw new RegistryStoreException("etcd does not have the registry that was just put into it");
+            ?? throw new RegistryStoreException("the registry is missing from etcd right after it was imported");
     }
 
     public async ValueTask<RangePage> RangeAsync(
@@ -160,7 +160,7 @@ public sealed partial class EtcdStore : IRegistryStore
             .Concat(transaction.Deletes.Select(key => new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = Key(key) } }));
         var commit = new EtcdCommit(transaction, [.. transaction.Guards.Select(Compared)], [.. operations]);
         if (commit.Guards.Count >= MaxOperations || commit.Operations.Count > MaxOperations)
-            throw new ArgumentException($"a transaction of more than {MaxOperations} operations", nameof(transaction));
+            throw new ArgumentException($"an etcd transaction cannot have more than {MaxOperations} operations", nameof(transaction));
         (ResponseHeader Header, bool Succeeded) answer;
         try
         {
@@ -175,11 +175,12 @@ public sealed partial class EtcdStore : IRegistryStore
         catch (GrpcException e) when (e.IsOutOfSpace)
         {
             throw new RegistryStoreException(
-                "etcd's space is used up; it is being compacted and defragmented by itself, try again in a minute", e);
+                "etcd is out of space; try again in a minute, after the automatic compaction (compact an external etcd yourself)",
+                e);
         }
         catch (GrpcException e) when (e.IsTooLarge)
         {
-            throw new TooLargeException($"etcd does not take it in one request: {e.Text}", e);
+            throw new TooLargeException($"the request is too large for etcd: {e.Text}", e);
         }
         ThrowIfOther(answer.Header);
         if (answer.Succeeded)
@@ -222,7 +223,7 @@ public sealed partial class EtcdStore : IRegistryStore
         // etcd takes a watch from the future silently, and it would say nothing for long.
         var now = await RevisionAsync(cancel);
         if (next > now + 1)
-            throw new RegistryStoreException($"cannot watch from revision {next}: the registry is at {now}");
+            throw new RegistryStoreException($"cannot watch from revision {next}: the registry is only at revision {now}");
         var all = prefix.Length == 0;
         var (key, end) = !all ? (Key(prefix), End(prefix))
             : await SeesAllAsync(cancel) ? (Everything, Everything)
@@ -244,7 +245,7 @@ public sealed partial class EtcdStore : IRegistryStore
         var answer = await _client.WriteAsync(
             EtcdMethods.LeaseGrant, new LeaseGrantRequest { TTL = (long)Math.Ceiling(ttl.TotalSeconds) }, LeaseGrantResponse.Parser,
             cancel);
-        return answer?.ID ?? throw new RegistryStoreException("etcd did not say whether it granted the lease; try again");
+        return answer?.ID ?? throw new RegistryStoreException("etcd did not confirm that it granted the lease; try again");
     }
 
     public async ValueTask RenewAsync(long lease, CancellationToken cancel = default)
@@ -262,7 +263,7 @@ public sealed partial class EtcdStore : IRegistryStore
         {
             if (await _client.WriteAsync(EtcdMethods.LeaseRevoke, new LeaseRevokeRequest { ID = lease }, LeaseRevokeResponse.Parser,
                 cancel) is null)
-                throw new RegistryStoreException("etcd did not say whether it revoked the lease; it runs out by itself");
+                throw new RegistryStoreException("etcd did not confirm that it revoked the lease; the lease will expire automatically");
         }
         catch (GrpcException e) when (e.Code == GrpcCode.NotFound)
         {
@@ -323,7 +324,7 @@ public sealed partial class EtcdStore : IRegistryStore
     private void ThrowIfOther(ResponseHeader header)
     {
         if (header.ClusterId != _clusterId)
-            throw new RegistryStoreException("etcd has been replaced by another cluster since it was opened");
+            throw new RegistryStoreException("the etcd cluster was replaced by a different cluster after this manager connected");
     }
 
     private bool IsOurs(Event change) => change.Kv.Key.Span.StartsWith(Encoding.ASCII.GetBytes(_prefix));

@@ -73,11 +73,11 @@ internal sealed class EtcdWatch(EtcdClient client, ulong clusterId, ByteString k
         }
         var answer = stream.Current;
         if (answer.Header.ClusterId != clusterId)
-            throw new RegistryStoreException("etcd has been replaced by another cluster since it was opened");
+            throw new RegistryStoreException("the etcd cluster was replaced by a different cluster after this manager connected");
         if (answer.CompactRevision > 0)
             throw new CompactedException(answer.CompactRevision, answer.CompactRevision + 1);
         if (answer.Canceled && answer.CancelReason.Length > 0)
-            throw new RegistryStoreException($"etcd at {home.Authority} ended the watch: {answer.CancelReason}");
+            throw new RegistryStoreException($"etcd at {home.Authority} cancelled the watch: {answer.CancelReason}");
         return answer.Canceled ? null : answer;
     }
 
