@@ -15,8 +15,8 @@ internal static class DamagedFiles
             {
                 Name = "state",
                 Ok = false,
-                LastError = $"could not be read, and kept aside: {string.Join(", ", files)}",
-                Detail = "the log says what was wrong; remove them when they are of no more use",
+                LastError = $"unreadable state files were moved aside: {string.Join(", ", files)}",
+                Detail = "see the daemon's log for the cause; delete these files when you no longer need them",
             };
         }
     }

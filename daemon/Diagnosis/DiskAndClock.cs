@@ -40,8 +40,8 @@ internal static class DiskAndClock
                 Severity = "error",
                 Check = "state.disk",
                 Object = state,
-                Message = $"nothing can be written there: {e.Message}",
-                Remedy = $"make room, or mount it writable: df {state}",
+                Message = $"cannot write to the state directory: {e.Message}",
+                Remedy = $"free disk space (see 'df {state}'), or remount the file system read-write",
             }];
         }
         return Judge(state, watch.Elapsed, isManager);
@@ -55,9 +55,9 @@ internal static class DiskAndClock
             Check = "state.slow-disk",
             Object = state,
             Message = string.Create(CultureInfo.InvariantCulture,
-                $"the disk takes {took.TotalSeconds:0.0} s to store a few octets " +
-                    $"(fsync){(isManager ? ": every change of the registry waits for it" : "")}"),
-            Remedy = $"look for what else writes to it (iostat -x 1, iotop), or move {state} to a faster disk",
+                $"the disk is slow: writing a few bytes (fsync) took {took.TotalSeconds:0.0} s" +
+                $"{(isManager ? ", which delays every change to the cluster" : "")}"),
+            Remedy = $"look for other processes that write to this disk (iostat -x 1, iotop), or move {state} to a faster disk",
         },
     ];
 
@@ -83,8 +83,8 @@ internal static class DiskAndClock
             Check = "clock.certificate",
             Object = path,
             Message = string.Create(CultureInfo.InvariantCulture,
-                $"the clock is behind: by it the node's certificate is valid only from {begin.UtcDateTime:yyyy-MM-dd HH:mm}Z, and it " +
-                    $"is {now.UtcDateTime:yyyy-MM-dd HH:mm}Z, so no other node is believed"),
+                $"this host's clock is behind: the node certificate is not valid until {begin.UtcDateTime:yyyy-MM-dd HH:mm}Z " +
+                $"but the clock says {now.UtcDateTime:yyyy-MM-dd HH:mm}Z, so TLS connections with other nodes fail"),
             Remedy = "set the clock, and start time synchronisation (chrony, systemd-timesyncd)",
         };
     }

@@ -14,7 +14,8 @@ internal static class DnsReports
     public static async Task<DnsQueryReport> QueryAsync(NodeAgent agent, string name, string type, string from)
     {
         if (name.Length == 0)
-            throw Refuse.Invalid("invalid-query", "name", name, "a name to ask for is missing", "write ?name=web");
+            throw Refuse.Invalid("invalid-query", "name", name, "the DNS name to look up is missing",
+                "add it to the URL, such as ?name=web");
         // As 'dig -x' does: whoever asks for an address's name gives the address.
         if (type.Equals("PTR", StringComparison.OrdinalIgnoreCase) && Prefixes.ParseAddress(name) is { } address)
             name = ReverseName(address);

@@ -53,7 +53,7 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
                     Severity = "error",
                     Check = name,
                     Object = agent.Membership.NodeName,
-                    Message = $"the check itself failed: {e.Message}",
+                    Message = $"this check could not run: {e.Message}",
                 });
             }
         }
@@ -72,7 +72,7 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
             Severity = "error",
             Check = "kernel.features",
             Object = feature.Name,
-            Message = $"this kernel cannot make {feature.Name}",
+            Message = $"the kernel lacks the required feature {feature.Name}",
             Remedy = feature.Otherwise,
         });
 
@@ -86,9 +86,10 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
                 Severity = "error",
                 Check = "registry.lag",
                 Object = string.Join(", ", agent.Membership.Managers),
-                Message = $"no manager has been " +
-                    $"heard {(agent.Follower.SinceContact is { } s ? $"for {s.TotalSeconds:0} s" : "since the start")}; revision {snapshot.Revision} is served",
-                Remedy = "check that the managers run and that TCP to their API port passes",
+                Message = "no manager has responded " +
+                    $"{(agent.Follower.SinceContact is { } s ? $"for {s.TotalSeconds:0} s" : "since startup")}; " +
+                    $"this node is serving cached state (revision {snapshot.Revision})",
+                Remedy = "check that the managers are running and that their API port (TCP) is reachable from this node",
             };
         }
         if (snapshot.Revision - agent.Reconciler.AppliedRevision > 0)
@@ -98,7 +99,8 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
                 Severity = "warning",
                 Check = "registry.lag",
                 Object = agent.Membership.NodeName,
-                Message = $"revision {snapshot.Revision} is known, {agent.Reconciler.AppliedRevision} is applied",
+                Message = $"this node has received cluster revision {snapshot.Revision} " +
+                    $"but has applied only revision {agent.Reconciler.AppliedRevision}",
                 Evidence = agent.Reconciler.Last.Errors.Count > 0 ? string.Join("; ", agent.Reconciler.Last.Errors.Values) : null,
             };
         }
@@ -110,9 +112,9 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
                 Check = "registry.lag",
                 Object = snapshot.Networks.GetValueOrDefault(id)?.Name
                     ?? snapshot.Endpoints.GetValueOrDefault(id)?.Name ?? (id.Length > 0 ? id : agent.Membership.NodeName),
-                Message = "could not be applied",
+                Message = "the configuration could not be applied on this node",
                 Evidence = error,
-                Remedy = "the daemon tries again every few seconds; 'overlaynet status' has the newest error of each part",
+                Remedy = "fix the reported error; the daemon retries every few seconds, and 'overlaynet status' shows the latest errors",
             };
         }
     }
@@ -127,10 +129,10 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
             Check = "withdrawals.pending",
             Object = string.Join(", ", pending.Take(MostNames).Select(endpoint => endpoint.Name)) +
                 (pending.Count > MostNames ? $" and {pending.Count - MostNames} more" : ""),
-            Message = $"withdrawals are " +
-                $"pending: {(pending.Count == 1 ? "a container of this node has ended and is" : $"{pending.Count} containers of this node have ended and are")} still in the registry, so other nodes go on sending to what is gone",
+            Message = $"{(pending.Count == 1 ? "a stopped container is" : $"{pending.Count} stopped containers are")} still registered " +
+                "with the managers, so other nodes keep sending traffic to dead endpoints",
             Evidence = pending[0].Refusal,
-            Remedy = "bring the managers back, or take the endpoint out on a manager: overlaynet endpoint rm NAME",
+            Remedy = "restore the connection to the managers, or remove the endpoint on a manager: overlaynet endpoint rm NAME",
         };
     }
 
@@ -146,8 +148,8 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
                 Severity = "error",
                 Check = "host.underlay",
                 Object = network.Name,
-                Message = $"the network's MTU {network.Mtu} does not fit the underlay's {mtu} less the encapsulation",
-                Remedy = $"create the network without --mtu, or raise the underlay's MTU " +
+                Message = $"the network's MTU {network.Mtu} plus the encapsulation overhead exceeds the underlay's MTU {mtu}",
+                Remedy = $"re-create the network without --mtu, or raise the underlay's MTU " +
                     $"to {network.Mtu + mtu - OverlayMtu.Of(agent.Membership.Address, mtu, network.Encrypted)}",
             };
         }
@@ -177,6 +179,7 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
             Check = $"desired-state.{difference.Part}",
             Object = difference.Object,
             Message = difference.Difference,
-            Remedy = "the daemon mends this by itself within seconds; if it comes back, something else on this host changes it",
+            Remedy = "wait a few seconds for the daemon to repair this; if it recurs, " +
+                "find the program on this host that changes the network configuration",
         });
 }

@@ -28,9 +28,9 @@ internal static class IdentityFindings
                 Severity = "warning",
                 Check = "identity.copied",
                 Object = membership.NodeName,
-                Message = $"another machine, at {at}, has the same identity: a copy of this node's state directory. It is refused, and " +
-                    $"this node loses nothing",
-                Remedy = "make that machine a node of its own: run 'overlaynet leave' there, then 'overlaynet join'",
+                Message = $"another host, at {at}, uses a copy of this node's state directory and so has the same identity; " +
+                    "the copy is refused and this node is not affected",
+                Remedy = "on the cloned host, run 'overlaynet leave' and then 'overlaynet join' to give it its own identity",
             };
         }
         if (session?.Problem is { } unmet)
@@ -40,8 +40,9 @@ internal static class IdentityFindings
                 Severity = "error",
                 Check = "identity.place",
                 Object = membership.NodeName,
-                Message = $"the node stays {membership.NodeName} at {membership.Address}: {unmet}",
-                Remedy = "set node.name and node.address to what no other node has, and restart the daemon",
+                Message = "the change of node name or address was not applied, " +
+                    $"so this node is still {membership.NodeName} at {membership.Address}: {unmet}",
+                Remedy = "set node.name and node.address to values that no other node uses, and restart the daemon",
             };
         }
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
@@ -52,11 +53,11 @@ internal static class IdentityFindings
                 Severity = "error",
                 Check = "host.underlay",
                 Object = membership.Address.ToString(),
-                Message = "no interface of this host has the node's underlay address: other nodes send VXLAN to nowhere",
+                Message = "no interface of this host has the node's underlay address, so VXLAN traffic from other nodes cannot arrive",
                 Remedy = membership.Role == NodeRole.Worker
-                    ? "give the address back to an interface, or set node.address to one that this host has and restart the daemon"
-                    : "give the address back to an interface; or remove this manager on another one ('overlaynet node rm --force'), then " +
-                        "leave and join here",
+                    ? "add the address to an interface again, or set node.address to an address of this host and restart the daemon"
+                    : "add the address to an interface again; or run 'overlaynet node rm --force' for this node on another manager, " +
+                        "then 'overlaynet leave' and 'overlaynet join' on this host",
             };
         }
     }

@@ -26,8 +26,8 @@ internal static class LoopHealth
             Ok = !loops.Any(loop => IsRecent(loop, now)),
             LastError = last?.LastError is { } error ? $"{last.Name}: {error}" : null,
             LastErrorAt = last?.LastFailureAt,
-            Detail =
-                $"{loops.Sum(loop => loop.Running)} run, {(failed.Count == 0 ? "none has failed" : $"failures since the start: {string.Join(", ", failed)}")}",
+            Detail = $"{loops.Sum(loop => loop.Running)} background tasks running, " +
+                (failed.Count == 0 ? "none has failed" : $"failures since startup: {string.Join(", ", failed)}"),
         };
     }
 
@@ -38,10 +38,10 @@ internal static class LoopHealth
             Check = "daemon.loops",
             Object = loop.Name,
             Message = string.Create(CultureInfo.InvariantCulture,
-                $"a background loop of the daemon has failed {loop.Failures} times, " +
-                    $"last {(now - loop.LastFailureAt!.Value).TotalSeconds:0} s ago; it goes on"),
+                $"a background task of the daemon has failed {loop.Failures} times, " +
+                    $"most recently {(now - loop.LastFailureAt!.Value).TotalSeconds:0} s ago; the daemon retries it"),
             Evidence = loop.LastError,
-            Remedy = "take away what the error names; the daemon's log has the whole of it (journalctl -u overlaynetd)",
+            Remedy = "fix the cause of the reported error; the daemon's log has the details (journalctl -u overlaynetd)",
         });
 
     private static bool IsRecent(LoopStatus loop, DateTimeOffset now) => loop.LastFailureAt is { } at && now - at < Recent;

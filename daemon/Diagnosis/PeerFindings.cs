@@ -26,7 +26,7 @@ internal static class PeerFindings
             Revision = revision,
             Ok = trouble is null,
             LastError = trouble?.Message,
-            Detail = $"offers {peer.Offers.Count} services; {peer.Ways.Count - Lost(peer).Count} of {peer.Ways.Count} nodes reached",
+            Detail = $"exports {peer.Offers.Count} services; {peer.Ways.Count - Lost(peer).Count} of {peer.Ways.Count} nodes reachable",
         };
 
     public static IEnumerable<Finding> Of(NodeAgent agent)
@@ -42,9 +42,10 @@ internal static class PeerFindings
                 Severity = isImport ? "error" : "warning",
                 Check = isImport ? "service.down" : "peer.failover",
                 Object = service.Name,
-                Message = $"service {service.Name} {(isImport ? "is down" : "cannot fail over")}: {remote.Export} of {remote.Peer} " +
-                    (PeeringRules.ExportOf(snapshot, remote) is null ? "is not exported any more" : "has no backend within reach"),
-                Remedy = $"see 'overlaynet peer ls', and 'overlaynet doctor' in {remote.Peer}",
+                Message = $"service {service.Name} {(isImport ? "is down" : "cannot fail over")}: " +
+                    $"service {remote.Export} of peer cluster {remote.Peer} " +
+                    (PeeringRules.ExportOf(snapshot, remote) is null ? "is no longer exported" : "has no reachable backend"),
+                Remedy = $"check 'overlaynet peer ls', and run 'overlaynet doctor' in cluster {remote.Peer}",
             };
         return remotes.Concat(Reports(agent).SelectMany(Of));
     }
@@ -57,9 +58,11 @@ internal static class PeerFindings
                 Severity = "warning",
                 Check = "peer.silent",
                 Object = peer.Name,
-                Message = $"not heard since {DateTimeOffset.FromUnixTimeMilliseconds(silence.SinceUnixMs):u}; imports stay as they were",
+                Message = "the peer cluster's managers have been unreachable since " +
+                    $"{DateTimeOffset.FromUnixTimeMilliseconds(silence.SinceUnixMs):u}; imported services keep their last known backends",
                 Evidence = silence.Reason,
-                Remedy = $"let TCP pass between the managers; if it is gone for good: overlaynet peer rm {peer.Name}",
+                Remedy = "allow TCP to the API port between the managers of both clusters; if the peer cluster no longer exists: " +
+                    $"overlaynet peer rm {peer.Name}",
             };
         if (Lost(peer) is [_, ..] nodes)
             yield return new Finding
@@ -67,8 +70,9 @@ internal static class PeerFindings
                 Severity = "error",
                 Check = "peer.path",
                 Object = peer.Name,
-                Message = $"no way to {string.Join(", ", nodes)} of {peer.Name}: no connections are sent there",
-                Remedy = $"let WireGuard's two UDP ports (tunnel.port) pass, or give a node that both reach the label {Peer.GatewayLabel}=true",
+                Message = $"cannot reach {string.Join(", ", nodes)} in peer cluster {peer.Name}, so backends there get no connections",
+                Remedy = "allow the two WireGuard UDP ports (tunnel.port and the next) between the clusters, " +
+                    $"or add the label {Peer.GatewayLabel}=true to a node that both sides can reach",
             };
     }
 

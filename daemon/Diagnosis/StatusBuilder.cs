@@ -51,10 +51,10 @@ internal static class StatusBuilder
                     Revision = applied,
                     Ok = reachable && !agent.Follower.Stale && agent.Withdrawals.Pending == 0,
                     LastError = !reachable
-                        ? $"{agent.Heartbeat.Trouble ?? "no manager answers"}; serving the last snapshot"
-                        : agent.Follower.Stale ? "the managers have no majority; what is served may be behind" : null,
-                    Detail = $"{agent.Withdrawals.Pending} withdrawals pending, heartbeat {agent.Heartbeat.LatenessMs:0.0} ms late (at " +
-                        $"most {agent.Heartbeat.WorstLatenessMs:0})",
+                        ? $"{agent.Heartbeat.Trouble ?? "managers unreachable"}; serving cached state"
+                        : agent.Follower.Stale ? "the managers have lost quorum; this node's state may be out of date" : null,
+                    Detail = $"{agent.Withdrawals.Pending} endpoint removals pending, " +
+                        $"heartbeat delay {agent.Heartbeat.LatenessMs:0.0} ms (max {agent.Heartbeat.WorstLatenessMs:0} ms)",
                 },
                 .. IdentityFindings.Part(agent, applied),
                 .. TunnelFindings.Part(agent, applied),
@@ -111,7 +111,7 @@ internal static class StatusBuilder
                 : string.Join(", ", new[] { service.Vip4, service.Vip6 }.OfType<System.Net.IPAddress>()),
             Balancer = path is null ? "-" : string.Join("+", path.Balancers),
             Why = path?.Reason ?? (service.EndpointMode == EndpointMode.Dnsrr
-                ? "names resolve to the endpoints"
+                ? "DNS round robin: the name resolves to the backends"
                 : "this node has no endpoint on the network"),
             Healthy = endpoints.Count(endpoint => endpoint.State is EndpointState.Healthy or EndpointState.Recovering)
                 + imported.Count(server => server.Weight > 0),

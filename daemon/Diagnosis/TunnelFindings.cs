@@ -36,10 +36,10 @@ internal static class TunnelFindings
             Name = "tunnel",
             Revision = revision,
             Ok = silent.Count == 0,
-            LastError = silent.Count == 0 ? null : $"no handshake with {string.Join(", ", silent)}",
+            LastError = silent.Count == 0 ? null : $"no WireGuard handshake with {string.Join(", ", silent)}",
             Detail = $"{(report.Userspace ? "wireguard-go" : "WireGuard")}, key {report.Generation}, " +
-                $"{report.Peers.Count(peer => peer.Connected)} of {report.Peers.Count} peers" +
-                (report.Rotation is null ? "" : $"; the rotation waits for {report.Rotation}"),
+                $"{report.Peers.Count(peer => peer.Connected)} of {report.Peers.Count} peers connected" +
+                (report.Rotation is null ? "" : $"; key rotation is waiting for {report.Rotation}"),
         };
     }
 
@@ -48,15 +48,17 @@ internal static class TunnelFindings
         var report = Report(agent);
         if (agent.TunnelKeys is null && agent.Follower.Current.Networks.Values.FirstOrDefault(one => one.Encrypted) is { } network)
             yield return Found("error", "tunnel.missing", network.Name,
-                "this node cannot encrypt: it takes no container of the network and answers none of its published ports",
+                "WireGuard is not available on this node, so it cannot attach containers to this encrypted network or serve the " +
+                    "network's published ports",
                 EncryptionRules.WireGuardRemedy);
         if (report is { Userspace: true, Peers.Count: > 0 })
             yield return Found("warning", "tunnel.userspace", agent.Membership.NodeName,
-                "wireguard-go carries the tunnel, at about sixty times the CPU of a clear network", "use a kernel with WireGuard");
+                "encryption runs in user space (wireguard-go), which uses about 60 times the CPU of an unencrypted network",
+                "use a kernel with WireGuard support");
         foreach (var peer in Silent(agent, report))
             yield return Found("error", "tunnel.peer-silent", peer.Node,
-                $"no handshake with key {peer.PublicKey} at {peer.Endpoint}: encrypted networks do not reach that node",
-                $"let UDP pass to {peer.Endpoint}, and from there to port {agent.TunnelKeys!.Current.Active.Public.Port} here");
+                $"no WireGuard handshake with {peer.Endpoint} (key {peer.PublicKey}), so encrypted networks cannot reach {peer.Node}",
+                $"allow UDP to {peer.Endpoint}, and from {peer.Node} to port {agent.TunnelKeys!.Current.Active.Public.Port} on this node");
     }
 
     /// <summary>A node that is away is a finding by itself, or switched off on purpose.</summary>

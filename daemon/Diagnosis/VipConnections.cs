@@ -20,8 +20,8 @@ internal static class VipConnections
     {
         var client = Resolve.Endpoint(snapshot, reference, network);
         if (client.NodeId != nodeId)
-            throw Refuse.NotFound("endpoint", reference, "it is not on this node, and its connections are known on its own node only",
-                $"ask on node {snapshot.Nodes.GetValueOrDefault(client.NodeId)?.Name ?? client.NodeId}");
+            throw Refuse.NotFound("endpoint", reference, "the endpoint is on another node, and only that node can list its connections",
+                $"run the command on node {snapshot.Nodes.GetValueOrDefault(client.NodeId)?.Name ?? client.NodeId}");
         try
         {
             using var netns = NamespaceIdentity.Open(client.Netns, client.NetnsIdentity);
@@ -32,7 +32,7 @@ internal static class VipConnections
         }
         catch (KernelException e)
         {
-            throw Refuse.Conflict("namespace-unreadable", "endpoint", client.Name, $"its connections cannot be read: {e.Message}",
+            throw Refuse.Conflict("namespace-unreadable", "endpoint", client.Name, $"cannot read the endpoint's connections: {e.Message}",
                 "see 'overlaynet doctor'");
         }
     }

@@ -61,8 +61,8 @@ internal static class VipExplainer
             Node = agent.Membership.NodeName,
             State = "absent",
             Reason = node is null || FloatingVipRules.PriorityOf(vip, node) == 0
-                ? "this node takes no part in it: it has no priority, or not the labels"
-                : "it starts",
+                ? "this node is not a candidate for the floating VIP: it has no priority or lacks the required labels"
+                : "the floating VIP is starting on this node",
             Holder = holder?.NodeId is { } id ? snapshot.Nodes.GetValueOrDefault(id)?.Name ?? id : null,
             Incarnation = seen.Incarnation,
             Epoch = seen.Epoch,
@@ -93,10 +93,10 @@ internal static class VipExplainer
 
     private static string? FailureOf(VipExplanation explanation, FloatingVipInstance instance) =>
         instance.CurrentRivals is [var rival, ..]
-            ? $"{rival} advertises it as well, so that two may answer: see 'overlaynet vip explain {explanation.Name}'"
+            ? $"{rival} also advertises this floating VIP, so two hosts may answer for it: see 'overlaynet vip explain {explanation.Name}'"
         : explanation.Holder is null && explanation.SecondsInState > NobodyAfterSeconds
-            ? $"nobody holds it; this node does not " +
-                $"because: {(explanation.Priority == 0 ? explanation.PriorityReason : explanation.Reason)}"
+            ? "no node holds this floating VIP; this node does not take it because: " +
+                (explanation.Priority == 0 ? explanation.PriorityReason : explanation.Reason)
         : null;
 
     private static VipExplanation OfFence(VipExplanation explanation, FencedVip fenced, TimeSpan now)
@@ -153,15 +153,17 @@ internal static class VipExplainer
     {
         if (vip.Mode == FloatingVipMode.Vrrp)
         {
-            yield return "not fenced: a partition or a frozen node gives two owners";
+            yield return "not fenced: a network partition or a frozen node can leave two nodes holding the floating VIP (split brain)";
             yield break;
         }
         if (snapshot.Nodes.Values.Count(node => node.Role == NodeRole.Manager) == 1)
-            yield return $"one manager is a single point of failure: while it is " +
-                $"away {(vip.StoreLoss == StoreLoss.Release ? "the VIP is dropped at its deadline" : $"the policy is {vip.StoreLoss}")}";
+            yield return "the only manager is a single point of failure: while it is unreachable, " +
+                (vip.StoreLoss == StoreLoss.Release
+                    ? "the floating VIP goes down when its lease expires"
+                    : $"the --store-loss policy {(vip.StoreLoss == StoreLoss.HoldAll ? "hold-all" : "vrrp")} applies");
         if (vip.StoreLoss == StoreLoss.Vrrp)
-            yield return "without the registry it runs plain VRRP: two owners are possible then";
+            yield return "while the managers are unreachable, the floating VIP falls back to plain VRRP, and two nodes may hold it";
         if (vip is { Profile: FenceProfile.Fast, StoreLoss: StoreLoss.Release })
-            yield return "profile fast: the loss of the registry's leader drops the VIP until the next one is elected";
+            yield return "profile fast: if the managers' etcd leader fails, the floating VIP is down until a new leader is elected";
     }
 }

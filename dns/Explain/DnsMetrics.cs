@@ -113,7 +113,8 @@ public static class DnsInstruments
 
     /// <summary>From a question's start to the answer, or to the end of all tries; by result: answered or failed.</summary>
     internal static Histogram<double> Forward { get; } = Meter.CreateHistogram(
-        "overlaynet.dns.forward", "s", "How long upstreams took to answer, over all tries", advice: new InstrumentAdvice<double>
+        "overlaynet.dns.forward", "s", "Time that upstream DNS servers took to answer, including retries",
+        advice: new InstrumentAdvice<double>
         {
             HistogramBucketBoundaries = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5]
         });

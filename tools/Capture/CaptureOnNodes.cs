@@ -73,7 +73,7 @@ internal sealed class CaptureOnNodes(ApiClient api, RegistrySnapshot registry, s
     private void LeaveOut(Node node, CommandFailure failure, List<CommandFailure> problems)
     {
         problems.Add(failure);
-        error.WriteLine($"{node.Name} is left out: {failure.Message}");
+        error.WriteLine($"skipping node {node.Name}: {failure.Message}");
     }
 
     private List<Node> Nodes(IReadOnlyCollection<string> names)

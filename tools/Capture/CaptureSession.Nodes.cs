@@ -35,7 +35,7 @@ internal sealed partial class CaptureSession
             foreach (var (name, (received, dropped)) in gathering.Counts)
                 sink?.Count(name, received, dropped);
             if (gathering.Late > 0)
-                _error.WriteLine($"{Text.Number(gathering.Late)} packets came too late for their place in the order of time");
+                _error.WriteLine($"{Text.Number(gathering.Late)} packets arrived too late to be sorted by timestamp");
             return Finish(Dropped([.. gathering.Counts.Select(entry => (entry.Key, entry.Value))]));
         }
         finally
@@ -91,7 +91,7 @@ internal sealed partial class CaptureSession
                 });
                 foreach (var handle in _handles)
                     _sink?.Describe(handle.Point.Name, handle.Point.Description, handle.Link, handle.Point.Filter,
-                        "the clock that time stamps are in");
+                        "timestamps of all nodes are relative to this node's clock");
                 if (_handles.Count == 0)
                     _merge.End(Local);
             }
@@ -113,7 +113,7 @@ internal sealed partial class CaptureSession
                     {
                         _silent.Add(stream.Number);
                         _merge.Silence(stream.Number);
-                        _session._error.WriteLine($"{stream.Node} is silent: it is not waited for");
+                        _session._error.WriteLine($"node {stream.Node} stopped responding; the capture continues without it");
                     }
                     if (_open == 0 && _handles.Count == 0)
                         _stop.Cancel();
@@ -178,7 +178,7 @@ internal sealed partial class CaptureSession
                 _heard.Remove(stream.Number);
                 if (!_ending)
                 {
-                    _session._error.WriteLine($"the capture of {stream.Node} has ended{(problem is null ? "" : $": {problem}")}");
+                    _session._error.WriteLine($"the capture on {stream.Node} has ended{(problem is null ? "" : $": {problem}")}");
                     _merge!.End(stream.Number);
                 }
                 Monitor.PulseAll(_gate);
@@ -189,7 +189,7 @@ internal sealed partial class CaptureSession
         {
             _heard[stream.Number] = WallClock.Nanoseconds;
             if (_silent.Remove(stream.Number))
-                _session._error.WriteLine($"{stream.Node} is heard again");
+                _session._error.WriteLine($"node {stream.Node} is responding again");
         }
 
         /// <summary>Says so once every node captures: what happens from then on is seen.</summary>

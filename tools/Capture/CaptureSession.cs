@@ -91,12 +91,12 @@ internal sealed partial class CaptureSession : IDisposable
                     progress.Show(inputs.Sum(input => input.Position), all, size);
             }
             foreach (var problem in merged.BrokenOff)
-                _error.WriteLine($"{problem}: what came before it was read");
+                _error.WriteLine($"{problem}; the packets before that point were read");
         }
         catch (CaptureFileException e)
         {
             throw new CommandFailure(ExitCodes.BadInput, e.Message,
-                "give pcap or pcapng files, as tcpdump, tshark and 'overlaynet capture --write' make them");
+                "use pcap or pcapng files, as written by tcpdump, tshark or 'overlaynet capture --write'");
         }
         finally
         {
@@ -136,7 +136,7 @@ internal sealed partial class CaptureSession : IDisposable
         }
         catch (IOException e) when (_options.Write == "-")
         {
-            throw new CommandFailure(ExitCodes.Failed, $"the standard output is read no more: {e.Message}", null);
+            throw new CommandFailure(ExitCodes.Failed, $"cannot write the capture to standard output: {e.Message}", null);
         }
         finally
         {
@@ -163,7 +163,7 @@ internal sealed partial class CaptureSession : IDisposable
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new CommandFailure(ExitCodes.BadInput, $"--read '{path}': {e.Message}", "name a file that exists and may be read");
+            throw new CommandFailure(ExitCodes.BadInput, $"--read '{path}': {e.Message}", "specify an existing, readable file");
         }
     }
 

@@ -110,7 +110,7 @@ internal sealed class CaptureSink : IDisposable
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             throw new CommandFailure(ExitCodes.BadInput, $"--write '{path}': {e.Message}",
-                "name a file in a directory that exists and may be written");
+                "specify a file in an existing, writable directory");
         }
     }
 

@@ -12,11 +12,11 @@ internal static class UnderlayInterface
     public static string Of(RegistrySnapshot snapshot, string nodeId)
     {
         var address = snapshot.Nodes.FirstOrDefault(node => node.Id == nodeId)?.Address
-            ?? throw new CommandFailure(ExitCodes.Failed, "the registry does not know this node", "see 'overlaynet status'");
+            ?? throw new CommandFailure(ExitCodes.Failed, "this node is not in the cluster's node list", "see 'overlaynet status'");
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
         var index = new RouteAddresses(socket).Dump().FirstOrDefault(entry => entry.Address.Equals(address))?.Interface;
         return new RouteLinks(socket).Dump().FirstOrDefault(link => link.Index == index)?.Name
             ?? throw new CommandFailure(ExitCodes.Failed, $"no interface of this host has the node's address {address}",
-                "run it on the node itself, in the namespace its daemon runs in");
+                "run the command on the node itself, in the same network namespace as overlaynetd");
     }
 }

@@ -54,8 +54,10 @@ internal static class Checkup
         catch (Exception e)
         {
             // Whatever it is, the other checks go on.
-            return [Diagnosed.Error(Failed, part.Name, $"the check itself failed: {e.Message}", null,
-                Environment.IsPrivilegedProcess ? "look at the message; the other checks are valid" : "run it as root")];
+            return [Diagnosed.Error(Failed, part.Name, $"this check could not run: {e.Message}", null,
+                Environment.IsPrivilegedProcess
+                    ? "fix the reported error and run 'overlaynet doctor' again; the other checks are not affected"
+                    : "run 'overlaynet doctor' as root")];
         }
     }
 }

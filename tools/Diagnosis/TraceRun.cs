@@ -44,8 +44,9 @@ internal sealed class TraceRun(NodeView node, Func<string, string, string, Task<
                         Path(endpoint, network, netns, source, address, target.Port, udp, probe, client, inside, outside, host, rules));
             }
             if (paths.Count == 0 && hops.All(hop => hop.Ok))
-                hops.Add(TraceWalk.Fault("name", target.Name, "no address of a family that the endpoint has", string.Join(", ", addresses),
-                    "see 'overlaynet dns query --explain'"));
+                hops.Add(TraceWalk.Fault("name", target.Name,
+                    "the destination has no address in an IP family (IPv4 or IPv6) that this trace can use",
+                    string.Join(", ", addresses), "see 'overlaynet dns query --explain'"));
         }
         return new TraceReport
         {
@@ -72,7 +73,7 @@ internal sealed class TraceRun(NodeView node, Func<string, string, string, Task<
         throw found.Count > 0
             ? new CommandFailure(ExitCodes.BadInput, $"endpoint '{from}' is on node {node.NodeNameOf(found[0].NodeId)}, not on this one",
                 $"run the trace on {node.NodeNameOf(found[0].NodeId)}")
-            : new CommandFailure(ExitCodes.BadInput, $"FROM '{from}' is no endpoint of this node",
+            : new CommandFailure(ExitCodes.BadInput, $"FROM '{from}' is not an endpoint on this node",
                 "give the name or id of an endpoint, or its namespace; 'overlaynet endpoint ls' lists them");
     }
 
@@ -161,7 +162,7 @@ internal sealed class TraceRun(NodeView node, Func<string, string, string, Task<
                 continue;
             if (backend.Kind == EndpointKind.External && !unanswered.ContainsKey(backend.Id))
                 hops.Add(TraceWalk.Fine("endpoint", backend.Name,
-                    "outside the cluster, by the way out of the client's node: it sees that node's address"));
+                    "external backend, reached by egress from the client's node; the backend sees that node's address as the source"));
             else if (backend.NodeId == node.NodeId)
                 hops.AddRange(backend.Kind == EndpointKind.Container
                     ? TraceWalk.Local(backend, netns, outside, NamespaceReading.Of(backend.Netns), at)

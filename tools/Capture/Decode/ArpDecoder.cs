@@ -13,7 +13,7 @@ internal static class ArpDecoder
     {
         if (data.Length < Length)
         {
-            packet.Malformed ??= packet.Cut ? null : $"ARP: {data.Length} octets are shorter than a message";
+            packet.Malformed ??= packet.Cut ? null : $"ARP: truncated message ({data.Length} bytes)";
             return;
         }
         if (BinaryPrimitives.ReadUInt16BigEndian(data[2..]) != PacketDecoder.EtherTypeIpv4 || data[4] != MacAddress.Length || data[5] != 4)

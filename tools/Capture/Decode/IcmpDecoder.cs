@@ -16,7 +16,7 @@ internal static class IcmpDecoder
         var v6 = packet.Ip!.Protocol == IpDecoder.Icmp6;
         if (data.Length < HeaderLength)
         {
-            packet.Malformed ??= complete ? $"ICMP: {data.Length} octets are shorter than a message" : null;
+            packet.Malformed ??= complete ? $"ICMP: truncated message ({data.Length} bytes)" : null;
             return;
         }
         int type = data[0];

@@ -16,14 +16,14 @@ internal static class IpDecoder
         const int least = 20;
         if (data.Length < least)
         {
-            packet.Malformed ??= packet.Cut ? null : $"IPv4: {data.Length} octets are shorter than a header";
+            packet.Malformed ??= packet.Cut ? null : $"IPv4: truncated header ({data.Length} bytes)";
             return;
         }
         var header = (data[0] & 0xf) * 4;
         var total = BinaryPrimitives.ReadUInt16BigEndian(data[2..]);
         if (data[0] >> 4 != 4 || header < least || (total != 0 && total < header))
         {
-            packet.Malformed ??= $"IPv4: version {data[0] >> 4}, header {header} and total length {total} octets do not fit together";
+            packet.Malformed ??= $"IPv4: invalid header (version {data[0] >> 4}, header length {header}, total length {total})";
             return;
         }
         // A segment that the sender's card is to cut may say 0 (TSO of more than 64 KiB).
@@ -49,12 +49,12 @@ internal static class IpDecoder
         const int header = 40;
         if (data.Length < header)
         {
-            packet.Malformed ??= packet.Cut ? null : $"IPv6: {data.Length} octets are shorter than a header";
+            packet.Malformed ??= packet.Cut ? null : $"IPv6: truncated header ({data.Length} bytes)";
             return;
         }
         if (data[0] >> 4 != 6)
         {
-            packet.Malformed ??= $"IPv6: version {data[0] >> 4}";
+            packet.Malformed ??= $"IPv6: invalid version {data[0] >> 4}";
             return;
         }
         var payload = BinaryPrimitives.ReadUInt16BigEndian(data[4..]);
@@ -97,7 +97,7 @@ internal static class IpDecoder
         // What is beyond the total length is Ethernet's padding; what is short of it was cut, or lies about itself.
         var whole = data.Length >= total;
         if (!whole && !packet.Cut)
-            packet.Malformed ??= $"IP: total length {total}, and {data.Length} octets are there";
+            packet.Malformed ??= $"IP: total length is {total}, but the packet has only {data.Length} bytes";
         var payload = data[header..Math.Max(header, Math.Min(total, data.Length))];
         if (packet.Ip!.FragmentOffset > 0)
             return;

@@ -59,7 +59,7 @@ internal sealed class PacketDecoder(int vxlanPort = PacketDecoder.IanaVxlanPort)
                 break;
             default:
                 if (Enum.IsDefined(link))
-                    packet.Malformed = packet.Cut ? null : "shorter than its link header";
+                    packet.Malformed = packet.Cut ? null : "truncated link-layer header";
                 else
                     packet.UnknownLink = (int)link;
                 break;
@@ -114,7 +114,7 @@ internal sealed class PacketDecoder(int vxlanPort = PacketDecoder.IanaVxlanPort)
         const int header = 14, tag = 4;
         if (data.Length < header)
         {
-            packet.Malformed = packet.Cut ? null : $"Ethernet: {data.Length} octets are shorter than a header";
+            packet.Malformed = packet.Cut ? null : $"Ethernet: truncated header ({data.Length} bytes)";
             return;
         }
         var type = BinaryPrimitives.ReadUInt16BigEndian(data[12..]);

@@ -73,11 +73,11 @@ internal sealed class PacketText(IPacketNames names)
                 $"{ethernet.Source} > {ethernet.Destination} type 0x{ethernet.Type:x4} length {packet.Length}");
         }
         if (packet.UnknownLink is { } link)
-            text.Append(CultureInfo.InvariantCulture, $"[link type {link}, length {packet.Length}: not read by this program]");
+            text.Append(CultureInfo.InvariantCulture, $"[link type {link}, length {packet.Length}: not supported]");
         if (packet.Malformed is { } malformed)
             text.Append(" [malformed: ").Append(malformed).Append(']');
         else if (packet.Cut && packet.Ip is null && packet.Arp is null)
-            text.Append(" [cut]");
+            text.Append(" [truncated]");
     }
 
     private string Arp(ArpMessage arp, int? vni) => arp switch
@@ -112,7 +112,7 @@ internal sealed class PacketText(IPacketNames names)
                 .Append(Address(ip.Destination, vni, tcp.DestinationPort));
             text.Append(' ').Append(Flags(tcp.Flags));
             if (tcp.PayloadLength > 0)
-                text.Append(CultureInfo.InvariantCulture, $" {tcp.PayloadLength} octets");
+                text.Append(CultureInfo.InvariantCulture, $" {tcp.PayloadLength} bytes");
             if (packet.HttpLine is { } http)
                 text.Append(" \"").Append(http).Append('"');
             if (tcp.Checksum == ChecksumState.Wrong)
@@ -122,7 +122,7 @@ internal sealed class PacketText(IPacketNames names)
         {
             text.Append("UDP ").Append(Address(ip.Source, vni, udp.SourcePort)).Append(" > ")
                 .Append(Address(ip.Destination, vni, udp.DestinationPort));
-            text.Append(CultureInfo.InvariantCulture, $" {udp.PayloadLength} octets");
+            text.Append(CultureInfo.InvariantCulture, $" {udp.PayloadLength} bytes");
             if (udp.Checksum == ChecksumState.Wrong)
                 text.Append(" [checksum wrong]");
         }
@@ -132,7 +132,7 @@ internal sealed class PacketText(IPacketNames names)
                 .Append(' ').Append(Icmp(icmp, vni));
             if (packet.Inner is { } inner)
             {
-                text.Append(" about ");
+                text.Append(" for ");
                 Describe(text, inner, vni);
             }
         }
@@ -142,7 +142,8 @@ internal sealed class PacketText(IPacketNames names)
                 $"IP {Address(ip.Source, vni)} > {Address(ip.Destination, vni)} protocol {ip.Protocol}");
         }
         if (ip.Fragment)
-            text.Append(CultureInfo.InvariantCulture, $" [fragment at {ip.FragmentOffset}{(ip.MoreFragments ? ", more to come" : "")}]");
+            text.Append(CultureInfo.InvariantCulture,
+                $" [fragment at offset {ip.FragmentOffset}{(ip.MoreFragments ? ", more fragments" : "")}]");
         if (ip.ChecksumRight == false)
             text.Append(" [IP checksum wrong]");
         if (packet.Dns is { } dns)
@@ -153,7 +154,7 @@ internal sealed class PacketText(IPacketNames names)
     {
         if (!dns.Response)
             return string.Create(CultureInfo.InvariantCulture, $"#{dns.Id} {dns.Type} {dns.Name}?");
-        var what = dns.Answers.Count > 0 ? string.Join(", ", dns.Answers) : "no answer";
+        var what = dns.Answers.Count > 0 ? string.Join(", ", dns.Answers) : "no records";
         return string.Create(CultureInfo.InvariantCulture,
             $"#{dns.Id} {dns.Type} {dns.Name}: {dns.Rcode}{(dns.Truncated ? " truncated" : "")}, {what}");
     }
@@ -162,7 +163,7 @@ internal sealed class PacketText(IPacketNames names)
     {
         { EchoRequest: true } => string.Create(CultureInfo.InvariantCulture, $"echo request {icmp.Identifier}/{icmp.Sequence}"),
         { EchoReply: true } => string.Create(CultureInfo.InvariantCulture, $"echo reply {icmp.Identifier}/{icmp.Sequence}"),
-        { TooBig: true } => string.Create(CultureInfo.InvariantCulture, $"too big, MTU {icmp.Mtu}"),
+        { TooBig: true } => string.Create(CultureInfo.InvariantCulture, $"packet too big, MTU {icmp.Mtu}"),
         { Unreachable: true } => string.Create(CultureInfo.InvariantCulture, $"unreachable, code {icmp.Code}"),
         { NeighbourSolicitation: true, Target: { } target } => $"who has {Address(target, vni)}",
         { NeighbourAdvertisement: true, Target: { } target } => $"{Address(target, vni)} is at {icmp.LinkAddress?.ToString() ?? "?"}",

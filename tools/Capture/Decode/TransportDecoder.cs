@@ -14,13 +14,13 @@ internal static class TransportDecoder
         const int least = 20;
         if (data.Length < least)
         {
-            packet.Malformed ??= complete ? $"TCP: {data.Length} octets are shorter than a header" : null;
+            packet.Malformed ??= complete ? $"TCP: truncated header ({data.Length} bytes)" : null;
             return;
         }
         var header = (data[12] >> 4) * 4;
         if (header < least || (complete && header > data.Length))
         {
-            packet.Malformed ??= $"TCP: a header of {header} octets in {data.Length}";
+            packet.Malformed ??= $"TCP: invalid header length {header} in a segment of {data.Length} bytes";
             return;
         }
         var payload = header <= data.Length ? data[header..] : default;
@@ -49,13 +49,13 @@ internal static class TransportDecoder
         const int header = 8;
         if (data.Length < header)
         {
-            packet.Malformed ??= complete ? $"UDP: {data.Length} octets are shorter than a header" : null;
+            packet.Malformed ??= complete ? $"UDP: truncated header ({data.Length} bytes)" : null;
             return;
         }
         var length = BinaryPrimitives.ReadUInt16BigEndian(data[4..]);
         if (complete && (length < header || length > data.Length))
         {
-            packet.Malformed ??= $"UDP: length {length} in {data.Length} octets";
+            packet.Malformed ??= $"UDP: invalid length {length} in a datagram of {data.Length} bytes";
             return;
         }
         var given = BinaryPrimitives.ReadUInt16BigEndian(data[6..]) != 0;
@@ -70,7 +70,7 @@ internal static class TransportDecoder
         else if (packet.Udp.SourcePort == DnsPort || packet.Udp.DestinationPort == DnsPort)
             packet.Dns = DnsDecoder.Decode(payload);
         if (packet.Udp is { SourcePort: DnsPort } or { DestinationPort: DnsPort } && packet.Dns is null && complete)
-            packet.Malformed ??= "DNS: the message cannot be read";
+            packet.Malformed ??= "DNS: the message cannot be parsed";
     }
 
     private static void Vxlan(PacketDecoder decoder, DecodedPacket packet, ReadOnlySpan<byte> data, bool complete, int depth)
@@ -79,7 +79,7 @@ internal static class TransportDecoder
         const byte vniFlag = 0x08;
         if (data.Length < header || (data[0] & vniFlag) == 0)
         {
-            packet.Malformed ??= complete || data.Length >= header ? "VXLAN: no header with a VNI" : null;
+            packet.Malformed ??= complete || data.Length >= header ? "VXLAN: the header is truncated or has no VNI" : null;
             return;
         }
         packet.Vxlan = new VxlanHeader((int)(BinaryPrimitives.ReadUInt32BigEndian(data[4..]) >> 8));

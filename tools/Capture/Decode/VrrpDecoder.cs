@@ -12,7 +12,7 @@ internal static class VrrpDecoder
     {
         if (data.Length < VrrpPacket.HeaderLength)
         {
-            packet.Malformed ??= complete ? $"VRRP: {data.Length} octets are shorter than a header" : null;
+            packet.Malformed ??= complete ? $"VRRP: truncated header ({data.Length} bytes)" : null;
             return;
         }
         var ip = packet.Ip!;
@@ -58,11 +58,11 @@ internal static class VrrpDecoder
         VrrpPacketError.Carp => "CARP, not VRRP",
         VrrpPacketError.HopLimitNot255 => "hop limit is not 255",
         VrrpPacketError.Checksum => "wrong checksum",
-        VrrpPacketError.Authentication => "authentication, which RFC 3768 removed",
+        VrrpPacketError.Authentication => "uses authentication, which RFC 3768 removed",
         VrrpPacketError.ZeroInterval => "interval 0",
         VrrpPacketError.ZeroVirtualRouterId => "VRID 0",
         VrrpPacketError.NoAddresses => "no addresses",
-        VrrpPacketError.TrailingData => "more octets than its addresses take",
+        VrrpPacketError.TrailingData => "extra bytes after the address list",
         VrrpPacketError.UnknownVersion => "unknown version",
         VrrpPacketError.UnknownType => "unknown type",
         _ => "truncated",

@@ -29,7 +29,7 @@ internal abstract class CaptureFileReader : IDisposable
     {
         Span<byte> magic = stackalloc byte[4];
         if (Take(input, name, magic) < magic.Length)
-            throw new CaptureFileException($"{name}: shorter than a capture file's first four octets");
+            throw new CaptureFileException($"{name}: too short to be a capture file");
         if (Compression.Unpack(magic.ToArray(), input, name) is { } unpacked)
             return Open(unpacked, name);
         return BinaryPrimitives.ReadUInt32LittleEndian(magic) switch
@@ -51,10 +51,10 @@ internal abstract class CaptureFileReader : IDisposable
     public void Dispose() => _input.Dispose();
 
     private protected CaptureFileException Broken(string what) =>
-        new(string.Create(CultureInfo.InvariantCulture, $"{Name}: {what} at octet {Position}"));
+        new(string.Create(CultureInfo.InvariantCulture, $"{Name}: {what} at byte {Position}"));
 
     private protected CaptureFileException BreaksOff() =>
-        new(string.Create(CultureInfo.InvariantCulture, $"{Name}: breaks off at octet {Position}"), breaksOff: true);
+        new(string.Create(CultureInfo.InvariantCulture, $"{Name}: the file is truncated at byte {Position}"), breaksOff: true);
 
     /// <summary>Fills a span; false when the file ends right here.</summary>
     private protected bool Fill(Span<byte> span)
@@ -74,7 +74,7 @@ internal abstract class CaptureFileReader : IDisposable
         }
         catch (InvalidDataException e)
         {
-            throw new CaptureFileException($"{name}: its compression breaks off or is damaged: {e.Message}", breaksOff: true);
+            throw new CaptureFileException($"{name}: the compressed data is truncated or corrupt: {e.Message}", breaksOff: true);
         }
     }
 }
@@ -91,7 +91,7 @@ internal sealed class PcapReader : CaptureFileReader
         (_bigEndian, _nanoseconds) = (bigEndian, nanoseconds);
         Span<byte> header = stackalloc byte[20];
         if (!Fill(header))
-            throw Broken("has no file header");
+            throw Broken("missing pcap file header");
         _link = (LinkType)(U32(header[16..]) & 0xffff);
     }
 
@@ -105,7 +105,7 @@ internal sealed class PcapReader : CaptureFileReader
         var captured = U32(header[8..]);
         var length = U32(header[12..]);
         if (captured > LongestBlock || length > int.MaxValue)
-            throw Broken($"says a packet has {captured} octets");
+            throw Broken($"invalid packet length ({captured} bytes)");
         if (_data.Length < captured)
             _data = new byte[captured];
         if (captured > 0 && !Fill(_data.AsSpan(0, (int)captured)))
@@ -190,7 +190,7 @@ internal sealed class PcapNgReader : CaptureFileReader
         {
             0x1a2b3c4d => false,
             0x4d3c2b1a => true,
-            _ => throw Broken("has no byte-order mark in its section"),
+            _ => throw Broken("pcapng section without a byte-order mark"),
         };
         _interfaces.Clear();
         Body(U32(head), already: 4);
@@ -199,7 +199,7 @@ internal sealed class PcapNgReader : CaptureFileReader
     private ReadOnlyMemory<byte> Body(uint total, int already)
     {
         if (total < Overhead + already || total > LongestBlock || total % 4 != 0)
-            throw Broken($"has a block of {total} octets");
+            throw Broken($"invalid pcapng block length ({total} bytes)");
         var rest = (int)total - 8 - already;
         if (_block.Length < rest)
             _block = new byte[Math.Max(rest, _block.Length * 2)];
@@ -211,7 +211,7 @@ internal sealed class PcapNgReader : CaptureFileReader
     private void Describe(ReadOnlySpan<byte> body)
     {
         if (body.Length < 8)
-            throw Broken("has an interface block without its fields");
+            throw Broken("truncated pcapng interface block");
         var link = (LinkType)U16(body);
         string name = "", description = "", filter = "";
         var perSecond = 1_000_000L;
@@ -234,7 +234,7 @@ internal sealed class PcapNgReader : CaptureFileReader
     private void Count(ReadOnlySpan<byte> body)
     {
         if (body.Length < 12)
-            throw Broken("has a statistics block without its fields");
+            throw Broken("truncated pcapng statistics block");
         var at = Of(U32(body));
         var timeNs = Nanoseconds(at, body[4..]);
         long received = 0, dropped = 0;
@@ -270,7 +270,7 @@ internal sealed class PcapNgReader : CaptureFileReader
 
     private Interface Of(uint number) => number < _interfaces.Count
         ? _interfaces[(int)number]
-        : throw Broken($"has a packet of interface {number}, which it does not describe");
+        : throw Broken($"pcapng block refers to undefined interface {number}");
 
     /// <summary>The time stamp of a block, whose upper half comes first.</summary>
     private long Nanoseconds(Interface at, ReadOnlySpan<byte> halves)
@@ -283,11 +283,11 @@ internal sealed class PcapNgReader : CaptureFileReader
     {
         var span = body.Span;
         if (span.Length < 20)
-            throw Broken("has a packet block without its fields");
+            throw Broken("truncated pcapng packet block");
         var at = Of(U32(span));
         var captured = U32(span[12..]);
         if (captured > span.Length - 20)
-            throw Broken($"has a packet of {captured} octets in a block of {span.Length}");
+            throw Broken($"packet of {captured} bytes does not fit its pcapng block of {span.Length} bytes");
         return new CaptureRecord(at.Name, at.Link, Nanoseconds(at, span[4..]),
             (int)Math.Min(Math.Max(U32(span[16..]), captured), int.MaxValue), body.Slice(20, (int)captured));
     }

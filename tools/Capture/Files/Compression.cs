@@ -23,7 +23,8 @@ internal static class Compression
             return new GZipStream(new Rejoined(start, rest), CompressionMode.Decompress);
         if (Others.FirstOrDefault(other => start.AsSpan().StartsWith(other.Start)) is { Name: not null } other)
             throw new CaptureFileException(
-                $"{name} is compressed with {other.Name}: unpack it first, such as '{other.Unpack} FILE | overlaynet capture --read -'");
+                $"{name} is compressed with {other.Name}: decompress it first, " +
+                    $"for example '{other.Unpack} FILE | overlaynet capture --read -'");
         return null;
     }
 

@@ -36,8 +36,9 @@ internal sealed class ConnectionRule : FindingRule
         {
             if (count >= FewRetransmissions)
                 Report("warning", "tcp.retransmissions", server.ToString(),
-                    string.Create(CultureInfo.InvariantCulture, $"{count} segments were sent again, seen at {point}"),
-                    "compare with other backends ('overlaynet service backends'); look for loss or an MTU fault on the path to this one");
+                    string.Create(CultureInfo.InvariantCulture, $"{count} TCP segments were retransmitted, seen at {point}"),
+                    "compare with other backends ('overlaynet service backends'); " +
+                        "look for packet loss or an MTU problem on the path to this address");
         }
     }
 
@@ -61,7 +62,8 @@ internal sealed class ConnectionRule : FindingRule
         {
             if (tcp.Flags.HasFlag(TcpFlags.Rst) && !asked.Answered)
                 Report("warning", "tcp.refused", from.ToString(), "connections are refused (RST)",
-                    "nothing listens there, or a firewall rejects: check the server, and the service's target port", packet);
+                    "check that the server listens on this port, that no firewall rejects the connection, " +
+                        "and that the service's target port is correct", packet);
             asked.AnswerSeen(Place(packet));
             // A refusal reaches the client, or it would ask again.
             asked.Established |= tcp.Flags.HasFlag(TcpFlags.Rst);
@@ -111,8 +113,9 @@ internal sealed class ConnectionRule : FindingRule
         if (opening is { AnsweredAt: { } reached, Established: false, Count: > 1 })
         {
             Report("error", "tcp.answer-lost", flow.Server.ToString(),
-                $"its answers to {flow.Client.Address} get as far as {reached} and are lost behind it: the client asks again",
-                "the server and the way to it are fine: 'overlaynet doctor' on the client's node names what drops the answers there",
+                $"the server's replies to {flow.Client.Address} were last seen at {reached} and do not reach the client, " +
+                    "which retransmits its SYN",
+                "run 'overlaynet doctor' on the client's node to find where replies are dropped; the path to the server works",
                 detail: string.Create(CultureInfo.InvariantCulture,
                     $"{opening.Count} SYNs from {flow.Client}, answered and never acknowledged"));
             return;
@@ -122,8 +125,8 @@ internal sealed class ConnectionRule : FindingRule
         Report("error", "tcp.no-answer", flow.Server.ToString(),
             $"SYNs from {flow.Client.Address} are not answered; last seen at {opening.LastPoint}",
             opening.Points.Count > 1
-                ? $"seen at {string.Join(", then ", opening.Points)}: look behind {opening.LastPoint}"
-                : $"capture behind {opening.LastPoint}, or run 'overlaynet trace' to {flow.Server.Address}",
+                ? $"check the next hop after {opening.LastPoint}; the SYNs passed {string.Join(", then ", opening.Points)}"
+                : $"capture at the next hop after {opening.LastPoint}, or run 'overlaynet trace' to {flow.Server.Address}",
             detail: string.Create(CultureInfo.InvariantCulture, $"{opening.Count} SYNs from {flow.Client}"));
     }
 

@@ -53,8 +53,9 @@ internal sealed class DnsRule : FindingRule
         {
             if (point != packet.Point && other.Answer != answer)
             {
-                Report("error", "dns.views-differ", $"{name} {dns.Type}", $"{other.Answer} at {point}, {answer} at {Place(packet)}",
-                    "one node lags behind: compare revisions with 'overlaynet status' on both", packet);
+                Report("error", "dns.views-differ", $"{name} {dns.Type}",
+                    $"DNS answers for this name differ: {other.Answer} at {point}, {answer} at {Place(packet)}",
+                    "run 'overlaynet status' on both nodes and compare their revisions; one node is probably behind", packet);
             }
         }
         if (known.Count < byte.MaxValue)
@@ -68,9 +69,9 @@ internal sealed class DnsRule : FindingRule
             _open.Remove(question);
             Report("error", "dns.no-answer", question.Server.Address.ToString(),
                 string.Create(CultureInfo.InvariantCulture,
-                    $"queries are not answered, such as {question.Type} {question.Name} from {question.Client.Address}"),
-                "check that the server runs and that UDP and TCP 53 pass; 'overlaynet doctor' on its node", detail: string.Create(
-                    CultureInfo.InvariantCulture,
+                    $"DNS queries are not answered, such as {question.Type} {question.Name} from {question.Client.Address}"),
+                "check that the DNS server is running and that UDP and TCP port 53 are open; run 'overlaynet doctor' on its node",
+                detail: string.Create(CultureInfo.InvariantCulture,
                     $"#{question.Id} {question.Type} {question.Name} from {question.Client} at {DateTimeOffset.UnixEpoch.AddTicks(since / 100):HH:mm:ss.fff}"));
         }
         if (_open.Count >= MostFollowed)

@@ -42,15 +42,14 @@ internal sealed class FindingRules
             {
                 if (layer.UnknownLink is { } link)
                     Report("warning", "capture.link-type", string.Create(CultureInfo.InvariantCulture, $"link type {link}"),
-                        "frames of this link type are not read by this program",
-                        "open the file in Wireshark, or capture again at an Ethernet, IP or 'any' interface");
+                        "overlaynet cannot decode frames of this link type",
+                        "open the file in Wireshark, or capture again on an Ethernet, IP or 'any' interface");
                 if (layer.Malformed is { } malformed)
                     Report("warning", "packet.malformed", malformed.Split(':')[0], malformed,
-                        "look at the packet in Wireshark: its sender or something on the way may have damaged it, or it is of a kind " +
-                            "that this program does not know", packet);
+                        "inspect the packet in Wireshark: it may be corrupt, or in a format that overlaynet cannot decode", packet);
                 if (layer.Ip is { ChecksumRight: false } ip)
-                    Report("warning", "ip.checksum", ip.Source.ToString(), "IP headers with a wrong checksum",
-                        "look for a faulty card or its offload on the sender", packet);
+                    Report("warning", "ip.checksum", ip.Source.ToString(), "packets from this address have a wrong IP header checksum",
+                        "check the sender's network card and its checksum offload settings", packet);
             }
         }
     }

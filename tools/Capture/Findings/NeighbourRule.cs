@@ -36,8 +36,10 @@ internal sealed class NeighbourRule : FindingRule
         if (claims.Count > 0 && claims[^1].Mac != mac
             && claims.Any(claim => claim.Mac == mac && packet.TimeNs - claim.TimeNs < (long)Overlap.TotalNanoseconds))
         {
-            Report("error", "address.two-owners", address.ToString(), $"{claims[^1].Mac} and {mac} both answer for it",
-                "find both owners by their MACs ('overlaynet endpoint ls', 'ip neigh'); take the address away from one", packet);
+            Report("error", "address.two-owners", address.ToString(),
+                $"duplicate address: {claims[^1].Mac} and {mac} both answer ARP or ND for it",
+                "find both owners by their MAC addresses ('overlaynet endpoint ls', 'ip neigh'), " +
+                    "and remove the IP address from one of them", packet);
         }
         if (claims.Count > 0 && claims[^1].Mac == mac)
             claims[^1] = new Claim(mac, packet.TimeNs);

@@ -13,8 +13,8 @@ internal sealed class SizeRule(int vxlanPort) : FindingRule
         if (packet is { Ip: { MoreFragments: true } ip, Udp: { } udp } && udp.DestinationPort == _vxlanPort)
         {
             Report("warning", "vxlan.fragmented", $"{ip.Source} to {ip.Destination}",
-                "tunnel packets are fragmented: each lost fragment loses the whole, and some routers drop them",
-                "lower the network's MTU ('overlaynet network create --mtu'), or raise the underlay's", packet);
+                "VXLAN packets are fragmented: one lost fragment loses the whole packet, and some routers drop fragments",
+                "re-create the network with a lower MTU ('overlaynet network create --mtu'), or raise the underlay's MTU", packet);
         }
         foreach (var layer in packet.Layers())
         {
@@ -22,12 +22,11 @@ internal sealed class SizeRule(int vxlanPort) : FindingRule
             {
                 var about = layer.Inner?.Ip;
                 Report("warning", "path.mtu", about is null ? from.Source.ToString() : $"{about.Source} to {about.Destination}",
-                    string.Create(CultureInfo.InvariantCulture, $"{from.Source} says packets must not be larger than {icmp.Mtu} octets"),
+                    string.Create(CultureInfo.InvariantCulture, $"{from.Source} reports by ICMP that the path MTU is {icmp.Mtu} bytes"),
                     layer.Inner?.Udp?.DestinationPort == _vxlanPort
                         ? string.Create(CultureInfo.InvariantCulture,
-                            $"the underlay's path is smaller than its interfaces: create networks with " +
-                                $"--mtu {Math.Max(icmp.Mtu ?? 0, 50) - 50} or less, or mend the path")
-                        : "the sender should use smaller packets from now on; if it does not, something drops the ICMP message on its way",
+                            $"create networks with --mtu {Math.Max(icmp.Mtu ?? 0, 50) - 50} or less, or raise the underlay's path MTU")
+                        : "if the sender does not switch to smaller packets, look for a firewall that drops the ICMP message",
                         packet);
             }
         }

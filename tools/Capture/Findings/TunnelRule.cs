@@ -16,34 +16,34 @@ internal sealed class TunnelRule(Expectations expected) : FindingRule
         if (packet.Inner is { } inner && (inner.Tcp?.Checksum ?? inner.Udp?.Checksum ?? inner.Icmp?.Checksum) == ChecksumState.Wrong)
         {
             Report("error", "vxlan.inner-checksum", $"{ip.Source} to {ip.Destination}",
-                "inner packets arrive with a wrong checksum: receivers drop them silently",
-                $"turn the card's tunnel offload off on the sender: ethtool -K IFACE tx-udp_tnl-csum-segmentation off " +
-                    $"tx-udp_tnl-segmentation off", packet);
+                "packets inside VXLAN arrive with a wrong checksum, so receivers drop them silently",
+                "turn off tunnel offload on the sender's network card: " +
+                    "ethtool -K IFACE tx-udp_tnl-csum-segmentation off tx-udp_tnl-segmentation off", packet);
         }
         if (!_expected.Known)
             return;
         foreach (var (address, role) in new[] { (ip.Source, "from"), (ip.Destination, "to") })
         {
             if (!_expected.Nodes.ContainsKey(address))
-                Report("error", "vxlan.vtep", address.ToString(), $"VXLAN {role} {address}, which is no node of this cluster",
-                    "another cluster on this segment uses the same UDP port (give one another port), or a node's address changed: leave " +
-                        "and join it again", packet);
+                Report("error", "vxlan.vtep", address.ToString(), $"VXLAN traffic {role} {address}, which is not a node of this cluster",
+                    "if another cluster on this segment uses the same UDP port, change vxlan.port in one cluster; " +
+                        "if a node's address changed, make that node leave and join again", packet);
         }
         if (!_expected.Networks.TryGetValue(vxlan.Vni, out var network))
         {
             Report("error", "vxlan.vni", string.Create(CultureInfo.InvariantCulture, $"VNI {vxlan.Vni}"),
                 "no network of this cluster has this VNI",
-                "another cluster uses the same nodes or port, or a removed network still has a sender: run doctor on it", packet);
+                "run 'overlaynet doctor' on the sending node: it may still have a removed network, " +
+                    "or another cluster may use the same hosts or UDP port", packet);
             return;
         }
         if (packet.Inner?.Ethernet is { } ethernet
             && _expected.Vtep(vxlan.Vni, ethernet.Destination) is { } right && !right.Equals(ip.Destination))
         {
             Report("error", "vxlan.wrong-vtep", $"{ethernet.Destination} in {network}",
-                $"frames go to {ip.Destination}, and the endpoint is on {right}",
-                $"the sender's FDB is stale: run 'overlaynet doctor' on " +
-                    $"node {_expected.Nodes.GetValueOrDefault(ip.Source, ip.Source.ToString())}; its daemon mends it within seconds when " +
-                        $"it runs", packet);
+                $"frames are sent to VTEP {ip.Destination}, but the endpoint is on {right}",
+                $"run 'overlaynet doctor' on node {_expected.Nodes.GetValueOrDefault(ip.Source, ip.Source.ToString())}: " +
+                    "its FDB entry is stale, which a running daemon repairs within seconds", packet);
         }
     }
 }

@@ -27,16 +27,17 @@ internal sealed class VrrpRule : FindingRule
         var group = string.Create(CultureInfo.InvariantCulture, $"VRID {vrrp.VirtualRouterId}");
         if (vrrp.Carp)
         {
-            Report("warning", "vrrp.carp", ip.Source.ToString(), "CARP shares protocol 112 and its group with VRRP",
-                "keep CARP and VRRP on different segments, or give CARP another group", packet);
+            Report("warning", "vrrp.carp", ip.Source.ToString(),
+                $"{ip.Source} sends CARP, which uses the same IP protocol (112) and multicast group as VRRP",
+                "keep CARP and VRRP on different segments, or give CARP another multicast group", packet);
             return;
         }
         if (vrrp.Problem is { } problem)
         {
-            Report("error", "vrrp.packet", $"{group} from {ip.Source}", $"{problem}: routers discard this advert",
+            Report("error", "vrrp.packet", $"{group} from {ip.Source}", $"routers discard this VRRP advertisement: {problem}",
                 problem.StartsWith("hop limit", StringComparison.Ordinal)
-                    ? "the sender is behind a router, or is no VRRP router; adverts must not be routed"
-                    : "compare version, checksum mode and settings of both routers", packet);
+                    ? "check that the sender is a VRRP router on the same segment; advertisements must not cross a router"
+                    : "compare the VRRP version, checksum mode and other settings of both routers", packet);
         }
         var key = (packet.Point, ip.Destination, vrrp.VirtualRouterId);
         if (!_routers.TryGetValue(key, out var speakers))
@@ -54,17 +55,18 @@ internal sealed class VrrpRule : FindingRule
                 && packet.TimeNs - speaker.LastNs < 3L * speaker.IntervalCs * 10_000_000 && speakers.ContainsKey(ip.Source))
             {
                 var pair = string.Join(" and ", new[] { other, ip.Source }.Select(a => a.ToString()).Order(StringComparer.Ordinal));
-                Report("error", "vrrp.two-masters", group, $"{pair} both advertise: the virtual address may have two owners",
-                    "see 'overlaynet vip explain' on both nodes; check that protocol 112 passes between them, and that no other router " +
-                        "uses this VRID", packet);
+                Report("error", "vrrp.two-masters", group,
+                    $"{pair} both advertise as VRRP master, so both may hold the floating VIP (split brain)",
+                    "run 'overlaynet vip explain' on both nodes; check that IP protocol 112 is allowed between them, and that no other " +
+                        "router uses this VRID", packet);
             }
             if (speaker.IntervalCs != vrrp.IntervalCs)
                 Report("warning", "vrrp.interval", group, string.Create(CultureInfo.InvariantCulture, $"{other} advertises " +
                     $"every {speaker.IntervalCs * 10} ms, {ip.Source} every {vrrp.IntervalCs * 10} ms"),
-                    "give both routers the same interval", packet);
+                    "give both routers the same advertisement interval", packet);
             if (speaker.Priority == vrrp.Priority && !other.Equals(ip.Source))
                 Report("warning", "vrrp.priority", group, string.Create(CultureInfo.InvariantCulture, $"{other} and {ip.Source} have the " +
-                    $"same priority {vrrp.Priority}"), "give each router a priority of its own", packet);
+                    $"same VRRP priority {vrrp.Priority}"), "give each router a different priority", packet);
         }
         if (speakers.TryGetValue(ip.Source, out var before) && before.Priority != ReleasePriority && before.IntervalCs > 0)
         {
@@ -72,8 +74,8 @@ internal sealed class VrrpRule : FindingRule
             if (gap > 3L * before.IntervalCs * 10_000_000)
                 Report("warning", "vrrp.gap", $"{group} from {ip.Source}",
                     string.Create(CultureInfo.InvariantCulture,
-                        $"no advert for {gap / 1_000_000} ms, at an interval of {before.IntervalCs * 10} ms"),
-                        "look for a loaded host, a blocked protocol 112 or packet loss between the routers", packet);
+                        $"no VRRP advertisement for {gap / 1_000_000} ms, although the interval is {before.IntervalCs * 10} ms"),
+                        "look for an overloaded host, a firewall that blocks IP protocol 112, or packet loss between the routers", packet);
         }
         if (speakers.Count < byte.MaxValue)
             speakers[ip.Source] = new Speaker(packet.TimeNs, vrrp.Priority, vrrp.IntervalCs);

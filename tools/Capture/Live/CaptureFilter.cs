@@ -37,7 +37,7 @@ internal sealed unsafe class CaptureFilter : IDisposable
 
     internal static CommandFailure Refusal(string filter, string reason) =>
         new(ExitCodes.BadInput, $"filter '{filter}': {reason}",
-            "write it as for tcpdump, such as 'tcp port 80' or 'host 10.10.0.2' (man pcap-filter)");
+            "use tcpdump's filter syntax, such as 'tcp port 80' or 'host 10.10.0.2' (man pcap-filter)");
 
     private nint Program(LinkType link)
     {

@@ -86,7 +86,7 @@ internal sealed class CapturePlan(RegistrySnapshot snapshot, string nodeId, stri
         var local = _snapshot.Endpoints.Where(e => e.NetworkId == network.Id && e.NodeId == _nodeId).ToList();
         if (local.Count == 0)
             throw new CommandFailure(ExitCodes.BadInput, $"network {network.Name} is not on this node",
-                "run it on a node that has endpoints of the network; 'overlaynet endpoint ls' shows where they are");
+                "capture on a node that has endpoints in this network; 'overlaynet endpoint ls' lists them");
         var vteps = _snapshot.Endpoints.Where(e => e.NetworkId == network.Id && e.NodeId != _nodeId)
             .Select(e => _snapshot.Nodes.FirstOrDefault(n => n.Id == e.NodeId)?.Address).OfType<IPAddress>().Distinct().ToList();
         List<CapturePoint> points = [.. local.Where(e => e.Kind == EndpointKind.Container).Select(e => Port(e, network, filter)),
@@ -122,11 +122,11 @@ internal sealed class CapturePlan(RegistrySnapshot snapshot, string nodeId, stri
 
     private CapturePoint Port(Endpoint endpoint, Network network, string filter) =>
         new(endpoint.Name, Netns(network), ObjectNames.HostVeth(endpoint), filter,
-            $"port of endpoint {endpoint.Name} in network {network.Name}");
+            $"bridge port of endpoint {endpoint.Name} in network {network.Name}");
 
     private CapturePoint TunnelPoint(Network network, string filter) =>
         new($"{network.Name}/vxlan", Netns(network), ObjectNames.Tunnel, filter,
-            $"tunnel of network {network.Name}, VNI {Text.Number(network.Vni)}, before encapsulation");
+            $"VXLAN device of network {network.Name}, VNI {Text.Number(network.Vni)}, before encapsulation");
 
     /// <summary>A node's WireGuard devices, where packets are decrypted.</summary>
     public static IEnumerable<CapturePoint> InsideTunnel(Node? self, string filter) => (self?.Tunnel?.Keys() ?? []).Select(key =>
@@ -158,7 +158,8 @@ internal sealed class CapturePlan(RegistrySnapshot snapshot, string nodeId, stri
             1 => found[0],
             0 => throw new CommandFailure(ExitCodes.BadInput, $"there is no {noun} '{reference}'", $"see 'overlaynet {noun} ls'"),
             _ => throw new CommandFailure(ExitCodes.BadInput,
-                $"'{reference}' means {Text.Number(found.Count)} {noun}s: {string.Join(", ", found.Select(x => $"{name(x)} ({Text.ShortId(id(x))})"))}", "give more of the id"),
+                $"'{reference}' matches {Text.Number(found.Count)} {noun}s: " +
+                    string.Join(", ", found.Select(x => $"{name(x)} ({Text.ShortId(id(x))})")), "use a longer id prefix"),
         };
     }
 }

@@ -115,6 +115,6 @@ internal sealed unsafe class PcapHandle : IDisposable
     }
 
     private static CommandFailure Failure(CapturePoint point, string reason) =>
-        new(ExitCodes.Failed, $"capture on {point.Interface}{(point.Netns is { } netns ? $" in {netns}" : "")}: {reason}",
-            Environment.IsPrivilegedProcess ? null : "run it as root (CAP_NET_RAW)");
+        new(ExitCodes.Failed, $"cannot capture on {point.Interface}{(point.Netns is { } netns ? $" in {netns}" : "")}: {reason}",
+            Environment.IsPrivilegedProcess ? null : "run the command as root (capturing needs CAP_NET_RAW)");
 }

@@ -49,11 +49,13 @@ internal sealed class NodeStream
         clock is { } known && Math.Abs(known.OffsetNs) > known.UncertaintyNs ? -known.OffsetNs : 0;
 
     public static string Describe(string node, ClockOffset? clock) => clock is not { } known
-        ? $"the clock of {node} could not be compared: its time stamps are as they came"
-        : string.Create(CultureInfo.InvariantCulture, $"the clock " +
-            $"of {node} is {Math.Abs(known.OffsetNs) / 1e6:0.000} ms {(known.OffsetNs < 0 ? "behind" : "ahead")}, to " +
-                $"within {known.UncertaintyNs / 1e6:0.000} ms; its time stamps " +
-                    $"are {(Shift(clock) == 0 ? "as they came" : string.Create(CultureInfo.InvariantCulture, $"moved by {Shift(clock) / 1e6:0.000} ms"))}");
+        ? $"the clock offset of {node} could not be measured; its timestamps are not adjusted"
+        : string.Create(CultureInfo.InvariantCulture,
+            $"the clock of {node} is {Math.Abs(known.OffsetNs) / 1e6:0.000} ms {(known.OffsetNs < 0 ? "behind" : "ahead")}, " +
+            $"to within {known.UncertaintyNs / 1e6:0.000} ms; its timestamps are ") +
+            (Shift(clock) == 0
+                ? "not adjusted"
+                : string.Create(CultureInfo.InvariantCulture, $"adjusted by {Shift(clock) / 1e6:0.000} ms"));
 
     public void Start()
     {

@@ -22,7 +22,7 @@ internal static class AddressChecks
             .Concat(network.Own is null ? [] : [network.Own]))
         {
             foreach (var address in Both(endpoint))
-                owners.TryAdd(address, endpoint.Kind == EndpointKind.Node ? "a node itself" : endpoint.Name);
+                owners.TryAdd(address, endpoint.Kind == EndpointKind.Node ? "a node" : endpoint.Name);
         }
         foreach (var gateway in new[] { network.Network.Gateway4, network.Network.Gateway6 }.OfType<IPAddress>())
             owners[gateway] = "the gateway";
@@ -33,7 +33,8 @@ internal static class AddressChecks
             var own = Both(endpoint).ToHashSet();
             foreach (var address in own.Where(address => reading.Having(address) is null && endpoint.State != EndpointState.Starting))
             {
-                yield return Diagnosed.Error("address.missing", endpoint.Name, $"its namespace has not its address {address}",
+                yield return Diagnosed.Error("address.missing", endpoint.Name,
+                    $"the endpoint's address {address} is missing from its network namespace",
                     $"{endpoint.Netns}", $"ip -n {Path.GetFileName(endpoint.Netns)} addr " +
                         $"add {address}/{Text.Number(Length(network, address))} dev {endpoint.Interface}",
                     reading.Link(endpoint.Interface) is { } link
@@ -48,7 +49,7 @@ internal static class AddressChecks
             {
                 yield return Diagnosed.Error("address.duplicate", entry.Address.ToString(),
                     $"{endpoint.Name} has {entry.Address} in network {network.Network.Name}, which belongs " +
-                        $"to {owners[entry.Address]}: two MACs answer for it",
+                        $"to {owners[entry.Address]}, so two MAC addresses answer for one IP address",
                     $"{entry.Address}/{Text.Number(entry.PrefixLength)} on {attached.Name} ({attached.Mac}) in {endpoint.Netns}",
                     $"ip -n {Path.GetFileName(endpoint.Netns)} addr " +
                         $"del {entry.Address}/{Text.Number(entry.PrefixLength)} dev {attached.Name}");
@@ -85,9 +86,9 @@ internal static class AddressChecks
             if (ContainerFiles.Find(hosts, name.Key) is { } address && !right.Contains(address) && !IPAddress.IsLoopback(address))
             {
                 yield return Diagnosed.Warning("endpoint.hosts", endpoint.Name,
-                    $"its own hosts file says that {name.Key} is {address}: it never gets to the network's {name.Key}",
-                    $"the network has {string.Join(", ", right)}",
-                    $"take the line out of {ContainerFiles.DirectoryOf(endpoint)}/hosts");
+                    $"the container's hosts file maps {name.Key} to {address}, which overrides the cluster's DNS record",
+                    $"the cluster's DNS has {string.Join(", ", right)}",
+                    $"remove the line from {ContainerFiles.DirectoryOf(endpoint)}/hosts");
             }
         }
     }

@@ -11,7 +11,7 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 internal static class BalancerChecks
 {
     private const string Remedy =
-        "a running daemon mends it within seconds (overlaynet status); 'overlaynet doctor --fix' asks it to compare now";
+        "run 'overlaynet doctor --fix' to resync now; a running daemon also repairs the load balancer within seconds";
 
     public static IEnumerable<Diagnosed> Run(CheckupInput input)
     {
@@ -62,11 +62,13 @@ internal static class BalancerChecks
         var @object = $"{service.Name} at {client.Name}";
         if (reading.Table.Length == 0)
             return Diagnosed.Error("balancer.table", @object,
-                $"{client.Netns} has no nftables table for {destination.Address}: {service.Name} does not see its address",
+                $"{client.Netns} has no nftables load-balancer table, " +
+                    $"so it cannot reach {service.Name} at service VIP {destination.Address}",
                 "there is no table overlaynet-vip-*", Remedy);
         if (!reading.Known)
-            return Diagnosed.Error("balancer.element", @object, $"{reading.Table} in {client.Netns} does not know {destination.Address}",
-                "map services has no such element", Remedy);
+            return Diagnosed.Error("balancer.element", @object,
+                $"nftables table {reading.Table} in {client.Netns} has no entry for service VIP {destination.Address}",
+                "the nftables map 'services' has no element for this address", Remedy);
         var hop = TraceWalk.Balancer(destination, reading, null);
         // Without any backend all may be used, or the last good ones: that is the daemon's decision.
         return hop.Ok || destination.Backends.Count == 0

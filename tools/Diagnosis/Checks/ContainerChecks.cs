@@ -51,8 +51,10 @@ internal static class ContainerChecks
                 var netns = Path.GetFileName(endpoint.Netns);
                 var type = route.Type == RouteType.Unicast ? "" : $"{Text.Word(route.Type)} ";
                 return Diagnosed.Error("endpoint.route", endpoint.Name,
-                    $"its own route {type}{route.Destination} takes {target} away from network {network}: it does not get there",
-                    route.Interface == 0 ? null : $"by {reading.NameOf(route.Interface)}, and the network is at {attached.Name}",
+                    $"the container cannot reach {target} in network {network}: " +
+                        $"its route {type}{route.Destination} overrides the network's route",
+                    route.Interface == 0 ? null
+                        : $"the route uses {reading.NameOf(route.Interface)}, but the network is on {attached.Name}",
                     $"ip -n {netns} route del {type}{route.Destination}");
             }
         }
@@ -95,7 +97,8 @@ internal static class ContainerChecks
         }
         var own = server.AddressFamily == AddressFamily.InterNetwork ? endpoint.Address4 : endpoint.Address6;
         var filter = own is null ? null : ContainerFilter.AgainstNames(endpoint, own, server);
-        return Diagnosed.Error("endpoint.lookup", endpoint.Name, $"it gets no answer from its name server {server}, which answers others",
-            filter?.Rule, filter?.Remedy ?? "look at routes and packet filters inside the container");
+        return Diagnosed.Error("endpoint.lookup", endpoint.Name,
+            $"the container's DNS queries to {server} get no answer, although that server answers other clients",
+            filter?.Rule, filter?.Remedy ?? "check the routes and firewall rules inside the container");
     }
 }

@@ -10,7 +10,7 @@ internal static class DaemonChecks
     // Bits of CapEff (linux/capability.h).
     private static readonly (int Bit, string Name, string Use)[] Needed =
     [
-        (12, "CAP_NET_ADMIN", "links, routes, rules"),
+        (12, "CAP_NET_ADMIN", "interfaces, routes and firewall rules"),
         (13, "CAP_NET_RAW", "probes and VRRP"),
         (10, "CAP_NET_BIND_SERVICE", "DNS on port 53"),
         (21, "CAP_SYS_ADMIN", "network namespaces"),
@@ -28,17 +28,18 @@ internal static class DaemonChecks
         {
             case DaemonCondition.Dead:
                 yield return Diagnosed.Error("daemon.alive", "overlaynetd", node.Why!, null,
-                    "start overlaynetd: it adopts what is in the kernel");
+                    "start overlaynetd; it takes over the existing networks without interrupting them");
                 break;
             case DaemonCondition.Frozen:
                 yield return Diagnosed.Error("daemon.frozen", "overlaynetd",
-                    $"process {pid} of node {node.Name} is stopped: nothing is mended, names are not answered, other nodes will call it " +
-                        $"unmanaged", $"State: T (stopped) in /proc/{pid}/status",
-                        $"kill -CONT {pid}, and find out who stopped it (a debugger, a frozen cgroup)");
+                    $"overlaynetd (pid {pid}) on node {node.Name} is stopped: it makes no repairs and answers no DNS queries, " +
+                        "and other nodes will mark this node as unmanaged", $"State: T (stopped) in /proc/{pid}/status",
+                        $"kill -CONT {pid}, and find out what stopped the process (a debugger, a frozen cgroup)");
                 break;
             case DaemonCondition.Hung:
-                yield return Diagnosed.Error("daemon.hung", "overlaynetd", $"process {pid} runs and does not answer: {node.Why}", null,
-                    $"look at its log and at /proc/{pid}/stack; killing and starting it again loses no connection");
+                yield return Diagnosed.Error("daemon.hung", "overlaynetd",
+                    $"overlaynetd (pid {pid}) is running but not responding: {node.Why}", null,
+                    $"check the daemon's log and /proc/{pid}/stack, then restart overlaynetd; containers stay attached during a restart");
                 break;
         }
     }
@@ -50,8 +51,8 @@ internal static class DaemonChecks
             yield break;
         foreach (var (_, name, use) in Needed.Where(needed => (set >> needed.Bit & 1) == 0))
             yield return Diagnosed.Error("host.capability", name, $"{who} lacks {name}, needed for {use}", $"CapEff {set:x16}",
-                $"give it back: AmbientCapabilities and CapabilityBoundingSet of its unit, or --cap-add {name["CAP_".Length..]} of its " +
-                    $"container");
+                $"add {name} to AmbientCapabilities and CapabilityBoundingSet in the systemd unit, " +
+                    $"or start the container with --cap-add {name["CAP_".Length..]}");
     }
 
     /// <summary>Of a process, from <c>/proc/PID/status</c>.</summary>

@@ -40,13 +40,14 @@ internal static class DnsChecks
     {
         if (IPAddress.IsLoopback(upstream))
             return Diagnosed.Error("dns.loop", upstream.ToString(),
-                $"upstream {upstream} is on this host's own loopback: a stub that asks this resolver again, or nobody",
+                $"upstream DNS server {upstream} is a loopback address and does not answer: nothing listens there, " +
+                    "or a local stub resolver forwards queries back to OverlayNet",
                 "127.0.0.53 is systemd-resolved's stub",
-                "name the real servers: dns.upstreams in overlaynetd.yaml (resolvectl status shows them)");
+                "set dns.upstreams in overlaynetd.yaml to the real DNS servers ('resolvectl status' lists them)");
         return own.Contains(upstream)
             ? Diagnosed.Error("dns.loop", upstream.ToString(),
-                $"upstream {upstream} is this node's own resolver: each query would come back to it",
-                "/etc/resolv.conf or dns.upstreams names it", "name the real servers: dns.upstreams in overlaynetd.yaml")
+                $"upstream DNS server {upstream} is this node's own resolver, so forwarded queries would loop",
+                "/etc/resolv.conf or dns.upstreams lists this address", "set dns.upstreams in overlaynetd.yaml to the real DNS servers")
             : null;
     }
 
@@ -63,11 +64,11 @@ internal static class DnsChecks
         var finding = result.Message is null && !input.Remains(network) ? null
             : result.Message is null
             ? Diagnosed.Error("dns.silent", $"{gateway} of network {network.Network.Name}",
-                $"this node's resolver does not answer over {(tcp ? "TCP" : "UDP")}: {result.Problem}", $"{name} NS from {source}",
-                "a rule in the network's namespace may stop it (firewall.dns); else look at the daemon's log")
-            : result.Message.Rcode == "SERVFAIL" ? Diagnosed.Error("dns.servfail", $"{gateway} of network {network.Network.Name}", "it " +
-                "answers SERVFAIL for the cluster's own domain: it has never seen a snapshot", $"{name} NS",
-                "overlaynet status: are the managers reachable?")
+                $"this node's DNS resolver does not answer over {(tcp ? "TCP" : "UDP")}: {result.Problem}", $"{name} NS from {source}",
+                "look for a firewall.dns finding (a rule in the network's namespace that blocks DNS); otherwise check the daemon's log")
+            : result.Message.Rcode == "SERVFAIL" ? Diagnosed.Error("dns.servfail", $"{gateway} of network {network.Network.Name}",
+                "this node's DNS resolver answers SERVFAIL for the cluster domain, because it has not received the cluster's state yet",
+                $"{name} NS", "run 'overlaynet status' to check that the managers are reachable")
             : null;
         return (stage, finding);
     }
@@ -81,15 +82,17 @@ internal static class DnsChecks
             result = DnsProbe.Ask(input.Node.Host, null, upstream, ".", DnsProbe.Ns, Timeout, tcp: true);
         // A stub on loopback that answers, such as systemd-resolved's, is as good as any other server.
         if (!(IPAddress.IsLoopback(upstream) && result.Message is not null) && Loop(upstream, own) is { } loop)
-            return (new DoctorStage { Name = $"upstream {upstream}", Ok = false, Detail = "a loop" }, loop);
+            return (new DoctorStage { Name = $"upstream {upstream}", Ok = false, Detail = "forwarding loop" }, loop);
         var remedy = result.Problem == DnsProbe.NoRoute
-            ? $"see 'ip route get {upstream}', or take it out of dns.upstreams"
-            : "start it, let UDP and TCP 53 to it pass, or take it out of dns.upstreams";
+            ? $"check 'ip route get {upstream}', or remove this server from dns.upstreams"
+            : "start the DNS server, allow UDP and TCP port 53 to it, or remove it from dns.upstreams";
         return (Stage($"upstream {upstream}", result), result.Message is not null ? null
             : count == 1 ? Diagnosed.Error("dns.upstream", upstream.ToString(),
-                $"upstream server {upstream} does not answer: {result.Problem}; no name outside the cluster resolves", null, remedy)
+                $"upstream DNS server {upstream} does not answer: {result.Problem}; names outside the cluster cannot be resolved", null,
+                remedy)
             : Diagnosed.Warning("dns.upstream", upstream.ToString(),
-                $"upstream server {upstream} does not answer: {result.Problem}; the others are asked instead", null, remedy));
+                $"upstream DNS server {upstream} does not answer: {result.Problem}; queries go to the other upstream servers", null,
+                remedy));
     }
 
     private static DoctorStage Stage(string name, DnsProbeResult result) =>

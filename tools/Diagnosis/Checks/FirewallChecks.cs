@@ -42,7 +42,7 @@ internal static class FirewallChecks
             {
                 yield return Diagnosed.Error(check,
                     $"UDP {Text.Number(port)} {stopped.Key.Way} {string.Join(", ", stopped.Select(packet => packet.Name))}",
-                    $"this host's packet filter stops {what}", stopped.Key.Rule, stopped.First().Refusal!.Remedy(
+                    $"this host's firewall blocks {what}", stopped.Key.Rule, stopped.First().Refusal!.Remedy(
                         $"udp dport {Text.Number(port)}"));
             }
         }
@@ -61,7 +61,7 @@ internal static class FirewallChecks
                         RulesetWalk.Outgoing);
                 if (stop is not null)
                     yield return Diagnosed.Error("firewall.vrrp", vip.Name,
-                        "this host's packet filter stops VRRP (protocol 112): every node believes itself alone", stop.ToString(),
+                        "this host's firewall blocks VRRP (IP protocol 112), so nodes miss each other's advertisements", stop.ToString(),
                         stop.Remedy("meta l4proto 112"));
             }
         }
@@ -82,14 +82,14 @@ internal static class FirewallChecks
                 if (RulesetWalk.Stops(rules, new FilteredPacket(container, destination, FilteredPacket.Tcp, AnyPort, 443, transit.Name,
                     uplink), RulesetWalk.Forwarded) is { } refusal)
                     yield return Diagnosed.Error("firewall.forward", network.Network.Name,
-                        "this host's packet filter stops what containers send outside", refusal.ToString(),
+                        "this host's firewall blocks egress traffic from containers", refusal.ToString(),
                         refusal.ForwardRemedy($"iifname \"{transit.Name}\""));
                 // Address translation has given the answer back its container's way before it is forwarded.
                 else if (RulesetWalk.Stops(rules, new FilteredPacket(destination, container, FilteredPacket.Tcp, 443, AnyPort, uplink,
                     transit.Name)
                 { State = "established" }, "forward") is { } answer)
                     yield return Diagnosed.Error("firewall.forward", network.Network.Name,
-                        "this host's packet filter stops the answers to what containers send outside", answer.ToString(),
+                        "this host's firewall blocks replies to egress traffic from containers", answer.ToString(),
                         answer.ForwardRemedy($"oifname \"{transit.Name}\""));
             }
         }
@@ -116,8 +116,8 @@ internal static class FirewallChecks
                 "firewall.api",
                 $"TCP {Text.Number(stopped.Key.Port)} {stopped.Key.Way} {string.Join(", ", stopped.Select(packet => packet.Name))}",
                 stopped.Key.Way == "from"
-                    ? "this host's packet filter stops other nodes' requests to the manager"
-                    : "this host's packet filter stops its requests to managers",
+                    ? "this host's firewall blocks API requests from other nodes to this manager"
+                    : "this host's firewall blocks this node's API requests to the managers",
                 stopped.Key.Rule, stopped.First().Refusal!.Remedy($"tcp dport {Text.Number(stopped.Key.Port)}")));
     }
 
@@ -132,16 +132,16 @@ internal static class FirewallChecks
                 if (RulesetWalk.Stops(rules, new FilteredPacket(client, gateway, protocol, AnyPort, 53, ObjectNames.Bridge),
                     RulesetWalk.Incoming) is { } refusal)
                     yield return Diagnosed.Error("firewall.dns", $"{word.ToUpperInvariant()} 53 in network {network.Network.Name}",
-                        $"a rule in {network.Netns} stops DNS queries of its containers", refusal.ToString(),
+                        $"a firewall rule in namespace {network.Netns} blocks DNS queries from containers", refusal.ToString(),
                         $"ip netns exec {network.Netns} {refusal.Remedy($"{word} dport 53")}");
             }
         }
         if (!network.Network.Internal && network.Reading!.Link(InsideLink) is not null
             && !rules.Has("inet", Egress, "postrouting", "masquerade"))
             yield return Diagnosed.Error("nat.missing", network.Network.Name,
-                $"{network.Netns} has no masquerade rule: what containers send outside has no way back",
+                $"namespace {network.Netns} has no masquerade (NAT) rule, so egress traffic from containers gets no replies",
                 $"no 'masquerade' in chain postrouting of table inet {Egress}",
-                "the daemon makes the table again within seconds when it runs: overlaynet status");
+                "check that the daemon is running ('overlaynet status'); it re-creates the table within seconds");
     }
 
     private static int Port(CheckupInput input) => input.Networks.Select(network => network.Reading?.Link(ObjectNames.Tunnel)?.Vxlan?.Port)

@@ -43,10 +43,11 @@ internal static class ForwardingChecks
             var repair = $"bridge -n {network.Netns} fdb replace {mac} dev {ObjectNames.Tunnel} dst {wanted} self static";
             if (!vteps.TryGetValue(mac, out var vtep))
                 yield return Diagnosed.Error("fdb.missing", name,
-                    $"its MAC {mac} has no VTEP in network {network.Network.Name}: packets to it are dropped here", null, repair, Lead);
+                    $"network {network.Network.Name} has no FDB entry for the endpoint's MAC address {mac}, " +
+                        "so this node drops packets to the endpoint", null, repair, Lead);
             else if (!vtep.Equals(wanted))
                 yield return Diagnosed.Error("fdb.wrong-vtep", name,
-                    $"packets to it go to VTEP {vtep}, it is on {node.Name} at {wanted}",
+                    $"packets for this endpoint go to VTEP {vtep}, but the endpoint is on {node.Name} at {wanted}",
                     $"{mac} dev {ObjectNames.Tunnel} dst {vtep} in {network.Netns}", repair, Lead);
             foreach (var address in new[] { endpoint.Address4, endpoint.Address6 }.OfType<IPAddress>())
             {
@@ -54,10 +55,11 @@ internal static class ForwardingChecks
                 void Answer() => Write(network, socket => new RouteNeighbours(socket).Replace(new Neighbour(bridge.Index, address, mac)));
                 var answer = $"ip -n {network.Netns} neigh replace {address} lladdr {mac} dev {ObjectNames.Bridge} nud permanent";
                 if (!neighbours.TryGetValue(address, out var neighbour))
-                    yield return Diagnosed.Error("neighbour.missing", name, $"nobody on this node answers ARP or ND for {address}", null,
-                        answer, Answer);
+                    yield return Diagnosed.Error("neighbour.missing", name, $"this node has no neighbour (ARP or ND) entry for {address}",
+                        null, answer, Answer);
                 else if (neighbour.Mac != mac)
-                    yield return Diagnosed.Error("neighbour.wrong", name, $"{address} is answered with {neighbour.Mac}, should be {mac}",
+                    yield return Diagnosed.Error("neighbour.wrong", name,
+                        $"the neighbour entry for {address} has MAC address {neighbour.Mac}, but should have {mac}",
                         null, answer, Answer);
             }
         }
@@ -65,7 +67,7 @@ internal static class ForwardingChecks
             entry => !macs.Contains(entry.Key) && entry.Key != default && !ObjectNames.IsIngressNode(entry.Key.Value)))
         {
             yield return Diagnosed.Error("fdb.stale", mac.ToString(),
-                $"network {network.Network.Name} still leads {mac} to VTEP {vtep}, and the registry has no such endpoint there",
+                $"network {network.Network.Name} has a stale FDB entry: {mac} points to VTEP {vtep}, which has no such endpoint",
                 $"in {network.Netns}", $"bridge -n {network.Netns} fdb del {mac} dev {ObjectNames.Tunnel} dst {vtep} self",
                 () => Write(network,
                     socket => new RouteFdb(socket).Delete(
@@ -75,7 +77,8 @@ internal static class ForwardingChecks
             entry => !addresses.Contains(entry.Key) && !ObjectNames.IsIngressNode(entry.Key)))
         {
             yield return Diagnosed.Error("neighbour.stale", address.ToString(),
-                $"network {network.Network.Name} still answers for {address} with {neighbour.Mac}, and no endpoint on another node has it",
+                $"network {network.Network.Name} has a stale neighbour entry: {address} maps to {neighbour.Mac}, " +
+                    "but no remote endpoint has this address",
                 $"in {network.Netns}", $"ip -n {network.Netns} neigh del {address} dev {ObjectNames.Bridge}",
                 () => Write(network, socket => new RouteNeighbours(socket).Delete(neighbour)));
         }

@@ -16,12 +16,12 @@ internal static class HostChecks
     // What a network's namespace has to have (overlay/NamespaceSysctls.cs), and what goes wrong without.
     private static readonly (string Name, string Wanted, string Why)[] Inside =
     [
-        ("net/bridge/bridge-nf-call-iptables", "0", "bridged packets pass the packet filter and are dropped as martians"),
-        ("net/bridge/bridge-nf-call-ip6tables", "0", "bridged packets pass the packet filter"),
-        ("net/ipv4/ip_forward", "1", "nothing leaves the network over IPv4"),
-        ("net/ipv6/conf/all/forwarding", "1", "nothing leaves the network over IPv6"),
-        ("net/ipv4/conf/all/rp_filter", "0", "packets that come in by the bridge are dropped"),
-        ("net/ipv4/conf/all/arp_ignore", "1", "the gateway's and the node's addresses are answered for by the wrong link"),
+        ("net/bridge/bridge-nf-call-iptables", "0", "bridged packets go through the firewall and are dropped as martians"),
+        ("net/bridge/bridge-nf-call-ip6tables", "0", "bridged packets go through the firewall"),
+        ("net/ipv4/ip_forward", "1", "containers have no IPv4 egress"),
+        ("net/ipv6/conf/all/forwarding", "1", "containers have no IPv6 egress"),
+        ("net/ipv4/conf/all/rp_filter", "0", "the reverse path filter drops packets that arrive on the bridge"),
+        ("net/ipv4/conf/all/arp_ignore", "1", "the wrong interface answers ARP for the gateway's and the node's addresses"),
     ];
 
     public static IEnumerable<Diagnosed> Run(CheckupInput input)
@@ -62,9 +62,10 @@ internal static class HostChecks
             if ((device is null ? program(port) : $"VXLAN device {device.Name}") is not { } owner)
                 continue;
             yield return Diagnosed.Error("vxlan.port", $"UDP {Text.Number(port)}",
-                $"{owner} has UDP {Text.Number(port)} of this host: the tunnel of network {network.Network.Name} cannot come up", null,
-                $"{(device is null ? $"stop {owner}" : $"ip link del {device.Name}")}, or give OverlayNet a port of its own: vxlan.port " +
-                    $"in overlaynetd.yaml, the same on every node");
+                $"{owner} already uses UDP port {Text.Number(port)} on this host, " +
+                    $"so the VXLAN device of network {network.Network.Name} cannot start", null,
+                $"{(device is null ? $"stop {owner}" : $"ip link del {device.Name}")}, or move OverlayNet to another port: " +
+                    "set vxlan.port in overlaynetd.yaml to the same value on every node");
         }
     }
 
@@ -76,8 +77,8 @@ internal static class HostChecks
                 continue;
             var dotted = name.Replace('/', '.');
             yield return Diagnosed.Error("namespace.sysctl", dotted,
-                $"it is {value} in {network.Netns} of network {network.Network.Name}, should be {wanted}: {why}", null,
-                $"ip netns exec {network.Netns} sysctl -w {dotted}={wanted}", () =>
+                $"this sysctl is {value} instead of {wanted} in namespace {network.Netns} of network {network.Network.Name}, so {why}",
+                null, $"ip netns exec {network.Netns} sysctl -w {dotted}={wanted}", () =>
                 {
                     using var netns = NamedNamespaces.OpenPinned(network.Netns);
                     netns.SetSysctl(name, wanted);
@@ -100,8 +101,9 @@ internal static class HostChecks
                 {
                     var by = host.NameOf(route.Interface);
                     yield return Diagnosed.Error("host.route-overlap", network.Network.Name,
-                        $"its subnet {subnet} overlaps the host's route {route.Destination} on {by}: this host reaches one of the two only",
-                        null, $"ip route del {route.Destination} dev {by}, or make the network again with another --subnet");
+                        $"the network's subnet {subnet} overlaps the host's route {route.Destination} on {by}, " +
+                            "so this host can reach only one of them",
+                        null, $"ip route del {route.Destination} dev {by}, or re-create the network with another --subnet");
                 }
             }
         }
@@ -114,9 +116,9 @@ internal static class HostChecks
         {
             foreach (var link in host.Links.Where(link => link.Vxlan is { } options && options.Vni == network.Network.Vni))
                 yield return Diagnosed.Error("vxlan.clash", link.Name,
-                    $"VXLAN device {link.Name} of this host has VNI {Text.Number(network.Network.Vni)}, which " +
-                        $"network {network.Network.Name} needs: ours cannot be made", $"port {Text.Number(link.Vxlan!.Port)}",
-                        $"ip link del {link.Name}, or make the network again with another --vni");
+                    $"VXLAN device {link.Name} on this host already uses VNI {Text.Number(network.Network.Vni)}, so the VXLAN device of " +
+                        $"network {network.Network.Name} cannot be created", $"port {Text.Number(link.Vxlan!.Port)}",
+                        $"ip link del {link.Name}, or re-create the network with another --vni");
         }
     }
 
@@ -128,8 +130,8 @@ internal static class HostChecks
         if (!input.Networks.Any(network => network.Network is { Internal: false, Subnet6: not null })
             || input.Node.Host.Run(() => Sysctl.Read(name)) != "0")
             yield break;
-        yield return Diagnosed.Error("host.sysctl", dotted, $"{dotted} is 0: containers reach nothing outside over IPv6", null,
-            $"sysctl -w {dotted}={LinkSettingChecks.OnlyOurTraffic}, and look for what sets it back in /etc/sysctl.d", () =>
+        yield return Diagnosed.Error("host.sysctl", dotted, $"{dotted} is 0, so containers have no IPv6 egress", null,
+            $"sysctl -w {dotted}={LinkSettingChecks.OnlyOurTraffic}, and check /etc/sysctl.d for a setting that resets it", () =>
             {
                 using var host = NetworkNamespace.Open(path);
                 host.SetSysctl(name, LinkSettingChecks.OnlyOurTraffic);

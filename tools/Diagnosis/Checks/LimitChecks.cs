@@ -39,11 +39,11 @@ internal static class LimitChecks
     {
         if (count is not { } used || most is not (> 0 and var limit) || used < limit * Near)
             yield break;
-        var message = string.Create(CultureInfo.InvariantCulture, $"{used} of {limit} connections are followed in {where}");
+        var message = string.Create(CultureInfo.InvariantCulture, $"the conntrack table of {where} has {used} of {limit} entries in use");
         var remedy = string.Create(CultureInfo.InvariantCulture,
-            $"sysctl -w net.netfilter.nf_conntrack_max={limit * 4}, and look for who opens them: conntrack -L");
+            $"sysctl -w net.netfilter.nf_conntrack_max={limit * 4}, and find the source of the connections with 'conntrack -L'");
         yield return used >= limit * Full
-            ? Diagnosed.Error("limit.conntrack", where, $"{message}: new ones are dropped", null, remedy)
+            ? Diagnosed.Error("limit.conntrack", where, $"{message}; new connections are dropped when it is full", null, remedy)
             : Diagnosed.Warning("limit.conntrack", where, message, null, remedy);
     }
 
@@ -53,9 +53,10 @@ internal static class LimitChecks
         if (most is not (> 0 and var limit) || count < limit * Near)
             yield break;
         yield return Diagnosed.Error("limit.neighbours", family,
-            string.Create(CultureInfo.InvariantCulture, $"{count} of {limit} neighbours are known: beyond that new addresses cannot be " +
-                $"reached"), null, string.Create(CultureInfo.InvariantCulture,
-                    $"sysctl -w net.{family}.neigh.default.gc_thresh3={limit * 4} (and gc_thresh2, gc_thresh1 below it)"));
+            string.Create(CultureInfo.InvariantCulture,
+                $"the neighbour (ARP or ND) table has {count} of {limit} entries in use; new addresses are unreachable when it is full"),
+            null, string.Create(CultureInfo.InvariantCulture,
+                    $"sysctl -w net.{family}.neigh.default.gc_thresh3={limit * 4} (also raise gc_thresh2 and gc_thresh1)"));
     }
 
     private static IEnumerable<(string What, NetworkNamespace Netns)> Places(CheckupInput input)

@@ -1,4 +1,3 @@
-using System.Globalization;
 using OverlayNet.Contracts;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
@@ -19,10 +18,10 @@ internal static class LinkChecks
             yield break;
         if (host.Having(self.Address) is not { } link)
             yield return Diagnosed.Error("host.underlay", self.Address.ToString(),
-                "no interface of this host has the node's underlay address: other nodes send VXLAN to nowhere", null,
-                "give the address back to an interface, or leave and join with the new one");
+                "no interface of this host has the node's underlay address, so VXLAN traffic from other nodes cannot arrive", null,
+                "add the address to an interface again, or leave the cluster and join with the new address");
         else if (!link.IsUp)
-            yield return Diagnosed.Error("link.down", link.Name, $"the underlay's interface {link.Name} is down", null,
+            yield return Diagnosed.Error("link.down", link.Name, $"the underlay interface {link.Name} is down", null,
                 $"ip link set {link.Name} up");
     }
 
@@ -33,16 +32,16 @@ internal static class LinkChecks
             if (network.Local.Count > 0)
                 yield return Diagnosed.Error("namespace.missing", network.Network.Name,
                     $"namespace {network.Netns} of network {network.Network.Name} is missing", null,
-                    "the daemon makes it again within seconds when it runs: overlaynet status");
+                    "check that the daemon is running ('overlaynet status'); it re-creates the namespace within seconds");
             yield break;
         }
         foreach (var (name, what) in new[] { (ObjectNames.Bridge, "bridge"), (ObjectNames.Tunnel, "VXLAN device"),
-            (ObjectNames.NodeLink, "the node's own link") })
+            (ObjectNames.NodeLink, "node's own interface") })
         {
             if (reading.Link(name) is not { } link)
                 yield return Diagnosed.Error("link.missing", $"{name} of network {network.Network.Name}",
-                    $"the {what} is missing in {network.Netns}", null,
-                    "the daemon makes it again within seconds when it runs: overlaynet status");
+                    $"the {what} is missing in namespace {network.Netns}", null,
+                    "check that the daemon is running ('overlaynet status'); it re-creates the interface within seconds");
             else if (!link.IsUp)
                 yield return Down(network.Netns, name, $"{name} of network {network.Network.Name}");
         }
@@ -56,17 +55,20 @@ internal static class LinkChecks
                 // A runtime's pin can be there and lead nowhere in this mount namespace.
                 if (endpoint.State != EndpointState.Starting && !File.Exists(endpoint.Netns))
                     yield return Diagnosed.Error("endpoint.ghost", endpoint.Name,
-                        $"its namespace {endpoint.Netns} is gone, and names and VIPs still lead to it", null,
-                        $"overlaynet detach {endpoint.Name} (a running daemon withdraws it by itself)");
+                        $"the endpoint's namespace {endpoint.Netns} no longer exists, " +
+                            "but DNS names and service VIPs still point to the endpoint", null,
+                        $"overlaynet detach {endpoint.Name} (a running daemon removes the endpoint automatically)");
                 continue;
             }
             if (reading.Link(port) is not { } link)
-                yield return Diagnosed.Error("link.missing", endpoint.Name, $"its port {port} is missing in {network.Netns}", null,
-                    "the daemon makes it again within seconds when it runs: overlaynet status");
+                yield return Diagnosed.Error("link.missing", endpoint.Name,
+                    $"the endpoint's bridge port {port} is missing in namespace {network.Netns}", null,
+                    "check that the daemon is running ('overlaynet status'); it re-creates the interface within seconds");
             else if (!link.IsUp)
                 yield return Down(network.Netns, port, endpoint.Name);
             else if (reading.Link(ObjectNames.Bridge) is { } bridge && link.Master != bridge.Index)
-                yield return Diagnosed.Error("link.unplugged", endpoint.Name, $"its port {port} is not in the bridge", null,
+                yield return Diagnosed.Error("link.unplugged", endpoint.Name,
+                    $"the endpoint's veth {port} is not attached to the network's bridge", null,
                     $"ip -n {network.Netns} link set {port} master {ObjectNames.Bridge}");
             if ((endpoint.Address4 ?? endpoint.Address6) is { } address && inside.Having(address) is { IsUp: false } down)
                 yield return Down(Path.GetFileName(endpoint.Netns), down.Name, endpoint.Name, endpoint.Netns);
@@ -76,8 +78,8 @@ internal static class LinkChecks
                 && link.Name is not (ObjectNames.Tunnel or ObjectNames.NodePort or ObjectNames.IngressPort or ObjectNames.VipPort)
                 && !wanted.Contains(link.Name)))
             yield return Diagnosed.Warning("link.unwanted", link.Name,
-                $"port {link.Name} of network {network.Network.Name}'s bridge belongs to no endpoint of the registry", $"kind {link.Kind}",
-                $"ip -n {network.Netns} link del {link.Name}");
+                $"bridge port {link.Name} in network {network.Network.Name} does not belong to any registered endpoint",
+                $"kind {link.Kind}", $"ip -n {network.Netns} link del {link.Name}");
     }
 
     /// <summary>Namespaces of this node of networks that it does not have.</summary>
@@ -91,12 +93,12 @@ internal static class LinkChecks
             .Select(network => ObjectNames.Netns(node.NodeId, network)).Append(ObjectNames.TunnelNetns(node.NodeId)).ToHashSet();
         var prefix = ObjectNames.NetnsPrefix(node.NodeId);
         return names.Where(name => name.StartsWith(prefix, StringComparison.Ordinal) && !wanted.Contains(name))
-            .Select(name => Diagnosed.Warning("namespace.unwanted", name, "it belongs to no network that this node has", null, $"ip " +
-                $"netns del {name} (a running daemon removes what is its own)"));
+            .Select(name => Diagnosed.Warning("namespace.unwanted", name, "this namespace does not belong to any network on this node",
+                null, $"ip netns del {name} (a running daemon removes its own leftover namespaces)"));
     }
 
     private static Diagnosed Down(string netns, string link, string @object, string? path = null) =>
-        Diagnosed.Error("link.down", @object, string.Create(CultureInfo.InvariantCulture, $"{link} in {netns} is down"), null,
+        Diagnosed.Error("link.down", @object, $"interface {link} in namespace {netns} is down", null,
             $"ip -n {netns} link set {link} up", () =>
             {
                 using var opened = NamespaceReading.Open(path ?? NamedNamespaces.PathOf(netns));

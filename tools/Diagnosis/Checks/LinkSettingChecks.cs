@@ -55,8 +55,8 @@ internal static class LinkSettingChecks
                 continue;
             var dotted = $"net.ipv4.conf.{link}.forwarding";
             yield return Diagnosed.Error("host.sysctl", dotted,
-                $"{dotted} is 0: what comes in by {link} is not passed on, so containers get no answer from outside",
-                $"net.ipv4.ip_forward is {all}", $"sysctl -w {dotted}={value}, and look for what sets it back in /etc/sysctl.d",
+                $"{dotted} is 0: packets that arrive on {link} are not forwarded, so egress from containers fails",
+                $"net.ipv4.ip_forward is {all}", $"sysctl -w {dotted}={value}, and check /etc/sysctl.d for a setting that resets it",
                 () => write(name, value));
         }
     }
@@ -79,11 +79,11 @@ internal static class LinkSettingChecks
             yield break;
         var dotted = $"net.ipv4.conf.{arrival.Name}.rp_filter";
         yield return Diagnosed.Error("host.rp-filter", dotted,
-            $"the strict reverse path filter of {arrival.Name} drops what comes " +
-                $"from {string.Join(", ", away.Select(node => node.Name))}: this host answers " +
-                    $"by {string.Join(", ", away.Select(node => host.NameOf(host.RouteTo(node.Address)!.Interface)).Distinct())}",
+            $"the strict reverse path filter on {arrival.Name} drops packets " +
+                $"from {string.Join(", ", away.Select(node => node.Name))}, because the route back goes " +
+                    $"through {string.Join(", ", away.Select(node => host.NameOf(host.RouteTo(node.Address)!.Interface)).Distinct())}",
             $"rp_filter is {Text.Or(own)} for {arrival.Name}, {Text.Or(all)} for " +
-                $"all; {string.Join(", ", away.Select(node => $"{node.Address} by {host.RouteTo(node.Address)!.Destination}"))}",
-            $"sysctl -w {dotted}=2 (loose), or route these nodes by {arrival.Name}", () => write(name, "2"));
+                $"all; {string.Join(", ", away.Select(node => $"{node.Address} matches route {host.RouteTo(node.Address)!.Destination}"))}",
+            $"sysctl -w {dotted}=2 (loose), or route traffic to these nodes through {arrival.Name}", () => write(name, "2"));
     }
 }

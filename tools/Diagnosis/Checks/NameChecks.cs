@@ -33,13 +33,13 @@ internal static class NameChecks
                     continue;
                 var service = owners[taken[0]].First().Name;
                 yield return Diagnosed.Error("dns.name-clash", endpoint.Name,
-                    $"in network {network.Name} it answers to {Quoted(taken)}, which belongs to service '{service}', and is no member of " +
-                        $"it: a part of the service's clients reach it instead",
+                    $"in network {network.Name}, this endpoint uses the name {Quoted(taken)} of service '{service}' but is not one of " +
+                        "its backends, so some of the service's clients reach this endpoint instead",
                     $"on node {NodeOf(snapshot, endpoint)}, names: {string.Join(", ", endpoint.Aliases.Prepend(endpoint.Name))}",
                     DockersId(endpoint) is not null
-                        ? $"create the container anew: under another name, or labelled overlaynet.service={service} if it is to be a member"
-                        : $"overlaynet detach {endpoint.Name}, and attach it again: with --name and --alias of its own, or with " +
-                            $"--service {service} if it is to be a member");
+                        ? $"re-create the container with another name, or with the label overlaynet.service={service} to make it a backend"
+                        : $"overlaynet detach {endpoint.Name}, then attach it again with a different --name and --alias, or with " +
+                            $"--service {service} to make it a backend");
             }
         }
     }
@@ -62,11 +62,12 @@ internal static class NameChecks
             var (_, endpoint, network) = container.First();
             var hidden = container.Select(item => item.Name).ToList();
             yield return Diagnosed.Warning("dns.hidden-name", endpoint.Name,
-                $"it is also called {Quoted(hidden)}: containers of network {network.Name} reach it, and not the host of that name outside",
-                $"outside {string.Join(", ", hidden.Select(name => $"{name} is {string.Join(", ", found[name])}"))}",
+                $"this endpoint has the alias {Quoted(hidden)}, " +
+                    $"which hides the external host of that name from containers in network {network.Name}",
+                $"in external DNS, {string.Join(", ", hidden.Select(name => $"{name} is {string.Join(", ", found[name])}"))}",
                 DockersId(endpoint) is { } id
-                    ? $"on node {NodeOf(snapshot, endpoint)}: docker rename {id} {hidden[0].Split('.')[0]}; a network alias goes when " +
-                        $"the container is created anew without it"
+                    ? $"on node {NodeOf(snapshot, endpoint)}: docker rename {id} {hidden[0].Split('.')[0]}; " +
+                        "if the name is a network alias, re-create the container without it"
                     : $"on node {NodeOf(snapshot, endpoint)}: overlaynet detach {endpoint.Name}, and attach it again without " +
                         $"--alias {hidden[0]}");
         }

@@ -51,16 +51,18 @@ internal static class NodeChecks
             if (node.State != NodeState.Ready || silence > SilentSeconds)
             {
                 yield return Diagnosed.Error("node.silent", node.Name,
-                    $"its daemon is not " +
-                        $"heard{(silence is { } s ? string.Create(CultureInfo.InvariantCulture, $" for {s:0} s") : "")}: dead, frozen or " +
-                            $"cut off; what it has in its kernel goes on",
-                    $"state {Output.Text.Word(node.State)}", $"run 'overlaynet doctor' on {node.Name}; it works without its daemon");
+                    $"no heartbeat from {node.Name}" +
+                        $"{(silence is { } s ? string.Create(CultureInfo.InvariantCulture, $" for {s:0} s") : "")}: " +
+                        "the node or its daemon is down, frozen or unreachable; its containers may still be serving traffic",
+                    $"state {Output.Text.Word(node.State)}",
+                    $"run 'overlaynet doctor' on {node.Name}; the command works even if the daemon is down");
             }
             if (node.Lag > 0 && silence is not null)
             {
                 yield return Diagnosed.Warning("node.lag", node.Name,
-                    string.Create(CultureInfo.InvariantCulture, $"it is {node.Lag} revisions behind: at {node.AppliedRevision}"), null,
-                    $"overlaynet status on {node.Name} says what it cannot apply");
+                    string.Create(CultureInfo.InvariantCulture,
+                        $"the node is {node.Lag} revisions behind the managers, at revision {node.AppliedRevision}"), null,
+                    $"run 'overlaynet status' on {node.Name} to see which changes it cannot apply");
             }
             if (node.ClockSkewMs is { } skew && Math.Abs(skew) > SkewMilliseconds)
                 yield return Skewed(node.Name, skew);
@@ -73,6 +75,6 @@ internal static class NodeChecks
 
     private static Diagnosed Skewed(string node, double milliseconds) => Diagnosed.Error(
         "clock.skew", node, string.Create(CultureInfo.InvariantCulture,
-            $"its clock is {Math.Abs(milliseconds) / 1000:0.0} s {(milliseconds > 0 ? "ahead of" : "behind")} the manager's"),
-        null, $"start time synchronisation on {node} (chrony, systemd-timesyncd); certificates and event times depend on it");
+            $"the node's clock is {Math.Abs(milliseconds) / 1000:0.0} s {(milliseconds > 0 ? "ahead of" : "behind")} the manager's"),
+        null, $"start time synchronisation on {node} (chrony, systemd-timesyncd); certificates and event times need an accurate clock");
 }

@@ -35,11 +35,12 @@ internal static class OutsideChecks
             .GroupBy(answer => (answer.attempt.network.Network.Name, answer.attempt.target.Address.AddressFamily))
             .Where(network => network.All(answer => !answer.Reached))
             .Select(network => Diagnosed.Error(
-                "outside.lost", network.Key.Name, $"containers of network {network.Key.Name} reach nothing outside " +
-                    $"over {(network.Key.AddressFamily == AddressFamily.InterNetwork ? "IPv4" : "IPv6")}, though this host does",
-                $"{string.Join(", ", network.Select(answer => answer.attempt.target.What))}: answered to the host, not to the network",
-                "something on this host stops what it forwards: 'nft list ruleset' (hooks ingress, prerouting, forward), 'ip rule', " +
-                    "'sysctl -a -r forwarding'"));
+                "outside.lost", network.Key.Name, $"containers of network {network.Key.Name} cannot reach external addresses " +
+                    $"over {(network.Key.AddressFamily == AddressFamily.InterNetwork ? "IPv4" : "IPv6")}, although this host can",
+                $"{string.Join(", ", network.Select(answer => answer.attempt.target.What))}: reachable from the host, " +
+                    "but not from the network",
+                "look for a rule or setting on this host that blocks forwarding: " +
+                    "'nft list ruleset' (hooks ingress, prerouting, forward), 'ip rule', 'sysctl -a -r forwarding'"));
     }
 
     private static IEnumerable<Target> Targets(CheckupInput input)

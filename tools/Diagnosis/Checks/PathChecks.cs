@@ -74,25 +74,29 @@ internal static class PathChecks
             var cause = theirs?.FirstOrDefault(finding => StopsTunnels(finding, input.Node.Name));
             return Diagnosed.Error("vxlan.path", @object,
                 $"{to} on node {node} does not answer through VXLAN{lost}{(cause is null ? "" : $"; on {node}: {cause.Message}")}",
-                $"echo requests from {from}, none answered " +
-                    $"within {Text.Number((int)Attempt.Moment.TotalMilliseconds)} ms{underlay.Said}{counted}{(cause?.Evidence is { Length: > 0 } evidence ? $"; {node}: {evidence}" : "")}",
+                $"no ping from {from} was answered within {Text.Number((int)Attempt.Moment.TotalMilliseconds)} ms" +
+                    $"{underlay.Said}{counted}{(cause?.Evidence is { Length: > 0 } evidence ? $"; {node}: {evidence}" : "")}",
                 cause is null && way is null && underlay.Remedy is { } mend ? mend
-                    : cause is null ? $"let " +
-                        $"UDP {Text.Number(port)} pass {open} ({input.Node.Self?.Address} and {peer?.Address}): {(theirs is null ? $"the daemon of {node} could not be asked for its rules" : "neither node has a rule that stops it, so look at what is between them")}" : $"on {node}: {cause.Remedy}");
+                    : cause is null
+                        ? $"allow UDP port {Text.Number(port)} {open} ({input.Node.Self?.Address} and {peer?.Address}); " + (theirs is null
+                            ? $"the firewall rules of {node} could not be checked"
+                            : "neither node has a firewall rule that blocks it, so check the network between them")
+                        : $"on {node}: {cause.Remedy}");
         }
         if (mtu > 0 && !Attempt.Echo(netns, from, to, mtu))
-            return Diagnosed.Error("vxlan.mtu", @object, $"packets of {Text.Number(mtu)} octets do not reach node {node}, small ones do",
-                $"echo of {Text.Number(Small)} octets answered, of {Text.Number(mtu)} not",
-                "the path between the nodes has a smaller MTU than their interfaces: create the network with --mtu, or mend the path");
+            return Diagnosed.Error("vxlan.mtu", @object,
+                $"packets of {Text.Number(mtu)} bytes do not reach node {node}, but small packets do: the path MTU is too small",
+                $"a ping of {Text.Number(Small)} bytes was answered, a ping of {Text.Number(mtu)} bytes was not",
+                "re-create the network with a smaller --mtu, or raise the MTU of the path between the nodes to that of their interfaces");
         var before = ChecksumErrors(netns);
         if (Attempt.IsAnswered(netns, from, to, Discard) || !input.Remains(network, other))
             return null;
         return Diagnosed.Error("vxlan.checksum", @object,
-            $"TCP segments do not get to node {node} or back, echo does: their checksums are damaged on the way, or they are filtered",
-            $"segments to port {Text.Number(Discard)} of {to}, no reset; checksum errors " +
-                $"here {Text.Number(before)} before, {Text.Number(ChecksumErrors(netns))} after",
-                $"ip netns exec {network.Netns} ethtool -K {ObjectNames.Tunnel} tx off (and on the underlay's interface, on both nodes): " +
-                    $"offload that miscounts inner checksums");
+            $"ping reaches node {node} through VXLAN but TCP does not: TCP checksums are corrupted in transit, or a firewall drops TCP",
+            $"no reset for a SYN to port {Text.Number(Discard)} of {to}; TCP checksum errors " +
+                $"on this node: {Text.Number(before)} before, {Text.Number(ChecksumErrors(netns))} after",
+                $"ip netns exec {network.Netns} ethtool -K {ObjectNames.Tunnel} tx off (turns off checksum offload; " +
+                    "do the same on the underlay interface, and on both nodes)");
     }
 
     /// <summary>Whether a finding of another node is about the tunnels between it and this one.</summary>
@@ -111,20 +115,21 @@ internal static class PathChecks
         if (peer is null || input.Node.Self is not { } self || self.Address.AddressFamily != peer.Address.AddressFamily)
             return ("", null);
         if (Attempt.Echo(input.Node.Host, self.Address, peer.Address, Small))
-            return ($"; {peer.Address} itself answers: only VXLAN is stopped", null);
+            return ($"; underlay address {peer.Address} answers ping, so only VXLAN is blocked", null);
         var host = NamespaceReading.Of(input.Node.Host);
         var neighbour = host.Neighbours.FirstOrDefault(entry => entry.Address.Equals(peer.Address));
         return neighbour switch
         {
             { Mac: { } mac } when neighbour.State.HasFlag(NeighbourState.Permanent) =>
-                ($"; {peer.Address} itself does not answer either: a fixed neighbour entry leads it to {mac}",
-                    $"ip neigh del {peer.Address} dev {host.NameOf(neighbour.Interface)}, and what makes this entry"),
+                ($"; underlay address {peer.Address} does not answer either: a static neighbour entry maps it to {mac}",
+                    $"ip neigh del {peer.Address} dev {host.NameOf(neighbour.Interface)}, " +
+                        "and remove the configuration that adds this entry"),
             not null when neighbour.State.HasFlag(NeighbourState.Failed) || neighbour.State.HasFlag(NeighbourState.Incomplete) =>
-                ($"; {peer.Address} itself does not answer either: nobody says that it is there (ARP, ND)",
-                    $"is {peer.Name} switched off, or its cable or VLAN cut? 'overlaynet node drain {peer.Name}' if it is to stay off"),
-            _ => ($"; {peer.Address} itself does not answer either: the underlay is cut, or it filters echo",
-                $"mend the way between the hosts {self.Address} and {peer.Address}: neither VXLAN nor the daemons' " +
-                    $"TCP {Text.Number(peer.ApiPort)} gets there"),
+                ($"; underlay address {peer.Address} does not answer either: no reply to ARP or ND",
+                    $"check the power, cable and VLAN of {peer.Name}; if it is meant to stay off, run 'overlaynet node drain {peer.Name}'"),
+            _ => ($"; underlay address {peer.Address} does not answer either: the underlay is down or blocks ping",
+                $"fix connectivity between the hosts {self.Address} and {peer.Address}: " +
+                    $"neither VXLAN nor the API (TCP port {Text.Number(peer.ApiPort)}) gets through"),
         };
     }
 
@@ -133,15 +138,15 @@ internal static class PathChecks
     public static (string Lost, string Counted, string Open) Lost(PathReport? way, string self, string node)
     {
         if (way is null)
-            return ("", "", $"both ways between {self} and {node}");
+            return ("", "", $"in both directions between {self} and {node}");
         var counted = string.Create(CultureInfo.InvariantCulture,
-            $"; of {way.Sent} datagrams from {self} {way.There} arrived at {node}, of {way.Sent} from {node} {way.Back} arrived at {self}");
+            $"; datagrams that arrived: {way.There} of {way.Sent} from {self} to {node}, {way.Back} of {way.Sent} from {node} to {self}");
         return (way.There, way.Back) switch
         {
-            (0, > 0) => ($": what goes from {self} to {node} is lost, what comes back is not", counted, $"from {self} to {node}"),
-            ( > 0, 0) => ($": what goes from {node} to {self} is lost, the other way it arrives", counted, $"from {node} to {self}"),
-            (0, 0) => (": it is lost both ways", counted, $"both ways between {self} and {node}"),
-            _ => (": echo is stopped, other packets pass", counted, $"both ways between {self} and {node}, echo too"),
+            (0, > 0) => ($": packets from {self} to {node} are lost, but the reverse direction works", counted, $"from {self} to {node}"),
+            ( > 0, 0) => ($": packets from {node} to {self} are lost, but the reverse direction works", counted, $"from {node} to {self}"),
+            (0, 0) => (": packets are lost in both directions", counted, $"in both directions between {self} and {node}"),
+            _ => (": ping is blocked, but other packets pass", counted, $"and ICMP echo in both directions between {self} and {node}"),
         };
     }
 

@@ -23,17 +23,17 @@ internal static class RouteChecks
 
     public static Diagnosed Judge(NamespaceReading host, Node self, Node node)
     {
-        var why = $"this host has no way to {node.Name} at {node.Address}";
+        var why = $"this host cannot reach {node.Name} at {node.Address}";
         return host.RouteTo(node.Address) switch
         {
-            null => Diagnosed.Error("host.route", node.Name, $"{why}: it has no route there", null,
-                $"ip route add {node.Address} via GATEWAY, or a default route"),
+            null => Diagnosed.Error("host.route", node.Name, $"{why}: there is no route to that address", null,
+                $"ip route add {node.Address} via GATEWAY, or add a default route"),
             { Type: RouteType.Blackhole or RouteType.Unreachable or RouteType.Prohibit } route when Text.Word(route.Type) is var type =>
-                Diagnosed.Error("host.route", node.Name, $"{why}: its route {type} {route.Destination} drops what goes there", null,
+                Diagnosed.Error("host.route", node.Name, $"{why}: the route {type} {route.Destination} drops the packets", null,
                     $"ip route del {type} {route.Destination}"),
-            _ => Diagnosed.Error("host.route", node.Name, $"{why}: a policy rule leads elsewhere than its main routes", null,
-                $"'ip route get {node.Address} from {self.Address}' fails: find the rule with 'ip rule', and take it away with 'ip rule " +
-                    $"del pref N'"),
+            _ => Diagnosed.Error("host.route", node.Name, $"{why}: a policy routing rule overrides the main routing table", null,
+                "find the rule with 'ip rule', delete it with 'ip rule del pref N', " +
+                    $"and verify with 'ip route get {node.Address} from {self.Address}'"),
         };
     }
 

@@ -49,13 +49,16 @@ internal static class ServerChecks
     private static Diagnosed Say(BackendAttempt backend, WaitingSocket socket, (string Name, int Pid)? owner)
     {
         var name = backend.Endpoint.Name;
-        var remedy = owner is not { } process ? "look at its server, and start it anew"
-            : NodeView.IsStopped(process.Pid) ? $"kill -CONT {Text.Number(process.Pid)}, and find out who stopped it"
-            : $"look at the log of {process.Name} and at /proc/{Text.Number(process.Pid)}/stack (is the container paused?), or start it " +
-                $"anew";
-        return Diagnosed.Error("backend.stuck", name, $"{name} listens on port {Text.Number(backend.Port)} and takes no connections: " +
-            $"those to service {backend.Service.Name} that it gets hang",
-            $"{Text.Number(socket.Queued)} wait{(owner is { } known ? $" for {known.Name} (pid {Text.Number(known.Pid)}{(NodeView.IsStopped(known.Pid) ? ", stopped" : "")})" : "")}",
-            $"{remedy}; 'overlaynet endpoint drain {name}' keeps clients away");
+        var remedy = owner is not { } process ? "check the container's server process and restart it"
+            : NodeView.IsStopped(process.Pid) ? $"kill -CONT {Text.Number(process.Pid)}, and find out what stopped the process"
+            : $"unpause the container if it is paused; otherwise check the log of {process.Name} and " +
+                $"/proc/{Text.Number(process.Pid)}/stack, and restart the process";
+        return Diagnosed.Error("backend.stuck", name,
+            $"{name} listens on port {Text.Number(backend.Port)} but does not accept connections, " +
+                $"so some connections to service {backend.Service.Name} hang",
+            $"{Text.Number(socket.Queued)} in the accept queue" + (owner is { } known
+                ? $" of {known.Name} (pid {Text.Number(known.Pid)}{(NodeView.IsStopped(known.Pid) ? ", stopped" : "")})"
+                : ""),
+            $"{remedy}; until then, stop new connections with 'overlaynet endpoint drain {name}'");
     }
 }

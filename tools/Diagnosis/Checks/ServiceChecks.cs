@@ -77,8 +77,9 @@ internal static class ServiceChecks
                     && (before is null
                         || earlier?.Backends.Any(known => known.Place() == backend.Place() && known.Servers.Count == 0) == true)))
                 yield return Diagnosed.Warning("service.backend", service.Name,
-                    $"backend {backend.Place()} of service {service.Name} gets no connections: its name has no address that could be used",
-                    null, $"'overlaynet events' says what its name servers answer; try 'dig {backend.Host}' on a manager");
+                    $"backend {backend.Place()} of service {service.Name} gets no connections: " +
+                        "its host name does not resolve to a usable address",
+                    null, $"see 'overlaynet events' for the DNS error, and try 'dig {backend.Host}' on a manager");
             var members = TraceDestination.ServersOf(snapshot, service).Where(endpoint => IsMeantToServe(snapshot, endpoint, service))
                 .ToList();
             var failed = members.Where(endpoint => HasFailed(endpoint, service)
@@ -86,22 +87,23 @@ internal static class ServiceChecks
                     .FirstOrDefault(known => known.Id == endpoint.Id) is { } then && HasFailed(then, service)))).ToList();
             if (failed.Count == 0)
                 continue;
-            var since = failed.Max(endpoint => endpoint.StateSinceUnixMs) is > 0 and var moment ? $" for {Text.Age(moment, now)}" : "";
+            var since = failed.Max(endpoint => endpoint.StateSinceUnixMs) is > 0 and var moment ? $" (for {Text.Age(moment, now)})" : "";
             var names = string.Join(", " +
                 "", failed.Select(
                     endpoint =>
                         $"{endpoint.Name}{(endpoint.Kind == EndpointKind.External ? "" : $" on {snapshot.Nodes.FirstOrDefault(node => node.Id == endpoint.NodeId)?.Name ?? "?"}")}: {Text.Word(endpoint.StateFor(service.Id))}"));
-            var remedy = $"'overlaynet service backends {service.Name}' says what each check found; start the servers, or correct the " +
-                $"check ('overlaynet service update')";
+            var remedy = $"run 'overlaynet service backends {service.Name}' to see the health check results; then start the servers, " +
+                "or correct the health check with 'overlaynet service update'";
             var goesOn = service.Peering?.Remotes.Any(remote => !remote.Panic && remote.Servers.Any(server => server.Weight > 0)) == true;
             if (failed.Count == members.Count && !goesOn)
                 yield return Diagnosed.Error("service.down", service.Name,
-                    $"service {service.Name} is down for " +
-                        $"everybody{since}: {(members.Count == 1 ? "its only backend fails its check" : $"all {Text.Number(members.Count)} backends fail their check")}", names, remedy);
+                    $"service {service.Name} is down{since}: " + (members.Count == 1
+                        ? "its only backend fails its health check"
+                        : $"all {Text.Number(members.Count)} backends fail their health check"), names, remedy);
             else if (failed.Any(endpoint => now.ToUnixTimeMilliseconds() - endpoint.StateSinceUnixMs > Passing.TotalMilliseconds))
                 yield return Diagnosed.Warning("service.backend", service.Name,
                     $"{Text.Number(failed.Count)} of {Text.Number(members.Count)} backends of service {service.Name} get no " +
-                        $"connections{since}: the others serve", names, remedy);
+                        $"connections{since}; the remaining backends take the traffic", names, remedy);
         }
     }
 
@@ -122,20 +124,23 @@ internal static class ServiceChecks
             var others = refused ? listeners(endpoint, port) : null;
             var rule = refused || node is not null ? null : filter?.Invoke(backend[0].Attempt);
             var share = silent.Count == asked.Count
-                ? $"service {service.Name} is down for everybody"
-                : $"a part of the connections to service {service.Name} fails";
+                ? $"service {service.Name} is down"
+                : $"some connections to service {service.Name} fail";
             yield return Diagnosed.Error(
                 refused ? "backend.refused" : "backend.silent", endpoint.Name,
-                $"{endpoint.Name}{(node is null ? "" : $" on {node}")} {(refused ? "refuses connections on" : "does not answer at")} {address} port {Text.Number(port)}: {share}",
-                others is null ? rule?.Rule : others.Count > 0 ? $"its server listens on {string.Join(", ", others)} only" : $"nothing " +
-                    $"listens on port {Text.Number(port)} in its namespace",
+                $"{endpoint.Name}{(node is null ? "" : $" on {node}")} {(refused ? "refuses connections on" : "does not answer at")} " +
+                    $"{address} port {Text.Number(port)}: {share}",
+                others is null ? rule?.Rule
+                    : others.Count > 0 ? $"the server listens on {string.Join(", ", others)} only"
+                    : $"nothing listens on port {Text.Number(port)} in the container",
                 refused
-                    ? $"let the server of {endpoint.Name} listen on 0.0.0.0 and :: (or on {address}) port {Text.Number(port)}; until " +
-                        $"then 'overlaynet endpoint drain {endpoint.Name}' keeps clients away. A health check ('overlaynet service " +
-                            $"update --health tcp {service.Name}') does so by itself"
-                    : rule is { } stop ? $"{stop.Remedy}; until then 'overlaynet endpoint drain {endpoint.Name}' keeps clients away"
-                    : $"{(node is null ? "" : $"mend the way to {node} where another finding names it; else ")}look at its server and at " +
-                        $"packet filters inside the container; 'overlaynet endpoint drain {endpoint.Name}' keeps clients away");
+                    ? $"make the server in {endpoint.Name} listen on 0.0.0.0 and :: (or on {address}) port {Text.Number(port)}; " +
+                        $"until then, stop new connections with 'overlaynet endpoint drain {endpoint.Name}', or add a health check " +
+                        $"that does so automatically: 'overlaynet service update --health tcp {service.Name}'"
+                    : (rule is { } stop ? stop.Remedy
+                        : (node is null ? "" : $"if another finding reports {node} as unreachable, fix that first; otherwise ") +
+                            "check the server and the firewall rules inside the container") +
+                        $"; until then, stop new connections with 'overlaynet endpoint drain {endpoint.Name}'");
         }
     }
 
@@ -212,13 +217,13 @@ internal static class ServiceChecks
                     .FirstOrDefault(node => node.Found is not null);
             yield return Diagnosed.Error(
                 "published.port", string.Create(CultureInfo.InvariantCulture, $"{port.Key.Published}"),
-                $"port {Text.Number(port.Key.Published)} of " +
+                $"published port {Text.Number(port.Key.Published)} of " +
                     $"service {port.Key.Service.Name} {(refused ? "refuses connections" : "does not answer")} at {nodes}",
-                    $"asked from {input.Node.Name}{(cause.Found is { } found ? $"; {cause.Node}: {found.Evidence}" : "")}",
-                refused ? $"'overlaynet status' on {nodes} says whether its daemon could apply the port; another program may have it: ss " +
-                    $"-ltnp sport = :{Text.Number(port.Key.Published)}"
+                    $"tested from {input.Node.Name}{(cause.Found is { } found ? $"; {cause.Node}: {found.Evidence}" : "")}",
+                refused ? $"run 'overlaynet status' on {nodes} to see whether the port could be published, " +
+                    $"and check whether another program uses it: ss -ltnp sport = :{Text.Number(port.Key.Published)}"
                     : cause.Found is { } stop ? $"on {cause.Node}: {stop.Remedy}"
-                    : $"let TCP {Text.Number(port.Key.Published)} pass to {nodes} (packet filters on the way and there)");
+                    : $"allow TCP port {Text.Number(port.Key.Published)} in the firewall of {nodes} and in any firewall on the path");
         }
     }
 }

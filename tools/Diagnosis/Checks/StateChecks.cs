@@ -20,8 +20,8 @@ internal static class StateChecks
             yield break;
         if (SnapshotProblem(Path.Combine(state, "snapshot.json")) is { } problem)
             yield return Diagnosed.Error("state.snapshot", Path.Combine(state, "snapshot.json"),
-                "it cannot be read: a restart without a manager would know nothing", problem,
-                "the daemon writes it anew at the next change of the registry; a restart with a manager in reach fetches it");
+                "the cached cluster state cannot be read, so after a restart the daemon could serve nothing until it reaches a manager",
+                problem, "restart overlaynetd while a manager is reachable, or wait for the next cluster change, which rewrites the file");
         foreach (var finding in Disk(state, new DriveInfo(state).AvailableFreeSpace))
             yield return finding;
         foreach (var file in new[] { "node.pem", "ca.pem" })
@@ -47,10 +47,11 @@ internal static class StateChecks
     /// <param name="free">Octets.</param>
     public static IEnumerable<Diagnosed> Disk(string directory, long free)
     {
-        var remedy = $"make room on the file system of {directory}: df {directory}";
-        var message = string.Create(CultureInfo.InvariantCulture, $"{free / 1024.0 / 1024:0.0} MB are free");
+        var remedy = $"free disk space on the file system of {directory} (see 'df {directory}')";
+        var message = string.Create(CultureInfo.InvariantCulture, $"only {free / 1024.0 / 1024:0.0} MB of disk space is free");
         if (free < NoRoom)
-            yield return Diagnosed.Error("state.disk", directory, $"{message}: snapshots and the registry cannot be written", null, remedy);
+            yield return Diagnosed.Error("state.disk", directory, $"{message}, so the daemon may be unable to save cluster state", null,
+                remedy);
         else if (free < LittleRoom)
             yield return Diagnosed.Warning("state.disk", directory, message, null, remedy);
     }
@@ -58,20 +59,22 @@ internal static class StateChecks
     public static IEnumerable<Diagnosed> Certificate(string path, DateTimeOffset end, DateTimeOffset now)
     {
         var remedy = path.EndsWith("ca.pem", StringComparison.Ordinal)
-            ? "the cluster's authority has to be made anew: backup, init with --force is not enough; see docs/managers.md"
-            : "leave and join again with a token: a new certificate is made then";
+            ? "replace the cluster's CA before it expires: run 'overlaynet ca rotate' on a manager (see docs/security.md)"
+            : "check that a manager is reachable, so that the certificate renews automatically; if it has expired, " +
+                "run 'overlaynet leave' and join again with a token";
         var when = end.ToUniversalTime().ToString("yyyy-MM-dd HH:mm'Z'", CultureInfo.InvariantCulture);
         if (end <= now)
-            yield return Diagnosed.Error("certificate.expired", path, $"it expired on {when}: managers refuse this node", null, remedy);
+            yield return Diagnosed.Error("certificate.expired", path, $"the certificate expired on {when}, so managers refuse this node",
+                null, remedy);
         else if (end - now < Soon)
-            yield return Diagnosed.Warning("certificate.expiring", path, $"it expires on {when}", null, remedy);
+            yield return Diagnosed.Warning("certificate.expiring", path, $"the certificate expires on {when}", null, remedy);
     }
 
     /// <summary>Whoever made it had a later clock: this one is behind, or that one was ahead.</summary>
     public static Diagnosed NotYetValid(string path, DateTimeOffset begin, DateTimeOffset now) => Diagnosed.Error(
         "clock.certificate", path, string.Create(CultureInfo.InvariantCulture,
-            $"by this machine's clock it is valid only from {begin.UtcDateTime:yyyy-MM-dd HH:mm}Z, and it " +
-                $"is {now.UtcDateTime:yyyy-MM-dd HH:mm}Z here: other nodes are refused"),
+            $"this host's clock is behind: the certificate is not valid until {begin.UtcDateTime:yyyy-MM-dd HH:mm}Z " +
+            $"but the clock says {now.UtcDateTime:yyyy-MM-dd HH:mm}Z, so TLS connections with other nodes fail"),
         null, "set the clock, and start time synchronisation (chrony, systemd-timesyncd)");
 
     private static string? SnapshotProblem(string path)
@@ -79,7 +82,7 @@ internal static class StateChecks
         try
         {
             using var stream = File.OpenRead(path);
-            return JsonSerializer.Deserialize(stream, OverlayNetJson.Default.RegistrySnapshot) is null ? "it is empty" : null;
+            return JsonSerializer.Deserialize(stream, OverlayNetJson.Default.RegistrySnapshot) is null ? "the file is empty" : null;
         }
         catch (Exception e) when (e is IOException or JsonException or UnauthorizedAccessException)
         {

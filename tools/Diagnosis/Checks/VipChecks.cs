@@ -39,7 +39,8 @@ internal static class VipChecks
             {
                 if (holder?.NodeId == input.Node.NodeId
                     && input.Vips.FirstOrDefault(known => known.Name == vip.Name) is { State: "holder", SecondsInState: > 2 })
-                    yield return Diagnosed.Error("vip.missing", vip.Name, $"this node holds it, and {address} is on no interface", null,
+                    yield return Diagnosed.Error("vip.missing", vip.Name,
+                        $"this node holds the floating VIP, but no interface has its address {address}", null,
                         $"overlaynet vip explain {vip.Name}");
                 continue;
             }
@@ -48,8 +49,8 @@ internal static class VipChecks
             var link = input.Host.NameOf(entry.Interface);
             var path = input.Node.Host.Path;
             yield return Diagnosed.Error("vip.two-owners", vip.Name,
-                $"{address} is on {link} of this node, and the holder " +
-                    $"is {(holder?.NodeId is { } id ? input.Node.NodeNameOf(id) : "nobody")}: two nodes answer for it",
+                $"floating VIP address {address} is on {link} of this node, but the holder is " +
+                    $"{(holder?.NodeId is { } id ? input.Node.NodeNameOf(id) : "nobody")}, so two nodes may answer for it",
                 $"{entry.Address}/{Text.Number(entry.PrefixLength)} on {link}",
                 $"ip addr del {address}/{Text.Number(entry.PrefixLength)} dev {link}", () =>
                 {
@@ -68,7 +69,7 @@ internal static class VipChecks
     public static IEnumerable<Diagnosed> Fallbacks(IEnumerable<VipExplanation> vips) => vips.SelectMany(vip => vip.Alarms
         .Where(alarm => alarm.StartsWith(KernelGate.FallbackPrefix, StringComparison.Ordinal))
         .Select(alarm => Diagnosed.Warning("vip.nft-fence", vip.Name, alarm, vip.Gate,
-            "remove the cause that the message names; until then, drain this node before reloading its firewall")));
+            "fix the cause given in this finding; until then, drain this node before reloading its firewall")));
 
     /// <summary>Routers that are none of the cluster's and use a VRID of ours.</summary>
     public static IEnumerable<Diagnosed> Strangers(IReadOnlyList<FloatingVip> vips, RegistrySnapshot snapshot, NamespaceReading host,
@@ -85,9 +86,11 @@ internal static class VipChecks
                 continue;
             // Nodes of the cluster speak from an address that the registry has, or from one that the holder announced.
             yield return Diagnosed.Error("vrrp.foreign", vip.Name,
-                $"{ip.Source} advertises virtual router {Text.Number(advert.VirtualRouterId)} on {@interface} and is no node of this " +
-                    $"cluster",
-                $"VRRP version {Text.Number(advert.Version)}, priority {Text.Number(advert.Priority)}, addresses {string.Join(", ", advert.Addresses)}, from {packet.Ethernet?.Source}", $"give it another VRID, or move ours: vip create with another --vrid; find it by its MAC {packet.Ethernet?.Source}");
+                $"{ip.Source} advertises VRID {Text.Number(advert.VirtualRouterId)} on {@interface} but is not a node of this cluster",
+                $"VRRP version {Text.Number(advert.Version)}, priority {Text.Number(advert.Priority)}, " +
+                    $"addresses {string.Join(", ", advert.Addresses)}, from {packet.Ethernet?.Source}",
+                $"find that router by its MAC address {packet.Ethernet?.Source} and change its VRID, " +
+                    "or re-create this floating VIP with another --vrid");
         }
     }
 

@@ -33,7 +33,7 @@ internal static class PublishedFilter
         {
             var (_, port, refusal) = rule.First();
             var names = string.Join(", ", rule.Select(packet => packet.Name).Distinct());
-            yield return Diagnosed.Error(Check, names, $"this host's packet filter stops connections to published ports: {names}", rule.Key,
+            yield return Diagnosed.Error(Check, names, $"this host's firewall blocks connections to published ports: {names}", rule.Key,
                 refusal.ForwardRemedy($"{Text.Word(port.Protocol)} dport {Text.Number(port.Published)}"));
         }
     }

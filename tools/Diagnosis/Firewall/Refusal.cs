@@ -33,12 +33,13 @@ internal sealed record Refusal(string Family, string Table, string Chain, long? 
     {
         _ when IsCatchAll && Frontend is not null => FrontendRemedy,
         (true, not null) when IsCatchAll => $"accept {accept} before this rule ({Program} -t {Table} -I {Chain} ...), and save the rules",
-        (true, not null) => $"{Program} -t {Table} -D {Chain} {Text} (and where it comes from), or accept {accept} before it",
-        (true, null) => $"{Program} -t {Table} -P {Chain} ACCEPT, or accept {accept} in it",
+        (true, not null) => $"{Program} -t {Table} -D {Chain} {Text} (and remove the rule from the saved rules), " +
+            $"or accept {accept} before that rule",
+        (true, null) => $"{Program} -t {Table} -P {Chain} ACCEPT, or accept {accept} in that chain",
         (_, { } handle) when !IsCatchAll =>
-            $"nft delete rule {Family} {Table} {Chain} handle {Output.Text.Number(handle)} (and where it comes from), or " +
-            $"accept {accept} before it",
-        _ => $"nft insert rule {Family} {Table} {Chain} {Position}{accept} accept (and in what makes this table)",
+            $"nft delete rule {Family} {Table} {Chain} handle {Output.Text.Number(handle)} (and remove the rule from the firewall's " +
+                $"configuration), or accept {accept} before that rule",
+        _ => $"nft insert rule {Family} {Table} {Chain} {Position}{accept} accept (and add the rule to the firewall's configuration)",
     };
 
     /// <summary>What undoes it for forwarded traffic: for a catch-all, one change that covers every network and both directions.</summary>
@@ -48,7 +49,7 @@ internal sealed record Refusal(string Family, string Table, string Chain, long? 
         { IsCatchAll: false } => Remedy(accept),
         { Frontend: "firewalld" } => FrontendRemedy,
         { Legacy: true } or { Frontend: "ufw" } or { Table: "filter", Chain: "FORWARD", Family: "ip" or "ip6" } =>
-            "the daemon adds its accept rules to iptables within seconds when it runs: overlaynet status",
+            "check that the daemon is running ('overlaynet status'); it adds its accept rules to iptables within seconds",
         _ => string.Join(" && ", ForwardMatches.Select(
                 match => $"nft {(Handle is null ? "add" : "insert")} rule {Family} {Table} {Chain} {Position}'{match} accept'")) +
             $" (and put these two rules {(Handle is null ? "at the end" : "before the last rule")} of chain {Chain} " +

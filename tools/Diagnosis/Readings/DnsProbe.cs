@@ -39,7 +39,7 @@ internal static class DnsProbe
     private const int Port = 53;
 
     /// <summary>The problem of a server that nothing can be sent to.</summary>
-    public const string NoRoute = "this host has no route to it";
+    public const string NoRoute = "no route to the server";
 
     /// <param name="source">Null: whatever the kernel chooses.</param>
     /// <exception cref="FormatException">The name is none.</exception>
@@ -74,14 +74,14 @@ internal static class DnsProbe
                 if (DnsDecoder.Decode(answer) is { Response: true } message && message.Id == id)
                     return new DnsProbeResult(message, watch.Elapsed, null);
             }
-            return new DnsProbeResult(null, watch.Elapsed, "no answer in time");
+            return new DnsProbeResult(null, watch.Elapsed, "the query timed out");
         }
         catch (SocketException e)
         {
             return new DnsProbeResult(null, watch.Elapsed, e.SocketErrorCode switch
             {
-                SocketError.TimedOut or SocketError.WouldBlock => "no answer in time",
-                SocketError.ConnectionRefused => "refused: nothing listens there",
+                SocketError.TimedOut or SocketError.WouldBlock => "the query timed out",
+                SocketError.ConnectionRefused => "connection refused",
                 SocketError.NetworkUnreachable or SocketError.HostUnreachable => NoRoute,
                 _ => e.Message,
             });
@@ -102,7 +102,7 @@ internal static class DnsProbe
         Span<byte> wire = stackalloc byte[Limits.NameLength];
         var length = 0;
         if (name != "." && !DnsName.TryAppend(name.AsSpan(), wire, ref length))
-            throw new FormatException($"'{name}' is no DNS name");
+            throw new FormatException($"'{name}' is not a valid DNS name");
         wire[length++] = 0;
         id = (ushort)Random.Shared.Next(1 << 16);
         var query = new byte[Header.Size + length + 4];

@@ -23,7 +23,7 @@ internal sealed record TraceTarget(string Name, IPAddress? Address, int Port)
         var port = 0;
         if (colon >= 0
             && (!int.TryParse(text.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out port) || port is < 1 or > 65535))
-            throw Wrong(text, $"'{text[(colon + 1)..]}' is no port");
+            throw Wrong(text, $"'{text[(colon + 1)..]}' is not a valid port");
         if (name.StartsWith('[') && name.EndsWith(']')
             && IPAddress.TryParse(name[1..^1], out var six) && six.AddressFamily == AddressFamily.InterNetworkV6)
             return new TraceTarget(name[1..^1], six, port);
@@ -38,7 +38,7 @@ internal sealed record TraceTarget(string Name, IPAddress? Address, int Port)
 
     private static CommandFailure Wrong(string text, string why) =>
         new(ExitCodes.BadInput, $"NAME[:PORT] '{text}': {why}",
-            "write a name, an address or [an IPv6 address], with :PORT (1-65535) behind it where one is meant, such as web:80");
+            "use a name, an IPv4 address or an [IPv6 address], optionally followed by :PORT (1-65535), such as web:80");
 }
 
 /// <summary>What is at an address: the VIP of a service, an endpoint, or nothing of ours.</summary>

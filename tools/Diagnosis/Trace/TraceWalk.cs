@@ -20,33 +20,34 @@ internal static class TraceWalk
     {
         if (inside is null)
         {
-            yield return Fault("attachment", from.Name, $"its namespace {from.Netns} is gone", null,
-                $"overlaynet detach {from.Name}: it is a ghost, unless its container comes back");
+            yield return Fault("attachment", from.Name, $"the endpoint's namespace {from.Netns} no longer exists", null,
+                $"overlaynet detach {from.Name}, unless its container is about to restart");
             yield break;
         }
         if (outside is null)
         {
             yield return Fault("attachment", from.Name, $"namespace {netns} of network {network.Name} is missing", null,
-                "start overlaynetd: it makes what is missing");
+                "start overlaynetd; it re-creates the namespace");
             yield break;
         }
         var address = from.Address4 ?? from.Address6;
         if (address is null || inside.Having(address) is not { } link)
         {
-            yield return Fault("attachment", from.Name, $"no interface in {from.Netns} has its address {address}", Addresses(inside),
-                $"give {address} back to {from.Interface}, or detach and attach it again");
+            yield return Fault("attachment", from.Name, $"no interface in {from.Netns} has the endpoint's address {address}",
+                Addresses(inside), $"add {address} to {from.Interface} again, or detach the endpoint and attach it again");
             yield break;
         }
         if (!link.IsUp)
         {
-            yield return Fault("attachment", from.Name, $"{link.Name} in {from.Netns} is down", null,
+            yield return Fault("attachment", from.Name, $"interface {link.Name} in {from.Netns} is down", null,
                 $"ip -n {Path.GetFileName(from.Netns)} link set {link.Name} up");
             yield break;
         }
         if (PortFault(from, netns, outside) is { } fault)
             yield return fault with { Hop = "attachment" };
         else
-            yield return Fine("attachment", from.Name, $"{link.Name} has {address}, its port {ObjectNames.HostVeth(from)} is in {netns}");
+            yield return Fine("attachment", from.Name,
+                $"{link.Name} has {address}; bridge port {ObjectNames.HostVeth(from)} is in namespace {netns}");
     }
 
     /// <param name="resolvConf">The container's, null where it cannot be known.</param>
@@ -69,27 +70,32 @@ internal static class TraceWalk
         {
             var stranger = string.Join(", ", others);
             if (lines.Any(words => words is ["options", ..] && words.Contains("rotate")))
-                return Fault("resolver", from, $"it takes turns over its name servers, and {stranger} does not know the network's names: " +
-                    $"a part of its look-ups fails", $"nameserver {string.Join(", ", servers)}; options rotate",
-                    $"take 'rotate', or nameserver {stranger}, out of its resolv.conf");
+                return Fault("resolver", from,
+                    $"some DNS lookups fail: the container rotates between its name servers, and {stranger} cannot resolve cluster names",
+                    $"nameserver {string.Join(", ", servers)}; options rotate",
+                    $"remove 'rotate' or nameserver {stranger} from the container's resolv.conf");
             if (others.Contains(servers[0]))
-                return Fault("resolver", from, $"it asks {servers[0]} first, which does not know the network's names",
-                    $"nameserver {string.Join(", ", servers)}", $"put nameserver {resolvers.FirstOrDefault()} first in its resolv.conf");
+                return Fault("resolver", from, $"the container's first name server, {servers[0]}, cannot resolve cluster names",
+                    $"nameserver {string.Join(", ", servers)}",
+                    $"put nameserver {resolvers.FirstOrDefault()} first in the container's resolv.conf");
         }
         return isKnown
-            ? Fine("resolver", from, $"asks {string.Join(", ", servers)}")
-            : Fault("resolver", from, "its resolv.conf names no resolver of this network: it finds no service by name",
+            ? Fine("resolver", from, $"uses name server {string.Join(", ", servers)}")
+            : Fault("resolver", from,
+                "the container's resolv.conf does not list this network's DNS resolver, so service names do not resolve",
                 servers.Count > 0
                     ? $"nameserver {string.Join(", ", servers)}"
-                    : "no nameserver line", $"nameserver {resolvers.FirstOrDefault()} in its resolv.conf (attach --resolv-conf writes it)");
+                    : "no nameserver line",
+                $"add nameserver {resolvers.FirstOrDefault()} to the container's resolv.conf " +
+                    "('overlaynet attach --resolv-conf' does this)");
     }
 
     /// <summary>A name that the container's hosts file answers before any name server is asked.</summary>
     /// <param name="expected">What the registry has for it; empty: it is no name of the network.</param>
     public static TraceHop? Hosts(Endpoint from, string? hosts, string name, IReadOnlyCollection<IPAddress> expected) =>
         hosts is null || ContainerFiles.Find(hosts, name) is not { } address || expected.Count == 0 || expected.Contains(address) ? null
-            : Fault("hosts", name, $"{from.Name} takes {address} for it, by its own hosts file: no name server is asked",
-                $"the network has {string.Join(", ", expected)}", $"take the line out of {ContainerFiles.DirectoryOf(from)}/hosts");
+            : Fault("hosts", name, $"the hosts file of {from.Name} maps this name to {address}, which overrides the cluster's DNS record",
+                $"the cluster's DNS has {string.Join(", ", expected)}", $"remove the line from {ContainerFiles.DirectoryOf(from)}/hosts");
 
     public static TraceHop Name(string name, DnsProbeResult result, ushort type, IPAddress server, IReadOnlyCollection<IPAddress> expected,
         string? why)
@@ -97,12 +103,13 @@ internal static class TraceWalk
         var record = type == DnsProbe.A ? "A" : "AAAA";
         var took = string.Create(CultureInfo.InvariantCulture, $"{result.Took.TotalMilliseconds:0.0} ms");
         if (result.Message is not { } message)
-            return Fault("name", name, $"{server} does not answer: {result.Problem}", $"{record} query, {took}",
-                "overlaynet doctor names what is between; a dead or frozen daemon answers nothing");
+            return Fault("name", name, $"DNS server {server} does not answer: {result.Problem}", $"{record} query, {took}",
+                "run 'overlaynet doctor' to check for a stopped or frozen daemon, or a firewall rule that blocks DNS");
         var answers = string.Join(", ", result.Addresses);
         if (expected.Count > 0 && !result.Addresses.Any(expected.Contains))
-            return Fault("name", name, $"{record} {(answers.Length > 0 ? answers : message.Rcode)}, the registry " +
-                $"has {string.Join(", ", expected)}", why, "overlaynet status shows whether this node's revision lags");
+            return Fault("name", name,
+                $"the DNS answer is {record} {(answers.Length > 0 ? answers : message.Rcode)}, but should be {string.Join(", ", expected)}",
+                why, "run 'overlaynet status' to check whether this node is behind the managers");
         return Fine("name", name, $"{record} {(answers.Length > 0 ? answers : message.Rcode)} in {took}{(why is null ? "" : $": {why}")}");
     }
 
@@ -113,8 +120,10 @@ internal static class TraceWalk
     public static TraceHop Peer(RemoteService remote, PartStatus? part) => (remote.Servers.Count(server => server.Weight > 0), part) switch
     {
         (_, { Ok: false }) => Fault("peer", remote.Peer, part.LastError ?? "", null, "overlaynet doctor"),
-        (0, _) => Fault("peer", remote.Peer, $"it offers no backend of {remote.Export}", null, $"overlaynet doctor, in {remote.Peer}"),
-        var (nodes, _) => Fine("peer", remote.Peer, $"{remote.Export} on {Text.Number(nodes)} nodes there, through WireGuard"),
+        (0, _) => Fault("peer", remote.Peer, $"the peer cluster has no available backend for {remote.Export}", null,
+            $"run 'overlaynet doctor' in cluster {remote.Peer}"),
+        var (nodes, _) => Fine("peer", remote.Peer,
+            $"{remote.Export} runs on {Text.Number(nodes)} nodes of the peer cluster, reached through WireGuard"),
     };
 
     public static TraceHop Target(TraceDestination destination, int port)
@@ -124,17 +133,18 @@ internal static class TraceWalk
             if (port > 0 && service.Ports.Count > 0 && service.Ports.All(known => known.Port != port))
                 return Fault("target", service.Name, $"the service has no port {Text.Number(port)}",
                     $"ports {string.Join(", ", service.Ports.Select(known => Text.Number(known.Port)))}",
-                    $"overlaynet service update --port {Text.Number(port)} {service.Name}, or ask one of its ports");
+                    $"overlaynet service update --port {Text.Number(port)} {service.Name}, or use one of the service's ports");
             if (IsServedElsewhere(destination))
-                return Fine("target", service.Name, $"{destination.Address} is its VIP, which leads to another data centre");
+                return Fine("target", service.Name, $"{destination.Address} is the service VIP; the backends are in a peer cluster");
             return destination.Backends.Count > 0
-                ? Fine("target", service.Name, $"{destination.Address} is its VIP, {Text.Number(destination.Backends.Count)} backends")
-                : Fault("target", service.Name, "no backend gets connections", null,
-                    $"overlaynet service backends {service.Name} says what is wrong with each");
+                ? Fine("target", service.Name,
+                    $"{destination.Address} is the service VIP, with {Text.Number(destination.Backends.Count)} backends")
+                : Fault("target", service.Name, "the service has no available backend", null,
+                    $"run 'overlaynet service backends {service.Name}' to see the state of each backend");
         }
         if (destination.Backends.Count > 0)
-            return Fine("target", destination.Backends[0].Name, $"{destination.Address} is its address");
-        return Fine("target", destination.Address.ToString(), "an address outside the network: it leaves by the gateway");
+            return Fine("target", destination.Backends[0].Name, $"{destination.Address} is the endpoint's address");
+        return Fine("target", destination.Address.ToString(), "this address is outside the network, so traffic goes through the gateway");
     }
 
     /// <param name="path">What the daemon says carries the service; null: not known.</param>
@@ -145,40 +155,43 @@ internal static class TraceWalk
         if (!reading.Known)
         {
             return Fault("balancer", service.Name, isIpvs
-                ? $"IPVS in the network's namespace does not know {destination.Address}"
-                : $"the client's balancer does not know {destination.Address}",
+                ? $"IPVS in the network's namespace has no entry for service VIP {destination.Address}"
+                : $"the client's load balancer has no entry for service VIP {destination.Address}",
                 reading.Table.Length > 0
                     ? $"{reading.Table} has no such {(isIpvs ? "service" : "element")}"
-                    : isIpvs ? "this kernel has no IPVS" : "there is no table overlaynet-vip-* in its namespace",
-                "the daemon mends it within seconds when it runs: overlaynet status");
+                    : isIpvs ? "this kernel has no IPVS" : "there is no table overlaynet-vip-* in the client's namespace",
+                "check that the daemon is running ('overlaynet status'); it repairs the load balancer within seconds");
         }
         var wanted = destination.Backends.Select(destination.AddressOf).OfType<IPAddress>().ToHashSet();
         var servers = string.Join(", ", reading.Servers.OrderBy(server => server.Key.ToString(), StringComparer.Ordinal)
             .Select(server => $"{server.Key} ({Text.Number(server.Value)})"));
         if (reading.Servers.Keys.FirstOrDefault(server => !wanted.Contains(server)) is { } stale)
-            return Fault("balancer", service.Name, $"it still sends to {stale}, which is no backend", servers,
-                "overlaynet status shows whether this node's revision lags");
+            return Fault("balancer", service.Name, $"the load balancer still sends traffic to {stale}, which is not an active backend",
+                servers, "run 'overlaynet status' to check whether this node is behind the managers");
         if (wanted.FirstOrDefault(address => !reading.Servers.ContainsKey(address)) is { } missing)
-            return Fault("balancer", service.Name, $"backend {missing} is not in it", servers,
-                "overlaynet status shows whether this node's revision lags");
+            return Fault("balancer", service.Name, $"backend {missing} is missing from the load balancer", servers,
+                "run 'overlaynet status' to check whether this node is behind the managers");
         return Fine("balancer", service.Name,
-            $"{(path?.StartsWith("ebpf+", StringComparison.Ordinal) == true ? "ebpf for sockets, for all else " : "")}{reading.Table}: {servers}");
+            $"{(path?.StartsWith("ebpf+", StringComparison.Ordinal) == true ? "ebpf for sockets, otherwise " : "")}" +
+                $"{reading.Table}: {servers}");
     }
 
     /// <param name="attached">The interface that leads to the network; null: any way is fine, since the packet was answered, or none was
     /// sent.</param>
     public static TraceHop Route(string from, NamespaceReading inside, IPAddress to, Link? attached) => inside.RouteTo(to) is { } route
         ? attached is not null && route.Interface != attached.Index
-            ? Fault("route", from, $"{to} leaves " +
-                $"by {inside.NameOf(route.Interface)}{(route.Gateway is null ? "" : $" via {route.Gateway}")}, not by {attached.Name} of " +
-                    $"the network, and is not answered", $"route {route.Destination} on {inside.NameOf(route.Interface)}",
-                    $"let the router there pass it on, or lead the route by {attached.Name}: 'ip route replace' in the container's " +
-                        $"namespace")
+            ? Fault("route", from,
+                $"traffic to {to} gets no reply: it leaves through {inside.NameOf(route.Interface)}" +
+                    $"{(route.Gateway is null ? "" : $" via {route.Gateway}")} instead of the network's interface {attached.Name}",
+                $"route {route.Destination} on {inside.NameOf(route.Interface)}",
+                $"point the route at {attached.Name} with 'ip route replace' in the container's namespace, " +
+                    "or make the router on the current route forward the traffic")
             : Fine("route", from,
-                $"{to} by {route.Destination} on {inside.NameOf(route.Interface)}{(route.Gateway is null ? "" : $" via {route.Gateway}")}")
-        : Fault("route", from, $"its namespace has no route to {to}",
+                $"{to} matches route {route.Destination} on " +
+                    $"{inside.NameOf(route.Interface)}{(route.Gateway is null ? "" : $" via {route.Gateway}")}")
+        : Fault("route", from, $"the container has no route to {to}",
             string.Join(", ", inside.Routes.Where(route => route.Table == 254).Select(route => route.Destination).Distinct()),
-            "detach and attach it again, or add the subnet's route on its interface");
+            "detach the endpoint and attach it again, or add the subnet's route on the container's interface");
 
     /// <summary>From the network's namespace to a backend on another node.</summary>
     public static IEnumerable<TraceHop> Remote(Endpoint backend, IPAddress address, Node node, Network network, string netns,
@@ -188,16 +201,17 @@ internal static class TraceWalk
         var tunnel = outside.Link(ObjectNames.Tunnel);
         if (bridge is null || tunnel is null)
         {
-            yield return Fault("tunnel", network.Name, $"{netns} has no {(bridge is null ? ObjectNames.Bridge : ObjectNames.Tunnel)}", null,
-                "the daemon makes it again within seconds when it runs: overlaynet status");
+            yield return Fault("tunnel", network.Name,
+                $"namespace {netns} has no interface {(bridge is null ? ObjectNames.Bridge : ObjectNames.Tunnel)}", null,
+                "check that the daemon is running ('overlaynet status'); it re-creates the interface within seconds");
             yield break;
         }
         var neighbour = outside.Neighbours.FirstOrDefault(entry => entry.Interface == bridge.Index && entry.Address.Equals(address));
         yield return neighbour is { Mac: { } mac } && mac.ToString() == backend.Mac
             ? Fine("neighbour", backend.Name, $"{address} is at {mac}")
             : Fault("neighbour", backend.Name, neighbour?.Mac is { } other
-                ? $"{address} is at {other}, should be {backend.Mac}"
-                : $"nobody answers ARP or ND for {address} on this node", null,
+                ? $"the neighbour entry for {address} has MAC address {other}, but should have {backend.Mac}"
+                : $"this node has no neighbour (ARP or ND) entry for {address}", null,
                 $"ip -n {netns} neigh replace {address} lladdr {backend.Mac} dev {ObjectNames.Bridge} nud permanent (the daemon does so " +
                     $"within seconds)");
         var entries = outside.Fdb.Where(entry => entry.Mac.ToString() == backend.Mac).ToList();
@@ -205,23 +219,26 @@ internal static class TraceWalk
         var wanted = TunnelAddresses.Vtep(clusterId, network, node);
         var repair = $"bridge -n {netns} fdb replace {backend.Mac} dev {ObjectNames.Tunnel} dst {wanted} self permanent (the " +
             $"daemon does so within seconds)";
-        yield return vtep is null ? Fault("fdb", backend.Name, $"{backend.Mac} has no VTEP on {ObjectNames.Tunnel}", null, repair)
+        yield return vtep is null ? Fault("fdb", backend.Name, $"there is no FDB entry for {backend.Mac} on {ObjectNames.Tunnel}", null,
+            repair)
             : !vtep.Equals(wanted)
-                ? Fault("fdb", backend.Name, $"{backend.Mac} goes to VTEP {vtep}, should be {wanted} ({node.Name})", null, repair)
+                ? Fault("fdb", backend.Name, $"{backend.Mac} goes to VTEP {vtep}, but should go to {wanted} ({node.Name})", null, repair)
             : Fine("fdb", backend.Name, $"{backend.Mac} goes to VTEP {vtep} ({node.Name})");
         yield return !tunnel.IsUp
-            ? Fault("tunnel", network.Name, $"{ObjectNames.Tunnel} is down", null, $"ip -n {netns} link set {ObjectNames.Tunnel} up")
+            ? Fault("tunnel", network.Name, $"VXLAN device {ObjectNames.Tunnel} is down", null,
+                $"ip -n {netns} link set {ObjectNames.Tunnel} up")
             : tunnel.Vxlan is { } options && options.Vni != network.Vni
-                ? Fault("tunnel", network.Name, $"VNI {Text.Number(options.Vni)}, should be {Text.Number(network.Vni)}", null,
-                    "start overlaynetd: it makes the device again")
+                ? Fault("tunnel", network.Name,
+                    $"the VXLAN device has VNI {Text.Number(options.Vni)}, but should have {Text.Number(network.Vni)}", null,
+                    "start overlaynetd; it re-creates the VXLAN device")
             : Fine("tunnel", network.Name,
                 $"VNI {Text.Number(network.Vni)} {(network.Encrypted ? "inside WireGuard" : $"from {tunnel.Vxlan?.Local}")}, " +
                 $"UDP {Text.Number(tunnel.Vxlan?.Port ?? 4789)}, MTU {Text.Number(tunnel.Mtu)}");
         yield return Underlay(node, (network.Encrypted ? node.Tunnel?.Active.Port : tunnel.Vxlan?.Port) ?? 4789, host, rules, self);
         yield return node.State == NodeState.Ready
             ? Fine("endpoint", backend.Name, $"on {node.Name}, {Text.Word(backend.State)}")
-            : Fault("endpoint", backend.Name, $"its node {node.Name} is {Text.Word(node.State)}", null,
-                $"overlaynet status and doctor on {node.Name}");
+            : Fault("endpoint", backend.Name, $"the backend's node {node.Name} is {Text.Word(node.State)}", null,
+                $"run 'overlaynet status' and 'overlaynet doctor' on {node.Name}");
     }
 
     public static TraceHop Underlay(Node node, int vxlanPort, NamespaceReading host, Ruleset? rules, IPAddress self)
@@ -230,13 +247,14 @@ internal static class TraceWalk
             return Fault("underlay", node.Name, $"this node has no route to {node.Address}", null, $"add a route to {node.Address}");
         var by = host.NameOf(route.Interface);
         if (host.Link(by) is { IsUp: false })
-            return Fault("underlay", node.Name, $"{by}, which leads to {node.Address}, is down", null, $"ip link set {by} up");
+            return Fault("underlay", node.Name, $"interface {by}, which leads to {node.Address}, is down", null, $"ip link set {by} up");
         var accept = $"udp dport {Text.Number(vxlanPort)}";
         if (rules is not null && (VxlanFilter.StopsTo(rules, self, node.Address, vxlanPort, by)
             ?? VxlanFilter.StopsFrom(rules, node.Address, self, vxlanPort, by)) is { } refusal)
-            return Fault("underlay", node.Name, $"this node's packet filter stops VXLAN: {refusal}", null, refusal.Remedy(accept));
+            return Fault("underlay", node.Name, $"this node's firewall blocks VXLAN: {refusal}", null, refusal.Remedy(accept));
         return Fine("underlay", node.Name,
-            $"{node.Address} by {by}{(route.Gateway is null ? "" : $" via {route.Gateway}")}, MTU {Text.Number(host.Link(by)?.Mtu ?? 0)}");
+            $"{node.Address} through {by}{(route.Gateway is null ? "" : $" via {route.Gateway}")}, " +
+                $"MTU {Text.Number(host.Link(by)?.Mtu ?? 0)}");
     }
 
     public static IEnumerable<TraceHop> Local(Endpoint backend, string netns, NamespaceReading outside, NamespaceReading? inside,
@@ -248,13 +266,13 @@ internal static class TraceWalk
             yield break;
         }
         if (inside is null)
-            yield return Fault("endpoint", backend.Name, $"its namespace {backend.Netns} is gone", null,
-                $"overlaynet detach {backend.Name}, unless its container comes back");
+            yield return Fault("endpoint", backend.Name, $"the backend's namespace {backend.Netns} no longer exists", null,
+                $"overlaynet detach {backend.Name}, unless its container is about to restart");
         else if (inside.Having(address) is not { } link)
-            yield return Fault("endpoint", backend.Name, $"no interface in its namespace has {address}", Addresses(inside),
-                $"give {address} back to {backend.Interface}");
+            yield return Fault("endpoint", backend.Name, $"no interface in the backend's namespace has the address {address}",
+                Addresses(inside), $"add {address} to {backend.Interface} again");
         else if (!link.IsUp)
-            yield return Fault("endpoint", backend.Name, $"{link.Name} in its namespace is down", null,
+            yield return Fault("endpoint", backend.Name, $"interface {link.Name} in the backend's namespace is down", null,
                 $"ip -n {Path.GetFileName(backend.Netns)} link set {link.Name} up");
         else
             yield return Fine("endpoint", backend.Name, $"on this node: {address} on {link.Name}, {Text.Word(backend.State)}");
@@ -265,15 +283,16 @@ internal static class TraceWalk
     public static TraceHop Unanswered(Endpoint backend, IPAddress address, int port, bool refused, IReadOnlyList<IPAddress>? listeners) =>
         Fault(
             "endpoint", backend.Name,
-            $"it {(refused ? "refuses connections on" : "does not answer at")} {address} port {Text.Number(port)}",
+            $"the backend {(refused ? "refuses connections on" : "does not answer at")} {address} port {Text.Number(port)}",
             listeners is null
                 ? null
                 : listeners.Count > 0
-                    ? $"its server listens on {string.Join(", ", listeners)} only"
-                    : "nothing listens there in its namespace",
+                    ? $"the server listens on {string.Join(", ", listeners)} only"
+                    : "nothing listens on this port in the container",
             refused
-                ? $"let its server listen on {address}, or on all addresses"
-                : "see the faults of the way to it; a packet filter inside the container is not looked at");
+                ? $"make the server listen on {address}, or on all addresses"
+                : "fix any other faults on the path to this backend, then check the firewall inside the container, " +
+                    "which trace does not inspect");
 
     public static TraceHop Stuck(Finding finding) =>
         Fault("endpoint", finding.Object, finding.Message, finding.Evidence, finding.Remedy ?? "");
@@ -282,11 +301,14 @@ internal static class TraceWalk
     {
         var port = outside.Link(ObjectNames.HostVeth(endpoint));
         var bridge = outside.Link(ObjectNames.Bridge);
-        return port is null ? Fault("endpoint", endpoint.Name, $"its port {ObjectNames.HostVeth(endpoint)} is missing in {netns}", null,
-            "start overlaynetd, which makes it again, or detach and attach the endpoint")
-            : bridge is null || port.Master != bridge.Index ? Fault("endpoint", endpoint.Name, $"its port {port.Name} is not in the " +
-                $"bridge", null, $"ip -n {netns} link set {port.Name} master {ObjectNames.Bridge}")
-            : !port.IsUp ? Fault("endpoint", endpoint.Name, $"its port {port.Name} is down", null, $"ip -n {netns} link set {port.Name} up")
+        return port is null ? Fault("endpoint", endpoint.Name,
+            $"the endpoint's bridge port {ObjectNames.HostVeth(endpoint)} is missing in namespace {netns}", null,
+            "start overlaynetd, which re-creates the port, or detach the endpoint and attach it again")
+            : bridge is null || port.Master != bridge.Index ? Fault("endpoint", endpoint.Name,
+                $"the endpoint's veth {port.Name} is not attached to the network's bridge", null,
+                $"ip -n {netns} link set {port.Name} master {ObjectNames.Bridge}")
+            : !port.IsUp ? Fault("endpoint", endpoint.Name, $"the endpoint's bridge port {port.Name} is down", null,
+                $"ip -n {netns} link set {port.Name} up")
             : null;
     }
 
@@ -297,5 +319,6 @@ internal static class TraceWalk
         new() { Hop = hop, Object = @object, Ok = false, Message = message, Evidence = evidence, Remedy = remedy };
 
     private static string Addresses(NamespaceReading reading) =>
-        $"it has {string.Join(", ", reading.Addresses.Where(entry => !IPAddress.IsLoopback(entry.Address)).Select(entry => $"{entry.Address} on {reading.NameOf(entry.Interface)}"))}";
+        "the namespace has " + string.Join(", ", reading.Addresses.Where(entry => !IPAddress.IsLoopback(entry.Address))
+            .Select(entry => $"{entry.Address} on {reading.NameOf(entry.Interface)}"));
 }
