@@ -33,9 +33,9 @@ internal static class Program
                 Console.WriteLine($"overlaynetd {Protocol.Release}");
                 return 0;
             case ["--help" or "-h"]:
-                Console.WriteLine($"overlaynetd [clear] [--config FILE] [--SETTING VALUE]...\noverlaynetd check FILE\nThe OverlayNet " +
-                    $"daemon; clear: take everything that a stopped daemon made out of the kernel; check: say whether a configuration " +
-                        $"file can be taken. Settings (flag, key in the file):\n{ConfigurationLoader.Usage()}");
+                Console.WriteLine("overlaynetd [clear] [--config FILE] [--SETTING VALUE]...\noverlaynetd check FILE\nThe OverlayNet " +
+                    "daemon. 'clear' removes everything that a stopped daemon created in the kernel. 'check' validates a configuration " +
+                    $"file.\nSettings (flag, then key in the configuration file):\n{ConfigurationLoader.Usage()}");
                 return 0;
         }
         return await GuardAsync(() => RunAsync(Load(arguments)));
@@ -49,7 +49,7 @@ internal static class Program
     {
         foreach (var clash in PortClashes.Of(ConfigurationLoader.Load(["--config", file], new Dictionary<string, string>())))
             Console.WriteLine($"{file}: warning: {clash}");
-        Console.WriteLine($"{file}: every setting can be taken");
+        Console.WriteLine($"{file}: the configuration is valid");
         return 0;
     }
 

@@ -66,7 +66,8 @@ public sealed partial class DnsServer : IDisposable
         _cookies = new ServerCookies(_time, options.CookieSecret);
         _taps = [.. Taps(options, logger, _time)];
         if (kernel is not null && _taps.Length > 0)
-            throw new ArgumentException("Queries that the kernel answers are neither logged nor written to dnstap; use one or the other.",
+            throw new ArgumentException("Queries that the kernel answers are neither logged nor written to dnstap; " +
+                "turn off either in-kernel answers or query logging.",
                 nameof(kernel));
         _kernel = kernel;
         _workers = new WorkerPool(_cookies, _taps);
@@ -159,7 +160,7 @@ public sealed partial class DnsServer : IDisposable
         {
             ObjectDisposedException.ThrowIf(_stopped, this);
             if (_listeners.ContainsKey(id))
-                throw new ArgumentException($"Listener '{id}' exists already; remove it first.", nameof(id));
+                throw new ArgumentException($"DNS listener '{id}' already exists; remove it first.", nameof(id));
             var view = MakeListenerView(networkId);
             var loop = _udp[_nextLoop++ % _udp.Length];
             var listener = new Listener(
@@ -407,7 +408,7 @@ public sealed partial class DnsServer : IDisposable
     private static partial class Log
     {
         [LoggerMessage(Level = LogLevel.Warning,
-            Message = "Network name '{Name}' is not a domain name; its members resolve by short names only")]
+            Message = "Network name '{Name}' is not a valid domain name; its containers and services resolve by their short names only")]
         public static partial void BadNetworkName(ILogger logger, string name);
     }
 }

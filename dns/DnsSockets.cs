@@ -86,7 +86,7 @@ public static class DnsSockets
         var v6 = endpoint.AddressFamily == AddressFamily.InterNetworkV6;
         var fd = SocketCalls.Socket(v6 ? Libc.AF_INET6 : Libc.AF_INET, type | Libc.SOCK_NONBLOCK | Libc.SOCK_CLOEXEC);
         if (fd < 0)
-            throw Error(fd, $"make a socket for {endpoint}");
+            throw Error(fd, $"create a DNS socket for {endpoint}");
         if (v6)
             SocketCalls.SetSockOpt(fd, Libc.IPPROTO_IPV6, Libc.IPV6_V6ONLY, 1);
         if (freeBind)

@@ -87,7 +87,7 @@ public sealed unsafe class DescriptorChannel : IDisposable
     {
         var octets = Encoding.UTF8.GetBytes(text);
         if (octets.Length > TextLength)
-            throw new ArgumentException($"a message has at most {TextLength} octets, not {octets.Length}", nameof(text));
+            throw new ArgumentException($"a unix socket message of {octets.Length} bytes exceeds the limit of {TextLength}", nameof(text));
         Span<byte> control = stackalloc byte[ControlLength];
         control.Clear();
         fixed (byte* data = octets)
@@ -145,7 +145,7 @@ public sealed unsafe class DescriptorChannel : IDisposable
     private static int NewSocket()
     {
         var fd = Libc.Socket(Libc.AF_UNIX, Libc.SOCK_SEQPACKET | Libc.SOCK_CLOEXEC, 0);
-        return fd >= 0 ? fd : throw Libc.Failure("unix socket");
+        return fd >= 0 ? fd : throw Libc.Failure("create a unix socket");
     }
 
     private static uint Address(string path, Span<byte> address)
@@ -153,7 +153,7 @@ public sealed unsafe class DescriptorChannel : IDisposable
         address.Clear();
         MemoryMarshal.Write(address, (ushort)Libc.AF_UNIX);
         if (Encoding.UTF8.GetByteCount(path) >= PathLength)
-            throw new ArgumentException($"the path of a unix socket has at most {PathLength - 1} octets: {path}", nameof(path));
+            throw new ArgumentException($"unix socket path is longer than {PathLength - 1} bytes: {path}", nameof(path));
         return (uint)(PathOffset + Encoding.UTF8.GetBytes(path, address[PathOffset..]) + 1);
     }
 

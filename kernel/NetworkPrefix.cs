@@ -13,7 +13,7 @@ public static class NetworkPrefix
         Span<byte> octets = stackalloc byte[16];
         address.TryWriteBytes(octets, out var count);
         if (length < 0 || length > count * 8)
-            throw new InvalidDataException($"a prefix of {length} bits does not fit {address}");
+            throw new InvalidDataException($"prefix length {length} is not valid for address {address}");
         for (var i = 0; i < count; i++)
         {
             var kept = Math.Clamp(length - i * 8, 0, 8);

@@ -20,7 +20,7 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
         foreach (var stale in present.Values)
         {
             if (stale.Kind == "veth" && stale.Name.StartsWith(PortPrefix, StringComparison.Ordinal) && !wanted.Contains(stale.Name))
-                account.Mend(network.Name, $"delete port {stale.Name} of an endpoint that is not desired ({stale.Alias ?? "unmarked"})",
+                account.Mend(network.Name, $"delete stale bridge port {stale.Name} of an unknown endpoint ({stale.Alias ?? "unmarked"})",
                     () => _links.Delete(stale.Index));
         }
         foreach (var endpoint in network.Endpoints)
@@ -62,7 +62,7 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
         {
             if (port is not null && (port.LinkNetnsId is null || port.LinkNetnsId != _links.NetnsId(container)))
             {
-                if (!account.Mend(network.Name, $"delete port {port.Name}: its container is another namespace now",
+                if (!account.Mend(network.Name, $"delete bridge port {port.Name}, whose container now has another network namespace",
                     () => _links.Delete(port.Index)))
                     return (EndpointOutcome.Failed, null);
                 port = null;
@@ -99,7 +99,8 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
         {
             if (endpoint.HandOver is not { } name)
                 return (EndpointOutcome.Gone, null);
-            if (!account.Mend(network.Name, $"add endpoint {endpoint.Id} ({endpoint.HostInterface}), to be taken over as {name}",
+            if (!account.Mend(network.Name,
+                $"add endpoint {endpoint.Id} ({endpoint.HostInterface}), for the container runtime to take over as {name}",
                 () => MakePairForRuntime(endpoint, name, bridge)))
                 return (EndpointOutcome.Failed, null);
             port = _links.Get(endpoint.HostInterface);

@@ -69,7 +69,7 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
         var ingress = EnsureOwn(socket, links, bridge, tables, network.Ingress?.Mac, IngressName, IngressPortName, LocalPort);
         var vipLink = EnsureOwn(socket, links, bridge, tables, network.VipMac, VipName, VipPortName, VipPort);
         if (!linksOnly && config.FiltersAddresses)
-            account.Try(network.Name, "set the address filter", () => nft.Use(netns,
+            account.Try(network.Name, "set the anti-spoofing address filter", () => nft.Use(netns,
                 kernel => AddressFilter.Apply(account, config, network, links.Dump().Select(link => link.Name).ToHashSet(), kernel)));
         new EndpointReconciler(account, config, network, _mark, _mtu, socket, FilterPort).Run(bridge, tables, linksOnly);
         var transit = new TransitReconciler(account, config, network, _mark, host, netns).Run(socket, links);
@@ -128,7 +128,8 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
             && (network.Encrypted ? present.LinkNetnsId == links.NetnsId(tunnel!) : config.UnderlayAddress.Equals(seen.Local)))
             return true;
         var settings = present.Vxlan is { } other ? $"VNI {other.Vni}, port {other.Port}, local {other.Local}" : $"kind {present.Kind}";
-        return account.Mend(network.Name, $"delete {VxlanName} with other settings ({settings})", () => links.Delete(present.Index));
+        return account.Mend(network.Name,
+            $"delete link {VxlanName}, which has the wrong settings ({settings})", () => links.Delete(present.Index));
     }
 
     private void AddVxlan()
@@ -158,7 +159,7 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
         var link = links.Get(name);
         if (link is not null && link.Kind != kind)
         {
-            if (!account.Mend(network.Name, $"delete {link.Kind} {name} in the place of a {kind}", () => links.Delete(link.Index)))
+            if (!account.Mend(network.Name, $"delete {link.Kind} {name}, which should be a {kind}", () => links.Delete(link.Index)))
                 return null;
             link = null;
         }

@@ -177,7 +177,7 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
         if (!NamedNamespaces.Exists(name))
         {
             var mended = _held.TryGetValue(name, out var nameless)
-                ? account.Mend(scope, $"give network namespace {name} its name back", () => NamedNamespaces.Pin(name, nameless))
+                ? account.Mend(scope, $"restore the name of network namespace {name}", () => NamedNamespaces.Pin(name, nameless))
                 : account.Mend(scope, $"create network namespace {name}", () => NamedNamespaces.Create(name));
             if (!mended)
                 return null;
@@ -197,7 +197,7 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
         _tunnelNetns = null;
         if (config.Tunnel is not { } tunnel)
             return;
-        account.Try(TunnelReconciler.Scope, "set up the tunnel", () =>
+        account.Try(TunnelReconciler.Scope, "set up the WireGuard tunnel", () =>
         {
             // A device that fails takes no network down: its namespace lets nothing out.
             _tunnelNetns = OpenNetns(tunnel.Netns, TunnelReconciler.Scope, account);
@@ -215,7 +215,8 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
         {
             if (network.Encrypted && _tunnelNetns is null)
                 account.Fail(network.Name, $"apply network {network.Name}",
-                    "this node has no tunnel, and a network that is --encrypted is never carried in the clear: see 'overlaynet status'");
+                    "this node has no WireGuard tunnel, and an --encrypted network never sends unencrypted traffic; " +
+                        "check 'overlaynet status'");
             else
                 accepted.Add(network);
         }
@@ -231,7 +232,7 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
             name => name.StartsWith(prefix, StringComparison.Ordinal) && !wanted.Contains(name)))
         {
             if (MarkOf(name) is { } mark && mark.Cluster == config.ClusterId && mark.Node == config.NodeId)
-                account.Mend(mark.Network, $"delete network namespace {name}, which is ours and not desired", () => Remove(name));
+                account.Mend(mark.Network, $"delete network namespace {name}, which OverlayNet no longer needs", () => Remove(name));
         }
     }
 

@@ -28,8 +28,8 @@ internal static class OwnedNamespace
                 [.. LinkDifference.Requests(loopback, new LinkChange { Alias = mark.ToString(), Up = true })]);
         account.Fail(mark.Network, $"use network namespace {name}",
             loopback.Alias is null
-                ? "it has links but no mark of ours: remove it (ip netns del) or rename the network"
-                : $"it is marked '{loopback.Alias}', not '{mark}': another cluster or node uses the name");
+                ? "the namespace has interfaces and was not created by OverlayNet: remove it (ip netns del) or rename the network"
+                : $"the namespace belongs to another cluster or node: its owner mark is '{loopback.Alias}', not '{mark}'");
         return false;
     }
 }

@@ -47,7 +47,8 @@ internal static class TransitAddresses
             if (!places.Contains(place))
                 return place;
         }
-        throw new InvalidDataException($"all {Count} transit address pairs of {Range4} are in use on this host; remove unused networks");
+        throw new InvalidDataException(
+            $"all {Count} address pairs in {Range4} for links between this host and its networks are in use; remove unused networks");
     }
 
     private static (IPAddress Inside, IPAddress Outside) Pair(IPNetwork range, int place) =>

@@ -44,7 +44,7 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
         }
         if (inside is null)
         {
-            if (!account.Mend(network.Name, $"add transit link {name}",
+            if (!account.Mend(network.Name, $"add transit link {name} between the network and the host",
                 () => Add(hostLinks, name)))
                 return null;
             inside = links.Get(InsideName);

@@ -63,12 +63,14 @@ internal sealed class TunnelReconciler(Reconciliation account, OverlayConfig con
         var wireGuard = TunnelDevices.Open(link, netns);
         var actual = wireGuard.Read();
         if (actual.PrivateKey != device.PrivateKey || actual.Port != device.Port)
-            account.Mend(Scope, $"give {device} its key and UDP {device.Port}", () => wireGuard.SetIdentity(device.PrivateKey, device.Port));
+            account.Mend(Scope, $"set the key and UDP port {device.Port} of WireGuard device {device}",
+                () => wireGuard.SetIdentity(device.PrivateKey, device.Port));
         var mtu = OverlayMtu.OfTunnel(config.UnderlayAddress, config.UnderlayMtu);
         account.Send(Scope, socket, [.. LinkDifference.Requests(link, new LinkChange { Up = true, Mtu = mtu })]);
         var (changed, removed) = Difference(actual.Peers);
         if (changed.Count + removed.Count > 0)
-            account.Mend(Scope, $"set {changed.Count} peers of {device}, remove {removed.Count}", () => wireGuard.SetPeers(changed, removed));
+            account.Mend(Scope,
+                $"set {changed.Count} and remove {removed.Count} WireGuard peers of {device}", () => wireGuard.SetPeers(changed, removed));
         return link;
     }
 

@@ -65,8 +65,8 @@ public sealed partial class Attachments(
             await registry.DeleteEndpointAsync(endpoint.Id, CancellationToken.None);
             throw e is TimeoutException
                 ? Refuse(HttpStatusCode.GatewayTimeout, "build-timeout", "netns", request.Netns,
-                    $"endpoint {endpoint.Name} was not built within {BuildTimeout.TotalSeconds:0} s",
-                    "see 'overlaynet status' and 'overlaynet doctor'")
+                    $"endpoint {endpoint.Name} was not set up in the kernel within {BuildTimeout.TotalSeconds:0} s",
+                    "run 'overlaynet status' and 'overlaynet doctor' to find the cause")
                 : e;
         }
         Log.Attached(logger, endpoint.Id, endpoint.Name, request.Network, revision);
@@ -96,7 +96,7 @@ public sealed partial class Attachments(
         {
             var wanted = request.Endpoint ?? $"{request.Netns} on network {request.Network}";
             throw Refuse(HttpStatusCode.NotFound, "not-found", "endpoint", wanted, $"endpoint {wanted} is not on this node",
-                "see 'overlaynet endpoint ls'");
+                "list the endpoints with 'overlaynet endpoint ls'");
         }
         var revision = await registry.DeleteEndpointAsync(endpoint.Id, cancellation);
         await follower.WaitForAsync(revision, cancellation).WaitAsync(BuildTimeout, cancellation);
@@ -112,9 +112,10 @@ public sealed partial class Attachments(
         var outcome = await reconciler.ApplyThroughAsync(revision).WaitAsync(BuildTimeout, cancellation);
         if (outcome.Gone.Contains(endpoint.Id))
             throw Refuse(HttpStatusCode.BadRequest, "netns-gone", "netns", endpoint.Netns,
-                $"namespace {endpoint.Netns} went away while it was attached", "attach it when it is there");
+                $"namespace {endpoint.Netns} was deleted while it was being attached", "create the namespace and attach it again");
         if (outcome.Errors.TryGetValue(endpoint.Id, out var error) || outcome.Errors.TryGetValue(endpoint.NetworkId, out error))
-            throw Refuse(HttpStatusCode.InternalServerError, "kernel", "netns", endpoint.Netns, error, "see 'overlaynet doctor'");
+            throw Refuse(HttpStatusCode.InternalServerError, "kernel", "netns", endpoint.Netns, error,
+                "run 'overlaynet doctor' to find the cause");
     }
 
     private Endpoint? Find(string networkReference, string netns)
@@ -162,9 +163,9 @@ public sealed partial class Attachments(
                 continue;
             }
             throw Refuse(HttpStatusCode.BadRequest, "netns-is-hosts", "netns", path,
-                $"netns '{path}' is the host's own: the process runs in no container, and the host itself would be put on the network",
-                "start it in a namespace of its own: 'overlaynet run --network NETWORK -- PROGRAM', or 'ip netns add NAME' and 'ip netns " +
-                    "exec NAME PROGRAM'; or serve it from the host at an address that containers reach");
+                $"netns '{path}' is the host's network namespace, which cannot be attached to an overlay network",
+                "start the program in its own namespace ('overlaynet run --network NETWORK -- PROGRAM', or 'ip netns add NAME' and 'ip " +
+                    "netns exec NAME PROGRAM'), or keep it on the host at an address that containers can reach");
         }
     }
 
@@ -201,7 +202,7 @@ public sealed partial class Attachments(
         [LoggerMessage(2, LogLevel.Information, "endpoint {Id} ({Name}): detached, revision {Revision}")]
         public static partial void Detached(ILogger logger, string id, string name, long revision);
 
-        [LoggerMessage(3, LogLevel.Warning, "endpoint {Id} ({Name}): not attached, undone: {Reason}")]
+        [LoggerMessage(3, LogLevel.Warning, "endpoint {Id} ({Name}): attach failed and was rolled back: {Reason}")]
         public static partial void Undone(ILogger logger, string id, string name, string reason);
     }
 }

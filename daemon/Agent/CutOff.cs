@@ -62,9 +62,10 @@ internal sealed class CutOff(string state, SnapshotFollower follower, Reconciler
         var next = stop.ToImmutableDictionary(service => service.Id, service => service.Name);
         foreach (var (id, name) in next.Where(entry => !_stopped.ContainsKey(entry.Key)))
             events("service", "stop", name, string.Create(CultureInfo.InvariantCulture,
-                $"this node has been cut off for {silence.TotalSeconds:0} s: stopped here until it is not any more"), snapshot.Revision);
+                $"managers unreachable for {silence.TotalSeconds:0} s: service stopped on this node until it reconnects"),
+                snapshot.Revision);
         foreach (var (id, name) in _stopped.Where(entry => !next.ContainsKey(entry.Key)))
-            events("service", "resume", name, "a manager answers again: no longer stopped here", snapshot.Revision);
+            events("service", "resume", name, "a manager is reachable again: service resumed on this node", snapshot.Revision);
         _stopped = next;
         reconciler.SetStopped([.. stop.SelectMany(snapshot.EndpointsOf).Select(endpoint => endpoint.Id)]);
     }

@@ -44,20 +44,21 @@ internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFo
         {
             var isDue = schedule > TimeSpan.Zero && now.ToUnixTimeMilliseconds() - own.SinceUnixMs >= schedule.TotalMilliseconds;
             if (isDue || self.RetiredKey == own.Active.Public.PublicKey)
-                Advance(own with { Standby = keys.Make(own.Active.Public.Generation + 1) }, "a new key is offered");
+                Advance(own with { Standby = keys.Make(own.Active.Public.Generation + 1) }, "new WireGuard key published");
             return;
         }
         var isOffered = standby.Public.Generation > own.Active.Public.Generation;
         var awaited = isOffered ? Awaited(snapshot, own.NodeId, own.Active, standby, [], now)
             : _onOldKey is { } behind ? Awaited(snapshot, own.NodeId, standby, own.Active, behind, now)
             : ["the managers"];
-        WaitsFor = awaited.Count > 0 ? string.Join(", ", awaited) : "packets under way";
+        WaitsFor = awaited.Count > 0 ? string.Join(", ", awaited) : "packets in flight";
         if (awaited.Count > 0)
             _awaitedAt = time.GetTimestamp();
         else if (isOffered)
-            Advance(own with { Active = standby, Standby = own.Active, SinceUnixMs = now.ToUnixTimeMilliseconds() }, "the new key is used");
+            Advance(own with { Active = standby, Standby = own.Active, SinceUnixMs = now.ToUnixTimeMilliseconds() },
+                "switched to the new WireGuard key");
         else if (time.GetElapsedTime(_awaitedAt) >= (snapshot.Peers.IsEmpty ? Grace : GraceOfPeers))
-            Advance(own with { Standby = null }, "the old key is gone");
+            Advance(own with { Standby = null }, "old WireGuard key removed");
 
         void Advance(StoredKeys next, string what)
         {

@@ -233,7 +233,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     private void Heard(OverlayEvent what)
     {
         if (what is EndpointVanished vanished)
-            Withdrawals.Withdraw(vanished.EndpointId, "its network namespace is gone");
+            Withdrawals.Withdraw(vanished.EndpointId, "its network namespace no longer exists");
         else if (what is NamespaceAppeared)
             Reconciler.Wake();
         else if (what is HostChanged)
@@ -245,7 +245,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     private void AfterApply(ApplyOutcome outcome)
     {
         foreach (var id in outcome.Gone)
-            Withdrawals.Withdraw(id, "its network namespace is gone");
+            Withdrawals.Withdraw(id, "its network namespace no longer exists");
         // In a large cluster every change would bring the managers a heartbeat of each node; the next regular one tells it, too.
         if (Follower.Current.Nodes.Count <= MostEagerNodes)
             Heartbeat.Wake();
@@ -319,7 +319,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return (null, feature with { Present = false, Otherwise = $"no key could be made ({e.Message}); mend that, and restart" });
+            return (null,
+                feature with { Present = false, Otherwise = $"cannot create a WireGuard key ({e.Message}); fix the error and restart" });
         }
     }
 
@@ -343,7 +344,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         catch (KernelException e)
         {
             return (null,
-                [new KernelFeature(feature, false, false, $"the daemon answers every query itself ({e.Message}); Linux 6.6 can")]);
+                [new KernelFeature(feature, false, false,
+                    $"the daemon answers all DNS queries ({e.Message}); in-kernel answers need Linux 6.6 or newer")]);
         }
     }
 
@@ -369,13 +371,13 @@ internal sealed partial class NodeAgent : IAsyncDisposable
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Warning, "kernel: {Feature} is missing; {Otherwise}")]
+        [LoggerMessage(1, LogLevel.Warning, "kernel: feature {Feature} is missing; {Otherwise}")]
         public static partial void Missing(ILogger logger, string feature, string otherwise);
 
-        [LoggerMessage(3, LogLevel.Warning, "tunnel: by wireguard-go, which takes about sixty times the CPU of a clear network")]
+        [LoggerMessage(3, LogLevel.Warning, "encryption uses wireguard-go, which needs about 60 times the CPU of an unencrypted network")]
         public static partial void Userspace(ILogger logger);
 
-        [LoggerMessage(2, LogLevel.Warning, "endpoint {Id} ({Name}): stays starting: {Reason}")]
+        [LoggerMessage(2, LogLevel.Warning, "endpoint {Id} ({Name}): cannot leave the state 'starting': {Reason}")]
         public static partial void NotFinished(ILogger logger, string id, string name, string reason);
     }
 }

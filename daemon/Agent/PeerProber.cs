@@ -119,7 +119,8 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, Actio
         Ways = new PeerWays(chosen, nearest);
         changed();
         foreach (var (key, target) in different)
-            events(Kinds.Peer, "way", target.Peer.Name, $"to {target.Node.Name}: {PeerWays.Word(chosen[key])}", revision);
+            events(Kinds.Peer, "way", target.Peer.Name,
+                $"route to peer node {target.Node.Name} is now: {PeerWays.Word(chosen[key])}", revision);
     }
 
     private sealed record Target(Peer Peer, PeerNode Node, ushort Way)

@@ -35,7 +35,8 @@ public sealed partial class RemoteReadiness(RegistryClient registry, SnapshotFol
     private static partial class Log
     {
         [LoggerMessage(1, LogLevel.Warning,
-            "endpoint {Name}: containers on {Nodes} cannot reach it yet: those nodes have not applied it; see 'overlaynet status'")]
+            "endpoint {Name}: containers on {Nodes} cannot reach it yet, because those nodes have not applied the new address; " +
+                "run 'overlaynet status' there")]
         public static partial void Behind(ILogger logger, string name, string nodes);
 
         [LoggerMessage(2, LogLevel.Information, "endpoint {Name}: starting without waiting for other nodes: {Reason}")]

@@ -179,10 +179,11 @@ internal sealed partial class AnsweringDevices(KernelAnswers? kernel, KeeperClie
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Debug, "dns: the kernel answers at {Link}")]
+        [LoggerMessage(1, LogLevel.Debug, "dns: in-kernel DNS answers enabled on interface {Link}")]
         public static partial void Attached(ILogger logger, string link);
 
-        [LoggerMessage(2, LogLevel.Warning, "dns: the kernel does not answer at {Link}, the daemon does: {Reason}")]
+        [LoggerMessage(2, LogLevel.Warning,
+            "dns: cannot enable in-kernel DNS answers on interface {Link}, so the daemon answers instead: {Reason}")]
         public static partial void Refused(ILogger logger, string link, string reason);
     }
 }

@@ -368,16 +368,17 @@ internal sealed partial class DataPlane(
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Debug, "{Part}: network {Network}: {What}")]
+        [LoggerMessage(1, LogLevel.Debug, "{Part}: network {Network}: applied kernel change: {What}")]
         public static partial void Changed(ILogger logger, string part, string network, string what);
 
-        [LoggerMessage(2, LogLevel.Warning, "{Part}: network {Network}: mended, somebody else had changed it: {What}")]
+        [LoggerMessage(2, LogLevel.Warning, "{Part}: network {Network}: repaired kernel state that was changed outside OverlayNet: {What}")]
         public static partial void Mended(ILogger logger, string part, string network, string what);
 
-        [LoggerMessage(3, LogLevel.Error, "{Part}: {Object}: {What}: {Message}")]
+        [LoggerMessage(3, LogLevel.Error, "{Part}: {Object}: failed to {What}: {Message}")]
         public static partial void Failed(ILogger logger, string part, string @object, string what, string message);
 
-        [LoggerMessage(4, LogLevel.Debug, "revision {Revision} applied, {Compared} networks compared, in {Milliseconds:0.0} ms")]
+        [LoggerMessage(4, LogLevel.Debug,
+            "revision {Revision} applied, {Compared} networks resynced with the kernel, in {Milliseconds:0.0} ms")]
         public static partial void Applied(ILogger logger, long revision, int compared, double milliseconds);
     }
 }

@@ -153,13 +153,13 @@ internal sealed partial class DnsListeners(DnsServer server, KeeperClient keeper
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Information, "dns: listening, {Key}")]
+        [LoggerMessage(1, LogLevel.Information, "dns: listening on {Key}")]
         public static partial void Opened(ILogger logger, string key);
 
-        [LoggerMessage(2, LogLevel.Information, "dns: sockets taken over, {Key}")]
+        [LoggerMessage(2, LogLevel.Information, "dns: took over the sockets for {Key} from the previous daemon process")]
         public static partial void Adopted(ILogger logger, string key);
 
-        [LoggerMessage(3, LogLevel.Information, "dns: no longer listening, {Key}")]
+        [LoggerMessage(3, LogLevel.Information, "dns: stopped listening on {Key}")]
         public static partial void Closed(ILogger logger, string key);
     }
 }

@@ -229,7 +229,7 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Error, "apply: revision {Revision} failed")]
+        [LoggerMessage(1, LogLevel.Error, "failed to apply revision {Revision} of the cluster state on this node")]
         public static partial void Failed(ILogger logger, Exception exception, long revision);
     }
 }

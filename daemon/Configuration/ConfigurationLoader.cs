@@ -25,18 +25,20 @@ public static class ConfigurationLoader
             foreach (var (key, value, line) in ReadYaml(file))
             {
                 if (!lines.TryAdd(key, line))
-                    throw new ConfigurationException($"{file}, line {line}: {key} is set in line {lines[key]} already; keep one of them");
+                    throw new ConfigurationException(
+                        $"{file}, line {line}: {key} is already set in line {lines[key]}; remove one of the two");
                 Set(options, key, value, $"{file}, line {line}: {key}");
             }
         }
         else if (named)
         {
-            throw new ConfigurationException($"--config {file}: there is no such file; name one, or leave the flag out for the defaults");
+            throw new ConfigurationException(
+                $"--config {file}: there is no such file; give an existing file, or omit the flag to use the defaults");
         }
         else if (environment.GetValueOrDefault(ConfigVariable) is { Length: > 0 })
         {
             throw new ConfigurationException(
-                $"{ConfigVariable}={file}: there is no such file; name one, or unset the variable for the defaults");
+                $"{ConfigVariable}={file}: there is no such file; give an existing file, or unset the variable to use the defaults");
         }
         foreach (var option in OptionKeys.All)
         {
@@ -71,7 +73,7 @@ public static class ConfigurationLoader
         }
         catch (FormatException e)
         {
-            throw new ConfigurationException($"{where}: '{value}' cannot be taken: {e.Message}");
+            throw new ConfigurationException($"{where}: '{value}' is not valid: {e.Message}");
         }
     }
 
@@ -111,8 +113,8 @@ public static class ConfigurationLoader
             throw new ConfigurationException($"{file}, line {e.Start.Line}: {e.InnerException?.Message ?? e.Message}");
         }
         if (stream.Documents.Count > 1)
-            throw new ConfigurationException($"{file}, line {stream.Documents[1].RootNode.Start.Line}: a second document begins here, " +
-                $"and only one is read; take out the line '---' before it");
+            throw new ConfigurationException($"{file}, line {stream.Documents[1].RootNode.Start.Line}: " +
+                "a second YAML document begins here, but only one is allowed; remove the '---' line before it");
         return stream.Documents.Count == 0 ? [] : [.. Flatten(file, stream.Documents[0].RootNode, "")];
     }
 
@@ -138,7 +140,7 @@ public static class ConfigurationLoader
                 break;
             default:
                 throw new ConfigurationException(
-                    $"{file}, line {node.Start.Line}: settings are written as 'key: value' lines, sections by indenting");
+                    $"{file}, line {node.Start.Line}: write each setting as a 'key: value' line, and indent the keys of a section");
         }
     }
 }

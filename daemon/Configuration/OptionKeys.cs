@@ -15,76 +15,97 @@ public static class OptionKeys
 {
     public static IReadOnlyList<OptionKey> All { get; } =
     [
-        new("state", "directory of everything that survives a restart", (o, v) => o.State = Absolute(v)),
-        new("socket", "path of the API's unix socket", (o, v) => o.Socket = Absolute(v)),
-        new("node.name", "this node's name, one DNS label; default: the host's name", (o, v) => o.NodeName = Label(v)),
-        new("node.address", "underlay address; default: the one the default route leaves from", (o, v) => o.NodeAddress = Address(v)),
-        new("node.dc", "name of the data centre, one DNS label", (o, v) => o.Dc = Label(v)),
-        new("cluster.domain", "DNS domain of the cluster, taken at init", (o, v) => o.ClusterDomain = v.TrimEnd('.').ToLowerInvariant()),
-        new("listen.port", "TCP port of the API for other nodes", (o, v) => o.ApiPort = Port(v)),
-        new("vxlan.port", "UDP port of the VXLAN underlay, the same on every node", (o, v) => o.VxlanPort = Port(v)),
-        new("firewall.inheritedForwarding", "what to do about IP forwarding that was on when an earlier release ran here: warn (keep it, " +
-            "and doctor warns), keep, or restrict (forward only OverlayNet's traffic)",
+        new("state", "directory for the daemon's persistent state; default: /var/lib/overlaynet", (o, v) => o.State = Absolute(v)),
+        new("socket", "path of the API's unix socket; default: /run/overlaynet/overlaynet.sock", (o, v) => o.Socket = Absolute(v)),
+        new("node.name", "this node's name, one DNS label; default: the first label of the hostname", (o, v) => o.NodeName = Label(v)),
+        new("node.address", "IP address at which other nodes reach this node; default: the source address of the default route",
+            (o, v) => o.NodeAddress = Address(v)),
+        new("node.dc", "name of this node's data centre, one DNS label; default: dc1", (o, v) => o.Dc = Label(v)),
+        new("cluster.domain", "DNS domain of the cluster, read only by 'overlaynet init'; default: overlay.internal",
+            (o, v) => o.ClusterDomain = v.TrimEnd('.').ToLowerInvariant()),
+        new("listen.port", "TCP port of the API for other nodes (mutual TLS); default: 7373", (o, v) => o.ApiPort = Port(v)),
+        new("vxlan.port", "UDP port for VXLAN traffic, the same on every node; default: 4789", (o, v) => o.VxlanPort = Port(v)),
+        new("firewall.inheritedForwarding", "how to treat IP forwarding that was already on while an earlier release ran on this host: " +
+            "warn (leave it on, with a warning from 'overlaynet doctor'), keep (leave it on), " +
+            "or restrict (forward only OverlayNet's traffic); default: warn",
             (o, v) => o.InheritedForwarding = Word<InheritedForwarding>(v)),
-        new("tunnel.port", "first of WireGuard's two UDP ports", (o, v) =>
+        new("tunnel.port", "first of the two consecutive UDP ports that WireGuard uses; default: 7374", (o, v) =>
             o.TunnelPort = Port(v) is < ushort.MaxValue and var port ? port : throw new FormatException("give a port below 65535")),
-        new("tunnel.address", "where others reach these ports; default: node.address", (o, v) => o.TunnelAddress = Address(v)),
-        new("tunnel.userspace", "use wireguard-go where the kernel has no WireGuard", (o, v) => o.TunnelUserspace = Values.Switch(v)),
-        new("tunnel.rotate", "age at which the key is replaced, or off", (o, v) =>
+        new("tunnel.address", "IP address at which other nodes reach this node's WireGuard ports, for example through NAT; " +
+            "default: node.address", (o, v) => o.TunnelAddress = Address(v)),
+        new("tunnel.userspace", "use wireguard-go if the kernel has no WireGuard: true or false; default: false",
+            (o, v) => o.TunnelUserspace = Values.Switch(v)),
+        new("tunnel.rotate", "age at which this node replaces its WireGuard key, such as 30d, or off; default: off", (o, v) =>
             o.TunnelRotation = v == "off" ? TimeSpan.Zero : Values.Duration(v, 60, 366 * 86400)),
-        new("dns.upstreams", "servers for names that are not the cluster's, in order; default: those of dns.resolvConf",
+        new("dns.upstreams", "upstream DNS servers for external names, in order of preference, as ADDRESS or ADDRESS:PORT; " +
+            "default: the servers in dns.resolvConf",
             (o, v) => o.Upstreams = [.. List(v).Select(EndPoint)]),
-        new("dns.resolvConf", "resolv.conf(5) to follow when no upstreams are set", (o, v) => o.ResolvConf = Absolute(v)),
-        new("dns.addresses", "where the node's resolver listens on the host and in every network: 169.254.53.53, fd6f:7665:726c:53::53; " +
-            "empty: nowhere", (o, v) => o.ResolverAddresses = [.. List(v).Select(Address)]),
-        new("dns.logEvery", "log every n-th query; 0: none", (o, v) => o.DnsLogEvery = Count(v)),
-        new("dns.dnstap", "file that answers are written to in dnstap's format, for fstrm_dump, dnstap-ldns and the like; it becomes " +
-            "FILE.1 at 64 MiB; off: none", (o, v) => o.DnstapFile = v == "off" ? null : Absolute(v)),
-        new("dns.dnstapEvery", "write every n-th answer to it, from 1", (o, v) => o.DnstapEvery = Math.Max(1, Count(v))),
-        new("dns.inKernel", "whether the kernel answers names of the cluster where it can, without the daemon: true or false; never " +
-            "while queries are logged", (o, v) => o.DnsInKernel = Values.Switch(v)),
-        new("dns.domains", "upstreams by domain: corp.example=10.0.0.53, ...", (o, v) => o.DomainUpstreams = Domains(v)),
-        new("agent.heartbeat", "seconds between signs of life to the managers", (o, v) => o.HeartbeatInterval = Seconds(v, 0.1)),
-        new("agent.resync", "seconds between comparisons of kernel and desired state", (o, v) => o.ResyncInterval = Seconds(v, 0.1)),
-        new("manager.unmanagedAfter", "seconds of silence after which a node is shown as unmanaged",
+        new("dns.resolvConf", "resolv.conf(5) file that lists the upstream DNS servers if dns.upstreams is not set; " +
+            "default: /etc/resolv.conf", (o, v) => o.ResolvConf = Absolute(v)),
+        new("dns.addresses", "addresses on which the DNS resolver listens on the host and in every network, in addition to the network " +
+            "gateways; may be empty; default: 169.254.53.53, fd6f:7665:726c:53::53",
+            (o, v) => o.ResolverAddresses = [.. List(v).Select(Address)]),
+        new("dns.logEvery", "log one in every N DNS queries; 0 turns query logging off; default: 0", (o, v) => o.DnsLogEvery = Count(v)),
+        new("dns.dnstap", "file to which DNS responses are written in dnstap format (for fstrm_dump or dnstap-ldns), or off; " +
+            "rotated to FILE.1 at 64 MiB; default: off", (o, v) => o.DnstapFile = v == "off" ? null : Absolute(v)),
+        new("dns.dnstapEvery", "write one in every N DNS responses to the dnstap file; default: 1",
+            (o, v) => o.DnstapEvery = Math.Max(1, Count(v))),
+        new("dns.inKernel", "answer repeated DNS queries for cluster names in the kernel (eBPF): true or false; " +
+            "dns.logEvery and dns.dnstap turn this off; default: true", (o, v) => o.DnsInKernel = Values.Switch(v)),
+        new("dns.domains", "upstream DNS servers for specific domains, as a list of DOMAIN=SERVER, such as corp.example=10.0.0.53; " +
+            "default: none", (o, v) => o.DomainUpstreams = Domains(v)),
+        new("agent.heartbeat", "seconds between this node's heartbeats to the managers; default: 1",
+            (o, v) => o.HeartbeatInterval = Seconds(v, 0.1)),
+        new("agent.resync", "seconds between resyncs, which compare the kernel with the desired state and repair differences; default: 3",
+            (o, v) => o.ResyncInterval = Seconds(v, 0.1)),
+        new("manager.unmanagedAfter", "seconds without a heartbeat after which a node is shown as unmanaged; default: 30",
             (o, v) => o.UnmanagedAfter = Seconds(v, 1)),
-        new("manager.etcdClientPort", "TCP port of a manager's etcd for managers, the same on all of them",
+        new("manager.etcdClientPort", "TCP client port of the managers' etcd, the same on every manager; default: 7379",
             (o, v) => o.EtcdClientPort = Port(v)),
-        new("manager.etcdPeerPort", "TCP port of a manager's etcd for its peers, the same on all managers",
+        new("manager.etcdPeerPort", "TCP peer port of the managers' etcd, the same on every manager; default: 7380",
             (o, v) => o.EtcdPeerPort = Port(v)),
-        new("manager.deadAfter", "seconds after which a silent manager loses its place in the store, if a majority is left without it",
+        new("manager.deadAfter",
+            "seconds after which an unreachable manager is removed from etcd, provided that a majority remains; default: 3600",
             (o, v) => o.ManagerDeadAfter = Seconds(v, 10)),
-        new("store", "where managers keep the registry: etcd://HOST:PORT,HOST:PORT,... for an etcd that somebody else runs, the same on " +
-            "every manager; default: they see to it themselves", (o, v) => o.Store = Members(v)),
-        new("etcd.ca", "PEM file of the CAs of that etcd; without it, it is talked to without TLS", (o, v) => o.StoreCa = Absolute(v)),
-        new("etcd.cert", "PEM file of this manager's client certificate for that etcd", (o, v) => o.StoreCertificate = Absolute(v)),
-        new("etcd.key", "PEM file of the key of etcd.cert", (o, v) => o.StoreKey = Absolute(v)),
-        new("manager.certificateLife", "how long the certificates of nodes are valid that this manager signs: 90d, 12h, 30m or 60s; " +
+        new("store", "external etcd for the registry (the cluster state), as etcd://HOST:PORT,HOST:PORT,..., the same on every manager; " +
+            "default: the managers run their own store", (o, v) => o.Store = Members(v)),
+        new("etcd.ca", "PEM file with the CA certificates of the external etcd; default: none (connect without TLS)",
+            (o, v) => o.StoreCa = Absolute(v)),
+        new("etcd.cert", "PEM file with this manager's client certificate for the external etcd; default: none",
+            (o, v) => o.StoreCertificate = Absolute(v)),
+        new("etcd.key", "PEM file with the private key for etcd.cert; default: none", (o, v) => o.StoreKey = Absolute(v)),
+        new("manager.certificateLife", "validity period of the node certificates that this manager signs, such as 90d, 12h, 30m or 60s; " +
             "default: 730d", (o, v) => o.CertificateLife = Life(v)),
-        new("manager.storeQuota", "bytes that a manager's etcd may grow to, history included, before it is compacted; the same on every " +
-            "manager", (o, v) => o.StoreQuota = Values.Bytes(v, 16 << 20, 8L << 30)),
-        new("backup.interval", "seconds between a manager's own backups of the registry; 0: none",
+        new("manager.storeQuota", "size limit of the managers' etcd database including history, in bytes or with a unit such as 512M; a " +
+            "full database is compacted; the same on every manager; default: 4G",
+            (o, v) => o.StoreQuota = Values.Bytes(v, 16 << 20, 8L << 30)),
+        new("backup.interval", "seconds between a manager's automatic backups of the registry; 0 turns them off; default: 21600 (6 hours)",
             (o, v) => o.BackupInterval = v == "0" ? TimeSpan.Zero : Seconds(v, 1)),
-        new("backup.keep", "how many of those backups are kept",
+        new("backup.keep", "number of automatic backups to keep; default: 14",
             (o, v) => o.BackupKeep = int.TryParse(v, NumberStyles.None, CultureInfo.InvariantCulture, out var keep)
                 && keep is > 0 and < 10000 ? keep : throw new FormatException("give a number from 1 to 9999")),
-        new("vip.balancer", "auto, ipvs, nft or ebpf, for services that do not say", (o, v) => o.Balancer = Word<BalancerKind>(v)),
-        new("vip.watchdog", "watchdog device that resets this machine when it holds a fenced VIP and neither renews nor gives up: " +
-            "/dev/watchdog; without it no VIP is held here; off: none", (o, v) => o.WatchdogDevice = v == "off" ? null : Absolute(v)),
-        new("docker.plugin", "path of the socket that serves Docker's network and IPAM driver, named after its file; off: not served",
+        new("vip.balancer", "load balancer for services that do not select one: auto, ipvs, nft or ebpf; default: auto",
+            (o, v) => o.Balancer = Word<BalancerKind>(v)),
+        new("vip.watchdog", "optional watchdog device, such as /dev/watchdog, that resets this host if it holds a fenced floating VIP " +
+            "and neither renews nor releases the lease; if the device is set but cannot be opened, " +
+            "this node holds no fenced floating VIP; default: off", (o, v) => o.WatchdogDevice = v == "off" ? null : Absolute(v)),
+        new("docker.plugin", "socket path of the Docker network and IPAM driver, or off; the file name sets the driver's name; " +
+            "default: /run/docker/plugins/overlaynet.sock",
             (o, v) => o.DockerPluginSocket = v == "off" ? null : PluginPath(v)),
-        new("docker.socket", "path of Docker's API socket, followed for container names, labels and networks",
+        new("docker.socket",
+            "path of the Docker API socket, from which container names, labels and networks are read; default: /run/docker.sock",
             (o, v) => o.DockerSocket = Absolute(v)),
-        new("metrics.listen", "address:port that serves /metrics and /v1/sd/prometheus over TCP to anybody who reaches it; off: only the " +
-            "unix socket does", (o, v) => o.MetricsListen = Listen(v)),
-        new("consul.listen", "address:port that serves Consul's read API and registrations of this node's containers, without a " +
-            "password; off: nowhere", (o, v) => o.ConsulListen = Listen(v)),
-        new("consul.scriptChecks", "whether checks registered there may be scripts (Args), which this node runs as root for whoever " +
-            "reaches consul.listen: true or false", (o, v) => o.ConsulScriptChecks = Values.Switch(v)),
-        new("otlp.endpoint", "URL of an OpenTelemetry collector (OTLP over HTTP) that traces of changes are sent to; off: nothing is " +
-            "traced", (o, v) => o.OtlpEndpoint = Collector(v)),
-        new("log.level", "trace, debug, info, warn or error", (o, v) => o.LogLevel = Values.Level(v)),
-        new("log.json", "log one JSON object a line: true or false", (o, v) => o.LogJson = Values.Switch(v)),
+        new("metrics.listen", "ADDRESS:PORT on which /metrics and /v1/sd/prometheus are served over TCP without authentication; " +
+            "default: off (unix socket only)", (o, v) => o.MetricsListen = Listen(v)),
+        new("consul.listen", "ADDRESS:PORT of the Consul-compatible API (catalog reads, and registration of this node's containers), " +
+            "served without authentication; default: off", (o, v) => o.ConsulListen = Listen(v)),
+        new("consul.scriptChecks", "allow script checks (Args) through the Consul API, which lets anyone who can reach consul.listen run " +
+            "commands as root: true or false; default: false", (o, v) => o.ConsulScriptChecks = Values.Switch(v)),
+        new("otlp.endpoint", "URL of an OpenTelemetry collector (OTLP over HTTP) that receives traces of cluster changes; default: off",
+            (o, v) => o.OtlpEndpoint = Collector(v)),
+        new("log.level", "minimum level of log messages: trace, debug, info, warn or error; default: info",
+            (o, v) => o.LogLevel = Values.Level(v)),
+        new("log.json", "write logs as JSON, one object per line: true or false; default: false", (o, v) => o.LogJson = Values.Switch(v)),
     ];
 
     private static string Absolute(string value) => Path.IsPathRooted(value) ? value : throw new FormatException("give an absolute path");
@@ -105,7 +126,7 @@ public static class OptionKeys
     private static int Count(string value) =>
         int.TryParse(value, NumberStyles.None, CultureInfo.InvariantCulture, out var count)
             ? count
-            : throw new FormatException("give a number from 0");
+            : throw new FormatException("give a whole number, 0 or greater");
 
     private static TimeSpan Seconds(string value, double least) => Values.Duration(value, least, 86400);
 
@@ -141,7 +162,7 @@ public static class OptionKeys
     private static T Word<T>(string value) where T : struct, Enum =>
         Enum.TryParse<T>(value, ignoreCase: true, out var word) && !int.TryParse(value, out _)
             ? word
-            : throw new FormatException($"say one of {string.Join(", ", Enum.GetNames<T>()).ToLowerInvariant()}");
+            : throw new FormatException($"use one of {string.Join(", ", Enum.GetNames<T>()).ToLowerInvariant()}");
 
     private static IPEndPoint EndPoint(string value)
     {

@@ -26,14 +26,14 @@ internal static class Values
 
     public static LogLevel Level(string value) => Levels.TryGetValue(value, out var level)
         ? level
-        : throw new FormatException("say trace, debug, info, warn, error, critical or none");
+        : throw new FormatException("use trace, debug, info, warn, error, critical or none");
 
     /// <summary>YAML 1.1, which most editors and people go by, has all of these.</summary>
     public static bool Switch(string value) => value.ToLowerInvariant() switch
     {
         "true" or "yes" or "on" or "1" => true,
         "false" or "no" or "off" or "0" => false,
-        _ => throw new FormatException("say true or false"),
+        _ => throw new FormatException("use true or false"),
     };
 
     /// <summary>Seconds, or a number with its unit: <c>500ms</c>, <c>30s</c>, <c>5m</c>, <c>2h</c>, <c>1d</c>.</summary>
@@ -66,7 +66,7 @@ internal static class Values
         return bytes >= least && bytes <= most
             ? (long)bytes
             : throw new FormatException(
-                string.Create(CultureInfo.InvariantCulture, $"give a number from {least} to {most}, or one such as 512M or 4G"));
+                string.Create(CultureInfo.InvariantCulture, $"give bytes from {least} to {most}, or a size such as 512M or 4G"));
     }
 
     /// <returns>Not a number where there is none in front.</returns>

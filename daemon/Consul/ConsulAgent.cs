@@ -32,8 +32,8 @@ internal sealed class ConsulAgent(NodeAgent agent, bool scripts = false)
         var checks = ((body["Checks"] as JsonArray)?.AsEnumerable() ?? []).Prepend(body["Check"]).OfType<JsonObject>()
             .Where(one => one.Any(field => IsSet(field.Value))).ToList();
         if (checks.Count > 1)
-            throw Bad($"Checks: {checks.Count.ToString(CultureInfo.InvariantCulture)} are given, and an instance has one here; register " +
-                $"the one that decides whether it gets traffic");
+            throw Bad($"Checks: {checks.Count.ToString(CultureInfo.InvariantCulture)} were given, " +
+                "but OverlayNet supports one check per instance; register only the check that decides whether the instance gets traffic");
         var check = checks.FirstOrDefault();
         var endpoint = EndpointAt(Text(body, "Address"), context.Connection.RemoteIpAddress);
         if (Find(id) is { } other && Snapshot.EndpointIdOf(other.Id) != endpoint.Id)
@@ -48,7 +48,7 @@ internal sealed class ConsulAgent(NodeAgent agent, bool scripts = false)
         foreach (var (key, value) in Fields(body, "Meta"))
         {
             if (key.Length is 0 or > 100 || !key.All(ConsulCatalog.IsOfMetaKey))
-                throw Bad($"Meta: '{key}' is no key; use up to 100 letters, digits, '-' and '_'");
+                throw Bad($"Meta: '{key}' is not a valid key; use up to 100 letters, digits, '-' and '_'");
             labels[ConsulCatalog.MetaLabel + key] = value?.ToString() ?? "";
         }
         var weight = (int?)Number(Fields(body, "Weights"), "Passing");
@@ -128,12 +128,12 @@ internal sealed class ConsulAgent(NodeAgent agent, bool scripts = false)
     {
         var body = await BodyAsync(context);
         var serviceId = Text(body, "ServiceID")
-            ?? throw Bad("ServiceID: it is missing; checks here belong to services, nodes have their own");
+            ?? throw Bad("ServiceID: the field is required; OverlayNet supports service checks, but not node checks");
         var name = Text(body, "ID") ?? Text(body, "CheckID") ?? Text(body, "Name") ?? throw Bad("Missing check name");
         var endpoint = Require(serviceId);
         if (endpoint.Labels.TryGetValue(ConsulCatalog.CheckLabel, out var other) && other != name)
-            throw Bad($"ID: {serviceId} has the check {other} already, and an instance has one here; deregister that one first, or " +
-                $"register this one under its ID");
+            throw Bad($"ID: {serviceId} already has check {other}, and OverlayNet supports one check per instance; " +
+                "deregister the existing check first, or reuse its ID");
         var labels = new Dictionary<string, string>(endpoint.Labels) { [ConsulCatalog.IdLabel] = serviceId };
         Describe(labels, body);
         labels[ConsulCatalog.CheckLabel] = name;
@@ -165,7 +165,7 @@ internal sealed class ConsulAgent(NodeAgent agent, bool scripts = false)
             "passing" => "pass",
             "warning" => "warn",
             "critical" => "fail",
-            var other => throw Bad($"Invalid check status: '{other}'; say passing, warning or critical"),
+            var other => throw Bad($"Invalid check status: '{other}'; use passing, warning or critical"),
         };
         await SayAsync(checkId, word, Text(body, "Output"));
     }
@@ -175,7 +175,7 @@ internal sealed class ConsulAgent(NodeAgent agent, bool scripts = false)
         if (Current.FindService(name, endpoint.NetworkId).Value is { } existing)
         {
             if (port != 0 && existing.Ports.Count > 0 && existing.Ports.All(one => one.Target != port))
-                throw Bad($"Port: {port} is not a port of service {name}, whose endpoints answer " +
+                throw Bad($"Port: {port} is not a port of service {name}, whose backends listen " +
                     $"on {string.Join(", ", existing.Ports.Select(one => one.Target))}");
             return existing;
         }
@@ -257,10 +257,10 @@ internal sealed class ConsulAgent(NodeAgent agent, bool scripts = false)
     {
         var wanted = address is null ? caller is { IsIPv4MappedToIPv6: true } ? caller.MapToIPv4() : caller
             : IPAddress.TryParse(address, out var parsed) ? parsed
-            : throw Bad($"Address: '{address}' is not an address; give the container's address on its overlay network");
+            : throw Bad($"Address: '{address}' is not an IP address; give the container's address on its overlay network");
         return Containers().FirstOrDefault(endpoint => Equals(endpoint.Address4, wanted) || Equals(endpoint.Address6, wanted))
-            ?? throw Bad($"Address: no container of node {agent.Membership.NodeName} has {wanted} on an overlay network; attach it first " +
-                $"(overlaynet attach), and register at its own node with its overlay address");
+            ?? throw Bad($"Address: no container of node {agent.Membership.NodeName} has {wanted} on an overlay network; " +
+                "attach the container first (overlaynet attach), then register its overlay address on the node where it runs");
     }
 
     private IEnumerable<Endpoint> Containers() =>

@@ -56,7 +56,7 @@ internal sealed partial class ConsulApi(ILocalNode daemon, bool scripts, TimePro
         Read(app, "/v1/health/state/{state}", (call, view) => Route(call, "state") is "any" or "passing" or "warning" or "critical"
             ? view.Json(view.Catalog.ChecksIn(Route(call, "state")), ConsulJson.Default.ListConsulCheck)
             : throw new ConsulException(StatusCodes.Status400BadRequest,
-                $"state: '{Route(call, "state")}' is unknown; ask for any, passing, warning or critical"));
+                $"state: '{Route(call, "state")}' is unknown; use any, passing, warning or critical"));
 
         Write(app, "/v1/agent/service/register", (agent, call) => agent.RegisterAsync(call));
         Write(app, "/v1/agent/service/deregister/{id}", (agent, call) => agent.DeregisterAsync(Route(call, "id"), call.RequestAborted));
@@ -93,7 +93,7 @@ internal sealed partial class ConsulApi(ILocalNode daemon, bool scripts, TimePro
         {
             if (query[name].FirstOrDefault() is { Length: > 0 } value)
                 throw new ConsulException(StatusCodes.Status400BadRequest,
-                    $"{name}: '{value}' is not supported here; leave it out and choose in the client, or ask with ?tag=");
+                    $"{name}: '{value}' is not supported by OverlayNet; omit it and filter in the client, or use ?tag=");
         }
         var view = View.Of(agent, query);
         if (query.ContainsKey("consistent") && !view.HasLeader)
@@ -248,7 +248,7 @@ internal sealed partial class ConsulApi(ILocalNode daemon, bool scripts, TimePro
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Error, "consul: {Path} failed")]
+        [LoggerMessage(1, LogLevel.Error, "consul: API request {Path} failed")]
         public static partial void Failed(ILogger logger, string path, Exception error);
     }
 }

@@ -22,7 +22,7 @@ internal static class ConsulBody
     {
         null => null,
         JsonValue value when value.GetValueKind() == JsonValueKind.String => value.GetValue<string>() is { Length: > 0 } text ? text : null,
-        var other => throw Bad($"{name}: {other.ToJsonString()} is not a text"),
+        var other => throw Bad($"{name}: {other.ToJsonString()} is not a string"),
     };
 
     public static long? Number(JsonObject body, string name) => body[name] switch
@@ -44,8 +44,8 @@ internal static class ConsulBody
         null => [],
         JsonArray list => [.. list.Select(item => item is JsonValue value && value.GetValueKind() == JsonValueKind.String
             ? value.GetValue<string>()
-            : throw Bad($"{name}: {item?.ToJsonString() ?? "null"} is not a text"))],
-        var other => throw Bad($"{name}: {other.ToJsonString()} is not a list of texts"),
+            : throw Bad($"{name}: {item?.ToJsonString() ?? "null"} is not a string"))],
+        var other => throw Bad($"{name}: {other.ToJsonString()} is not a list of strings"),
     };
 
     /// <summary>An object whose names are the client's own: those that differ in letter case alone are two.</summary>
@@ -78,6 +78,6 @@ internal static class ConsulBody
     public static void RefuseOthers(JsonObject body, string where, IReadOnlyList<string> unsupported)
     {
         if (unsupported.FirstOrDefault(name => IsSet(body[name])) is { } found)
-            throw Bad($"{where}{found}: it is not supported here; leave it out");
+            throw Bad($"{where}{found}: this field is not supported by OverlayNet; omit it");
     }
 }

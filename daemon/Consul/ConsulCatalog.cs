@@ -214,7 +214,7 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
             Output = node.State switch
             {
                 NodeState.Ready => "Agent alive and reachable",
-                NodeState.Unmanaged => "the node's daemon is silent; its endpoints are probed by other nodes",
+                NodeState.Unmanaged => "the node's daemon sends no heartbeats; other nodes probe its endpoints",
                 _ => "the node is down",
             },
         };
@@ -234,14 +234,14 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
         var (status, output) = PanicMode.Seen(endpoint, panic).State switch
         {
             EndpointState.Healthy when endpoint.State != EndpointState.Healthy =>
-                (Passing, "in a panic all endpoints are used: too few pass their checks"),
+                (Passing, "panic mode: too few backends pass their health checks, so all backends get traffic"),
             EndpointState.Healthy => (Passing, "healthy"),
-            EndpointState.Recovering => (Passing, "recovering: it takes a share that grows"),
-            EndpointState.Draining => (Critical, "draining: it gets no new connections"),
+            EndpointState.Recovering => (Passing, "recovering: the backend's share of traffic is increasing (slow start)"),
+            EndpointState.Draining => (Critical, "draining: the backend gets no new connections"),
             EndpointState.Maintenance => (Critical, "in maintenance"),
-            EndpointState.Starting => (Critical, "starting: it has not passed yet"),
+            EndpointState.Starting => (Critical, "starting: the backend has not passed its health check yet"),
             EndpointState.Unreachable => (Critical, "unreachable"),
-            _ => (Critical, "it fails its check"),
+            _ => (Critical, "the backend is failing its health check"),
         };
         var maintained = endpoint.State is EndpointState.Draining or EndpointState.Maintenance;
         var id = IdOf(endpoint);

@@ -27,10 +27,11 @@ internal static class ConsulChecks
         RefuseOthers(check, "Check.", Unsupported);
         var kinds = ((string[])["TTL", "HTTP", "TCP", "UDP", "GRPC", .. Scripts]).Where(name => IsSet(check[name])).ToList();
         if (!scripts && kinds.FirstOrDefault(Scripts.Contains) is { } script)
-            throw Bad($"Check.{script}: this node runs no scripts of Consul's API; set consul.scriptChecks to true in its configuration, " +
+            throw Bad($"Check.{script}: script checks are disabled on this node; set consul.scriptChecks to true in overlaynetd.yaml, " +
                 $"or, on a manager, run: overlaynet service update --health exec:COMMAND SERVICE");
         if (kinds.Count > 1)
-            throw Bad($"Check: {string.Join(" and ", kinds)} are two checks, and an instance has one here; leave one out");
+            throw Bad(
+                $"Check: {string.Join(" and ", kinds)} are separate checks, but OverlayNet supports one check per instance; keep only one");
         var spec = new List<string>();
         if (Text(check, "TTL") is { } ttl)
         {
@@ -51,7 +52,7 @@ internal static class ConsulChecks
         else if (kinds is [var arguments])
             spec.Add($"exec:{string.Join(' ', Texts(check, arguments).Select(Quoted))}{ScriptWarning}");
         else
-            throw Bad("Check: give TTL, HTTP, TCP, UDP, GRPC or Args; other kinds are not supported here");
+            throw Bad("Check: give TTL, HTTP, TCP, UDP, GRPC or Args; OverlayNet supports no other check types");
         if (Text(check, "Interval") is { } interval)
             spec.Add($"interval={Milliseconds("Interval", interval)}ms");
         if (Text(check, "Timeout") is { } timeout)

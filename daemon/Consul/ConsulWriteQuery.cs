@@ -22,6 +22,6 @@ internal static class ConsulWriteQuery
     {
         if (query.Keys.FirstOrDefault(name => !Accepted.Contains(name)) is { } unknown)
             throw new ConsulException(StatusCodes.Status400BadRequest,
-                $"query '{Limits.Shown(unknown)}': it is not a query parameter of Consul's API, and nothing was changed; leave it out");
+                $"query '{Limits.Shown(unknown)}': Consul's API has no such query parameter, so nothing was changed; omit the parameter");
     }
 }

@@ -39,12 +39,13 @@ public static class KernelFeatures
                 "containers can take over each other's addresses; use a kernel with CONFIG_NF_TABLES_NETDEV"));
             using var generic = NetlinkSocket.Open(NetlinkProtocol.Generic);
             features.Add(new KernelFeature("ipvs", false, GenericNetlink.Resolve(generic, "IPVS") is not null,
-                "VIPs are served by nft (and ebpf); to use ipvs load the kernel module ip_vs"));
+                "service VIPs use the nft and ebpf balancers instead; to use IPVS, load the kernel module ip_vs"));
         });
         features.Add(
-            new KernelFeature(IngressNodes.Feature, false, true, "published ports answer only on nodes with a container of the network"));
+            new KernelFeature(IngressNodes.Feature, false, true,
+                "published ports are open only on nodes that have a container on the network"));
         features.Add(new KernelFeature(NewCapabilities.VipSettingsFeature, false, true,
-            "floating VIPs have the settings of the release before this one"));
+            "floating VIPs support only the settings of the previous release"));
         features.Add(new KernelFeature("nft", true, Tries(() => NetlinkSocket.Open(NetlinkProtocol.Netfilter).Dispose()),
             "load the kernel module nf_tables"));
         return features;

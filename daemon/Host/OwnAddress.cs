@@ -23,7 +23,7 @@ internal static class OwnAddress
         if (own.Any(one => one.GetAddressBytes().AsSpan().SequenceEqual(address.GetAddressBytes())))
             return;
         throw Refuse.Invalid("address-not-here", "address", address.ToString(),
-            "no interface of this machine has it, and other nodes would send to it in vain",
+            "no interface of this host has this address, so other nodes could not reach it",
             $"give one of {string.Join(", ", own.Where(one => !IPAddress.IsLoopback(one) && !Local.Any(prefix => prefix.Contains(one))))}");
     }
 }

@@ -17,9 +17,9 @@ internal static class Departure
         if (IsOnlyManager(known, self) && known.Nodes.Values.Where(node => node.Id != self.NodeId).Select(node => node.Name)
             .Order(StringComparer.Ordinal).ToList() is { Count: > 0 } others)
             throw Refuse.Conflict("last-manager", "node", self.NodeName,
-                $"it is the only manager, and other nodes depend on its registry: {string.Join(", ", others)}",
-                "make another node a manager first ('overlaynet node promote NODE'), let the others leave before it, or say --force to " +
-                    "destroy the registry");
+                $"this node is the only manager, and other nodes depend on it: {string.Join(", ", others)}",
+                "promote another node first ('overlaynet node promote NODE'), make the other nodes leave first, " +
+                    "or use --force to destroy the cluster's registry");
     }
 
     private static NodeRole RoleOf(Snapshot known, Membership self) =>

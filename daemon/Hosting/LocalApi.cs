@@ -37,8 +37,8 @@ internal static class LocalApi
         app.MapFallback("{**path}", context => ApiCall.WriteAsync(context.Response, new ErrorBody
         {
             Code = ErrorCodes.UnknownRoute,
-            Message = $"there is no {context.Request.Method} {context.Request.Path}",
-            Remedy = $"GET {DocumentPath} lists what there is",
+            Message = $"there is no API route {context.Request.Method} {context.Request.Path}",
+            Remedy = $"list the routes with GET {DocumentPath}",
         }, OverlayNetJson.Default.ErrorBody, StatusCodes.Status404NotFound));
     }
 
@@ -61,7 +61,7 @@ internal static class LocalApi
         var managers = member.Services.Current.Nodes.Values.Where(node => node.Role == NodeRole.Manager)
             .Select(node => $"{node.Name} ({node.Address})");
         throw Refuse.Conflict("not-a-manager", "node", member.Agent.Membership.NodeName,
-            "it is a worker, and workers change only what is about themselves",
+            "this node is a worker, and this command must run on a manager",
             $"run the command on a manager: {string.Join(", ", managers)}");
     }
 

@@ -56,7 +56,8 @@ internal sealed partial class Member
         }
         Agent.Membership = _identity.Current.Membership;
         Log.Moved(_loggers.CreateLogger<Member>(), self.Name, self.Address, before.NodeName, before.Address);
-        _events.Append("node", "move", self.Name, $"from {before.NodeName} at {before.Address} to {self.Name} at {self.Address}");
+        _events.Append("node", "move", self.Name,
+            $"node name or address changed from {before.NodeName} at {before.Address} to {self.Name} at {self.Address}");
         if (self.Address.Equals(before.Address))
             return;
         Agent.Reconciler.Mend();

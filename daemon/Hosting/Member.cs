@@ -73,7 +73,7 @@ internal sealed partial class Member : IAsyncDisposable
             CopyIsStale = () => Agent.Follower.Stale || !(Agent.Follower.SinceContact < TimeSpan.FromSeconds(5)),
             Flows = Agent.Plane.ReadFlows,
             HealthViews = Agent.Health,
-            Starting = () => _manager?.Store.Trouble is { Length: > 0 } trouble ? trouble : "its store is being opened",
+            Starting = () => _manager?.Store.Trouble is { Length: > 0 } trouble ? trouble : "the manager's store is still opening",
             Time = time,
             Logger = loggers.CreateLogger<ManagerApiServices>(),
         };
@@ -278,7 +278,8 @@ internal sealed partial class Member : IAsyncDisposable
         }
         Agent.Membership = _identity.Current.Membership;
         Log.Role(_loggers.CreateLogger<Member>(), role);
-        _events.Append("node", role == NodeRole.Manager ? "promote" : "demote", membership.NodeName, "its daemon follows");
+        _events.Append("node", role == NodeRole.Manager ? "promote" : "demote", membership.NodeName,
+            "the node's daemon has switched to the new role");
         await StopListenerAsync();
         if (role == NodeRole.Manager)
             await StartManagerAsync(null);
@@ -353,7 +354,7 @@ internal sealed partial class Member : IAsyncDisposable
             _identity.Replace(NodeIdentity.Replace(_options.State, membership, answer.Certificate, key));
             Log.Renewed(_loggers.CreateLogger<Member>(), _identity.Current.Certificate.NotAfter.ToUniversalTime());
             _events.Append("node", "certificate-renewed", membership.NodeName,
-                $"valid until {_identity.Current.Certificate.NotAfter.ToUniversalTime():u}");
+                $"node certificate valid until {_identity.Current.Certificate.NotAfter.ToUniversalTime():u}");
         }
         finally
         {
@@ -369,31 +370,32 @@ internal sealed partial class Member : IAsyncDisposable
         [LoggerMessage(4, LogLevel.Information, "the cluster's CA is being replaced: {Count} CAs are trusted now")]
         public static partial void Trusts(ILogger logger, int count);
 
-        [LoggerMessage(5, LogLevel.Warning, "this node's certificate could not be looked after: {Reason}")]
+        [LoggerMessage(5, LogLevel.Warning, "this node's certificate could not be renewed or updated: {Reason}")]
         public static partial void IdentityNotKept(ILogger logger, string reason);
 
         [LoggerMessage(7, LogLevel.Warning,
-            "other nodes cannot ask this one (captures, probes of the way): {Address} port {Port}: {Reason}")]
+            "cannot listen on {Address} port {Port}, so other nodes cannot request packet captures or path probes from this " +
+                "node: {Reason}")]
         public static partial void NotListening(ILogger logger, System.Net.IPAddress address, int port, string reason);
 
-        [LoggerMessage(8, LogLevel.Information, "other nodes can ask this one again: {Address} port {Port}")]
+        [LoggerMessage(8, LogLevel.Information, "listening for requests from other nodes again on {Address} port {Port}")]
         public static partial void Listening(ILogger logger, System.Net.IPAddress address, int port);
 
         [LoggerMessage(6, LogLevel.Warning, "certificate {Subject} refused: {Why}")]
         public static partial void CertificateRefused(ILogger logger, string subject, string why);
 
         [LoggerMessage(9, LogLevel.Error,
-            "another machine with this manager's identity answers at {Address}: this one does not serve the registry")]
+            "another host with this manager's identity is running at {Address}, so this host does not act as a manager")]
         public static partial void ManagerElsewhere(ILogger logger, System.Net.IPAddress address);
 
-        [LoggerMessage(10, LogLevel.Warning, "this node is {Name} at {Address} now; it was {FormerName} at {FormerAddress}")]
+        [LoggerMessage(10, LogLevel.Warning, "this node is now {Name} at {Address}; it was {FormerName} at {FormerAddress}")]
         public static partial void Moved(ILogger logger, string name, System.Net.IPAddress address, string formerName,
             System.Net.IPAddress formerAddress);
 
-        [LoggerMessage(1, LogLevel.Information, "this node is a {Role} now")]
+        [LoggerMessage(1, LogLevel.Information, "this node is now a {Role}")]
         public static partial void Role(ILogger logger, NodeRole role);
 
-        [LoggerMessage(2, LogLevel.Warning, "the node's new role is not taken yet: {Reason}")]
+        [LoggerMessage(2, LogLevel.Warning, "this node could not switch to its new role yet: {Reason}")]
         public static partial void RoleNotTaken(ILogger logger, string reason);
     }
 }

@@ -68,9 +68,9 @@ internal sealed partial class NodeDaemon
             refusal = new ErrorBody
             {
                 Code = "leave-refused",
-                Message = $"the manager does not take node {self.NodeName} out of the " +
-                    $"cluster: {Message(said) ?? $"it answered {(int)response.StatusCode}"}",
-                Remedy = $"run {later}, then 'overlaynet leave' here",
+                Message = $"the manager refused to remove node {self.NodeName} from the " +
+                    $"cluster: {Message(said) ?? $"HTTP status {(int)response.StatusCode}"}",
+                Remedy = $"run {later}, then 'overlaynet leave' on this node",
             };
             if (!force)
                 throw new RegistryException((int)response.StatusCode, refusal);
@@ -82,7 +82,7 @@ internal sealed partial class NodeDaemon
         }
         catch (RegistryException e) when (e.Error.Code == "no-manager")
         {
-            refusal = e.Error with { Remedy = $"bring a manager back, or leave without one: 'overlaynet leave --force' here and {later}" };
+            refusal = e.Error with { Remedy = $"restore a manager, or run 'overlaynet leave --force' on this node and {later}" };
             if (!force)
                 throw new RegistryException(e.Status, refusal);
         }

@@ -187,7 +187,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     }
 
     public ManagerPart RequireManager() => _member is not { } member ? throw NotMember()
-        : member.Manager ?? throw Refuse.Conflict("not-a-manager", "node", member.Agent.Membership.NodeName, "it is a worker",
+        : member.Manager ?? throw Refuse.Conflict("not-a-manager", "node", member.Agent.Membership.NodeName, "this node is a worker",
             "run the command on a manager; see 'overlaynet node ls'");
 
     public async Task<StepsReport> RestoreAsync(RestoreRequest request, CancellationToken cancellation)
@@ -247,7 +247,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     private void SayFailure(LoopFailure failure)
     {
         if (!failure.Repeated)
-            Log.LoopFailed(_logger, failure.Exception, failure.Loop, failure.Item.Length > 0 ? failure.Item : "the loop itself");
+            Log.LoopFailed(_logger, failure.Exception, failure.Loop, failure.Item.Length > 0 ? failure.Item : "main loop");
     }
 
     /// <summary>A listener that an operator asked for. If its address is taken the node works on, and log, status and
@@ -338,38 +338,39 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
             return;
         }
         throw new IOException(
-            $"socket {options.Socket} is served by another daemon; stop it first, or give this daemon a socket of its own (--socket)");
+            $"socket {options.Socket} is in use by another daemon; stop the other daemon, or choose another path with --socket");
     }
 
     private void ThrowIfMember()
     {
         if (_member is { } member)
             throw Refuse.Conflict("already-member", "node", member.Agent.Membership.NodeName,
-                $"it is a member of cluster {member.Agent.Membership.ClusterId} already", "leave it first: overlaynet leave");
+                $"this node is already a member of cluster {member.Agent.Membership.ClusterId}",
+                "leave that cluster first: overlaynet leave");
     }
 
     internal static RegistryException NotMember() => Refuse.Conflict("not-a-member", "node", null, "this node is not a member of a " +
-        "cluster yet", "start one with 'overlaynet init', or join one with 'overlaynet join --token T HOST'");
+        "cluster yet", "create a cluster with 'overlaynet init', or join one with 'overlaynet join --token TOKEN HOST'");
 
     private static partial class Log
     {
         [LoggerMessage(1, LogLevel.Information, "ready on {Socket}: {What}")]
         public static partial void Ready(ILogger logger, string socket, string what);
 
-        [LoggerMessage(3, LogLevel.Error, "docker: plugin socket {Path} is not served: {Reason}")]
+        [LoggerMessage(3, LogLevel.Error, "docker: cannot listen on plugin socket {Path}: {Reason}")]
         public static partial void DockerNotServed(ILogger logger, string path, string reason);
 
         [LoggerMessage(4, LogLevel.Information, "{Key}: serving on {Address}")]
         public static partial void Serving(ILogger logger, string key, System.Net.IPEndPoint address);
 
         [LoggerMessage(5, LogLevel.Error,
-            "{Key}: {Address} is not served: {Reason}; free the address or set another, and restart the daemon")]
+            "{Key}: cannot listen on {Address}: {Reason}; free the address or configure another, then restart the daemon")]
         public static partial void NotServed(ILogger logger, string key, System.Net.IPEndPoint address, string reason);
 
-        [LoggerMessage(7, LogLevel.Warning, "{Clash}")]
+        [LoggerMessage(7, LogLevel.Warning, "port conflict: {Clash}")]
         public static partial void PortClash(ILogger logger, string clash);
 
-        [LoggerMessage(6, LogLevel.Error, "loop '{Loop}' goes on after a failure ({Item})")]
+        [LoggerMessage(6, LogLevel.Error, "background task '{Loop}' hit an error ({Item}) and continues")]
         public static partial void LoopFailed(ILogger logger, Exception exception, string loop, string item);
 
         [LoggerMessage(2, LogLevel.Information, "node {NodeId}: left the cluster")]

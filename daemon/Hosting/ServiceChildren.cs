@@ -16,7 +16,8 @@ internal static class ServiceChildren
     {
         // systemd sets it for ExecStop and ExecStopPost only (systemd.exec(5)).
         if (Environment.GetEnvironmentVariable("SERVICE_RESULT") is null)
-            throw new ConfigurationException("stop-children is for the ExecStopPost line of the unit; run 'systemctl stop overlaynetd'");
+            throw new ConfigurationException(
+                "stop-children is only for the systemd unit's ExecStopPost; to stop the daemon, run 'systemctl stop overlaynetd'");
         var group = File.ReadAllText("/proc/self/cgroup");
         // Again, for what a script has started meanwhile.
         while (Others(group) is { Count: > 0 } pids)

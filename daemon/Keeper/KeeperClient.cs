@@ -113,7 +113,7 @@ internal sealed class KeeperClient : IDisposable
                 continue;
             var count = Replace();
             Supervisor.Report(Name, "",
-                new IOException($"the keeper process had ended: another one holds the {count} descriptors that it had"));
+                new IOException($"the keeper (file-descriptor store) exited; a new keeper process now holds its {count} descriptors"));
         }
     }
 
@@ -154,7 +154,8 @@ internal sealed class KeeperClient : IDisposable
                 spawned = true;
             }
             if (_stopping || waited > patience + StartTimeout)
-                throw new IOException($"the keeper did not answer on {_socketPath} within {StartTimeout.TotalSeconds:0} s");
+                throw new IOException(
+                    $"the keeper (file-descriptor store) did not answer on {_socketPath} within {StartTimeout.TotalSeconds:0} s");
             Thread.Sleep(5);
         }
     }

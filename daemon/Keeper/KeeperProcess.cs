@@ -26,7 +26,7 @@ internal static class KeeperProcess
         using var listener = DescriptorChannel.Listen(socketPath);
         // Where it is a unit of its own: the daemon starts when there is somebody to connect to.
         using (var manager = new ServiceManager(Environment.GetEnvironmentVariable))
-            manager.Ready("holding sockets");
+            manager.Ready("holding the sockets of overlaynetd");
         while (true)
         {
             try

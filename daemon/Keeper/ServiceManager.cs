@@ -27,7 +27,7 @@ internal sealed class ServiceManager : IDisposable
 
     public void Ready(string status) => Send($"READY=1\nSTATUS={status}");
 
-    public void Stopping() => Send("STOPPING=1\nSTATUS=stopping; networks, names in the kernel's reach and VIPs go on");
+    public void Stopping() => Send("STOPPING=1\nSTATUS=stopping; networks, service VIPs and in-kernel DNS answers keep working");
 
     /// <summary>
     /// Tells the watchdog that all is well as long as <paramref name="alive"/> says so. It runs on the thread pool: one that

@@ -187,7 +187,7 @@ internal sealed unsafe partial class QueryProcessor
     /// <summary><c>ns.domain</c>: the addresses the client asked.</summary>
     private bool NameServer(ref ParsedQuery query, ListenerView view, int domainAt)
     {
-        Trace?.Because("the name server's own name");
+        Trace?.Because("the name of the cluster's DNS server");
         foreach (var address in view.Addresses)
         {
             var v4 = address.AddressFamily == AddressFamily.InterNetwork;

@@ -29,7 +29,7 @@ internal sealed unsafe partial class QueryProcessor
                 return Localhost(ref query, zone);
             if (query.Labels > 1 || MayLeave(ref query, view))
                 return false;
-            return ServFail("not synced: names of one label may be ours");
+            return ServFail("not synced with a manager yet, and a single-label name may belong to the cluster");
         }
 
         // web.network before name.service: networks are named by the administrator.
@@ -84,7 +84,7 @@ internal sealed unsafe partial class QueryProcessor
         {
             if (!scope.InternalOnly && MayLeave(ref query, view))
                 return false;
-            Trace?.Because("a name of one label that no network of the client has");
+            Trace?.Because("single-label name not found in any of the client's networks");
             return Negative(Rcode.NxDomain, zone, RootOwner);
         }
 
@@ -98,7 +98,7 @@ internal sealed unsafe partial class QueryProcessor
                     continue;
                 // A name cut short may have others below it: it is empty, not absent.
                 var whole = address.AddressFamily == AddressFamily.InterNetwork ? 32 : 128;
-                Trace?.Because($"reverse name inside {subnet} that nothing has");
+                Trace?.Because($"reverse lookup of an unassigned address in {subnet}");
                 return Negative(prefixLength == whole ? Rcode.NxDomain : Rcode.NoError, zone, RootOwner);
             }
         }
@@ -118,7 +118,7 @@ internal sealed unsafe partial class QueryProcessor
     /// <summary>The answer to clients on internal networks for what others hear from outside.</summary>
     private bool StaysInside(Rcode rcode, ZoneInfo zone, int soaOwnerAt)
     {
-        Trace?.Because("not a name of ours, and the client's networks are internal");
+        Trace?.Because("external name, not forwarded because the client's networks are internal");
         return Negative(rcode, zone, soaOwnerAt);
     }
 
@@ -127,7 +127,7 @@ internal sealed unsafe partial class QueryProcessor
     /// <summary>RFC 6761 §6.3: <c>localhost</c> and all below it are the asker's own loopback.</summary>
     private bool Localhost(ref ParsedQuery query, ZoneInfo zone)
     {
-        Trace?.Because("the asker's own loopback");
+        Trace?.Because("localhost always resolves to the loopback address");
         ReadOnlySpan<byte> address = (RrType)query.Type switch
         {
             RrType.A or RrType.ANY => [127, 0, 0, 1],
@@ -150,7 +150,7 @@ internal sealed unsafe partial class QueryProcessor
     {
         var zone = view.Zone;
         if (!zone.Synced)
-            return ServFail("not synced");
+            return ServFail("not synced with a manager yet");
         if (domainLabel == 0)
             return Apex(ref query, zone, domainAt);
 
@@ -160,7 +160,7 @@ internal sealed unsafe partial class QueryProcessor
         {
             if (last == 0)
             {
-                Trace?.Because("the data centre's own name");
+                Trace?.Because("the data centre's domain itself, which has no records");
                 return Negative(Rcode.NoError, zone, domainAt);
             }
 
@@ -184,7 +184,7 @@ internal sealed unsafe partial class QueryProcessor
         // service.network.dc.domain of another data centre: the network that imports it has the whole name.
         foreach (var network in domainLabel >= 3 ? scope.Views : [])
         {
-            if (TryAnswer(ref query, network, name, query.NameLength - 1, domainAt, "imported name"))
+            if (TryAnswer(ref query, network, name, query.NameLength - 1, domainAt, "name imported from a peer cluster"))
                 return true;
         }
 
@@ -192,7 +192,7 @@ internal sealed unsafe partial class QueryProcessor
             return NameServer(ref query, view, domainAt);
         if (view.Delegations is { } delegations && delegations.Covers(query.Name))
             return scope.InternalOnly && StaysInside(Rcode.NxDomain, zone, domainAt);
-        Trace?.Because("below the cluster domain, but no network of the client has it");
+        Trace?.Because("name in the cluster domain, but not found in any of the client's networks");
         return Negative(Rcode.NxDomain, zone, domainAt);
     }
 
@@ -205,11 +205,11 @@ internal sealed unsafe partial class QueryProcessor
             return false;
         if (networkLabel == 0)
         {
-            Trace?.In(network, "the network's own name");
+            Trace?.In(network, "the network's domain itself, which has no records");
             return Negative(Rcode.NoError, _zone!, domainAt);
         }
 
-        return TryAnswer(ref query, network, name, networkAt, domainAt, "full name");
+        return TryAnswer(ref query, network, name, networkAt, domainAt, "fully qualified name");
     }
 
     private bool TryAnswer(ref ParsedQuery query, NetworkView network, byte* name, int length, int soaOwnerAt, string rule)
@@ -221,7 +221,7 @@ internal sealed unsafe partial class QueryProcessor
             // Above every tasks.service.network, so it is empty, not absent (RFC 8020).
             if (!new ReadOnlySpan<byte>(name, length).SequenceEqual("\u0005tasks"u8))
                 return false;
-            Trace?.In(network, "the name above tasks.service");
+            Trace?.In(network, "'tasks' without a service name, which has no records");
             return Negative(Rcode.NoError, _zone!, soaOwnerAt);
         }
 

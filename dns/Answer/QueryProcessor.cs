@@ -147,7 +147,7 @@ internal sealed unsafe partial class QueryProcessor
         if (!Resolve(ref query, view, scope))
         {
             if (Trace is not null)
-                Trace.Rule = "forward: not a name of ours";
+                Trace.Rule = "forward: not a cluster name";
             return Forward;
         }
 

@@ -329,7 +329,8 @@ internal sealed partial class Forwarder : IDisposable
         public static partial void UpstreamsChanged(ILogger logger, string servers);
 
         [LoggerMessage(Level = LogLevel.Warning,
-            Message = "DNS upstream {Upstream} forwards to this server; it is out of use until the upstreams change")]
+            Message = "DNS upstream {Upstream} forwards queries back to this node (a loop) and is not used until the upstream " +
+                "list changes")]
         public static partial void Loop(ILogger logger, IPEndPoint upstream);
     }
 }

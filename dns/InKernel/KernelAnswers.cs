@@ -140,7 +140,7 @@ public sealed class KernelAnswers : IDisposable
         lock (_lock)
         {
             if (!_listeners.TryGetValue(id, out var listeners))
-                throw new ArgumentException($"There are no listeners '{id}'.", nameof(id));
+                throw new ArgumentException($"There is no DNS listener group '{id}' for in-kernel answers.", nameof(id));
             if (_links.Remove(link, out var before))
                 before.Dispose();
             try
@@ -185,7 +185,7 @@ public sealed class KernelAnswers : IDisposable
         {
             return _links.TryGetValue(link, out var held)
                 ? new SafeFileHandle(held.Fd, ownsHandle: false)
-                : throw new ArgumentException($"Nothing is attached as '{link}'.", nameof(link));
+                : throw new ArgumentException($"The in-kernel DNS program is not attached to interface '{link}'.", nameof(link));
         }
     }
 

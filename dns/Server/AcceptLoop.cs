@@ -46,7 +46,7 @@ internal sealed unsafe class AcceptLoop : IDisposable
         if (result < 0)
         {
             _sockets.TryRemove(key, out _);
-            throw new InvalidOperationException($"Cannot watch descriptor {socket.Fd}: {SocketCalls.Describe(result)}");
+            throw new InvalidOperationException($"Cannot add DNS socket {socket.Fd} to epoll: {SocketCalls.Describe(result)}");
         }
     }
 
@@ -91,7 +91,7 @@ internal sealed unsafe class AcceptLoop : IDisposable
                         continue;
                     var fd = SocketCalls.Accept(socket.Fd);
                     if (fd >= 0)
-                        Supervisor.Guard(Name, "a connection", () => _accepted(fd, socket));
+                        Supervisor.Guard(Name, "accepting a TCP connection", () => _accepted(fd, socket));
                     else
                         exhausted |= fd is -Libc.EMFILE or -Libc.ENFILE;
                 }

@@ -104,7 +104,7 @@ internal sealed unsafe class UdpLoop : IDisposable
 
         var result = SocketCalls.EpollAdd(_epoll, socket.Fd, Libc.EPOLLIN, (ulong)index);
         if (result < 0)
-            throw new InvalidOperationException($"Cannot watch descriptor {socket.Fd}: {SocketCalls.Describe(result)}");
+            throw new InvalidOperationException($"Cannot add DNS socket {socket.Fd} to epoll: {SocketCalls.Describe(result)}");
         _sockets[index] = socket;
     });
 
@@ -205,7 +205,7 @@ internal sealed unsafe class UdpLoop : IDisposable
         }
         catch (Exception e)
         {
-            Supervisor.Report(Name, "a batch of queries", e);
+            Supervisor.Report(Name, "answering a batch of DNS queries", e);
             return 0;
         }
     }

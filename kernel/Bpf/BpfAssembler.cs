@@ -25,7 +25,7 @@ public sealed class BpfAssembler
     public void Mark(BpfLabel label)
     {
         if (label.Position >= 0)
-            throw new InvalidOperationException($"label {label.Name} is marked twice");
+            throw new InvalidOperationException($"BPF label {label.Name} is defined twice");
         label.Position = _instructions.Count;
     }
 
@@ -127,10 +127,10 @@ public sealed class BpfAssembler
         foreach (var (instruction, target) in _jumps)
         {
             if (target.Position < 0)
-                throw new InvalidOperationException($"label {target.Name} is never marked");
+                throw new InvalidOperationException($"BPF label {target.Name} is not defined");
             var distance = target.Position - instruction - 1;
             if (distance is < short.MinValue or > short.MaxValue)
-                throw new InvalidOperationException($"label {target.Name} is {distance} instructions away");
+                throw new InvalidOperationException($"BPF label {target.Name} is too far for a jump: {distance} instructions");
             program[instruction] = program[instruction] with { Offset = (short)distance };
         }
         return program;

@@ -26,7 +26,7 @@ public static class BpfCgroup
     {
         var cgroup = Libc.Open(cgroupPath, Libc.O_RDONLY | Libc.O_CLOEXEC, 0);
         if (cgroup < 0)
-            throw Libc.Failure($"cgroup {cgroupPath}");
+            throw Libc.Failure($"open cgroup {cgroupPath}");
         try
         {
             var ids = new uint[64]; // BPF_CGROUP_MAX_PROGS
@@ -39,7 +39,7 @@ public static class BpfCgroup
                     ProgramIds = (ulong)buffer,
                     ProgramCount = (uint)ids.Length,
                 };
-                BpfSystemCall.Call(BpfSystemCall.Command.ProgramQuery, ref request, $"programs of cgroup {cgroupPath} ({type})");
+                BpfSystemCall.Call(BpfSystemCall.Command.ProgramQuery, ref request, $"list BPF programs of cgroup {cgroupPath} ({type})");
                 return ids[..(int)request.ProgramCount];
             }
         }

@@ -49,7 +49,7 @@ public sealed class BpfLink : BpfObject
     {
         var cgroup = Libc.Open(cgroupPath, Libc.O_RDONLY | Libc.O_CLOEXEC, 0);
         if (cgroup < 0)
-            throw Libc.Failure($"cgroup {cgroupPath}");
+            throw Libc.Failure($"open cgroup {cgroupPath}");
         try
         {
             return Create(program, (uint)cgroup, type, 0, $"attach BPF program {program.Name} to cgroup {cgroupPath} ({type})");

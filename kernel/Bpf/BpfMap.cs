@@ -194,7 +194,7 @@ public sealed unsafe class BpfMap : BpfObject
             current = next;
             request.Key = (ulong)&current;
         }
-        return Marshal.GetLastPInvokeError() == Libc.ENOENT ? keys : throw Libc.Failure($"walk BPF map {Name}");
+        return Marshal.GetLastPInvokeError() == Libc.ENOENT ? keys : throw Libc.Failure($"list the keys of BPF map {Name}");
     }
 
     private BpfSystemCall.MapElement Element(void* key, void* value, ulong flags) =>
@@ -238,6 +238,6 @@ public sealed unsafe class BpfMap : BpfObject
     private void Check(int key, int value)
     {
         if (key != _keySize || value != _valueSize)
-            throw new ArgumentException($"BPF map {Name} has keys of {_keySize} and values of {_valueSize} octets, not {key} and {value}");
+            throw new ArgumentException($"BPF map {Name} has keys of {_keySize} and values of {_valueSize} bytes, not {key} and {value}");
     }
 }

@@ -18,7 +18,7 @@ public sealed unsafe class BpfMappedArray<T> : IDisposable where T : unmanaged
     {
         if (sizeof(T) != map.Shape.ValueSize || sizeof(T) % 8 != 0)
             throw new ArgumentException($"BPF map {map.Name} has values " +
-                $"of {map.Shape.ValueSize} octets; {typeof(T).Name} has {sizeof(T)}, and a multiple of 8 is needed");
+                $"of {map.Shape.ValueSize} bytes; expected {sizeof(T)} bytes, and the size must be a multiple of 8");
         Length = map.Shape.MaxEntries;
         _length = (nuint)sizeof(T) * (nuint)Length;
         _memory = (byte*)Libc.MapMemory(null, _length, Libc.PROT_READ | Libc.PROT_WRITE, Libc.MAP_SHARED, map.Fd, 0);

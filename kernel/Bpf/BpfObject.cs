@@ -35,7 +35,7 @@ public abstract class BpfObject : IDisposable
     {
         T info = default;
         var request = new BpfSystemCall.ObjectInfo { Fd = (uint)fd, Length = (uint)sizeof(T), Info = (ulong)&info };
-        BpfSystemCall.Call(BpfSystemCall.Command.ObjectInfo, ref request, $"look at BPF object {name}");
+        BpfSystemCall.Call(BpfSystemCall.Command.ObjectInfo, ref request, $"get information on BPF object {name}");
         return info;
     }
 }

@@ -15,7 +15,7 @@ internal static unsafe class BpfSystemCall
     {
         Architecture.X64 => NumberX64,
         Architecture.Arm64 => NumberArm64,
-        var other => throw new PlatformNotSupportedException($"bpf(2) on {other}"),
+        var other => throw new PlatformNotSupportedException($"bpf(2) is not supported on architecture {other}"),
     };
 
     internal enum Command

@@ -31,7 +31,7 @@ internal sealed class BpfTypes : BpfObject
     internal static byte[] Encode(int valueSize)
     {
         if (valueSize % 4 != 0)
-            throw new ArgumentException($"a value of {valueSize} octets is not made of 32-bit words", nameof(valueSize));
+            throw new ArgumentException($"BPF value size {valueSize} is not a multiple of 4 bytes", nameof(valueSize));
         ReadOnlySpan<byte> names = "\0u32\0"u8;
         ReadOnlySpan<uint> types =
         [

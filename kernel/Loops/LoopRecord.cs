@@ -17,7 +17,7 @@ public sealed record LoopFailure(string Loop, string Item, Exception Exception, 
 internal sealed class LoopRecord
 {
     private static readonly Counter<long> Counter = new Meter("OverlayNet").CreateCounter<long>(
-        "overlaynet.loop.failures", "{failure}", "Exceptions in the daemon's background loops, which go on after them");
+        "overlaynet.loop.failures", "{failure}", "Unexpected errors in the daemon's background loops; a loop continues after an error");
     private static readonly TimeSpan SaidAgain = TimeSpan.FromMinutes(1);
     private readonly Lock _gate = new();
     private readonly string _name;

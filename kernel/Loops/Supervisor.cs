@@ -84,7 +84,7 @@ public static class Supervisor
     public static void Raise<T>(string name, Action<T>? listeners, T value)
     {
         foreach (var listener in Delegate.EnumerateInvocationList(listeners))
-            Guard(name, "a listener", () => listener(value));
+            Guard(name, "notifying a listener", () => listener(value));
     }
 
     private static async Task RunAsync(string name, string item, Func<CancellationToken, Task> body, bool isJob, TimeProvider time,
@@ -155,7 +155,7 @@ public static class Supervisor
     private static TimeSpan NextPause(TimeSpan pause, TimeSpan ran) =>
         pause == TimeSpan.Zero || ran > LastPause ? FirstPause : TimeSpan.FromTicks(Math.Min(pause.Ticks * 2, LastPause.Ticks));
 
-    private static InvalidOperationException EndedByItself() => new("it ended although nobody told it to");
+    private static InvalidOperationException EndedByItself() => new("the background task ended unexpectedly");
 
     private static LoopRecord Of(string name) => Records.GetOrAdd(name, static key => new LoopRecord(key));
 

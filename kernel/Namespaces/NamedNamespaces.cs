@@ -67,7 +67,7 @@ public static unsafe class NamedNamespaces
         OnThreadInHostMounts(() =>
         {
             if (Libc.Unshare(Libc.CLONE_NEWNET) != 0)
-                throw Libc.Failure($"new network namespace {name}");
+                throw Libc.Failure($"create network namespace {name}");
             Mount($"/proc/self/task/{Libc.GetTid()}/ns/net", name);
         });
     }

@@ -35,6 +35,6 @@ public static class NamespaceIdentity
             throw;
         }
         netns.Dispose();
-        throw new KernelException($"network namespace {path}", Libc.ENOENT, "the path leads to another namespace now");
+        throw new KernelException($"network namespace {path}", Libc.ENOENT, "the path now refers to a different namespace");
     }
 }

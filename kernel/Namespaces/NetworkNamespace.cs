@@ -106,7 +106,7 @@ public sealed unsafe class NetworkNamespace : IDisposable
     public static void RunInNew(Action action) => RunOnThread(() =>
     {
         if (Libc.Unshare(Libc.CLONE_NEWNET) != 0)
-            throw Libc.Failure("new network namespace");
+            throw Libc.Failure("create a network namespace");
         action();
     });
 
@@ -115,7 +115,7 @@ public sealed unsafe class NetworkNamespace : IDisposable
     public string Identity =>
         File.ReadLines($"/proc/self/fdinfo/{Fd}").FirstOrDefault(line => line.StartsWith("ino:", StringComparison.Ordinal)) is { } line
             ? line[4..].Trim()
-            : throw new InvalidDataException("/proc/self/fdinfo names no inode; Linux 5.14 or newer is needed");
+            : throw new InvalidDataException("/proc/self/fdinfo has no inode field; Linux 5.14 or newer is needed");
 
     /// <summary>Changes whenever a path comes to lead to another namespace, also where the inode number is used again; read without opening
     /// it.</summary>
@@ -129,13 +129,13 @@ public sealed unsafe class NetworkNamespace : IDisposable
     {
         var fd = Libc.Socket(Libc.AF_INET, Libc.SOCK_DGRAM | Libc.SOCK_CLOEXEC, 0);
         if (fd < 0)
-            throw Libc.Failure($"socket in {Path}");
+            throw Libc.Failure($"create a socket in network namespace {Path}");
         try
         {
             ulong cookie;
             uint length = sizeof(ulong);
             if (Libc.GetSockOpt(fd, Libc.SOL_SOCKET, Libc.SO_NETNS_COOKIE, &cookie, &length) != 0)
-                throw Libc.Failure($"cookie of network namespace {Path}");
+                throw Libc.Failure($"read the cookie of network namespace {Path}");
             return cookie;
         }
         finally

@@ -52,7 +52,7 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
         var writer = new NetlinkMessageWriter(stackalloc byte[32]);
         writer.Begin(Subsystem | GetFlow, NetlinkFlags.Request);
         writer.Struct(new NfHeader(family, 0, 0));
-        return socket.Dump(ref writer, Parse, "list tracked flows");
+        return socket.Dump(ref writer, Parse, "list conntrack entries");
     }
 
     /// <summary>Forgets a flow: its next packet begins a new one. A flow that is gone already is fine.</summary>
@@ -63,7 +63,7 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
         WriteDelete(ref writer, flow);
         var result = socket.TryRequest(ref writer);
         if (!result.Ok && result.Errno != Libc.ENOENT)
-            throw new NetlinkException($"delete tracked flow {flow.Original}", result.Errno, result.Detail);
+            throw new NetlinkException($"delete conntrack entry {flow.Original}", result.Errno, result.Detail);
         return result.Ok;
     }
 
@@ -82,7 +82,7 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
             if (result.Ok)
                 deleted++;
             else if (result.Errno != Libc.ENOENT)
-                throw new NetlinkException("delete tracked flows", result.Errno, result.Detail);
+                throw new NetlinkException("delete conntrack entries", result.Errno, result.Detail);
         }
         pending.Dispose();
         return deleted;
@@ -140,7 +140,7 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
                     return attribute.U32BigEndian == 0;
             }
             return false;
-        }, "count tracked flows");
+        }, "count conntrack entries");
     }
 
     private static void WriteDelete(ref NetlinkMessageWriter writer, TrackedFlow flow)

@@ -25,7 +25,7 @@ public static class GenericNetlink
         writer.String(AttrFamilyName, name);
         try
         {
-            return socket.Get(ref writer, Parse, $"generic netlink family {name}");
+            return socket.Get(ref writer, Parse, $"look up generic netlink family {name}");
         }
         catch (NetlinkException e) when (e.NotFound)
         {

@@ -250,7 +250,7 @@ internal static class IpvsMessages
         var length = family == AddressFamily.InterNetworkV6 ? AddressLength : 4;
         return octets.Length >= length
             ? new IPAddress(octets[..length])
-            : throw new InvalidDataException($"IPVS sent an address of {octets.Length} octets; {length} are needed");
+            : throw new InvalidDataException($"IPVS sent an address of {octets.Length} bytes; expected {length}");
     }
 
     /// <summary>The kernel keeps an IPv4 mask in network byte order, but an IPv6 prefix length in host byte order.</summary>
@@ -288,7 +288,7 @@ internal static class IpvsMessages
     {
         Libc.AF_INET => AddressFamily.InterNetwork,
         Libc.AF_INET6 => AddressFamily.InterNetworkV6,
-        _ => throw new InvalidDataException($"IPVS sent address family {family}"),
+        _ => throw new InvalidDataException($"IPVS sent unknown address family {family}"),
     };
 
     /// <summary>Newer kernels send the counters twice; the 64-bit ones win over those that wrap at 32 bits.</summary>

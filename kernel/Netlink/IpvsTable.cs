@@ -37,7 +37,7 @@ public sealed class IpvsTable : IDisposable
     {
         var writer = new NetlinkMessageWriter(stackalloc byte[64]);
         IpvsMessages.WriteQuery(ref writer, _family, IpvsMessages.CommandGetInfo);
-        return _socket.Get(ref writer, IpvsMessages.ParseInfo, "IPVS info");
+        return _socket.Get(ref writer, IpvsMessages.ParseInfo, "read IPVS information");
     }
 
     /// <summary>Every virtual service, in no order.</summary>
@@ -46,7 +46,7 @@ public sealed class IpvsTable : IDisposable
     {
         var writer = new NetlinkMessageWriter(stackalloc byte[64]);
         IpvsMessages.WriteQuery(ref writer, _family, IpvsMessages.CommandGetService);
-        return _socket.Dump(ref writer, IpvsMessages.ParseService, "list virtual services");
+        return _socket.Dump(ref writer, IpvsMessages.ParseService, "list IPVS virtual services");
     }
 
     /// <returns>The service, or null when there is none by that key.</returns>
@@ -56,7 +56,7 @@ public sealed class IpvsTable : IDisposable
         IpvsMessages.WriteQuery(ref writer, _family, IpvsMessages.CommandGetService, key);
         try
         {
-            return _socket.Get(ref writer, IpvsMessages.ParseService, $"virtual service {key}");
+            return _socket.Get(ref writer, IpvsMessages.ParseService, $"read IPVS virtual service {key}");
         }
         catch (NetlinkException e) when (e.NotFound)
         {
@@ -108,7 +108,7 @@ public sealed class IpvsTable : IDisposable
     {
         var writer = new NetlinkMessageWriter(stackalloc byte[128]);
         IpvsMessages.WriteQuery(ref writer, _family, IpvsMessages.CommandZero, service);
-        _socket.Request(ref writer, service is { } key ? $"zero virtual service {key}" : "zero all virtual services");
+        _socket.Request(ref writer, service is { } key ? $"zero the counters of IPVS virtual service {key}" : "zero all IPVS counters");
     }
 
     /// <summary>The namespace's timeouts.</summary>
@@ -116,7 +116,7 @@ public sealed class IpvsTable : IDisposable
     {
         var writer = new NetlinkMessageWriter(stackalloc byte[64]);
         IpvsMessages.WriteQuery(ref writer, _family, IpvsMessages.CommandGetConfig);
-        return _socket.Get(ref writer, IpvsMessages.ParseTimeouts, "IPVS timeouts");
+        return _socket.Get(ref writer, IpvsMessages.ParseTimeouts, "read IPVS timeouts");
     }
 
     /// <summary>Sets the timeouts that are not zero, in whole seconds, for connections that change state from then on.</summary>

@@ -61,7 +61,7 @@ public readonly record struct IpvsServiceKey(AddressFamily Family, byte Protocol
     /// <param name="mark">At least 1.</param>
     public static IpvsServiceKey OfMark(AddressFamily family, uint mark) => mark != 0
         ? new IpvsServiceKey(family, 0, null, 0, mark)
-        : throw new ArgumentOutOfRangeException(nameof(mark), "a firewall mark of 0 is no mark");
+        : throw new ArgumentOutOfRangeException(nameof(mark), "the firewall mark must not be 0");
 
     public override string ToString()
     {

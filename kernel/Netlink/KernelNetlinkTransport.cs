@@ -17,7 +17,7 @@ internal sealed unsafe class KernelNetlinkTransport : INetlinkTransport
     {
         _fd = Libc.Socket(Libc.AF_NETLINK, Libc.SOCK_RAW | Libc.SOCK_CLOEXEC, (int)protocol);
         if (_fd < 0)
-            throw Libc.Failure($"netlink socket ({protocol})");
+            throw Libc.Failure($"create netlink socket ({protocol})");
         _wake = Libc.EventFd(0, Libc.EFD_CLOEXEC | Libc.EFD_NONBLOCK);
         SetOption(Libc.SOL_NETLINK, CapAck, 1);
         SetOption(Libc.SOL_NETLINK, ExtAck, 1);
@@ -40,7 +40,7 @@ internal sealed unsafe class KernelNetlinkTransport : INetlinkTransport
             while (Libc.Send(_fd, data, (nuint)datagram.Length, 0) < 0)
             {
                 if (Marshal.GetLastPInvokeError() != Libc.EINTR)
-                    throw Libc.Failure($"send {datagram.Length} octets to the kernel by netlink");
+                    throw Libc.Failure($"send {datagram.Length} bytes to the kernel by netlink");
             }
         }
     }
@@ -56,7 +56,8 @@ internal sealed unsafe class KernelNetlinkTransport : INetlinkTransport
             {
                 var received = Libc.Recv(_fd, data, (nuint)buffer.Length, Libc.MSG_TRUNC | Libc.MSG_DONTWAIT);
                 if (received > buffer.Length)
-                    throw new InvalidDataException($"netlink datagram of {received} octets does not fit {buffer.Length}");
+                    throw new InvalidDataException(
+                        $"netlink datagram of {received} bytes does not fit the buffer of {buffer.Length} bytes");
                 if (received >= 0)
                     return (int)received;
                 switch (Marshal.GetLastPInvokeError())

@@ -23,7 +23,7 @@ public readonly ref struct NetlinkMessage(ushort type, NetlinkFlags flags, uint 
     /// <exception cref="InvalidDataException">The message is shorter than the header.</exception>
     public T Header<T>() where T : unmanaged => Payload.Length >= Unsafe.SizeOf<T>()
         ? MemoryMarshal.Read<T>(Payload)
-        : throw new InvalidDataException($"netlink message {Type} has {Payload.Length} octets; {Unsafe.SizeOf<T>()} are needed");
+        : throw new InvalidDataException($"netlink message {Type} has {Payload.Length} bytes; expected {Unsafe.SizeOf<T>()}");
 
     /// <summary>The attributes behind a fixed header of that type.</summary>
     public NetlinkAttributes Attributes<T>() where T : unmanaged
@@ -53,7 +53,7 @@ public ref struct NetlinkMessageReader(ReadOnlySpan<byte> datagram)
             return false;
         var length = MemoryMarshal.Read<uint>(_rest);
         if (length < NetlinkType.HeaderLength || length > _rest.Length)
-            throw new InvalidDataException($"netlink message length {length} does not fit the {_rest.Length} octets received");
+            throw new InvalidDataException($"netlink message length {length} does not fit the {_rest.Length} bytes received");
         Current = new NetlinkMessage(
             MemoryMarshal.Read<ushort>(_rest[4..]),
             (NetlinkFlags)MemoryMarshal.Read<ushort>(_rest[6..]),
@@ -99,7 +99,7 @@ public readonly ref struct NetlinkAttribute(ushort type, ReadOnlySpan<byte> payl
     /// <exception cref="InvalidDataException">Another length.</exception>
     public IPAddress Address => Payload.Length is 4 or 16
         ? new IPAddress(Payload)
-        : throw new InvalidDataException($"netlink attribute {Type} has {Payload.Length} octets; an address has 4 or 16");
+        : throw new InvalidDataException($"netlink attribute {Type} has {Payload.Length} bytes; an IP address has 4 or 16");
 
     /// <summary>A fixed structure in memory layout; octets the kernel did not send (an older one) are zero.</summary>
     public T Struct<T>() where T : unmanaged
@@ -112,7 +112,7 @@ public readonly ref struct NetlinkAttribute(ushort type, ReadOnlySpan<byte> payl
 
     private ReadOnlySpan<byte> Fixed(int length) => Payload.Length >= length
         ? Payload
-        : throw new InvalidDataException($"netlink attribute {Type} has {Payload.Length} octets; {length} are needed");
+        : throw new InvalidDataException($"netlink attribute {Type} has {Payload.Length} bytes; expected {length}");
 }
 
 /// <summary>Walks attributes: <c>foreach (var attribute in message.Attributes&lt;T&gt;())</c>. Stops at the first length that does not fit,

@@ -71,7 +71,8 @@ public ref struct NetlinkMessageWriter(Span<byte> initial)
         var length = NetlinkType.AttributeHeaderLength + payload.Length;
         if (length > ushort.MaxValue)
             throw new ArgumentException(
-                $"netlink attribute {type} has {payload.Length} octets; the most is {ushort.MaxValue - NetlinkType.AttributeHeaderLength}");
+                $"netlink attribute {type} has {payload.Length} bytes; the maximum is " +
+                    $"{ushort.MaxValue - NetlinkType.AttributeHeaderLength}");
         var target = Grow(length);
         MemoryMarshal.Write(target, (ushort)length);
         MemoryMarshal.Write(target[2..], type);
@@ -160,7 +161,7 @@ public ref struct NetlinkMessageWriter(Span<byte> initial)
     {
         var length = _position - start;
         if (length > ushort.MaxValue)
-            throw new InvalidOperationException($"a netlink nest has {length} octets; the most is {ushort.MaxValue}");
+            throw new InvalidOperationException($"a nested netlink attribute has {length} bytes; the maximum is {ushort.MaxValue}");
         MemoryMarshal.Write(_buffer[start..], (ushort)length);
     }
 

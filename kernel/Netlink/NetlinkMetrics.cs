@@ -9,5 +9,5 @@ public static class NetlinkMetrics
 
     /// <summary>Each is followed by a look at everything, so what was lost is found.</summary>
     public static Counter<long> Overruns { get; } = Meter.CreateCounter<long>("overlaynet.netlink.overruns", "{overrun}",
-        "Times that notifications of the kernel were lost (ENOBUFS), and everything was looked at again");
+        "Times that netlink notifications were lost (ENOBUFS), causing a full resync");
 }

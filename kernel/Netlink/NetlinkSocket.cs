@@ -82,7 +82,8 @@ public sealed class NetlinkSocket : IDisposable
                     var result = ParseError(message);
                     if (!result.Ok)
                         throw new NetlinkException(what, result.Errno, result.Detail);
-                    return answered ? answer! : throw new NetlinkException(what, Libc.ENOENT, "the kernel acknowledged without an answer");
+                    return answered ? answer! : throw new NetlinkException(what, Libc.ENOENT,
+                        "the kernel acknowledged the request but returned no data");
                 }
                 answer = parse(message);
                 answered = true;

@@ -328,7 +328,7 @@ public sealed class NfExpressions
         Span<byte> padded = stackalloc byte[InterfaceNameLength];
         padded.Clear();
         if (!Encoding.UTF8.TryGetBytes(name, padded[..(InterfaceNameLength - 1)], out _))
-            throw new ArgumentException($"interface name '{name}' has more than {InterfaceNameLength - 1} octets");
+            throw new ArgumentException($"interface name '{name}' has more than {InterfaceNameLength - 1} bytes");
         return Meta(key, 0).Compare(inverted ? NfCompare.NotEqual : NfCompare.Equal, 0, padded);
     }
 

@@ -23,7 +23,7 @@ public sealed class NfTables(NetlinkSocket socket) : IDisposable
                     return attribute.U32BigEndian;
             }
             return 0u;
-        }, "nftables generation");
+        }, "read the nftables ruleset generation");
     }
 
     /// <summary>Applies all changes of a batch, or none.</summary>

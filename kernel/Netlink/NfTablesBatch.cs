@@ -233,7 +233,7 @@ public ref struct NfTablesBatch : IDisposable
     private void Begin(byte type, NfTable table, NetlinkFlags flags, string verb, string thing)
     {
         if (_sealedForCommit)
-            throw new InvalidOperationException("the batch was committed already; begin a new one");
+            throw new InvalidOperationException("the nftables batch was already committed; start a new batch");
         EndElements();
         _steps.Add((verb, thing));
         Writer.Begin((ushort)(NfTablesType.Subsystem | type), NetlinkFlags.Request | flags);
@@ -328,7 +328,7 @@ public ref struct NfTablesBatch : IDisposable
         // nft shows comments of at most 128 octets with the NUL.
         Span<byte> encoded = stackalloc byte[128];
         if (!Encoding.UTF8.TryGetBytes(text, encoded[..127], out var length))
-            throw new ArgumentException($"nftables comment '{text}' has more than 127 octets");
+            throw new ArgumentException($"nftables comment '{text}' has more than 127 bytes");
         encoded[length] = 0;
         return UserData(octets, type, encoded[..(length + 1)]);
     }

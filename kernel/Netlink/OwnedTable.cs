@@ -125,7 +125,7 @@ public sealed record OwnedTable(NfTable Table, string? Comment = null)
                 || Commit(kernel, generation, there is null, added, deleted))
                 return (added, deleted, there is null);
             if (attempt == Tries)
-                throw new IOException($"{Table} could not be changed: somebody else changes the rule set all the time");
+                throw new IOException($"{Table} could not be changed: another program keeps changing the nftables ruleset");
         }
     }
 

@@ -29,7 +29,7 @@ public sealed class RouteLinks(NetlinkSocket socket)
             writer.String(RouteLinkCodec.IfName, link.Name);
         try
         {
-            return socket.Get(ref writer, RouteLinkCodec.Parse, $"link {link}");
+            return socket.Get(ref writer, RouteLinkCodec.Parse, $"read link {link}");
         }
         catch (NetlinkException e) when (e.NotFound)
         {
@@ -66,7 +66,7 @@ public sealed class RouteLinks(NetlinkSocket socket)
                     return (int?)attribute.I32;
             }
             return null;
-        }, $"number of network namespace {other.Path}");
+        }, $"read the nsid of network namespace {other.Path}");
     }
 
     public static RouteRequest Adding(LinkSpec spec) =>

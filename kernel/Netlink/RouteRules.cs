@@ -65,16 +65,17 @@ public sealed class RouteRules(NetlinkSocket socket)
     public void Delete(RoutingRule rule) => Deleting(rule).Send(socket);
 
     public static RouteRequest Adding(RoutingRule rule) =>
-        Request("add rule", rule, RouteMessageType.NewRule, NetlinkFlags.Create | NetlinkFlags.Exclusive);
+        Request("add routing rule", rule, RouteMessageType.NewRule, NetlinkFlags.Create | NetlinkFlags.Exclusive);
 
-    public static RouteRequest Deleting(RoutingRule rule) => Request("delete rule", rule, RouteMessageType.DelRule, NetlinkFlags.None);
+    public static RouteRequest Deleting(RoutingRule rule) =>
+        Request("delete routing rule", rule, RouteMessageType.DelRule, NetlinkFlags.None);
 
     private List<RoutingRule> Dump(int family)
     {
         var writer = new NetlinkMessageWriter(stackalloc byte[64]);
         writer.Begin(RouteMessageType.GetRule, NetlinkFlags.Request);
         writer.Struct(new RuleHeader { Family = (byte)family });
-        return socket.Dump(ref writer, Parse, "list rules");
+        return socket.Dump(ref writer, Parse, "list routing rules");
     }
 
     private static RouteRequest Request(string verb, RoutingRule rule, ushort type, NetlinkFlags flags) =>

@@ -71,7 +71,7 @@ public static unsafe class ForeignSockets
             try
             {
                 if (new FileInfo($"/proc/self/fd/{socket}").LinkTarget != $"{LinkStart}{inode}]")
-                    throw new KernelException(what, Libc.ESRCH, "the descriptor stands for something else by now");
+                    throw new KernelException(what, Libc.ESRCH, "the file descriptor no longer refers to this socket");
                 fixed (byte* address = target.Serialize().Buffer.Span)
                 {
                     if (Libc.Connect(socket, address, (uint)target.Serialize().Size) != 0)

@@ -32,7 +32,7 @@ public sealed unsafe class RawSocket : IDisposable
         _interface = interfaceIndex;
         _fd = Libc.Socket(Ip6 ? Libc.AF_INET6 : Libc.AF_INET, Libc.SOCK_RAW | Libc.SOCK_CLOEXEC | Libc.SOCK_NONBLOCK, protocol);
         if (_fd < 0)
-            throw Libc.Failure($"raw socket for protocol {protocol}");
+            throw Libc.Failure($"open a raw socket for protocol {protocol}");
         try
         {
             Bytes(Libc.SOL_SOCKET, Libc.SO_BINDTODEVICE, Encoding.ASCII.GetBytes(interfaceName + '\0'),
@@ -46,7 +46,7 @@ public sealed unsafe class RawSocket : IDisposable
             }
             else
             {
-                Bytes(Libc.IPPROTO_IP, Libc.IP_MULTICAST_IF, Membership4(IPAddress.Any), "multicast interface");
+                Bytes(Libc.IPPROTO_IP, Libc.IP_MULTICAST_IF, Membership4(IPAddress.Any), "set the multicast interface");
                 Option(Libc.IPPROTO_IP, Libc.IP_MULTICAST_LOOP, 0);
             }
         }
@@ -82,7 +82,7 @@ public sealed unsafe class RawSocket : IDisposable
     {
         if (!Ip6)
         {
-            Bytes(Libc.IPPROTO_IP, Libc.IP_ADD_MEMBERSHIP, Membership4(group), $"join {group}");
+            Bytes(Libc.IPPROTO_IP, Libc.IP_ADD_MEMBERSHIP, Membership4(group), $"join multicast group {group}");
             return;
         }
 
@@ -90,7 +90,7 @@ public sealed unsafe class RawSocket : IDisposable
         var request = new byte[20];
         group.TryWriteBytes(request, out _);
         MemoryMarshal.Write(request.AsSpan(16), _interface);
-        Bytes(Libc.IPPROTO_IPV6, Libc.IPV6_ADD_MEMBERSHIP, request, $"join {group}");
+        Bytes(Libc.IPPROTO_IPV6, Libc.IPV6_ADD_MEMBERSHIP, request, $"join multicast group {group}");
     }
 
     /// <summary>Binds to a source address: what is sent comes from it.</summary>
@@ -225,7 +225,7 @@ public sealed unsafe class RawSocket : IDisposable
     private void Option(int level, int name, int value)
     {
         if (Libc.SetSockOpt(_fd, level, name, &value, sizeof(int)) != 0)
-            throw Libc.Failure($"raw socket option {level}.{name}");
+            throw Libc.Failure($"set raw socket option {level}.{name}");
     }
 
     private void Bytes(int level, int name, ReadOnlySpan<byte> value, string what)

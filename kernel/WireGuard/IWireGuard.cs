@@ -20,7 +20,7 @@ public interface IWireGuard
 public sealed record WireGuardDevice(string PrivateKey, string PublicKey, int Port, IReadOnlyList<WireGuardPeer> Peers)
 {
     /// <summary>Without the private key, which must reach no log.</summary>
-    public override string ToString() => $"WireGuard on UDP {Port}";
+    public override string ToString() => $"WireGuard on UDP port {Port}";
 }
 
 public sealed record WireGuardPeer(string PublicKey)

@@ -78,7 +78,7 @@ public sealed class UserspaceWireGuard(string name) : IWireGuard
         }
         catch (SocketException e)
         {
-            throw new IOException($"wireguard-go of {name} does not answer: {e.Message}", e);
+            throw new IOException($"wireguard-go for device {name} is not responding: {e.Message}", e);
         }
         using var reader = new StreamReader(new NetworkStream(socket));
         var answer = new List<(string, string)>();
@@ -87,9 +87,9 @@ public sealed class UserspaceWireGuard(string name) : IWireGuard
         return answer switch
         {
             [.., ("errno", "0")] => answer,
-            [.., ("errno", var errno)] => throw new KernelException($"wireguard-go of {name}",
+            [.., ("errno", var errno)] => throw new KernelException($"request to wireguard-go for device {name}",
                 Math.Abs(int.Parse(errno, CultureInfo.InvariantCulture))),
-            _ => throw new IOException($"wireguard-go of {name} ended in the middle of its answer"),
+            _ => throw new IOException($"wireguard-go for device {name} sent an incomplete response"),
         };
     }
 

@@ -20,7 +20,7 @@ internal static class CniPlugin
         var command = environment("CNI_COMMAND");
         if (string.IsNullOrEmpty(command))
             return Fail(output, NewestVersion, InvalidEnvironment, "CNI_COMMAND is missing",
-                "this is a CNI plugin: container runtimes call it; by hand use 'overlaynet attach'");
+                "this CNI plugin is meant to be run by a container runtime; to attach manually, use 'overlaynet attach'");
         var config = ReadAll(input);
         string? version, socket;
         try
@@ -46,7 +46,7 @@ internal static class CniPlugin
             var code = command == "STATUS" ? NotAvailable : e.Away ? TryAgain : Io;
             var known = Array.IndexOf(Versions, version) >= 0 ? version! : NewestVersion;
             return Fail(output, known, code, $"the OverlayNet daemon does not answer on {path}: {e.Message}",
-                "start overlaynetd ('systemctl start overlaynetd'), or name its socket in the configuration (\"socket\") or " +
+                "start overlaynetd ('systemctl start overlaynetd'), or set its socket path in the CNI configuration (\"socket\") or in " +
                     "OVERLAYNET_SOCKET");
         }
     }
@@ -56,7 +56,7 @@ internal static class CniPlugin
         string? version = null, socket = null;
         var reader = new Utf8JsonReader(config);
         if (!reader.Read() || reader.TokenType != JsonTokenType.StartObject)
-            throw new JsonException("it is not an object");
+            throw new JsonException("the top-level value is not an object");
         while (reader.Read())
         {
             if (reader.TokenType != JsonTokenType.PropertyName || reader.CurrentDepth != 1)

@@ -57,9 +57,9 @@ internal static class DaemonCall
     {
         var end = answer.IndexOf("\r\n\r\n"u8);
         if (answer.Length == 0)
-            throw new DaemonCallException(away: true, "it closed the connection without an answer");
+            throw new DaemonCallException(away: true, "the daemon closed the connection without a response");
         if (end < 0 || !answer.StartsWith("HTTP/1.1 "u8))
-            throw new DaemonCallException(away: false, "its answer is not HTTP");
+            throw new DaemonCallException(away: false, "the daemon's response is not valid HTTP");
         var lines = Encoding.ASCII.GetString(answer[..end]).Split("\r\n");
         var body = answer[(end + 4)..];
         var length = lines.FirstOrDefault(line => line.StartsWith("Content-Length:", StringComparison.OrdinalIgnoreCase)) is { } header
@@ -69,9 +69,9 @@ internal static class DaemonCall
                 : body.Length;
         if (lines[0].Split(' ') is not [_, var status, ..]
             || !int.TryParse(status, NumberStyles.None, CultureInfo.InvariantCulture, out var code))
-            throw new DaemonCallException(away: false, "its answer is not HTTP");
+            throw new DaemonCallException(away: false, "the daemon's response is not valid HTTP");
         if (body.Length < length)
-            throw new DaemonCallException(away: true, "its answer broke off");
+            throw new DaemonCallException(away: true, "the daemon's response was truncated");
         return (code, body[..length].ToArray());
     }
 

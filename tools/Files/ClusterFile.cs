@@ -32,7 +32,8 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
             if (document is MapNode map)
                 Read(map);
             else if (document is not TextNode { IsNothing: true })
-                Problems.Add(new Problem(document.Place, "this describes no cluster", $"begin with a section: {Top}"));
+                Problems.Add(new Problem(document.Place, "this YAML document is not a cluster description",
+                    $"begin with a section: {Top}"));
         }
     }
 
@@ -85,10 +86,10 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
     private void Name(MapEntry entry)
     {
         if (entry.Value is not TextNode { IsNothing: false, Text: var name })
-            Problems.Add(new Problem(entry.Value.Place, "the name is no word", "write 'name: shop'"));
+            Problems.Add(new Problem(entry.Value.Place, "'name' must be a single non-empty value", "write 'name: shop'"));
         else if (Set is not null && Set != name)
-            Problems.Add(new Problem(entry.Place, $"the name is '{name}' here, and '{Set}' in {_named}",
-                "give all files that are applied together one name"));
+            Problems.Add(new Problem(entry.Place, $"'name' is '{name}' in this file, but '{Set}' in {_named}",
+                "use the same name in all files that are applied together"));
         else
             (Set, _named) = (name, entry.Place);
     }
@@ -116,8 +117,8 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
                 }
                 break;
             default:
-                Problems.Add(new Problem(value.Place, $"'{section.Key}' lists objects by their names",
-                    "write each name in a line of its own, with ':' behind it and its settings below"));
+                Problems.Add(new Problem(value.Place, $"'{section.Key}' must list objects by name",
+                    "write each name on its own line, followed by ':', with its settings indented below"));
                 break;
         }
     }
@@ -127,7 +128,8 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
         if (value is not (MapNode or TextNode { IsNothing: true }))
         {
             Problems.Add(
-                new Problem(value.Place, $"{section.Kind} '{name}' has no settings here", "write them below its name as 'key: value'"));
+                new Problem(value.Place, $"the settings of {section.Kind} '{name}' are not a mapping",
+                    "write the settings below the name as 'key: value'"));
             return;
         }
         var settings = (value as MapNode)?.Entries ?? [];
@@ -139,7 +141,8 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
             if (section.Find(setting.Key) is not { } option)
                 Problems.Add(Unknown(section, setting));
             else if (!given.TryAdd(option, setting))
-                Problems.Add(new Problem(setting.Place, $"'{setting.Key}' is '{given[option].Key}' once more", "keep one of them"));
+                Problems.Add(new Problem(setting.Place, $"'{setting.Key}' and '{given[option].Key}' are the same setting",
+                    "remove one of the two"));
             else
                 words.AddRange(Words(option, setting));
         }
@@ -152,8 +155,8 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
             return;
         var wanted = section.Wanted(section.Create.Request!(parsed));
         if (!_seen.TryAdd((section.Kind, wanted.Service?.Network, name), entry.Place))
-            Problems.Add(new Problem(entry.Place, $"{section.Kind} '{name}' stands " +
-                $"in {_seen[(section.Kind, wanted.Service?.Network, name)]} already", "keep one of the two, or give one another name"));
+            Problems.Add(new Problem(entry.Place, $"{section.Kind} '{name}' is already defined in " +
+                $"{_seen[(section.Kind, wanted.Service?.Network, name)]}", "remove or rename one of the two definitions"));
         Objects.Add(new DescribedObject(section, wanted, entry, settings));
     }
 
@@ -165,7 +168,7 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
         {
             if (value is not TextNode text)
                 Problems.Add(
-                    new Problem(value.Place, $"'{setting.Key}' takes {(FileSection.IsList(option) ? "a list of texts" : "one value")}",
+                    new Problem(value.Place, $"'{setting.Key}' takes {(FileSection.IsList(option) ? "a list of strings" : "one value")}",
                         $"write '{setting.Key}: {option.HelpName ?? "true"}'"));
             else if (!FileSection.IsSwitch(option))
                 words.Add($"{option.Name}={prefix}{(text.IsNothing ? "" : text.Text)}");
@@ -244,10 +247,10 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
     private static Problem Unknown(FileSection section, MapEntry setting)
     {
         if (setting.Key is "image" or "build" or "deploy" or "container_name" or "depends_on")
-            return new Problem(setting.Place, $"'{setting.Key}' is compose's",
-                "'overlaynet import compose FILE' makes a file for this command of a compose file");
+            return new Problem(setting.Place, $"'{setting.Key}' is a Docker Compose key",
+                "convert the Compose file first with 'overlaynet import compose FILE'");
         return new Problem(setting.Place, $"a {section.Kind} has no setting '{setting.Key}'",
-            DidYouMean(setting.Key, section.Options.Keys, $"'overlaynet {section.Kind} create --help' lists them"));
+            DidYouMean(setting.Key, section.Options.Keys, $"list the settings with 'overlaynet {section.Kind} create --help'"));
     }
 
     private static string DidYouMean(string word, IEnumerable<string> known, string otherwise) =>

@@ -22,7 +22,7 @@ internal static class Difference
                 output.WriteLine($"    {key}: {was} -> {text}");
         }
         foreach (var (key, text) in before.Where(entry => !after.ContainsKey(entry.Key)))
-            output.WriteLine($"    {key}: {text} -> (as initially)");
+            output.WriteLine($"    {key}: {text} -> (default)");
     }
 
     /// <summary><c>1 made, 2 changed, 0 removed</c>, leaving out what there is none of.</summary>

@@ -14,7 +14,7 @@ internal static class FileSchema
             ["name"] = new JsonObject
             {
                 ["type"] = "string",
-                ["description"] = "Under this name the objects belong together: 'apply --prune' removes what has gone from the files"
+                ["description"] = "Name of this set of objects; 'apply --prune' removes objects of the set that are no longer in the files"
             }
         };
         foreach (var section in sections)
@@ -24,7 +24,7 @@ internal static class FileSchema
             ((JsonObject)listed["properties"]!)["name"] = new JsonObject { ["type"] = "string" };
             properties[section.Key] = new JsonObject
             {
-                ["description"] = "By name; a list with 'name' in each does as well",
+                ["description"] = "Objects keyed by name, or a list of objects that each have a 'name'",
                 ["oneOf"] = new JsonArray(
                     new JsonObject { ["type"] = "object", ["additionalProperties"] = settings },
                     new JsonObject { ["type"] = "array", ["items"] = listed }),
@@ -33,7 +33,7 @@ internal static class FileSchema
         return new JsonObject
         {
             ["$schema"] = "http://json-schema.org/draft-07/schema#",
-            ["title"] = "A cluster for 'overlaynet apply'",
+            ["title"] = "Cluster description for 'overlaynet apply'",
             ["type"] = "object",
             ["properties"] = properties,
             ["patternProperties"] = new JsonObject { ["^x-"] = new JsonObject() },

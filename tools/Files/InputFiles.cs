@@ -25,7 +25,8 @@ internal static class InputFiles
         {
             text.Write(buffer, 0, read);
             if (text.Length > MaxBytes)
-                throw new CommandFailure(ExitCodes.BadInput, $"{file} has more than {MaxBytes >> 20} MB", "name a text file");
+                throw new CommandFailure(ExitCodes.BadInput, $"{file} is larger than {MaxBytes >> 20} MB",
+                    "give the path of a smaller text file");
         }
         return SavedText.Read(text.ToArray());
     }
@@ -43,7 +44,7 @@ internal static class InputFiles
         }
         catch (Exception e) when (e is FileNotFoundException or DirectoryNotFoundException)
         {
-            throw new CommandFailure(ExitCodes.BadInput, $"there is no file {file}", "name a file, a folder, or - for standard input");
+            throw new CommandFailure(ExitCodes.BadInput, $"there is no file {file}", "give a file, a folder, or - for standard input");
         }
     }
 
@@ -55,6 +56,6 @@ internal static class InputFiles
             .Where(file => !IsHidden(file) && HasEnding(file, endings))
             .Order(StringComparer.Ordinal).ToList();
         return files.Count > 0 ? files : throw new CommandFailure(ExitCodes.BadInput, $"the folder {name} has no file that ends " +
-            $"in {string.Join(", ", endings)}", "name the file itself, or the subfolder that has it");
+            $"in {string.Join(", ", endings)}", "give the path of the file, or of the subfolder that contains it");
     }
 }

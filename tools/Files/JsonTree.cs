@@ -18,8 +18,8 @@ internal static class JsonTree
         }
         catch (JsonException e)
         {
-            problems.Add(new Problem(new Place(file, (int)(e.LineNumber ?? 0) + 1, (int)(e.BytePositionInLine ?? 0) + 1), "this is no JSON",
-                "mend this line or the one before it: commas, quotation marks, braces"));
+            problems.Add(new Problem(new Place(file, (int)(e.LineNumber ?? 0) + 1, (int)(e.BytePositionInLine ?? 0) + 1), "invalid JSON",
+                "check the commas, quotation marks and braces on this line and the previous line"));
             return null;
         }
     }

@@ -42,10 +42,11 @@ internal sealed class SkippedClusterFiles
                 continue;
             var (place, what) = (new Place(found.Path, 0, 0), $"{removal.Kind} '{removal.Name}'");
             yield return found.Text is null
-                ? new Problem(place, $"it cannot be read, so it may still describe {what}, which --prune would remove",
-                    "make it readable, or name the files with -f instead of their folder")
+                ? new Problem(place, $"this file cannot be read and may still describe {what}, which --prune would remove",
+                    "make the file readable, or list the files with -f instead of their folder")
                 : new Problem(place, $"--prune would remove {what}, because this file is in a subfolder and subfolders are not read",
-                    $"to keep it add -f {Path.GetDirectoryName(found.Path)}; to remove it, delete it from this file or move the file away");
+                    $"to keep the object, add -f {Path.GetDirectoryName(found.Path)}; to remove it, " +
+                        "delete it from this file or move the file away");
         }
     }
 

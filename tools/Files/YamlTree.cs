@@ -38,8 +38,8 @@ internal sealed class YamlTree
         catch (YamlException e)
         {
             var message = (e.InnerException?.Message ?? e.Message).TrimEnd('.');
-            problems.Add(new Problem(tree.PlaceOf(e.Start), $"this is no YAML: {char.ToLowerInvariant(message[0])}{message[1..]}",
-                "mend this line or the one before it: indentation, quotation marks, 'key: value' with a blank"));
+            problems.Add(new Problem(tree.PlaceOf(e.Start), $"invalid YAML: {char.ToLowerInvariant(message[0])}{message[1..]}",
+                "check the indentation, quotation marks and the space in 'key: value' on this line and the previous line"));
         }
         return documents;
     }
@@ -49,12 +49,13 @@ internal sealed class YamlTree
         var at = _parser.Current!;
         var place = PlaceOf(at.Start);
         if (depth > MostDepth)
-            throw new YamlException(at.Start, at.End, "it is nested too deeply");
+            throw new YamlException(at.Start, at.End, "the document is nested too deeply");
         if (at is AnchorAlias alias)
         {
             if (_anchors.TryGetValue(alias.Value.Value, out var known))
                 return known;
-            _problems.Add(new Problem(place, $"there is no anchor '&{alias.Value}' before this", "name one that stands further up"));
+            _problems.Add(new Problem(place, $"there is no anchor '&{alias.Value}' before this alias",
+                "define the anchor earlier in the file"));
             return new TextNode(place, "");
         }
         FileNode node = at switch
@@ -62,7 +63,7 @@ internal sealed class YamlTree
             Scalar scalar => new TextNode(place, scalar.Value, scalar.Style is ScalarStyle.SingleQuoted or ScalarStyle.DoubleQuoted),
             SequenceStart => List(place, depth),
             MappingStart => Map(place, depth),
-            _ => throw new YamlException(at.Start, at.End, "something else is expected here"),
+            _ => throw new YamlException(at.Start, at.End, "expected a value, a list or a mapping"),
         };
         if (at is NodeEvent { Anchor.IsEmpty: false } anchored)
             _anchors[anchored.Anchor.Value] = node;
@@ -91,8 +92,8 @@ internal sealed class YamlTree
             else if (name == "<<")
                 merged.AddRange((value is ListNode several ? several.Items : [value]).OfType<MapNode>().SelectMany(map => map.Entries));
             else if (entries.FirstOrDefault(entry => entry.Key == name) is { } first)
-                _problems.Add(new Problem(key.Place, $"'{name}' stands in line {Output.Text.Number(first.Place.Line)} already",
-                    "keep one of the two"));
+                _problems.Add(new Problem(key.Place, $"key '{name}' is already defined in line {Output.Text.Number(first.Place.Line)}",
+                    "remove one of the two"));
             else
                 entries.Add(new MapEntry(key.Place, name, value));
         }
@@ -121,8 +122,8 @@ internal sealed class YamlTree
         if (indents.Where((_, line) => lines[line].Trim().Length > 0).Any(indent => indent.Contains(' ', StringComparison.Ordinal)))
         {
             var tabbed = indents.FindIndex(indent => indent.Contains('\t', StringComparison.Ordinal));
-            _problems.Add(new Problem(new Place(_file, tabbed + 1, 1), "this line is indented by a tab, and others by blanks",
-                "use blanks everywhere: an editor's tab is as wide as it likes"));
+            _problems.Add(new Problem(new Place(_file, tabbed + 1, 1), "this line is indented with a tab, but other lines use spaces",
+                "indent every line with spaces"));
             return "";
         }
         for (var line = 0; line < lines.Length; line++)

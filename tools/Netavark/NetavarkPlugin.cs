@@ -40,7 +40,7 @@ internal static class NetavarkPlugin
         {
             if (!KnownOptions.Contains(name))
                 throw new CommandFailure(ExitCodes.BadInput,
-                    $"option '{name}={value}' is unknown; known are {string.Join(", ", KnownOptions)}");
+                    $"option '{name}={value}' is unknown; the supported options are {string.Join(", ", KnownOptions)}");
         }
         IPNetwork?[] subnets = [overlay.Subnet4, overlay.Subnet6];
         foreach (var entry in podman["subnets"] as JsonArray ?? [])
@@ -49,8 +49,7 @@ internal static class NetavarkPlugin
             if (subnets.All(subnet => subnet?.ToString() != wanted))
                 throw new CommandFailure(ExitCodes.BadInput,
                     $"subnet '{wanted}': overlay " +
-                        $"network {overlay.Name} has {string.Join(" and ", subnets.Where(subnet => subnet is not null))}; leave --subnet " +
-                            $"out");
+                        $"network {overlay.Name} has {string.Join(" and ", subnets.Where(subnet => subnet is not null))}; omit --subnet");
         }
         var result = (JsonObject)podman.DeepClone();
         result["subnets"] = new JsonArray(
@@ -70,7 +69,8 @@ internal static class NetavarkPlugin
     {
         var (network, options) = (Section(call, "network"), Section(call, "network_options"));
         var addresses = Strings(options["static_ips"]);
-        var containerId = Text(call, "container_id") ?? throw new CommandFailure(ExitCodes.BadInput, "container_id is missing");
+        var containerId = Text(call, "container_id") ?? throw new CommandFailure(ExitCodes.BadInput,
+            "container_id is missing from the netavark request");
         return new AttachRequest
         {
             Network = NetworkOf(network),
@@ -125,7 +125,7 @@ internal static class NetavarkPlugin
     }
 
     private static JsonObject Section(JsonObject parent, string name) =>
-        parent[name] as JsonObject ?? throw new CommandFailure(ExitCodes.BadInput, $"{name} is missing");
+        parent[name] as JsonObject ?? throw new CommandFailure(ExitCodes.BadInput, $"{name} is missing from the netavark request");
 
     private static string? Option(JsonObject network, string name) => network["options"] is JsonObject options ? Text(options, name) : null;
 

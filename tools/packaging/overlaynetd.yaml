@@ -1,125 +1,136 @@
-# Settings of overlaynetd. Every key is here, commented out where its default is fine. Each can also be given as a flag
-# (node.name: --node-name) and as an environment variable (OVERLAYNET_NODE_NAME); flags beat the environment, and the
-# environment beats this file. After a change: systemctl restart overlaynetd (costs no packet and no DNS answer).
+# Settings of overlaynetd. Every key is listed, commented out, with its default value unless the comment names another default.
+# Each setting can also be given as a flag (node.name: --node-name) or an environment variable (OVERLAYNET_NODE_NAME).
+# Flags override variables, and variables override this file.
+# After a change, run 'overlaynet config check' and 'systemctl restart overlaynetd'.
 
-# Directory of everything that survives a restart.
+# Directory for the daemon's persistent state.
 #state: /var/lib/overlaynet
 
-# The API's unix socket: whoever may open it may do everything.
+# Path of the API's unix socket. Anyone who can open this socket has full control.
 #socket: /run/overlaynet/overlaynet.sock
 
-# This node's name, one DNS label. Default: the first label of the host's name.
+# This node's name, one DNS label. Default: the first label of the hostname.
 #node.name: node1
 
-# The underlay address other nodes reach this one at. Default: the one the default route leaves from.
+# IP address at which other nodes reach this node. Default: the source address of the default route.
 #node.address: 192.0.2.1
 
-# Name of the data centre, one DNS label; part of full names.
+# Name of this node's data centre, one DNS label. It is part of fully qualified DNS names.
 #node.dc: dc1
 
-# DNS domain of the cluster; taken once, at 'overlaynet init'.
+# DNS domain of the cluster. Only 'overlaynet init' reads this setting.
 #cluster.domain: overlay.internal
 
 # TCP port of the API for other nodes (mutual TLS).
 #listen.port: 7373
 
-# UDP port of the VXLAN underlay, the same on every node.
+# UDP port for VXLAN traffic. Use the same value on every node.
 #vxlan.port: 4789
 
-# IP forwarding that was on when an earlier release ran here: warn (keep it, and doctor warns), keep, or restrict (forward only
-# OverlayNet's traffic).
+# How to treat IP forwarding that was already on while an earlier release ran on this host: warn (leave it on, with a
+# warning from 'overlaynet doctor'), keep (leave it on), or restrict (forward only OverlayNet's traffic).
 #firewall.inheritedForwarding: warn
 
 # WireGuard carries encrypted networks on this UDP port and the next one.
 #tunnel.port: 7374
 
-# Where others reach these ports, if NAT forwards them. Default: node.address.
+# IP address at which other nodes reach this node's WireGuard ports, for example through NAT. Default: node.address.
 #tunnel.address: 203.0.113.1
 
-# Use wireguard-go where the kernel has no WireGuard. It takes about sixty times the CPU of a clear network.
+# Use wireguard-go if the kernel has no WireGuard. It needs about 60 times the CPU of an unencrypted network.
 #tunnel.userspace: false
 
-# Age at which this node replaces its key, such as 30d.
+# Age at which this node replaces its WireGuard key, such as 30d, or off.
 #tunnel.rotate: off
 
-# Servers for names that are not the cluster's, in order, as ADDRESS or ADDRESS:PORT. Default: those of dns.resolvConf.
+# Upstream DNS servers for external names, in order of preference, as ADDRESS or ADDRESS:PORT.
+# Default: the servers in dns.resolvConf.
 #dns.upstreams: [192.0.2.53]
 
-# The resolv.conf(5) that is followed while dns.upstreams is not set.
+# The resolv.conf(5) file that lists the upstream DNS servers if dns.upstreams is not set.
 #dns.resolvConf: /etc/resolv.conf
 
-# Where the resolver listens on the host and in every network besides the networks' gateways; an empty list: nowhere.
+# Addresses on which the DNS resolver listens on the host and in every network, in addition to the network gateways.
+# The list may be empty.
 #dns.addresses: [169.254.53.53, "fd6f:7665:726c:53::53"]
 
-# Upstreams for single domains.
+# Upstream DNS servers for specific domains, as DOMAIN=SERVER. Default: none.
 #dns.domains: [corp.example=10.0.0.53]
 
-# Log every n-th query; 0: none.
+# Log one in every N DNS queries. 0 turns query logging off.
 #dns.logEvery: 0
+
+# Write one in every dns.dnstapEvery DNS responses to this file in dnstap format. The file is rotated to FILE.1 at 64 MiB.
 #dns.dnstap: off
 #dns.dnstapEvery: 1
 
-# Whether the kernel answers names of the cluster where it can, without the daemon; never while queries are logged.
+# Answer repeated DNS queries for cluster names in the kernel (eBPF). dns.logEvery and dns.dnstap turn this off.
 #dns.inKernel: true
 
-# Seconds between signs of life to the managers.
+# Seconds between this node's heartbeats to the managers.
 #agent.heartbeat: 1
 
-# Seconds between comparisons of the kernel with what should be, when nothing has happened.
+# Seconds between resyncs, which compare the kernel with the desired state and repair differences.
 #agent.resync: 3
 
-# Managers: seconds of silence after which a node is shown as unmanaged.
+# Managers only: seconds without a heartbeat after which a node is shown as unmanaged.
 #manager.unmanagedAfter: 30
 
-# Managers, once there are several: TCP ports of etcd for the managers and for its peers, the same on all of them.
+# Managers only: TCP client and peer ports of the etcd that two or more managers run. Use the same values on every manager.
 #manager.etcdClientPort: 7379
 #manager.etcdPeerPort: 7380
 
-# Managers: seconds after which a silent one loses its place in the store, as far as a majority is left without it.
+# Managers only: seconds after which an unreachable manager is removed from etcd, provided that a majority remains.
 #manager.deadAfter: 3600
 
-# Managers: an etcd that somebody else runs, for the registry; the same on every manager. PEM files for mutual TLS with it.
+# Managers only: an external etcd for the registry (the cluster state), and the PEM files for mutual TLS with it.
+# Use the same etcd on every manager. Default: the managers run their own store.
 #store: etcd://192.0.2.10:2379,192.0.2.11:2379,192.0.2.12:2379
 #etcd.ca: /etc/overlaynet/etcd-ca.pem
 #etcd.cert: /etc/overlaynet/etcd.pem
 #etcd.key: /etc/overlaynet/etcd-key.pem
 
-# How long the certificates of nodes are valid that this manager signs: 90d, 12h, 30m or 60s. Nodes renew them when a third is left.
+# Managers only: validity period of the node certificates that this manager signs, such as 90d, 12h, 30m or 60s.
+# A node renews its certificate when a third of this period is left.
 #manager.certificateLife: 730d
 
-# Bytes that a manager's etcd may grow to, history included, before it is compacted; the same on every manager.
+# Managers only: size limit of the etcd database in bytes, including history. A full database is compacted.
+# Use the same value on every manager.
 #manager.storeQuota: 4294967296
 
-# Managers: seconds between backups of the registry into backups/ of the state directory (0: none), and how many are kept.
+# Managers only: seconds between automatic backups of the registry (0 turns them off), and the number of backups to keep.
+# Backups are written to backups/ in the state directory.
 #backup.interval: 21600
 #backup.keep: 14
 
-# Balancer of services that do not choose one: auto, ipvs, nft or ebpf.
+# Load balancer for services that do not select one: auto, ipvs, nft or ebpf.
 #vip.balancer: auto
 
-# Watchdog device behind the fences of floating VIPs: a node that holds one and neither renews nor gives up is reset.
+# Optional watchdog device, such as /dev/watchdog. It resets this host if the host holds a fenced floating VIP and neither
+# renews nor releases the lease.
 #vip.watchdog: off
 
-# Socket that serves Docker's network and IPAM driver; its file's name is the driver's. off: not served.
+# Socket path of the Docker network and IPAM driver, or off. The file name sets the driver's name.
 #docker.plugin: /run/docker/plugins/overlaynet.sock
 
-# Docker's API socket, followed for containers' names, labels and networks.
+# Path of the Docker API socket, from which container names, labels and networks are read.
 #docker.socket: /run/docker.sock
 
-# Where /metrics and /v1/sd/prometheus can also be read over TCP, without a password, as ADDRESS:PORT; off: only on the socket.
+# ADDRESS:PORT on which /metrics and /v1/sd/prometheus are served over TCP without authentication.
+# Default: off (unix socket only).
 #metrics.listen: 127.0.0.1:7376
 
-# Where Consul's API is served for its clients (docs/consul.md), without a password, as ADDRESS:PORT; off: nowhere.
+# ADDRESS:PORT of the Consul-compatible API (docs/consul.md), served without authentication. Default: off.
 #consul.listen: 127.0.0.1:8500
 
-# Whether checks that are registered there may be scripts, which this node then runs as root for whoever reaches that port.
+# Allow script checks through the Consul API. Anyone who can reach consul.listen can then run commands as root on this host.
 #consul.scriptChecks: false
 
-# Traces of changes go to this OpenTelemetry collector, by OTLP over HTTP (docs/tracing.md); off: nothing is traced.
+# URL of an OpenTelemetry collector (OTLP over HTTP) that receives traces of cluster changes (docs/tracing.md). Default: off.
 #otlp.endpoint: http://192.0.2.9:4318
 
-# trace, debug, information, warning or error.
+# Minimum level of log messages: trace, debug, information, warning or error.
 #log.level: information
 
-# One JSON object a line instead of text.
+# Write logs as JSON, one object per line.
 #log.json: false

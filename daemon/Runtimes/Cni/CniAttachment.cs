@@ -16,12 +16,12 @@ internal sealed record CniAttachment(string ContainerId, string Netns, string If
         if (id.Length == 0)
             wrong.Add("CNI_CONTAINERID is missing");
         else if (!char.IsAsciiLetterOrDigit(id[0]) || id.Any(c => !char.IsAsciiLetterOrDigit(c) && c is not ('_' or '.' or '-')))
-            wrong.Add($"CNI_CONTAINERID '{id}' begins not with a letter or digit, or has others than letters, digits, '_', '.' and '-'");
+            wrong.Add($"CNI_CONTAINERID '{id}' must start with a letter or digit and contain only letters, digits, '_', '.' and '-'");
         var name = request.IfName ?? "";
         if (name.Length == 0)
             wrong.Add("CNI_IFNAME is missing");
         else if (name.Length > MaxInterfaceName || name is "." or ".." || name.Any(c => c is '/' or ':' or <= ' ' or > '~'))
-            wrong.Add($"CNI_IFNAME '{name}' cannot be the name of a network interface");
+            wrong.Add($"CNI_IFNAME '{name}' is not a valid network interface name");
         var netns = request.Netns ?? "";
         if (needsNetns && netns.Length == 0)
             wrong.Add("CNI_NETNS is missing");
@@ -30,6 +30,6 @@ internal sealed record CniAttachment(string ContainerId, string Netns, string If
         return wrong.Count == 0
             ? new CniAttachment(id, netns, name)
             : throw new CniException(CniErrorCode.InvalidEnvironment, string.Join("; ", wrong),
-                "runtimes set these; by hand use 'overlaynet attach'");
+                "the container runtime sets the CNI_* variables; to attach manually, use 'overlaynet attach'");
     }
 }

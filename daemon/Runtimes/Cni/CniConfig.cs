@@ -41,9 +41,10 @@ public sealed record CniConfig
         CniVersions.Require(version);
         var name = Text(config, "name") is { Length: > 0 } given
             ? given
-            : throw Invalid("name", null, "a network configuration needs one", "add \"name\": \"...\"");
+            : throw Invalid("name", null, "the CNI network configuration needs a name", "add \"name\": \"...\"");
         if (config.TryGetProperty("ipam", out var ipam) && ipam.ValueKind == JsonValueKind.Object && ipam.EnumerateObject().Any())
-            throw Invalid("ipam", ipam.GetRawText(), "addresses come from the cluster's registry", "leave \"ipam\" out");
+            throw Invalid("ipam", ipam.GetRawText(), "IPAM plugins are not supported, because the cluster assigns the addresses",
+                "remove \"ipam\" from the configuration");
         var runtime = Section(config, "runtimeConfig");
         var conventional = Section(Section(config, "args"), "cni");
         var environment = CniArguments.Parse(arguments);
@@ -111,7 +112,7 @@ public sealed record CniConfig
             && !config.TryGetProperty("cni.dev/attachments", out listed))
             return null;
         if (listed.ValueKind != JsonValueKind.Array)
-            throw Invalid("cni.dev/valid-attachments", listed.GetRawText(), "it is not a list",
+            throw Invalid("cni.dev/valid-attachments", listed.GetRawText(), "the value is not a list",
                 "write [{\"containerID\": \"...\", \"ifname\": \"...\"}]");
         return [.. listed.EnumerateArray().Select(entry => (
             Text(entry, "containerID") ?? throw Invalid("cni.dev/valid-attachments", entry.GetRawText(), "an entry needs containerID",
@@ -129,7 +130,7 @@ public sealed record CniConfig
             return null;
         return value.ValueKind == JsonValueKind.String
             ? value.GetString()
-            : throw Invalid(name, value.GetRawText(), "it is not a string", $"write \"{name}\": \"...\"");
+            : throw Invalid(name, value.GetRawText(), "the value is not a string", $"write \"{name}\": \"...\"");
     }
 
     private static int? Number(JsonElement section, string name)
@@ -138,7 +139,7 @@ public sealed record CniConfig
             return null;
         return value.ValueKind == JsonValueKind.Number && value.TryGetInt32(out var number)
             ? number
-            : throw Invalid(name, value.GetRawText(), "it is not a whole number", $"write \"{name}\": 1");
+            : throw Invalid(name, value.GetRawText(), "the value is not a whole number", $"write \"{name}\": 1");
     }
 
     private static IReadOnlyList<string> Strings(JsonElement section, string name)
@@ -147,7 +148,7 @@ public sealed record CniConfig
             || !section.TryGetProperty(name, out var list) || list.ValueKind == JsonValueKind.Null)
             return [];
         if (list.ValueKind != JsonValueKind.Array || list.EnumerateArray().Any(entry => entry.ValueKind != JsonValueKind.String))
-            throw Invalid(name, list.GetRawText(), "it is not a list of strings", $"write \"{name}\": [\"...\"]");
+            throw Invalid(name, list.GetRawText(), "the value is not a list of strings", $"write \"{name}\": [\"...\"]");
         return [.. list.EnumerateArray().Select(entry => entry.GetString()!)];
     }
 

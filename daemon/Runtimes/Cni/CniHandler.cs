@@ -23,7 +23,7 @@ internal sealed class CniHandler(NodeAgent agent)
                 "GC" => await CollectAsync(config, cancellation),
                 "STATUS" => Status(config),
                 _ => throw new CniException(CniErrorCode.InvalidEnvironment, $"CNI_COMMAND '{request.Command}' is unknown",
-                    "ADD, DEL, CHECK, GC, STATUS and VERSION are known"),
+                    "use ADD, DEL, CHECK, GC, STATUS or VERSION"),
             };
         }
         catch (RegistryException e)
@@ -66,7 +66,7 @@ internal sealed class CniHandler(NodeAgent agent)
         if (ContainerLink.Exists(attachment.Netns, attachment.IfName))
         {
             throw new CniException(CniErrorCode.Refused,
-                $"CNI_IFNAME '{attachment.IfName}': namespace {attachment.Netns} has an interface of this name already",
+                $"CNI_IFNAME '{attachment.IfName}': namespace {attachment.Netns} already has an interface with this name",
                 "give another name, or delete that interface first");
         }
         var name = CniNames.EndpointName(config.ContainerName, attachment.ContainerId);
@@ -83,8 +83,8 @@ internal sealed class CniHandler(NodeAgent agent)
             attached = await Attach(CniNames.Distinguished(name, id), [.. config.Aliases.Where(alias => alias != name), .. shared]);
             if (shared.Count == 0)
                 agent.Events.Append("cni", "name-taken", name,
-                    $"it is a service's name on network '{config.Network}', which this container is no member of: it is " +
-                        $"called {attached.Endpoint.Name}");
+                    $"the container has the name of a service on network '{config.Network}' but is not one of its backends, " +
+                        $"so its endpoint is named {attached.Endpoint.Name}");
         }
         return Result(config, attachment, attached.Endpoint, attached.Network);
 
@@ -121,7 +121,7 @@ internal sealed class CniHandler(NodeAgent agent)
     private async Task<byte[]> DeleteAsync(CniConfig config, CniAttachment attachment, CancellationToken cancellation)
     {
         if (!agent.Follower.Synced)
-            throw new CniException(CniErrorCode.TryAgain, "this node has not heard from a manager yet", "see 'overlaynet status'");
+            throw new CniException(CniErrorCode.TryAgain, "this node has not reached a manager yet", "check 'overlaynet status'");
         await RemoveAsync(EndpointId(config, attachment), cancellation);
         return [];
     }
@@ -140,26 +140,27 @@ internal sealed class CniHandler(NodeAgent agent)
         }
         catch (RegistryException e) when (e.Error.Code is "no-manager" or "no-store")
         {
-            agent.Withdrawals.Withdraw(id, "its runtime has removed it");
+            agent.Withdrawals.Withdraw(id, "the container runtime removed the container");
         }
     }
 
     private byte[] Check(CniConfig config, CniAttachment attachment)
     {
         if (config.PreviousResult is not { } previous)
-            throw new CniException(CniErrorCode.InvalidConfig, "prevResult: CHECK needs what ADD has answered",
+            throw new CniException(CniErrorCode.InvalidConfig, "prevResult: CHECK needs the result of ADD",
                 "give the result of ADD as \"prevResult\"");
         if (CniResult.Find(previous, attachment.IfName) is not { } expected)
-            throw new CniException(CniErrorCode.InvalidConfig, $"prevResult: it has no interface {attachment.IfName} in a sandbox",
+            throw new CniException(CniErrorCode.InvalidConfig,
+                $"prevResult: the result lists no interface {attachment.IfName} with a sandbox",
                 "give the result of ADD as \"prevResult\"");
         if (agent.Follower.Current.Endpoints.GetValueOrDefault(EndpointId(config, attachment)) is not { } endpoint)
-            throw Changed($"container {attachment.ContainerId} has no endpoint for {attachment.IfName} on this node any more");
+            throw Changed($"container {attachment.ContainerId} no longer has an endpoint for {attachment.IfName} on this node");
         if (ContainerLink.Read(attachment.Netns, endpoint.Mac) is not { } link || link.Name != attachment.IfName)
             throw Changed($"namespace {attachment.Netns} has no interface {attachment.IfName} with MAC {endpoint.Mac}");
         if (expected.Mac is { Length: > 0 } mac && !string.Equals(mac, endpoint.Mac, StringComparison.OrdinalIgnoreCase))
-            throw Changed($"interface {attachment.IfName} had MAC {mac} and has {endpoint.Mac}");
+            throw Changed($"interface {attachment.IfName} changed its MAC from {mac} to {endpoint.Mac}");
         foreach (var address in expected.Addresses.Where(address => !link.Addresses.Contains(address)))
-            throw Changed($"interface {attachment.IfName} in {attachment.Netns} has lost {address}");
+            throw Changed($"interface {attachment.IfName} in {attachment.Netns} has lost address {address}");
         if (!link.IsUp)
             throw Changed($"interface {attachment.IfName} in {attachment.Netns} is down");
         return [];
@@ -168,7 +169,8 @@ internal sealed class CniHandler(NodeAgent agent)
     private async Task<byte[]> CollectAsync(CniConfig config, CancellationToken cancellation)
     {
         if (config.ValidAttachments is not { } valid)
-            throw new CniException(CniErrorCode.InvalidConfig, "cni.dev/valid-attachments: GC needs the list of what is in use",
+            throw new CniException(CniErrorCode.InvalidConfig,
+                "cni.dev/valid-attachments: GC needs the list of attachments that are in use",
                 "write [{\"containerID\": \"...\", \"ifname\": \"...\"}]");
         var keep = valid.Select(
             attachment => CniNames.EndpointId(agent.Membership.NodeId, config.Name, attachment.ContainerId, attachment.IfName)).ToHashSet();
@@ -184,11 +186,11 @@ internal sealed class CniHandler(NodeAgent agent)
     private byte[] Status(CniConfig config)
     {
         if (!agent.Follower.Synced)
-            throw NotAvailable("this node has not heard from a manager yet", "see 'overlaynet status'");
+            throw NotAvailable("this node has not reached a manager yet", "check 'overlaynet status'");
         var silence = agent.Follower.SinceContact;
         if (silence is null || silence > ManagerSilence)
-            throw NotAvailable("no manager answers: running containers go on, new ones cannot be attached",
-                "bring a manager back; see 'overlaynet status'");
+            throw NotAvailable("no manager is reachable: running containers keep working, but new containers cannot be attached",
+                "restore the connection to a manager; check 'overlaynet status'");
         if (agent.Follower.Current.FindNetwork(config.Network).Value is null)
             throw NotAvailable($"network '{config.Network}' does not exist", $"create it: overlaynet network create {config.Network}");
         return [];
@@ -200,5 +202,5 @@ internal sealed class CniHandler(NodeAgent agent)
     private static CniException NotAvailable(string message, string remedy) => new(CniErrorCode.NotAvailable, message, remedy);
 
     private static CniException Changed(string message) =>
-        new(CniErrorCode.NotAsAdded, message, "the runtime should remove and add the container");
+        new(CniErrorCode.NotAsAdded, message, "restart the container, so that the runtime runs DEL and ADD again");
 }

@@ -9,7 +9,8 @@ namespace OverlayNet.Daemon.Runtimes.Cni;
 internal static class CniRoute
 {
     public static ApiRoute For(ILocalNode daemon) =>
-        new("POST", "/v1/cni", Access.Local, "A call of the CNI plugin; answers and refusals are CNI's", call => HandleAsync(call, daemon),
+        new("POST", "/v1/cni", Access.Local,
+            "Handle a CNI plugin call; results and errors use the CNI format", call => HandleAsync(call, daemon),
             OverlayNetJson.Default.CniRequest);
 
     private static async Task HandleAsync(ApiCall call, ILocalNode daemon)

@@ -15,7 +15,7 @@ public static class CniVersions
     {
         if (Array.IndexOf(Known, version) < 0)
             throw new CniException(CniErrorCode.IncompatibleVersion, $"cniVersion '{version}' is not supported",
-                $"write one of {string.Join(", ", Known)}");
+                $"set cniVersion to one of {string.Join(", ", Known)}");
     }
 
     /// <summary>Whether a version is at least another; both are supported ones.</summary>
@@ -32,6 +32,6 @@ public static class CniVersions
         };
         if (!AtLeast(version, since))
             throw new CniException(CniErrorCode.IncompatibleVersion,
-                $"{command} needs cniVersion {since}, and the configuration says {version}", $"write \"cniVersion\": \"{since}\"");
+                $"{command} needs cniVersion {since}, but the configuration has {version}", $"write \"cniVersion\": \"{since}\"");
     }
 }

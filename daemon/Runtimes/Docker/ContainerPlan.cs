@@ -45,8 +45,8 @@ internal static class ContainerPlan
             // What it is called already goes on until it is started anew.
             aliases.RemoveAll(alias => IsTaken(alias) && !endpoint.Aliases.Contains(alias));
             problem ??= $"'{taken}' on network '{network.Name}' is the name of service " +
-                $"'{ServedNames.OwnerOf(snapshot, network, taken)!.Name}', which it is no member of: label it " +
-                    $"overlaynet.service={taken}, or name it otherwise";
+                $"'{ServedNames.OwnerOf(snapshot, network, taken)!.Name}', and the container is not one of its backends: " +
+                $"add the label overlaynet.service={taken}, or rename the container";
         }
         var labels = new Dictionary<string, string>(endpoint.Labels) { [RuntimeLabels.DockerContainer] = container.Id };
         var change = new EndpointUpdateRequest
@@ -105,7 +105,7 @@ internal static class ContainerPlan
         {
             if (snapshot.FindService(reference, network.Id).Value is not { } service)
                 return ([], $"network '{network.Name}' has no service '{reference}': create it with 'overlaynet service create " +
-                    $"--network {network.Name} {reference}', and the container joins by itself");
+                    $"--network {network.Name} {reference}', and the container joins automatically");
             if (!found.Contains(service.Id))
                 found.Add(service.Id);
         }

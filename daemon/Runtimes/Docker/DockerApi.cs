@@ -109,7 +109,7 @@ internal sealed class DockerApi : IDisposable
         }
         catch (JsonException e)
         {
-            throw new DockerException($"events: {e.Message}");
+            throw new DockerException($"cannot parse a Docker event: {e.Message}");
         }
     }
 
@@ -136,7 +136,7 @@ internal sealed class DockerApi : IDisposable
         }
         catch (JsonException e)
         {
-            throw new DockerException($"{path}: {e.Message}");
+            throw new DockerException($"cannot parse the Docker API's response for {path}: {e.Message}");
         }
     }
 
@@ -152,11 +152,11 @@ internal sealed class DockerApi : IDisposable
         }
         catch (HttpRequestException e)
         {
-            throw new DockerException($"{_path}: {e.InnerException?.Message ?? e.Message}");
+            throw new DockerException($"cannot reach the Docker API at {_path}: {e.InnerException?.Message ?? e.Message}");
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
-            throw new DockerException($"{_path}: no answer to {request.RequestUri} within {Timeout.TotalSeconds:0} s");
+            throw new DockerException($"Docker API at {_path}: request {request.RequestUri} timed out after {Timeout.TotalSeconds:0} s");
         }
         if (response.IsSuccessStatusCode)
             return response;

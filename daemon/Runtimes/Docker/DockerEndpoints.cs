@@ -88,7 +88,7 @@ internal sealed partial class DockerEndpoints(NodeAgent agent, TimeProvider time
     {
         var outcome = await agent.Reconciler.ApplyThroughAsync(revision).WaitAsync(Patience);
         if (outcome.Errors.TryGetValue(endpoint.Id, out var error) || outcome.Errors.TryGetValue(endpoint.NetworkId, out error))
-            throw Refuse.Conflict("kernel", "endpoint", endpoint.Name, error, "see 'overlaynet doctor'");
+            throw Refuse.Conflict("kernel", "endpoint", endpoint.Name, error, "run 'overlaynet doctor' to find the cause");
     }
 
     /// <summary>After each application: endpoints whose interface Docker has put in place begin to serve.</summary>
@@ -128,10 +128,10 @@ internal sealed partial class DockerEndpoints(NodeAgent agent, TimeProvider time
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Information, "docker: endpoint {Id} ({Name}): serves, interface {Interface}")]
+        [LoggerMessage(1, LogLevel.Information, "docker: endpoint {Id} ({Name}): ready on interface {Interface}")]
         public static partial void Serving(ILogger logger, string id, string name, string @interface);
 
-        [LoggerMessage(2, LogLevel.Warning, "docker: endpoint {Id} ({Name}): stays starting: {Reason}")]
+        [LoggerMessage(2, LogLevel.Warning, "docker: endpoint {Id} ({Name}): cannot leave the state 'starting': {Reason}")]
         public static partial void NotFinished(ILogger logger, string id, string name, string reason);
     }
 }

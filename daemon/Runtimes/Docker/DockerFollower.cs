@@ -50,7 +50,7 @@ internal sealed partial class DockerFollower(
             if (!_connected)
                 return new DockerState("Docker's API not reachable", _error ?? "not connected yet");
             var at = Volatile.Read(ref _lastEvent);
-            return new DockerState($"Docker {_version} followed, last " +
+            return new DockerState($"connected to Docker {_version}, last " +
                 $"event {(at == 0 ? "none yet" : $"{time.GetElapsedTime(at).TotalSeconds:0} s ago")}", _error);
         }
     }
@@ -84,7 +84,7 @@ internal sealed partial class DockerFollower(
                         Volatile.Write(ref _lastEvent, time.GetTimestamp());
                         Heard(entry);
                     }
-                    Lost("the stream of events ended");
+                    Lost("Docker closed the event stream");
                 }
             }
             catch (DockerException e)
@@ -275,7 +275,8 @@ internal sealed partial class DockerFollower(
         catch (RegistryException e)
         {
             Note(container,
-                $"container {container.Name.TrimStart('/')} cannot be taken in again on network '{network.Name}': {e.Message}; restart it");
+                $"container {container.Name.TrimStart('/')} cannot be registered again on network '{network.Name}': {e.Message}; " +
+                    "restart the container");
             return null;
         }
     }
@@ -296,7 +297,7 @@ internal sealed partial class DockerFollower(
             if (time.GetElapsedTime(since) < Patience || endpoints.SinceTouched(endpoint) < Patience)
                 continue;
             Log.Missing(logger, endpoint.Id, endpoint.Name);
-            agent.Events.Append("docker", "withdraw", endpoint.Name, "Docker does not have it");
+            agent.Events.Append("docker", "withdraw", endpoint.Name, "endpoint removed because Docker no longer has its container");
             await endpoints.RemoveAsync(endpoint);
         }
     }
@@ -318,23 +319,24 @@ internal sealed partial class DockerFollower(
 
     private static partial class Log
     {
-        [LoggerMessage(11, LogLevel.Warning, "docker: events lost: {Reason}")]
+        [LoggerMessage(11, LogLevel.Warning, "docker: lost the connection to Docker's event stream: {Reason}")]
         public static partial void Lost(ILogger logger, string reason);
 
-        [LoggerMessage(12, LogLevel.Warning, "docker: not compared, tried again: {Reason}")]
+        [LoggerMessage(12, LogLevel.Warning, "docker: could not sync containers and networks with Docker, will retry: {Reason}")]
         public static partial void NotCompared(ILogger logger, string reason);
 
-        [LoggerMessage(13, LogLevel.Warning, "docker: container {Container}: not learned, tried again: {Reason}")]
+        [LoggerMessage(13, LogLevel.Warning, "docker: container {Container}: could not update its endpoints, will retry: {Reason}")]
         public static partial void NotLearned(ILogger logger, string container, string reason);
 
         [LoggerMessage(14, LogLevel.Warning,
-            "docker: endpoint {Id} of container {Container} was not in the registry: taken in again on network {Network}")]
+            "docker: endpoint {Id} of container {Container} was missing from the registry and has been registered again on " +
+                "network {Network}")]
         public static partial void Adopted(ILogger logger, string id, string container, string network);
 
-        [LoggerMessage(15, LogLevel.Warning, "docker: endpoint {Id} ({Name}): Docker does not have it, removed")]
+        [LoggerMessage(15, LogLevel.Warning, "docker: endpoint {Id} ({Name}): removed because Docker no longer has its container")]
         public static partial void Missing(ILogger logger, string id, string name);
 
-        [LoggerMessage(16, LogLevel.Warning, "docker: {Problem}")]
+        [LoggerMessage(16, LogLevel.Warning, "docker: could not apply a container's network settings: {Problem}")]
         public static partial void Problem(ILogger logger, string problem);
     }
 }

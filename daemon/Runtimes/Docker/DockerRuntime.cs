@@ -66,24 +66,25 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
             Revision = _agent.Reconciler.AppliedRevision,
             Ok = error is null,
             LastError = error,
-            Detail = $"{(pluginError is null ? "driver served" : "driver not served")}, {state.Text}, {count} endpoints",
+            Detail = $"{(pluginError is null ? "driver listening" : "driver not listening")}, {state.Text}, {count} endpoints",
         };
     }
 
     public IEnumerable<Finding> Examine(string? pluginError)
     {
         if (pluginError is not null)
-            yield return Finding("error", "docker.plugin", _pluginSocket, "Docker's driver is not served", pluginError,
-                "see 'docker.plugin' in the daemon's configuration");
+            yield return Finding("error", "docker.plugin", _pluginSocket,
+                "the Docker network driver is not listening on its socket", pluginError,
+                "check the setting docker.plugin in overlaynetd.yaml");
         if (_follower.State.Error is { } error)
             yield return Finding("warning", "docker.api", _follower.State.Text,
-                "Docker's API is not followed: names, labels and networks of containers stay as they were", error,
-                "check that dockerd runs, and 'docker.socket' in the daemon's configuration");
+                "the Docker API is unavailable: changes to container names, labels and networks are not picked up", error,
+                "check that dockerd is running and that the setting docker.socket in overlaynetd.yaml is correct");
         foreach (var problem in _follower.Problems)
             yield return Finding("warning", "docker.container", "containers", problem, null, null);
         foreach (var (network, reason) in _mirror.Missing)
-            yield return Finding("warning", "docker.network", network, "the network is not in this host's Docker", reason,
-                "rename or remove Docker's network, or use the network through 'overlaynet attach' only");
+            yield return Finding("warning", "docker.network", network, "the network could not be created in Docker on this host", reason,
+                "rename or remove the conflicting Docker network, or use the overlay network only with 'overlaynet attach'");
     }
 
     private static Finding Finding(string severity, string check, string @object, string message, string? evidence, string? remedy) => new()
@@ -98,7 +99,7 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Error, "docker: {Damage}")]
+        [LoggerMessage(1, LogLevel.Error, "docker: the saved mapping of Docker networks is damaged: {Damage}")]
         public static partial void Damaged(ILogger logger, string damage);
     }
 }

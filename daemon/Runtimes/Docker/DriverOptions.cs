@@ -36,7 +36,7 @@ internal sealed record DriverOptions
                 : null,
             Weight = weight is null ? null
                 : int.TryParse(weight, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? Names.Weight(number)
-                : throw Refuse.Invalid("invalid-weight", WeightKey, weight, "it is not a number", "use 0 (drain) to 65535"),
+                : throw Refuse.Invalid("invalid-weight", WeightKey, weight, "the weight is not a number", "use 0 (drain) to 65535"),
         };
     }
 

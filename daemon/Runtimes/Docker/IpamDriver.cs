@@ -40,16 +40,17 @@ internal sealed class IpamDriver(DockerEndpoints endpoints, TimeProvider time)
         {
             var network = Resolve.Network(snapshot, name);
             var subnet = (request.V6 ? network.Subnet6 : network.Subnet4)
-                ?? throw Refuse.Invalid("no-such-family", "network", network.Name, $"it has no {(request.V6 ? "IPv6" : "IPv4")} subnet",
-                    request.V6 ? "leave --ipv6 out" : "Docker needs IPv4: create the network with --subnet too");
+                ?? throw Refuse.Invalid("no-such-family", "network", network.Name,
+                    $"the network has no {(request.V6 ? "IPv6" : "IPv4")} subnet",
+                    request.V6 ? "omit --ipv6" : "Docker needs IPv4: create the network with --subnet too");
             if (request.Pool.Length > 0 && Subnet(request.Pool) != subnet)
-                throw Refuse.Invalid("subnet-differs", "subnet", request.Pool, $"network '{network.Name}' has {subnet}",
-                    $"leave --subnet out, or say --subnet {subnet}");
+                throw Refuse.Invalid("subnet-differs", "subnet", request.Pool, $"network '{network.Name}' has subnet {subnet}",
+                    $"omit --subnet, or use --subnet {subnet}");
             return new RequestPoolResponse($"{OfNetwork}{network.Id}/{(request.V6 ? 6 : 4)}", subnet.ToString(), NoData);
         }
         if (request.Pool.Length == 0 && request.V6)
-            throw Refuse.Invalid("subnet-missing", "subnet", null, "an IPv6 subnet is not chosen by itself",
-                "give one with --subnet, such as fd00:1::/64");
+            throw Refuse.Invalid("subnet-missing", "subnet", null, "IPv6 subnets are not assigned automatically",
+                "give an IPv6 subnet with --subnet, such as fd00:1::/64");
         var wanted = request.Pool.Length > 0 ? Subnet(request.Pool) : NextFree(snapshot);
         // A subnet of a network that is there: whether that one is meant is told by CreateNetwork's options.
         if (!snapshot.Networks.Values.Any(network => network.Subnet4 == wanted || network.Subnet6 == wanted))
@@ -68,10 +69,10 @@ internal sealed class IpamDriver(DockerEndpoints endpoints, TimeProvider time)
         if (request.Options?.GetValueOrDefault(AddressTypeOption) == GatewayType)
             return Answer(Gateway(network, subnet, wanted), subnet);
         if (network is null)
-            throw Refuse.Invalid("aux-address", "aux-address", request.Address, "addresses cannot be set aside while a network is created",
-                "keep them out of the pool with --ip-range instead");
+            throw Refuse.Invalid("aux-address", "aux-address", request.Address, "reserving addresses with --aux-address is not supported",
+                "use --ip-range to keep the addresses out of the pool");
         if (wanted is not null && IsWithdrawn(network, wanted))
-            throw Refuse.Conflict("address-taken", "ip", request.Address, "Docker is just giving it back", "try again");
+            throw Refuse.Conflict("address-taken", "ip", request.Address, "the address is still being released", "try again");
         var v6 = Prefixes.Bits(subnet.BaseAddress) == 128;
         if (network is not { Subnet4: not null, Subnet6: not null })
         {
@@ -87,7 +88,8 @@ internal sealed class IpamDriver(DockerEndpoints endpoints, TimeProvider time)
             return Answer(pair.Lease.Address4!, subnet);
         }
         var half = Interlocked.Exchange(ref pair.Lease, null)
-            ?? throw Refuse.Conflict("address-pair", "ip6", request.Address, "its IPv4 counterpart was not asked for",
+            ?? throw Refuse.Conflict("address-pair", "ip6", request.Address,
+                "Docker requested an IPv6 address without first requesting an IPv4 address",
                 "start the container again");
         try
         {
@@ -144,8 +146,8 @@ internal sealed class IpamDriver(DockerEndpoints endpoints, TimeProvider time)
         if (parts is ["network", var networkId, "4" or "6"] && snapshot.Networks.TryGetValue(networkId, out var known)
             && (parts[2] == "6" ? known.Subnet6 : known.Subnet4) is { } pool)
             return (known, pool);
-        throw Refuse.NotFound(Kinds.Network, id, "the network of this pool is no longer in the cluster",
-            "remove Docker's network with 'docker network rm' and create it again");
+        throw Refuse.NotFound(Kinds.Network, id, "the network of this address pool no longer exists in the cluster",
+            "remove the Docker network with 'docker network rm' and create it again");
     }
 
     private static IPAddress Gateway(Network? network, IPNetwork subnet, IPAddress? wanted)
@@ -156,8 +158,8 @@ internal sealed class IpamDriver(DockerEndpoints endpoints, TimeProvider time)
         var gateway = v6 ? network.Gateway6! : network.Gateway4!;
         return wanted is null || wanted.Equals(gateway)
             ? gateway
-            : throw Refuse.Invalid("gateway-differs", "gateway", wanted.ToString(), $"network '{network.Name}' has {gateway}",
-                $"leave --gateway out, or say --gateway {gateway}");
+            : throw Refuse.Invalid("gateway-differs", "gateway", wanted.ToString(), $"network '{network.Name}' has gateway {gateway}",
+                $"omit --gateway, or use --gateway {gateway}");
     }
 
     private IPNetwork NextFree(Snapshot snapshot)
@@ -168,12 +170,12 @@ internal sealed class IpamDriver(DockerEndpoints endpoints, TimeProvider time)
                 return subnet;
         }
         throw Refuse.Conflict("subnet-exhausted", "subnet", null, $"every /24 of {NetworkSpec.AutomaticRange} is taken",
-            "name a subnet with --subnet");
+            "choose a subnet with --subnet");
     }
 
     private static IPNetwork Subnet(string text) => Prefixes.Parse(text) is var (address, length) && !Prefixes.HasHostBits(address, length)
         ? Prefixes.Of(address, length)
-        : throw Refuse.Invalid("invalid-subnet", "subnet", text, "it is not a prefix in CIDR form", "write it as 10.1.0.0/24");
+        : throw Refuse.Invalid("invalid-subnet", "subnet", text, "the subnet is not in CIDR notation", "write it as 10.1.0.0/24");
 
     private static RequestAddressResponse Answer(IPAddress address, IPNetwork subnet) => new($"{address}/{subnet.PrefixLength}", NoData);
 

@@ -36,15 +36,15 @@ internal sealed partial class NetworkDriver(
                 "create the network with '--ipam-driver overlaynet'");
         if (scope == PluginScope.Local && data4.AddressSpace != IpamDriver.AddressSpace)
             throw Refuse.Invalid("ipam-foreign", "ipam-driver", data4.AddressSpace,
-                "addresses of another IPAM driver are this host's only, and would be given out twice in the cluster",
+                "other IPAM drivers assign addresses per host, which would cause duplicate addresses in the cluster",
                 "create the network with '--ipam-driver overlaynet'");
         var data6 = request.IPv6Data?.FirstOrDefault();
         var isInternal = request.Options?.GetValueOrDefault(Internal) is { ValueKind: JsonValueKind.True };
         var network = Existing(options, data4.Pool) is { } existing
             ? Checked(existing, data4.Pool, isInternal)
             : scope == PluginScope.Global
-            ? throw Refuse.NotFound(Kinds.Network, request.NetworkID, "it is not in the cluster any more",
-                "remove the swarm's network and create it again")
+            ? throw Refuse.NotFound(Kinds.Network, request.NetworkID, "the network no longer exists in the cluster",
+                "remove the Swarm network and create it again")
             : await CreateAsync(request.NetworkID, options, data4, data6, isInternal);
         if (AsksForEncryption(options))
             EncryptionRules.RequireEncrypted(network);
@@ -81,15 +81,17 @@ internal sealed partial class NetworkDriver(
             var (ip, ip6) = (Address(given.Address, 32), Address(given.AddressIPv6, 128));
             var lease = ip is null && ip6 is null ? null : endpoints.At(network, (ip ?? ip6)!);
             if (lease is not null && !DockerEndpoints.IsLease(lease))
-                throw Refuse.Conflict("address-taken", "ip", (ip ?? ip6)!.ToString(), $"endpoint '{lease.Name}' has it",
-                    "remove that container first");
+                throw Refuse.Conflict("address-taken", "ip", (ip ?? ip6)!.ToString(), $"the address is in use by endpoint '{lease.Name}'",
+                    "remove the container that uses the address, or choose another address");
             lease ??= await endpoints.ReserveAsync(network, ip, ip6);
             if (ip6 is not null && !ip6.Equals(lease.Address6))
-                throw Refuse.Conflict("address-pair", "ip6", ip6.ToString(), "it was reserved together with another IPv4 address",
+                throw Refuse.Conflict("address-pair", "ip6", ip6.ToString(),
+                    "this IPv6 address was reserved together with a different IPv4 address",
                     "start the container again");
             if (given.MacAddress.Length > 0 && given.MacAddress != lease.Mac)
-                throw Refuse.Invalid("mac-differs", "mac-address", given.MacAddress, $"the MAC of an address follows from it: {lease.Mac}",
-                    "leave --mac-address out");
+                throw Refuse.Invalid("mac-differs", "mac-address", given.MacAddress,
+                    $"the MAC is derived from the IP address and must be {lease.Mac}",
+                    "omit --mac-address");
             var options = DriverOptions.From(request.Options);
             (endpoint, _) = await endpoints.UpdateAsync(lease, new EndpointUpdateRequest
             {
@@ -107,9 +109,11 @@ internal sealed partial class NetworkDriver(
     {
         var network = Network(request.NetworkID);
         var endpoint = endpoints.Find(request.EndpointID)
-            ?? throw Refuse.NotFound(Kinds.Endpoint, request.EndpointID, "it was withdrawn meanwhile", "start the container again");
+            ?? throw Refuse.NotFound(Kinds.Endpoint, request.EndpointID, "the endpoint was removed while the container was starting",
+                "start the container again");
         if (!request.SandboxKey.StartsWith('/'))
-            throw Refuse.Invalid("sandbox-relative", "sandbox", request.SandboxKey, "it is not an absolute path",
+            throw Refuse.Invalid("sandbox-relative", "sandbox", request.SandboxKey,
+                "the container's network namespace path is not absolute",
                 "start dockerd with an absolute --exec-root");
         var hasResolver = endpoint.Labels.ContainsKey(ResolverRouteLabel)
             || !endpoints.All.Any(
@@ -168,8 +172,8 @@ internal sealed partial class NetworkDriver(
     private Network Network(string dockerNetworkId) =>
         bindings.Find(dockerNetworkId) is { } id && endpoints.Snapshot.Networks.TryGetValue(id, out var network)
             ? network
-            : throw Refuse.NotFound(Kinds.Network, dockerNetworkId, "Docker's network is none of the cluster's (any more)",
-                "remove it with 'docker network rm', and see 'overlaynet network ls'");
+            : throw Refuse.NotFound(Kinds.Network, dockerNetworkId, "this Docker network has no matching network in the cluster",
+                "remove it with 'docker network rm'; list the cluster's networks with 'overlaynet network ls'");
 
     private Network? Existing(Dictionary<string, string> options, string pool)
     {
@@ -179,8 +183,8 @@ internal sealed partial class NetworkDriver(
         var owner = endpoints.Snapshot.Networks.Values.FirstOrDefault(other => other.Subnet4?.ToString() == pool);
         return owner is null
             ? null
-            : throw Refuse.Conflict("subnet-taken", "subnet", pool, $"network '{owner.Name}' has it",
-                $"to use that network say -o {IpamDriver.NetworkOption}={owner.Name}; else choose another subnet");
+            : throw Refuse.Conflict("subnet-taken", "subnet", pool, $"the subnet is in use by network '{owner.Name}'",
+                $"choose another subnet, or add -o {IpamDriver.NetworkOption}={owner.Name} to use the existing network");
     }
 
     /// <summary>Swarm's <c>-o encrypted</c>, which has no value.</summary>
@@ -190,14 +194,14 @@ internal sealed partial class NetworkDriver(
     private static Network Checked(Network network, string pool, bool isInternal)
     {
         if (network.Subnet4?.ToString() != pool)
-            throw Refuse.Invalid("subnet-differs", "subnet", pool, $"network '{network.Name}' has {network.Subnet4}",
-                $"say --ipam-opt {IpamDriver.NetworkOption}={network.Name} too, and leave --subnet out");
+            throw Refuse.Invalid("subnet-differs", "subnet", pool, $"network '{network.Name}' has subnet {network.Subnet4}",
+                $"add --ipam-opt {IpamDriver.NetworkOption}={network.Name} and omit --subnet");
         return network.Internal == isInternal
             ? network
             : throw Refuse.Invalid("internal-differs", "internal", isInternal ? "true" : "false",
                 $"network '{network.Name}' is {(network.Internal ? "" : "not ")}internal", network.Internal
-                    ? "say --internal"
-                    : "leave --internal out");
+                    ? "add --internal"
+                    : "omit --internal");
     }
 
     private async Task<Network> CreateAsync(string dockerId, Dictionary<string, string> options, IpamData data4, IpamData? data6,
@@ -251,17 +255,17 @@ internal sealed partial class NetworkDriver(
             return null;
         return int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
             ? number
-            : throw Refuse.Invalid("invalid-option", key, text, "it is not a number", $"say -o {key}=NUMBER");
+            : throw Refuse.Invalid("invalid-option", key, text, "the value is not a number", $"use -o {key}=NUMBER");
     }
 
     private static IPAddress? Address(string cidr, int bits) => cidr.Length > 0 ? Names.Address("ip", cidr.Split('/')[0], bits) : null;
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Information, "docker: network {DockerId} is network {Network}")]
+        [LoggerMessage(1, LogLevel.Information, "docker: Docker network {DockerId} is linked to overlay network {Network}")]
         public static partial void Bound(ILogger logger, string dockerId, string network);
 
-        [LoggerMessage(2, LogLevel.Warning, "docker: network {Network} stays in the cluster: {Reason}")]
+        [LoggerMessage(2, LogLevel.Warning, "docker: network {Network} was removed from Docker, but not from the cluster: {Reason}")]
         public static partial void NetworkStays(ILogger logger, string network, string reason);
 
         [LoggerMessage(3, LogLevel.Information, "docker: endpoint {Id} ({Name}): removed")]

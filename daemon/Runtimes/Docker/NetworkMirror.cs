@@ -35,11 +35,11 @@ internal sealed partial class NetworkMirror(NodeAgent agent, DockerApi docker, N
             if (bound.Contains(network.Id) || network.Labels.ContainsKey(SwarmDriver.NetworkLabel))
                 continue;
             if (IsUnnamed(network))
-                missing[network.Name] = "the Docker that created it has not told its name yet";
+                missing[network.Name] = "the Docker host that created the network has not reported its name yet";
             else if (network.Subnet4 is null)
-                missing[network.Name] = "it has no IPv4 subnet, which Docker needs";
+                missing[network.Name] = "the network has no IPv4 subnet, which Docker needs";
             else if (all.FirstOrDefault(other => other.Name == network.Name) is { } namesake)
-                missing[network.Name] = $"Docker has a network of this name with driver {namesake.Driver}";
+                missing[network.Name] = $"Docker already has a network of this name with driver {namesake.Driver}";
             else if (await TryCreateAsync(network, cancellation) is { } problem)
                 missing[network.Name] = problem;
         }
@@ -119,7 +119,8 @@ internal sealed partial class NetworkMirror(NodeAgent agent, DockerApi docker, N
         catch (RegistryException e)
         {
             Log.NotNamed(logger, network.Name, label, e.Message);
-            agent.Events.Append("docker", "network-unnamed", network.Name, $"does not get the name '{label}': {e.Message}");
+            agent.Events.Append("docker", "network-unnamed", network.Name,
+                $"could not rename the network to its Docker name '{label}': {e.Message}");
         }
     }
 
@@ -163,19 +164,20 @@ internal sealed partial class NetworkMirror(NodeAgent agent, DockerApi docker, N
         [LoggerMessage(2, LogLevel.Information, "docker: network {Network}: removed from Docker, since it is no longer in the cluster")]
         public static partial void Removed(ILogger logger, string network);
 
-        [LoggerMessage(3, LogLevel.Warning, "docker: network {Network} is no longer in the cluster, but stays in Docker: {Reason}")]
+        [LoggerMessage(3, LogLevel.Warning,
+            "docker: network {Network} is no longer in the cluster, but could not be removed from Docker: {Reason}")]
         public static partial void NotRemoved(ILogger logger, string network, string reason);
 
-        [LoggerMessage(4, LogLevel.Warning, "docker: network {Network} is not in Docker: {Reason}")]
+        [LoggerMessage(4, LogLevel.Warning, "docker: network {Network} could not be created in Docker: {Reason}")]
         public static partial void NotThere(ILogger logger, string network, string reason);
 
-        [LoggerMessage(5, LogLevel.Information, "docker: network {Network}: has Docker's name now: {Name}")]
+        [LoggerMessage(5, LogLevel.Information, "docker: network {Network}: renamed to its Docker name {Name}")]
         public static partial void Named(ILogger logger, string network, string name);
 
-        [LoggerMessage(6, LogLevel.Warning, "docker: network {Network}: does not get Docker's name {Name}: {Reason}")]
+        [LoggerMessage(6, LogLevel.Warning, "docker: network {Network}: could not be renamed to its Docker name {Name}: {Reason}")]
         public static partial void NotNamed(ILogger logger, string network, string name, string reason);
 
-        [LoggerMessage(7, LogLevel.Warning, "docker: network {Network} was removed from Docker, but stays in the cluster: {Reason}")]
+        [LoggerMessage(7, LogLevel.Warning, "docker: network {Network} was removed from Docker, but not from the cluster: {Reason}")]
         public static partial void Stays(ILogger logger, string network, string reason);
     }
 }

@@ -52,7 +52,7 @@ internal sealed partial class PluginServer : IAsyncDisposable
     {
         if (Answers(path))
             throw new IOException(
-                $"socket {path} is served by another daemon; give this one a socket of its own (docker.plugin), or say docker.plugin: off");
+                $"socket {path} is in use by another daemon; set docker.plugin to another path, or to off");
         FileOps.CreateDirectory(Path.GetDirectoryName(path)!, FileOps.PublicDirectory);
         var server = new PluginServer(path, scope, ready, runtime, loggers);
         await server._app.StartAsync();
@@ -101,7 +101,7 @@ internal sealed partial class PluginServer : IAsyncDisposable
         catch (JsonException e)
         {
             Log.Refused(_logger, method, e.Message);
-            await FailAsync(context, $"{method}: the body is not what libnetwork sends: {e.Message}");
+            await FailAsync(context, $"{method}: the request body is not a valid libnetwork request: {e.Message}");
         }
         catch (Exception e) when (e is not OperationCanceledException)
         {
@@ -165,14 +165,14 @@ internal sealed partial class PluginServer : IAsyncDisposable
             case "NetworkDriver.DiscoverDelete":
                 break;
             default:
-                throw Refuse.Invalid("unknown-method", "method", method, "this driver does not have it",
+                throw Refuse.Invalid("unknown-method", "method", method, "the OverlayNet driver does not implement this method",
                     "use Docker Engine 20.10 or newer");
         }
         return Json(new EmptyResponse(), json.EmptyResponse);
     }
 
     private static T Read<T>(byte[] body, JsonTypeInfo<T> type) =>
-        JsonSerializer.Deserialize(body, type) ?? throw new JsonException("it is null");
+        JsonSerializer.Deserialize(body, type) ?? throw new JsonException("the body is null");
 
     private static byte[] Json<T>(T answer, JsonTypeInfo<T> type) => JsonSerializer.SerializeToUtf8Bytes(answer, type);
 
@@ -189,13 +189,13 @@ internal sealed partial class PluginServer : IAsyncDisposable
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Debug, "docker: {Method}")]
+        [LoggerMessage(1, LogLevel.Debug, "docker: driver request {Method} received")]
         public static partial void Answered(ILogger logger, string method);
 
-        [LoggerMessage(2, LogLevel.Warning, "docker: {Method} refused: {Reason}")]
+        [LoggerMessage(2, LogLevel.Warning, "docker: driver request {Method} refused: {Reason}")]
         public static partial void Refused(ILogger logger, string method, string reason);
 
-        [LoggerMessage(3, LogLevel.Error, "docker: {Method} failed")]
+        [LoggerMessage(3, LogLevel.Error, "docker: driver request {Method} failed")]
         public static partial void Failed(ILogger logger, Exception exception, string method);
     }
 }
