@@ -45,7 +45,7 @@ internal sealed class CaptureStream(string socket, string state)
         if (!await _places.WaitAsync(TimeSpan.Zero, call.Aborted))
             throw Refuse.Conflict("too-many-captures", "node", agent.Membership.NodeName,
                 string.Create(CultureInfo.InvariantCulture, $"{Most} packet captures are already running on this node"),
-                    "stop one of the running captures");
+                "stop one of the running captures");
         try
         {
             using var ends = CancellationTokenSource.CreateLinkedTokenSource(

@@ -68,8 +68,8 @@ internal static class StateFile
 
     private static InvalidDataException Newer(string path, int found, int known) =>
         new(string.Create(CultureInfo.InvariantCulture,
-            $"{path} has format version {found}, but this release supports only up to {known}: install the release that wrote the file, " +
-                "or a later one"));
+            $"{path} has format version {found}, but this release supports only up to " +
+                $"{known}: install the release that wrote the file, or a later one"));
 
     /// <summary>Of what does not fit the type any more; null: it does not say.</summary>
     private static int? FormatOf(string path)
