@@ -58,7 +58,7 @@ internal sealed class FloatingVipInstance : IDisposable
         FenceWatchdog? watchdog = null)
     {
         (Plan, _notifier, _record, _time) = (plan, notifier, record, time);
-        _priority = (0, "not looked at yet");
+        _priority = (0, "tracked objects have not been checked yet");
         _tracker = new VipTracker(plan.Vips, time);
         _interfaces = [.. plan.Gate.Interfaces.Select(
             name => host.Link(name)?.Index ?? throw new KernelException($"interface {name}", 19, "there is no such interface"))];
@@ -153,7 +153,7 @@ internal sealed class FloatingVipInstance : IDisposable
         else
             _plain!.Reconfigure(configs);
         _newSettings = true;
-        _record(this, "updated", "new settings; it stays where it is");
+        _record(this, "updated", "settings applied without moving the floating VIP");
     }
 
     private static IEnumerable<(VipTrack Track, string? User)> Tracked(FloatingVip vip) =>
@@ -191,14 +191,14 @@ internal sealed class FloatingVipInstance : IDisposable
         else if (next.Priority > 0 && routers.FirstOrDefault(router => !router.Started) is { } waiting)
             next = (0, $"the interface has " +
                 $"no {(waiting.Config.Family == System.Net.Sockets.AddressFamily.InterNetwork ? "IPv4" : "link-local IPv6")} address to " +
-                    $"advertise from");
+                    "send VRRP advertisements from");
         var down = !Plan.Gate.Interfaces.All(host.InterfaceUp);
         if (_wasDown && !down)
             Heal("the interface is up again");
         _wasDown = down;
         var same = next.Priority == _priority.Priority;
         if (!same && (_priority.Priority != 0 || next.Priority != Plan.Priority))
-            _record(this, "priority", $"{next.Priority}: {next.Reason}");
+            _record(this, "priority", $"priority is now {next.Priority}: {next.Reason}");
         _priority = next;
         if (same && !_newSettings)
             return true;
@@ -262,7 +262,7 @@ internal sealed class FloatingVipInstance : IDisposable
                 continue;
             Alarm($"VRID {Plan.Members[index].Config.VirtualRouterId} is in use " +
                 $"on {Plan.Members[index].Interface} by {source} (priority {priority}), "
-                + "which is not the holder: stop it, or give this VIP another --vrid");
+                + "which is not the holder: stop that router, or give this floating VIP another --vrid");
         }
         Volatile.Write(ref _rivals,
             [.. _strangers.Where(stranger => BootClock.Now >= stranger.Value + StrangerAfter).Select(stranger => stranger.Key)]);

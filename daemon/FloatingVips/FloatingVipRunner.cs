@@ -231,7 +231,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
             }
             catch (Exception e) when (e is KernelException or IOException)
             {
-                Log.Restarted(_logger, set, $"its gate could not be repaired: {e.Message}", snapshot.Revision);
+                Log.Restarted(_logger, set, $"the fencing filter could not be repaired: {e.Message}", snapshot.Revision);
                 instance.Dispose();
                 _instances.TryRemove(set, out _);
             }
@@ -282,7 +282,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
                 ForgetAddresses(instance.Newest, host);
                 return;
             }
-            Log.Restarted(_logger, plan.Set, instance.Failure?.Message ?? "its interface was made anew", snapshot.Revision);
+            Log.Restarted(_logger, plan.Set, instance.Failure?.Message ?? "the interface was recreated", snapshot.Revision);
             instance.Dispose();
             _instances.TryRemove(plan.Set, out _);
         }
@@ -360,7 +360,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
         var there = new RouteAddresses(socket).Dump().Where(address => !address.Address.IsIPv6LinkLocal || ours.Contains(address.Interface))
             .Select(address => address.Address).ToHashSet();
         if (plan.Gate.Addresses.FirstOrDefault(address => there.Contains(address) && !left.Contains(address)) is { } own)
-            throw new ArgumentException($"addresses: {own} is this node's own address; choose a free address of the segment");
+            throw new ArgumentException($"addresses: {own} is this node's own address; choose an unused address on the subnet");
     }
 
     // Who may advertise: in fenced mode the holder, in plain VRRP the nodes that take part.
@@ -471,26 +471,27 @@ internal sealed partial class FloatingVipRunner : IDisposable
 
     private static partial class Log
     {
-        [LoggerMessage(2, LogLevel.Error, "floating VIPs {Set}: refused at revision {Revision}: {Reason}")]
+        [LoggerMessage(2, LogLevel.Error, "floating VIP {Set}: cannot start on this node at revision {Revision}: {Reason}")]
         public static partial void Refused(ILogger logger, string set, long revision, string reason);
 
-        [LoggerMessage(3, LogLevel.Warning, "floating VIPs {Set}: started anew at revision {Revision}: {Reason}")]
+        [LoggerMessage(3, LogLevel.Warning, "floating VIP {Set}: restarted at revision {Revision}: {Reason}")]
         public static partial void Restarted(ILogger logger, string set, string reason, long revision);
 
         [LoggerMessage(4, LogLevel.Warning,
-            "floating VIPs {Set}: epoch {Epoch} at revision {Revision} is lower than {Seen}, which was seen before; it is not acted on")]
+            "floating VIP {Set}: ignoring stale lease epoch {Epoch} at revision {Revision}; this node has already seen epoch {Seen}")]
         public static partial void StaleEpoch(ILogger logger, string set, string epoch, string seen, long revision);
 
-        [LoggerMessage(5, LogLevel.Error, "floating VIPs {Set}: what it left in the kernel could not be removed: {Reason}")]
+        [LoggerMessage(5, LogLevel.Error,
+            "floating VIP {Set}: cannot remove leftover addresses, routes or filters from the kernel: {Reason}")]
         public static partial void NotCleaned(ILogger logger, string set, string reason);
 
         [LoggerMessage(8, LogLevel.Information, "removed the stale {Table}")]
         public static partial void StaleTable(ILogger logger, NfTable table);
 
-        [LoggerMessage(7, LogLevel.Critical, "floating VIPs: {Text}")]
+        [LoggerMessage(7, LogLevel.Critical, "floating VIP watchdog: {Text}")]
         public static partial void Watchdog(ILogger logger, string text);
 
-        [LoggerMessage(EventId = 6, Message = "VIP {Name} ({Id}): {Action}: {Message} (revision {Revision})")]
+        [LoggerMessage(EventId = 6, Message = "floating VIP {Name} ({Id}): {Action}: {Message} (revision {Revision})")]
         public static partial void Happened(ILogger logger, LogLevel level, string name, string id, string action, string message,
             long revision);
     }

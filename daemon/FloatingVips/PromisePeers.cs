@@ -53,7 +53,7 @@ internal sealed partial class PromisePeers : IPromisePeers, IAsyncDisposable
         {
             ((IDisposable)listener).Dispose();
             throw new IOException($"--store-loss hold-all needs TCP port {port} on this node: {e.GetBaseException().Message}; "
-                + "move what listens there (see 'ss -ltnp' and the setting metrics.listen) to another port", e);
+                + "move the program that uses the port (see 'ss -ltnp' and the setting metrics.listen) to another port", e);
         }
         _listener = listener;
         Log.Listening(_logger, port);
@@ -133,7 +133,8 @@ internal sealed partial class PromisePeers : IPromisePeers, IAsyncDisposable
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Information, "floating VIPs: listens for promises of policy hold-all on port {Port}")]
+        [LoggerMessage(1, LogLevel.Information,
+            "floating VIPs: listening for lease extension requests (--store-loss hold-all) on port {Port}")]
         public static partial void Listening(ILogger logger, int port);
     }
 }

@@ -159,7 +159,7 @@ internal sealed partial class RegistryLeaseStore(RegistryClient client, string n
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Information, "floating VIPs: stream of leases lost: {Reason}")]
+        [LoggerMessage(1, LogLevel.Information, "floating VIPs: lost the stream of lease updates from the managers: {Reason}")]
         public static partial void Lost(ILogger logger, string reason);
     }
 }

@@ -102,7 +102,7 @@ public sealed class VipJournal
         }
         catch (InvalidDataException e)
         {
-            Damage = $"{e.Message}. It is kept as {StateFile.SetAside(_path, time.GetUtcNow())}";
+            Damage = $"{e.Message}. The damaged file is kept as {StateFile.SetAside(_path, time.GetUtcNow())}";
             return new JournalContent();
         }
     }

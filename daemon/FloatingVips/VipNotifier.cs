@@ -40,12 +40,12 @@ internal sealed partial class VipNotifier(ILogger<VipNotifier> logger) : IDispos
                 {
                     await process.WaitForExitAsync(timeout.Token);
                     if (process.ExitCode != 0)
-                        Log.Failed(logger, vip, program, state, $"it ended with {process.ExitCode}");
+                        Log.Failed(logger, vip, program, state, $"exit code {process.ExitCode}");
                 }
                 catch (OperationCanceledException)
                 {
                     process.Kill(entireProcessTree: true);
-                    Log.Failed(logger, vip, program, state, $"it did not end within {Timeout.TotalSeconds:0} s and was killed");
+                    Log.Failed(logger, vip, program, state, $"the program did not exit within {Timeout.TotalSeconds:0} s and was killed");
                 }
             }
             catch (IOException e)
@@ -59,7 +59,7 @@ internal sealed partial class VipNotifier(ILogger<VipNotifier> logger) : IDispos
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Warning, "VIP {Vip}: notify program {Program} for {State}: {Reason}")]
+        [LoggerMessage(1, LogLevel.Warning, "floating VIP {Vip}: notify program {Program} failed for state {State}: {Reason}")]
         public static partial void Failed(ILogger logger, string vip, string program, string state, string reason);
     }
 }

@@ -27,7 +27,7 @@ internal static class ExternalProbers
             return failing[0] with
             {
                 InARow = failing.Min(word => word.InARow),
-                Reason = words.Count == 1 ? failing[0].Reason : $"{failing[0].Reason}, as {failing.Count} of {words.Count} nodes find",
+                Reason = words.Count == 1 ? failing[0].Reason : $"{failing[0].Reason}, reported by {failing.Count} of {words.Count} nodes",
             };
         return passing.Count > 0 && passing.Count * 2 >= words.Count ? passing[0] : null;
     }

@@ -28,7 +28,7 @@ internal sealed partial class HealthAgent
                 }
                 else if (_prober.Standing(endpoint.Id) is { Passing: false } standing)
                 {
-                    Retire(endpoint, $"it does not answer: {standing.Reason}");
+                    Retire(endpoint, $"the health check failed: {standing.Reason}");
                 }
             }
         }
@@ -43,7 +43,7 @@ internal sealed partial class HealthAgent
         }
         catch (KernelException)
         {
-            Retire(endpoint, "its namespace is gone");
+            Retire(endpoint, "its network namespace no longer exists");
             return;
         }
         try
@@ -68,7 +68,8 @@ internal sealed partial class HealthAgent
                 cancellation);
             _reasserted.Add(endpoint.Id);
             Log.Reasserted(_logger, endpoint.Id, endpoint.Name, revision);
-            _events("endpoint", "reassert", endpoint.Name, "the registry had lost it, and it runs here", revision);
+            _events("endpoint", "reassert", endpoint.Name,
+                "registered again: the endpoint runs on this node but was missing from the restored cluster state", revision);
         }
         catch (RegistryException e) when (e.Status is StatusCodes.Status409Conflict or StatusCodes.Status404NotFound
             or StatusCodes.Status400BadRequest)
@@ -85,15 +86,17 @@ internal sealed partial class HealthAgent
     {
         _follower.Retire(endpoint.Id);
         Log.Retired(_logger, endpoint.Id, endpoint.Name, why);
-        _events("endpoint", "retire", endpoint.Name, $"no longer held: {why}", _follower.Current.Revision);
+        _events("endpoint", "retire", endpoint.Name,
+            $"removed an endpoint that is missing from the restored cluster state: {why}", _follower.Current.Revision);
     }
 
     private static partial class Log
     {
-        [LoggerMessage(2, LogLevel.Warning, "endpoint {Id} ({Name}): the registry had lost it, registered again, revision {Revision}")]
+        [LoggerMessage(2, LogLevel.Warning,
+            "endpoint {Id} ({Name}): missing from the restored cluster state; registered again at revision {Revision}")]
         public static partial void Reasserted(ILogger logger, string id, string name, long revision);
 
-        [LoggerMessage(3, LogLevel.Warning, "endpoint {Id} ({Name}): no longer held: {Why}")]
+        [LoggerMessage(3, LogLevel.Warning, "endpoint {Id} ({Name}): missing from the restored cluster state and now removed: {Why}")]
         public static partial void Retired(ILogger logger, string id, string name, string why);
     }
 }

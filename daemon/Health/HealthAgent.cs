@@ -78,21 +78,22 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
             "pass" => CheckOutcome.Pass,
             "warn" => CheckOutcome.Warn,
             "fail" => CheckOutcome.BadAnswer,
-            _ => throw Refuse.Invalid("invalid-status", "status", word.Status, "it is unknown", "say pass, warn or fail"),
+            _ => throw Refuse.Invalid("invalid-status", "status", word.Status, "not a known health status", "use pass, warn or fail"),
         };
         var endpoint = _follower.Current.FindEndpoint(
             Snapshot.EndpointIdOf(reference)).Candidates.FirstOrDefault(e => e.NodeId == _nodeId && e.Kind == EndpointKind.Container)
-            ?? throw Refuse.NotFound("endpoint", reference, "it is not on this node",
-                "say it on the endpoint's own node; see 'overlaynet endpoint ls'");
+            ?? throw Refuse.NotFound("endpoint", reference, "the endpoint is not on this node",
+                "run the command on the endpoint's own node; see 'overlaynet endpoint ls'");
         // The container's own word is about all that it serves; Consul's clients speak of one registration.
         var servers = _follower.Current.Server(reference) is { } one && one.Id != endpoint.Id
             ? [one]
             : _follower.Current.ServersOf(endpoint).ToList();
         if (servers.Count(
-            server => _prober.Say(server.Id, outcome, word.Note ?? (word.Status == "fail" ? "the application says so" : ""))) == 0)
+            server => _prober.Say(server.Id, outcome,
+                word.Note ?? (word.Status == "fail" ? "the application reported a failure" : ""))) == 0)
             throw Refuse.Conflict("no-ttl-check", "endpoint", endpoint.Name,
-                "its service has no ttl check, so nobody waits for the application's word",
-                "give the service one: overlaynet service update --health ttl:30s NAME");
+                "the endpoint's service has no ttl health check, so it does not accept status reports",
+                "add a ttl check: overlaynet service update --health ttl:30s NAME");
     }
 
     /// <summary>On a node without a registry: what this node itself has found.</summary>
@@ -104,7 +105,7 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
     /// <summary>Of what is held, only a manager knows more than this.</summary>
     public string? Held(string endpointId) =>
         _follower.Held.ContainsKey(endpointId)
-            ? "the registry came back without it: it stays in use until its node puts it back, or it does not answer"
+            ? "missing from the restored cluster state; stays in use until its node registers it again or it stops responding"
             : null;
 
     /// <inheritdoc cref="HealthProber.Trust"/>
@@ -215,8 +216,9 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
         var node = _follower.Current.Nodes.GetValueOrDefault(_nodeId)?.Name ?? _nodeId;
         _events("health", distrusted ? "distrust" : "trust", node,
             distrusted
-                ? $"{silent} of {targets} targets are silent: this node's checks are set aside"
-                : $"{silent} of {targets} targets are silent: this node's checks count again", _follower.Current.Revision);
+                ? $"{silent} of {targets} checked backends do not respond; this node's health check results are ignored"
+                : $"{silent} of {targets} checked backends do not respond; this node's health check results are used again",
+            _follower.Current.Revision);
     }
 
     private async Task FollowTasksAsync(CancellationToken cancellation)
@@ -276,7 +278,7 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Warning, "health: not reported, tried again: {Reason}")]
+        [LoggerMessage(1, LogLevel.Warning, "cannot report health check results to a manager; retrying: {Reason}")]
         public static partial void NotReported(ILogger logger, string reason);
     }
 }

@@ -245,18 +245,22 @@ internal sealed partial class HealthDesk
         if (!c.Status.Serves)
             return null;
         if (c is { Outlier: { } outlier, Ruling: not Ruling.Withdraw } && c.Own is not { Passing: false })
-            return $"{Clients(outlier)}: {(c.Confirmed ? "no more of the service may be ejected" : "its check does not confirm that")}, so it stays";
+            return $"{Clients(outlier)}, but " +
+                $"{(c.Confirmed ? "the service's eject limit is reached" : "no health check confirms the failure")}, so it stays in use";
         var fails = c.Own is { Passing: false };
         if (fails && !c.OwnTrusted && c.Ruling != Ruling.Withdraw)
-            return $"its node's check fails ({c.Own!.Reason}), but most of that node's targets are silent: its word is set aside";
+            return $"the health check from the backend's node fails ({c.Own!.Reason}), " +
+                "but is ignored because most checks from that node time out";
         return c.Ruling switch
         {
             Ruling.OneSided =>
-                $"one-sided: {(c.Silent ? "its node is silent" : $"its own node fails to reach it ({c.Own?.Reason})")}, {c.PeersPassing} of {c.PeersAsked} other nodes reach it",
+                $"one-sided: {(c.Silent ? "its node sends no heartbeat" : $"its own node cannot reach it ({c.Own?.Reason})")}, " +
+                    $"but {c.PeersPassing} of {c.PeersAsked} other nodes reach the backend",
             Ruling.Wait when subset is not null && fails =>
-                $"too much would go at once ({(subset.Length == 0 ? "the service" : subset)}): waiting for another prober to confirm",
+                $"too many backends of {(subset.Length == 0 ? "the service" : subset)} would be removed at once; " +
+                    "waiting for another node to confirm the failure",
             Ruling.Keep when c.Silent && c.PeersPassing > 0 =>
-                $"its node is silent, and {c.PeersPassing} of {c.PeersAsked} other nodes reach it",
+                $"its node sends no heartbeat, but {c.PeersPassing} of {c.PeersAsked} other nodes reach the backend",
             _ => null,
         };
     }
@@ -264,12 +268,16 @@ internal sealed partial class HealthDesk
     private static string Reason(Case c, HealthStatus next) => next.Phase switch
     {
         HealthPhase.Unhealthy when c.Ejected =>
-            $"ejected: {Clients(c.Outlier!.Value)}, and {(c.OwnFailed ? $"its check finds: {c.Own!.Reason}" : $"{c.PeersFailing} of {c.PeersAsked} other nodes fail to reach it")}",
+            $"ejected: {Clients(c.Outlier!.Value)}, and " + (c.OwnFailed
+                ? $"its health check fails: {c.Own!.Reason}"
+                : $"{c.PeersFailing} of {c.PeersAsked} other nodes cannot reach it"),
         HealthPhase.Unhealthy =>
-            $"{c.Own?.Reason ?? "other nodes fail to reach it"}{(c.PeersFailing > 0 ? $", as {c.PeersFailing} of {c.PeersAsked} other nodes say" : "")}",
+            $"{c.Own?.Reason ?? "other nodes cannot reach the backend"}" +
+                $"{(c.PeersFailing > 0 ? $", confirmed by {c.PeersFailing} of {c.PeersAsked} other nodes" : "")}",
         HealthPhase.Unreachable =>
-            $"its node is silent for {c.Silence.TotalSeconds:0.0} s, and {c.PeersFailing} of {c.PeersAsked} other nodes fail to reach it",
-        HealthPhase.Recovering => next.Eighths > 2 ? $"{next.Eighths} of 8" : "passes its check again",
+            $"no heartbeat from its node for {c.Silence.TotalSeconds:0.0} s, " +
+                $"and {c.PeersFailing} of {c.PeersAsked} other nodes cannot reach the backend",
+        HealthPhase.Recovering => next.Eighths > 2 ? $"slow start: at {next.Eighths}/8 of full weight" : "passes its health check again",
         _ => "",
     };
 
@@ -312,7 +320,8 @@ internal sealed partial class HealthDesk
         {
             _held.Remove(id);
             if (snapshot.Server(id) is { } endpoint && Speaks(snapshot, id))
-                _events?.Append("endpoint", "released", endpoint.Name, "no longer held by protection", snapshot.Revision);
+                _events?.Append("endpoint", "released", endpoint.Name,
+                    "the backend is no longer kept in use despite a suspected failure", snapshot.Revision);
         }
     }
 

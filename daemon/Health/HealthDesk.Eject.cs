@@ -42,5 +42,6 @@ internal sealed partial class HealthDesk
             (c.Ruling, c.Ejected) = (Ruling.Withdraw, true);
     }
 
-    private static string Clients(Outlier outlier) => $"clients have trouble with {outlier.Troubled} of {outlier.Flows} connections to it";
+    private static string Clients(Outlier outlier) =>
+        $"{outlier.Troubled} of {outlier.Flows} client connections to the backend stalled or were reset";
 }

@@ -51,7 +51,8 @@ internal sealed partial class HealthDesk
         SayPanics(_registry.Current);
         await _registry.RemoveLostAsync(_stop.Token);
         foreach (var node in Confirmed(_registry.Current))
-            await _registry.MarkDownAsync(node.Id, _options.WithdrawAfter, "no heartbeat, and no peer reaches anything on it", _stop.Token);
+            await _registry.MarkDownAsync(node.Id, _options.WithdrawAfter,
+                "no heartbeat, and no other node can reach any endpoint on the node", _stop.Token);
     }
 
     /// <summary>Silent nodes with endpoints, none of which anybody reaches.</summary>
@@ -86,26 +87,27 @@ internal sealed partial class HealthDesk
                 Log.PanicOver(_logger, service.Id, service.Name);
             _events?.Append("service", on ? "panic" : "panic-over", service.Name,
                 on
-                    ? "too few endpoints pass their checks: all of them are used, whatever the checks say"
-                    : "enough endpoints pass their checks again", snapshot.Revision);
+                    ? "too few backends pass their health checks, so traffic goes to all backends, healthy or not"
+                    : "enough backends pass their health checks again", snapshot.Revision);
         }
     }
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Warning, "endpoint {Id} ({Name}): {From} to {To}: {Reason}")]
+        [LoggerMessage(1, LogLevel.Warning, "endpoint {Id} ({Name}): state changed from {From} to {To}: {Reason}")]
         public static partial void Changed(ILogger logger, string id, string name, EndpointState from, EndpointState to, string reason);
 
-        [LoggerMessage(2, LogLevel.Warning, "endpoint {Id} ({Name}): stays in use: {Why}")]
+        [LoggerMessage(2, LogLevel.Warning, "endpoint {Id} ({Name}): stays in use despite a suspected failure: {Why}")]
         public static partial void Held(ILogger logger, string id, string name, string why);
 
-        [LoggerMessage(3, LogLevel.Error, "service {Id} ({Name}): panic: too few endpoints pass their checks, all are used")]
+        [LoggerMessage(3, LogLevel.Error,
+            "service {Id} ({Name}): panic mode: too few backends pass their health checks, so traffic goes to all backends")]
         public static partial void Panic(ILogger logger, string id, string name);
 
-        [LoggerMessage(4, LogLevel.Information, "service {Id} ({Name}): no panic any more")]
+        [LoggerMessage(4, LogLevel.Information, "service {Id} ({Name}): panic mode ended; traffic goes only to healthy backends again")]
         public static partial void PanicOver(ILogger logger, string id, string name);
 
-        [LoggerMessage(5, LogLevel.Warning, "health: not decided, tried again: {Reason}")]
+        [LoggerMessage(5, LogLevel.Warning, "cannot update the health state of backends; retrying: {Reason}")]
         public static partial void NotDecided(ILogger logger, string reason);
     }
 }

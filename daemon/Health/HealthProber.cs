@@ -325,7 +325,7 @@ internal sealed partial class HealthProber : IDisposable
     private static async Task<ProbeResult?> RunAsync(PlannedCheck plan, CancellationToken cancellation)
     {
         if (plan.Check.Kind == CheckKind.Ttl && !plan.Reach)
-            return ProbeResult.Bad($"no word of the application for {plan.Check.IntervalMs / 1000.0:0.#} s");
+            return ProbeResult.Bad($"no ttl status report from the application for {plan.Check.IntervalMs / 1000.0:0.#} s");
         if (plan.Check.Kind == CheckKind.Exec && !plan.Reach)
             return await ExecProber.RunAsync(plan, cancellation);
         var udp = plan.Check.Kind == CheckKind.Udp;
@@ -387,7 +387,7 @@ internal sealed partial class HealthProber : IDisposable
         lock (_gate)
         {
             if (target.EndedAt is not null && result.Outcome == CheckOutcome.Refused)
-                result = new ProbeResult(CheckOutcome.Gone, "its process has ended, and nobody listens");
+                result = new ProbeResult(CheckOutcome.Gone, "the server process exited and nothing listens on the port");
             (before, var lastOutcome) = (target.Standing, target.Last?.Outcome);
             after = before.Next((ProbeOutcome)result.Outcome, plan.Check.Failures, plan.Check.Successes);
             (target.Standing, target.Last, target.LatencyMs, target.AtUnixMs) = (after, result, latencyMs,
@@ -416,7 +416,7 @@ internal sealed partial class HealthProber : IDisposable
                 Log.Passing(_logger, plan.EndpointId, plan.Name, plan.Address, latencyMs);
         }
         if (nowDistrusted is { } changed)
-            Log.Distrust(_logger, changed ? "distrusts itself" : "trusts itself again", silent, targets);
+            Log.Distrust(_logger, changed ? "are ignored" : "are used again", silent, targets);
         if (passed && plan.Own && plan.TaskNetns.Length > 0)
             Supervisor.Raise(Name, Passed, plan);
         if (worth)
@@ -425,19 +425,20 @@ internal sealed partial class HealthProber : IDisposable
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Warning, "endpoint {Id} of {Service} at {Address}: fails its check: {Reason}")]
+        [LoggerMessage(1, LogLevel.Warning, "endpoint {Id} of {Service} at {Address}: health check failed: {Reason}")]
         public static partial void Failing(ILogger logger, string id, string service, IPAddress address, string reason);
 
-        [LoggerMessage(2, LogLevel.Information, "endpoint {Id} of {Service} at {Address}: passes its check after {Latency:F1} ms")]
+        [LoggerMessage(2, LogLevel.Information, "endpoint {Id} of {Service} at {Address}: health check passed in {Latency:F1} ms")]
         public static partial void Passing(ILogger logger, string id, string service, IPAddress address, double latency);
 
-        [LoggerMessage(3, LogLevel.Warning, "health: this node {What}: {Silent} of {Targets} targets are silent")]
+        [LoggerMessage(3, LogLevel.Warning,
+            "this node's health check results {What}: {Silent} of {Targets} checked backends do not respond")]
         public static partial void Distrust(ILogger logger, string what, int silent, int targets);
 
-        [LoggerMessage(4, LogLevel.Debug, "health: namespace {Netns} cannot be entered: {Reason}")]
+        [LoggerMessage(4, LogLevel.Debug, "health check cannot enter network namespace {Netns}: {Reason}")]
         public static partial void NoNamespace(ILogger logger, string netns, string reason);
 
-        [LoggerMessage(5, LogLevel.Warning, "health: endpoint {Id} could not be checked, which says nothing of it: {Reason}")]
+        [LoggerMessage(5, LogLevel.Warning, "cannot run the health check of endpoint {Id}; its state is unchanged: {Reason}")]
         public static partial void LocalFault(ILogger logger, string id, string reason);
     }
 }

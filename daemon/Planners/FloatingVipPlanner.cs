@@ -142,10 +142,10 @@ public static class FloatingVipPlanner
         foreach (var vip in vips.Where(vip => vip.ServiceId is not null))
         {
             if (!snapshot.Services.TryGetValue(vip.ServiceId!, out var service))
-                return $"the service behind {vip.Name} is gone";
+                return $"the service behind floating VIP {vip.Name} no longer exists";
             if (!snapshot.Networks.TryGetValue(service.NetworkId, out var network) || !LocalNetworks.IsOn(snapshot, node.Id, network))
                 return $"network {snapshot.Networks.GetValueOrDefault(service.NetworkId)?.Name} of service {service.Name} is not on this " +
-                    $"node: attach a container to it";
+                    $"node; attach a container to that network on this node";
         }
         return null;
     }

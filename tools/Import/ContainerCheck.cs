@@ -17,8 +17,8 @@ internal static partial class ContainerCheck
             return [];
         if (Kind(command) is not { } kind)
         {
-            into.Note(test.Place, $"'{command}' runs inside the container, and nodes check from outside",
-                "say what they shall ask: 'health: tcp' or 'health: http:8080/ready'");
+            into.Note(test.Place, $"health check '{command}' is not imported because it runs inside the container",
+                "add a network check, such as 'health: tcp' or 'health: http:8080/ready'");
             return [];
         }
         return

@@ -54,7 +54,7 @@ internal sealed class Imported
         if (word is null or "rr" or "wrr" or "lc" or "wlc" or "sh" or "mh" or "sed" or "nq")
             return word == "wrr" ? null : word;
         var near = word is "dh" or "sh" or "lblc" or "lblcr" ? "mh" : "wlc";
-        Note(place, $"there is no scheduler '{word}'", $"'{near}' is in its place");
+        Note(place, $"scheduler '{word}' is not supported", $"'{near}' is used instead");
         return near;
     }
 }

@@ -153,19 +153,19 @@ public sealed partial class BalancerSet(IReadOnlyList<IBalancer> writers, ILogge
         [LoggerMessage(LogLevel.Information, "balancer {Balancer} is usable")]
         internal static partial void Available(ILogger logger, string balancer);
 
-        [LoggerMessage(LogLevel.Information, "balancer {Balancer} is not usable here: {Reason}")]
+        [LoggerMessage(LogLevel.Information, "balancer {Balancer} is not usable on this node: {Reason}")]
         internal static partial void Unavailable(ILogger logger, string balancer, string reason);
 
-        [LoggerMessage(LogLevel.Debug, "{Balancer}: network {Network}, {Where}: {What}")]
+        [LoggerMessage(LogLevel.Debug, "balancer {Balancer} updated network {Network}, {Where}: {What}")]
         internal static partial void Changed(ILogger logger, string balancer, string network, string where, string what);
 
-        [LoggerMessage(LogLevel.Warning, "{Balancer}: network {Network}, {Where}: mended, somebody else had changed it: {What}")]
+        [LoggerMessage(LogLevel.Warning, "balancer {Balancer} repaired an external change in network {Network}, {Where}: {What}")]
         internal static partial void Mended(ILogger logger, string balancer, string network, string where, string what);
 
-        [LoggerMessage(LogLevel.Debug, "{Balancer}: network {Network}: namespace {Where} is gone")]
+        [LoggerMessage(LogLevel.Debug, "balancer {Balancer}: network {Network}: namespace {Where} no longer exists")]
         internal static partial void Gone(ILogger logger, string balancer, string network, string where);
 
-        [LoggerMessage(LogLevel.Error, "{Balancer}: network {Network}, {Where}: {Message}")]
+        [LoggerMessage(LogLevel.Error, "balancer {Balancer} failed to update network {Network}, {Where}: {Message}")]
         internal static partial void Failed(ILogger logger, string balancer, string network, string where, string message);
     }
 }

@@ -15,7 +15,9 @@ public static class PathSelection
         string defaultBalancer = BalancerNames.Auto)
     {
         var wish = service.Balancer != BalancerNames.Auto ? service.Balancer : defaultBalancer;
-        var because = service.Balancer != BalancerNames.Auto ? "the service asks for it" : "the node's setting";
+        var because = service.Balancer != BalancerNames.Auto
+            ? "selected by the service's --balancer option"
+            : "selected by the node's balancer setting";
         var unmet = new List<string>();
         if (CountsConnections(service.Scheduler))
         {
@@ -30,19 +32,20 @@ public static class PathSelection
                 var behind = Behind();
                 return Usable(BalancerNames.Ebpf, unmet)
                     ? Path([BalancerNames.Ebpf, .. behind],
-                        $"auto: ebpf at connect{(behind.Count > 0 ? $", {behind[0]} for what it cannot see" : "")}")
+                        $"auto: ebpf balances at connect(){(behind.Count > 0 ? $", {behind[0]} for all other traffic" : "")}")
                     : Path(behind, $"auto{(unmet.Count > 0 ? $" ({string.Join("; ", unmet)})" : "")}");
             case BalancerNames.Ebpf when Usable(BalancerNames.Ebpf, unmet):
                 return Path([BalancerNames.Ebpf, .. Behind()], because);
             case BalancerNames.Ipvs or BalancerNames.Nft when Usable(wish, unmet):
                 return Path([wish], because);
             default:
-                return Path(Behind(), $"{wish} was asked for ({string.Join("; ", unmet.DefaultIfEmpty("there is no such balancer"))})",
+                return Path(Behind(),
+                    $"requested balancer {wish} cannot be used ({string.Join("; ", unmet.DefaultIfEmpty("there is no such balancer"))})",
                     degraded: true);
         }
 
         ServicePath Path(IReadOnlyList<string> names, string reason, bool degraded = false) =>
-            new(networkId, service.Id, names, names.Count == 0 ? $"no balancer can serve it: {reason}" : reason,
+            new(networkId, service.Id, names, names.Count == 0 ? $"no balancer can serve this service: {reason}" : reason,
                 degraded || names.Count == 0);
 
         IReadOnlyList<string> Behind() => Usable(BalancerNames.Ipvs, unmet) ? [BalancerNames.Ipvs]

@@ -20,7 +20,7 @@ public sealed record BalancerReport
 /// <param name="Mended">The kernel did not hold what this writer had put there: somebody else changed it.</param>
 public sealed record VipChange(string Balancer, string Network, string Where, string What, bool Mended = false)
 {
-    public override string ToString() => $"{Balancer}: network {Network}, {Where}: {What}{(Mended ? " (mended)" : "")}";
+    public override string ToString() => $"{Balancer}: network {Network}, {Where}: {What}{(Mended ? " (repaired)" : "")}";
 }
 
 /// <summary>Something a writer could not do.</summary>

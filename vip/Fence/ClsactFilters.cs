@@ -36,7 +36,7 @@ internal sealed class ClsactFilters(NetlinkSocket socket, string gate)
         }
         // An ingress qdisc accepts an egress filter, and runs it at ingress.
         if (egress && kind != RouteTrafficControl.Clsact)
-            return "its ingress qdisc has no egress hook; replace it with a clsact qdisc";
+            return "the interface has an ingress qdisc, which has no egress hook; replace it with a clsact qdisc";
         try
         {
             return PutFirst(link, egress, program);
@@ -85,7 +85,7 @@ internal sealed class ClsactFilters(NetlinkSocket socket, string gate)
                 // Behind another classifier the gate still sees every packet for which that one has no verdict.
                 if (current is null)
                     _tc.AddBpf(added with { Priority = FreePriority(all) }, program.Fd);
-                return "a tc filter of another kind has priority 1 and runs before the gate; give it a higher number";
+                return "a non-BPF tc filter has priority 1 and runs before the fencing filter; give that filter a higher priority number";
             }
         }
         // Only now, so that the hook is never without the gate.

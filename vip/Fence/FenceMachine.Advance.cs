@@ -21,7 +21,7 @@ public static partial class FenceMachine
             }
 
             if (Node.State == FenceState.Unfenced && !Node.StoreSilent)
-                Refence("the registry is back");
+                Refence("the managers are reachable again");
             if (Node.Pending is null && Node.PendingRead is null)
                 UseRegistry();
             Bid();
@@ -50,7 +50,8 @@ public static partial class FenceMachine
             if (FenceRules.AcquireAt(Node) is { } acquireAt)
             {
                 var eligible = now >= FenceRules.EligibleAt(Node);
-                Transition(eligible ? FenceState.Candidate : FenceState.Fenced, eligible ? "the lease is free" : "another holds the lease");
+                Transition(eligible ? FenceState.Candidate : FenceState.Fenced,
+                    eligible ? "the lease is free" : "another node holds the lease");
                 if (now >= acquireAt)
                 {
                     Commit(CommitPurpose.Acquire,
@@ -59,7 +60,7 @@ public static partial class FenceMachine
                 }
             }
             else if (Node.State == FenceState.Candidate)
-                Transition(FenceState.Fenced, "not fit to hold the lease");
+                Transition(FenceState.Fenced, "this node is not eligible to hold the lease");
 
             if (now >= Node.RenewAt)
                 Read();
@@ -151,8 +152,9 @@ public static partial class FenceMachine
                 return;
             if (answered.Known > Node.Version)
             {
-                Alarm($"{answered.Peer} knows version {answered.Known} of {Config.VipSet}, held here at {Node.Version}");
-                Drop(graceful: false, $"{answered.Peer} knows a newer version");
+                Alarm($"node {answered.Peer} has seen epoch {answered.Known} of the lease for {Config.VipSet}, " +
+                    $"newer than this node's epoch {Node.Version}");
+                Drop(graceful: false, $"node {answered.Peer} has seen a newer lease epoch");
                 return;
             }
 
@@ -173,8 +175,9 @@ public static partial class FenceMachine
 
         private void Unfence()
         {
-            Alarm($"UNFENCED: {Config.VipSet} runs plain VRRP because the registry is lost; two owners are possible");
-            Transition(FenceState.Unfenced, "the registry is lost");
+            Alarm(
+                $"UNFENCED: {Config.VipSet} runs plain VRRP because the managers are unreachable; two nodes may hold the address at once");
+            Transition(FenceState.Unfenced, "the managers are unreachable");
             Outputs.Add(new FenceOutput.SetGate(TimeSpan.MaxValue));
             Outputs.Add(new FenceOutput.RunUnfenced(true));
         }

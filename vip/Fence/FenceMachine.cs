@@ -27,7 +27,7 @@ public static partial class FenceMachine
         {
             // Before anything else: a process that slept through its deadline must not act on what it thought then.
             if (Node.State == FenceState.Holder && now >= Node.Deadline)
-                Drop(graceful: false, "the deadline passed without a renewal");
+                Drop(graceful: false, "the lease expired before it could be renewed");
 
             switch (input)
             {
@@ -48,7 +48,8 @@ public static partial class FenceMachine
                 case FenceInput.BidObserved bid:
                     if (Node.State == FenceState.Holder
                         && bid.Node != Config.Node && (bid.Forced || (bid.Priority > Node.Priority && !Pinned)))
-                        GiveUp(bid.Node, bid.Forced ? $"moved to {bid.Node}" : $"{bid.Node} bids with priority {bid.Priority}", bid.Forced);
+                        GiveUp(bid.Node,
+                            bid.Forced ? $"moved to {bid.Node}" : $"preempted by {bid.Node} with priority {bid.Priority}", bid.Forced);
                     break;
                 case FenceInput.Withdraw withdraw:
                     Node = Node with { Withdrawn = true };
@@ -112,8 +113,8 @@ public static partial class FenceMachine
             }
 
             Alarm($"the lease of {Config.VipSet} was taken by {observed.Record?.Holder ?? "nobody"} at " +
-                $"version {observed.Record?.Version} while held here at {Node.Version}");
-            Drop(graceful: false, "the lease was taken away");
+                $"epoch {observed.Record?.Version} while this node held it at epoch {Node.Version}");
+            Drop(graceful: false, "the lease is no longer assigned to this node");
         }
 
         // A restore renumbers revisions and may roll the record back. A holder whose deadline lies ahead knows that nobody
@@ -126,7 +127,7 @@ public static partial class FenceMachine
             if (first)
                 return;
             Node = Node with { Pending = null, RenewAt = now };
-            Alarm($"the registry is a new incarnation ({observed.Incarnation})");
+            Alarm($"the cluster state was restored or recovered (new incarnation {observed.Incarnation})");
         }
 
         private void TakeLease(FenceInput.LeaseObserved observed)
@@ -194,7 +195,7 @@ public static partial class FenceMachine
                 Node = Node with { ReleaseWanted = true };
             if (now >= deadline || Node.ReleaseWanted)
             {
-                Transition(FenceState.Fenced, "the lease came too late to be used");
+                Transition(FenceState.Fenced, "the lease was granted too late to be used");
                 return;
             }
 
@@ -206,7 +207,7 @@ public static partial class FenceMachine
                 RenewAt = pending.SentAt + Timing.RenewInterval,
                 OutranksSince = null,
             };
-            Transition(FenceState.Holder, $"acquired version {Node.Version}");
+            Transition(FenceState.Holder, $"acquired the lease at epoch {Node.Version}");
             Outputs.Add(new FenceOutput.SetGate(deadline));
             Outputs.Add(new FenceOutput.Permit(Node.Version, deadline));
         }

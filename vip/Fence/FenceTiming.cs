@@ -68,10 +68,11 @@ public sealed record FenceTiming
             throw new ArgumentException($"drift: {Drift} is out of range; choose 0 to 0.2 (0.0005 is 500 ppm)");
         if (Ttl > LongestTtl)
             throw new ArgumentException(
-                $"ttl: {Ttl.TotalSeconds} s is above the cluster's longest, {LongestTtl.TotalSeconds} s; choose less");
+                $"ttl: {Ttl.TotalSeconds} s exceeds the cluster's maximum lease time of {LongestTtl.TotalSeconds} s; choose a shorter ttl");
         if (HolderTime(Ttl) < RenewInterval + CommitTimeout)
-            throw new ArgumentException($"ttl: {Ttl.TotalSeconds} s leaves no time for one renewal ({RenewInterval.TotalSeconds} s) and " +
-                $"its time-out ({CommitTimeout.TotalSeconds} s); choose a longer ttl or shorter renewals");
+            throw new ArgumentException(
+                $"ttl: {Ttl.TotalSeconds} s leaves no time for one lease renewal ({RenewInterval.TotalSeconds} s) and " +
+                $"its timeout ({CommitTimeout.TotalSeconds} s); choose a longer ttl or a shorter renewal interval");
         return this;
     }
 }

@@ -97,7 +97,7 @@ public sealed class FenceWatchdog : IDisposable
         if (late is not null)
         {
             if (!_starving)
-                _alarm($"the fence of {late} is past its deadline and has not given up: the watchdog is not fed, this machine is reset " +
+                _alarm($"the lease for {late} has expired but the address was not released; the watchdog will reset this host " +
                     $"within {_device!.Timeout.TotalSeconds:0} s");
             _starving = true;
             return;

@@ -145,7 +145,7 @@ public sealed partial class FencedVip : IDisposable, IVrrpCompanion
                 break;
             case FenceOutput.Permit permit:
                 _runner.AddressLifetime = permit.Deadline - BootClock.Now;
-                _runner.StepNow(null, new VrrpInput.Permit($"lease {permit.Version}"));
+                _runner.StepNow(null, new VrrpInput.Permit($"holds the lease at epoch {permit.Version}"));
                 break;
             case FenceOutput.Prolong prolong:
                 _runner.RefreshAddresses(prolong.Deadline - BootClock.Now);
@@ -193,7 +193,7 @@ public sealed partial class FencedVip : IDisposable, IVrrpCompanion
     {
         _runner.AddressLifetime = null;
         if (!on)
-            _runner.StepNow(null, new VrrpInput.Revoke(Graceful: true, "the registry is back"));
+            _runner.StepNow(null, new VrrpInput.Revoke(Graceful: true, "the managers are reachable again"));
         for (var i = 0; i < _runner.Routers.Length; i++)
             _runner.StepNow(i, new VrrpInput.Reconfigured(_runner.Routers[i].Config with { Fenced = !on }));
     }
@@ -247,19 +247,20 @@ public sealed partial class FencedVip : IDisposable, IVrrpCompanion
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Information, "VIP {VipSet}: {From} -> {To}: {Reason}")]
+        [LoggerMessage(1, LogLevel.Information, "floating VIP {VipSet}: state changed, {From} -> {To}: {Reason}")]
         public static partial void Transition(ILogger logger, string vipSet, FenceState from, FenceState to, string reason);
 
-        [LoggerMessage(2, LogLevel.Error, "VIP {VipSet}: {Text}")]
+        [LoggerMessage(2, LogLevel.Error, "floating VIP {VipSet}: fencing alarm: {Text}")]
         public static partial void Alarm(ILogger logger, string vipSet, string text);
 
-        [LoggerMessage(3, LogLevel.Warning, "VIP {VipSet}: no answer from the registry: {Error}")]
+        [LoggerMessage(3, LogLevel.Warning, "floating VIP {VipSet}: lease request to the managers failed: {Error}")]
         public static partial void NoAnswer(ILogger logger, string vipSet, string error);
 
-        [LoggerMessage(5, LogLevel.Debug, "VIP {VipSet}: no promise from a peer: {Error}")]
+        [LoggerMessage(5, LogLevel.Debug, "floating VIP {VipSet}: hold-all lease extension request to another node failed: {Error}")]
         public static partial void NoPromise(ILogger logger, string vipSet, string error);
 
-        [LoggerMessage(4, LogLevel.Information, "VIP {VipSet}: the registry answers again, after {Failures} calls without an answer")]
+        [LoggerMessage(4, LogLevel.Information,
+            "floating VIP {VipSet}: the managers are reachable again after {Failures} failed lease requests")]
         public static partial void AnsweredAgain(ILogger logger, string vipSet, int failures);
     }
 }

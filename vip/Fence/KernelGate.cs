@@ -11,7 +11,7 @@ namespace OverlayNet.Vip.Fence;
 public sealed class KernelGate : IFenceGate
 {
     /// <summary>What <see cref="Fallback"/> begins with.</summary>
-    public const string FallbackPrefix = "no BPF gate";
+    public const string FallbackPrefix = "no BPF fencing filter";
 
     private readonly GateDispatcher _dispatcher;
     private readonly BpfGate? _bpf;
@@ -57,8 +57,8 @@ public sealed class KernelGate : IFenceGate
 
     /// <summary>Why nftables is part of the gate, and what that means, for an operator; null: it is not.</summary>
     public string? Fallback => Gap is { } gap
-        ? $"{FallbackPrefix} ({gap}): nftables fences this VIP, so a firewall reload interrupts it, or weakens the fence while the daemon "
-            + "is frozen, and the deadline follows the wall clock"
+        ? $"{FallbackPrefix} ({gap}): this floating VIP is fenced with nftables instead. A firewall reload interrupts its "
+            + "traffic, or weakens fencing if the daemon is frozen, and lease expiry depends on the wall clock"
         : null;
 
     private string? Gap => _noBpf ?? _bpf?.Gap ?? _dispatcher.Gap;

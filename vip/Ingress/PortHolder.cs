@@ -9,7 +9,7 @@ public sealed record PortHolder(byte Protocol, ushort Port, int? Process, string
     private const int Listening = 10, Unconnected = 7, LocalField = 1, StateField = 3, InodeField = 9;
 
     public override string ToString() => $"{(Protocol == VipPort.Tcp ? "tcp" : "udp")} port {Port} is held " +
-        $"by {(Process is null ? "a socket of the kernel or of another container" : $"{Command} (pid {Process})")}";
+        $"by {(Process is null ? "a kernel socket or a process in another container" : $"{Command} (pid {Process})")}";
 
     /// <summary>Who listens on a port in the calling thread's network namespace, at any address; null: nobody.</summary>
     /// <param name="beyondLoopback">Not counting sockets bound to a loopback address, which published ports leave alone.</param>

@@ -172,7 +172,7 @@ public sealed class PublishedPorts(string owner, string? hostNamespace = null, T
             {
                 var service = wanted.Network.Services.FirstOrDefault(
                     service => service.Ports.Any(own => own.Protocol == port.Protocol && own.Published == port.Published));
-                var text = $"{holder}: it is not published on this node; end that process or publish another port";
+                var text = $"{holder}, so the port is not published on this node; stop that process or publish another port";
                 if (errors?.Any(error => error.Message == text) == false)
                     errors.Add(new VipError(Name, wanted.Network.Name, service?.Name, "host", text));
                 continue;

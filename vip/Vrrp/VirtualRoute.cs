@@ -30,7 +30,7 @@ public sealed record VirtualRoute(IPNetwork Destination, IPAddress? Gateway = nu
                 "interface" => route with { Interface = value },
                 "table" => route with { Table = RoutingText.Table(value, Form) },
                 "metric" => route with { Metric = RoutingText.Number(value, Form) },
-                _ => throw new FormatException($"'{name}' is unknown; {Form}"),
+                _ => throw new FormatException($"option '{name}' is unknown; {Form}"),
             };
         }
         return route;
@@ -56,7 +56,7 @@ public sealed record VirtualRule(IPNetwork Prefix, bool IsSource, uint Table, ui
         var (first, settings) = RoutingText.Split(text, Form);
         var isSource = first.StartsWith("from:", StringComparison.Ordinal);
         if (!isSource && !first.StartsWith("to:", StringComparison.Ordinal))
-            throw new FormatException($"it does not begin with from: or to:; {Form}");
+            throw new FormatException($"the rule does not begin with from: or to:; {Form}");
         var rule = new VirtualRule(RoutingText.Prefix(first[(first.IndexOf(':', StringComparison.Ordinal) + 1)..], Form), isSource,
             Table: 0);
         foreach (var (name, value) in settings)
@@ -65,12 +65,12 @@ public sealed record VirtualRule(IPNetwork Prefix, bool IsSource, uint Table, ui
             {
                 "table" => rule with { Table = RoutingText.Table(value, Form) },
                 "priority" => rule with { Priority = RoutingText.Number(value, Form) },
-                _ => throw new FormatException($"'{name}' is unknown; {Form}"),
+                _ => throw new FormatException($"option '{name}' is unknown; {Form}"),
             };
         }
         if (rule.Table == 0)
-            throw new FormatException($"it names no table; {Form}");
-        return rule.Priority > 0 ? rule : throw new FormatException($"priority 0 is the local table's; {Form}");
+            throw new FormatException($"the rule names no routing table; {Form}");
+        return rule.Priority > 0 ? rule : throw new FormatException($"rule priority 0 is reserved for the local routing table; {Form}");
     }
 
     /// <summary>As <see cref="Parse"/> reads it.</summary>
@@ -101,12 +101,12 @@ file static class RoutingText
     public static IPAddress Address(string text, IPNetwork of, string form) =>
         Strict(text) is { } address && address.AddressFamily == of.BaseAddress.AddressFamily
             ? address
-            : throw new FormatException($"'{text}' is not an address of the prefix's family; {form}");
+            : throw new FormatException($"'{text}' is not an address of the same IP family as the prefix; {form}");
 
     public static uint Table(string text, string form) =>
         Number(text, form) is var table and > 0 and not 255
             ? table
-            : throw new FormatException($"table {text} is the kernel's own; {form}");
+            : throw new FormatException($"routing table {text} is reserved by the kernel; {form}");
 
     public static uint Number(string text, string form) =>
         uint.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number)

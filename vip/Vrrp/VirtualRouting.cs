@@ -25,7 +25,7 @@ public sealed class VirtualRouting
     {
         var (wantedRoutes, wantedRules) = (routes.Select(Of).OfType<Route>().ToHashSet(), rules.Select(Of).ToHashSet());
         List<string> problems = [.. routes.Where(route => Of(route) is null)
-            .Select(route => $"route {route}: there is no interface {route.Interface}; name one that every node has")];
+            .Select(route => $"route {route}: there is no interface {route.Interface}; specify an interface that exists on every node")];
         foreach (var gone in _ownRoutes.Except(wantedRoutes).ToList())
         {
             DeleteIfThere(_routes.Delete, gone);
@@ -71,12 +71,12 @@ public sealed class VirtualRouting
         {
             // One of the node's own must stay, also when this router leaves.
             if (!_ownRoutes.Contains(route))
-                return $"route {route.Destination}: the node has another one with the same metric; give this one its own, such as " +
-                    $"metric=50";
+                return $"route {route.Destination}: this node already has a route with the same prefix and metric; " +
+                    "give the floating VIP's route a different metric, such as metric=50";
         }
         catch (NetlinkException e)
         {
-            return $"{e.Message}; check its gateway and its interface";
+            return $"{e.Message}; check the route's gateway and interface";
         }
         _ownRoutes.Add(route);
         return null;

@@ -103,33 +103,39 @@ public sealed record VrrpConfig
         if (Version is not (VrrpVersion.V2 or VrrpVersion.V3))
             throw new ArgumentException($"version: {(int)Version} is unknown; choose 2 or 3");
         if (Priority == 0)
-            throw new ArgumentException("priority: 0 is the release signal on the wire; choose 1 to 254, or 255 for the address owner");
+            throw new ArgumentException(
+                "priority: 0 is reserved in VRRP for releasing the address; choose 1 to 254, or 255 for the address owner");
         if (Addresses.Count is 0 or > VrrpPacket.MaxAddresses)
             throw new ArgumentException($"addresses: {Addresses.Count} given; a virtual router has 1 to {VrrpPacket.MaxAddresses}");
         if (Addresses.FirstOrDefault(a => a.Address.AddressFamily != Family) is { Address: not null } other)
             throw new ArgumentException(
-                $"addresses: {other} is of another family than {Addresses[0]}; make one virtual router per family, in one sync group");
+                $"addresses: {other} is not in the same IP family as {Addresses[0]}; create one virtual router per family, " +
+                    "in one sync group");
         if (Owned.GroupBy(a => a.Address).FirstOrDefault(g => g.Count() > 1) is { } twice)
             throw new ArgumentException($"addresses: {twice.Key} is listed twice; list it once");
         if (Version == VrrpVersion.V2 && Family == AddressFamily.InterNetworkV6)
-            throw new ArgumentException("version: 2 has no IPv6 (RFC 3768); choose version 3");
+            throw new ArgumentException("version: VRRP version 2 does not support IPv6 (RFC 3768); choose version 3");
         if (Version == VrrpVersion.V2 && (AdvertisementIntervalCs % 100 != 0 || AdvertisementIntervalCs is < 100 or > 25500))
             throw new ArgumentException(
-                $"advert: {AdvertisementIntervalCs * 10} ms cannot be told in version 2; choose whole seconds from 1 to 255, or version 3");
+                $"advert: {AdvertisementIntervalCs * 10} ms is not a valid interval in VRRP version 2; " +
+                    "choose whole seconds from 1 to 255, or version 3");
         if (Version == VrrpVersion.V3 && AdvertisementIntervalCs is < 1 or > 4095)
             throw new ArgumentException(
                 $"advert: {AdvertisementIntervalCs * 10} ms is out of range; choose 10 ms to 40950 ms in steps of 10 ms");
         if (UnicastPeers.FirstOrDefault(p => p.AddressFamily != Family) is { } peer)
-            throw new ArgumentException($"peers: {peer} is of another family than {Addresses[0]}; give the peer's address of that family");
+            throw new ArgumentException(
+                $"peers: {peer} is not in the same IP family as {Addresses[0]}; use the peer's address in that family");
         if (PreemptDelay < TimeSpan.Zero || StartupDelay < TimeSpan.Zero)
-            throw new ArgumentException("preempt-delay, startup-delay: negative; choose zero or more");
+            throw new ArgumentException("preempt-delay, startup-delay: a delay cannot be negative; choose zero or more");
         if (Password is not null && Version != VrrpVersion.V2)
-            throw new ArgumentException("auth-pass: version 3 has no authentication (RFC 9568); use version 2, or leave the password out");
+            throw new ArgumentException(
+                "auth-pass: VRRP version 3 has no authentication (RFC 9568); use version 2, or leave the password out");
         if (Password is not null && Encoding.UTF8.GetByteCount(Password) is 0 or > VrrpPacket.AuthenticationLength)
-            throw new ArgumentException($"auth-pass: it has {Encoding.UTF8.GetByteCount(Password)} octets; choose 1 " +
-                $"to {VrrpPacket.AuthenticationLength}, keepalived takes the first {VrrpPacket.AuthenticationLength}");
+            throw new ArgumentException($"auth-pass: the password has {Encoding.UTF8.GetByteCount(Password)} bytes; use 1 " +
+                $"to {VrrpPacket.AuthenticationLength} (keepalived uses only the first {VrrpPacket.AuthenticationLength})");
         if (Announcements.Count is < 1 or > 100)
-            throw new ArgumentException($"announcements: {Announcements.Count} in a burst; choose 1 to 100");
+            throw new ArgumentException(
+                $"announcements: {Announcements.Count} gratuitous ARP packets per burst is out of range; choose 1 to 100");
         return this;
     }
 

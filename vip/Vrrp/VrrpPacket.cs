@@ -224,7 +224,7 @@ public readonly ref struct VrrpPacket
         {
             var slot = message.Slice(HeaderLength + i * addressLength, addressLength);
             if (!advertisement.Addresses[i].TryWriteBytes(slot, out var written) || written != addressLength)
-                throw new ArgumentException($"addresses: {advertisement.Addresses[i]} is not of the sender's family",
+                throw new ArgumentException($"addresses: {advertisement.Addresses[i]} is not in the sender's IP family",
                     nameof(advertisement));
         }
 

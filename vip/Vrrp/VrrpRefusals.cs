@@ -10,31 +10,37 @@ internal static class VrrpRefusals
     {
         var (kind, problem, remedy) = advertisement.Refusal switch
         {
-            VrrpPacketError.Authentication => (VrrpAlarm.Authentication, "it has authentication (auth_type PASS), and this VIP has none",
-                "remove the authentication block there, or give this VIP the same password with --auth-pass"),
+            VrrpPacketError.Authentication => (VrrpAlarm.Authentication,
+                "the sender uses a password (auth_type PASS), but this floating VIP has none",
+                "remove the sender's authentication block, or give this floating VIP the same password with --auth-pass"),
             VrrpPacketError.NoAuthentication =>
-                (VrrpAlarm.Authentication, "it has no authentication, and this VIP has a password", "give both the same, or neither"),
-            VrrpPacketError.WrongPassword => (VrrpAlarm.Authentication, "it has another password than this VIP", "give both the same"),
+                (VrrpAlarm.Authentication, "the sender uses no password, but this floating VIP has one",
+                    "set the same password on both routers, or on neither"),
+            VrrpPacketError.WrongPassword => (VrrpAlarm.Authentication, "the sender's password differs from this floating VIP's",
+                "set the same password on both routers"),
             VrrpPacketError.AuthenticationHeader =>
-                (VrrpAlarm.Authentication, "it is wrapped in an authentication header (auth_type AH), which VRRP has no more",
-                    "use auth_type PASS there, and --auth-pass here, or no authentication"),
-            VrrpPacketError.Checksum => (VrrpAlarm.Checksum, "its checksum is wrong",
-                "look for a device that changes packets on their way, or for an offload that is broken (ethtool -K)"),
-            VrrpPacketError.HopLimitNot255 => (VrrpAlarm.HopLimit, "it has passed a router, or was made up: its hop limit is not 255",
-                "find its sender; a partner beyond a router takes unicast peers on both sides"),
-            VrrpPacketError.UnknownVersion => (VrrpAlarm.VersionMismatch, $"it speaks version {(int)advertisement.Version}", $"configure " +
-                $"version {(int)config.Version} there"),
-            VrrpPacketError.Carp => (VrrpAlarm.Carp, "it is CARP (pfSense, OPNsense, ucarp), which shares VRRP's numbers and MAC addresses",
-                "give one of the two another number"),
-            _ => (VrrpAlarm.Malformed, $"it cannot be read ({advertisement.Refusal})", "update or replace its sender"),
+                (VrrpAlarm.Authentication, "the sender uses an IPsec authentication header (auth_type AH), which is not supported",
+                    "use auth_type PASS on the sender and --auth-pass on this floating VIP, or turn authentication off on both"),
+            VrrpPacketError.Checksum => (VrrpAlarm.Checksum, "the VRRP checksum is wrong",
+                "look for a device that modifies packets in transit, or for broken checksum offload (ethtool -K)"),
+            VrrpPacketError.HopLimitNot255 => (VrrpAlarm.HopLimit, "the TTL or hop limit is not 255, so the packet was routed or forged",
+                "identify the sender; if it is a VRRP peer on another subnet, configure unicast peers on both sides"),
+            VrrpPacketError.UnknownVersion => (VrrpAlarm.VersionMismatch, $"the sender uses VRRP version {(int)advertisement.Version}",
+                $"configure version {(int)config.Version} on the sender"),
+            VrrpPacketError.Carp => (VrrpAlarm.Carp,
+                "the sender uses CARP (pfSense, OPNsense, ucarp), which shares VRRP's IDs and MAC addresses",
+                "change the sender's VHID or this floating VIP's VRID"),
+            _ => (VrrpAlarm.Malformed, $"the packet is malformed ({advertisement.Refusal})", "update or replace the sender"),
         };
         return (kind, Text(advertisement, config, problem, remedy));
     }
 
     /// <summary>An advertisement that is right by itself and not for this router.</summary>
     public static string Text(VrrpAdvertisement advertisement, VrrpConfig config, string problem, string remedy) =>
-        $"an advertisement for VRID {config.VirtualRouterId}{Claims(advertisement)} does not " +
-            $"count: {problem}. {Consequence(advertisement, config)}{Upper(remedy)}{(config.Fenced ? "; a fenced VIP has no partners outside the cluster: stop it, or choose another VRID" : "")}";
+        $"a VRRP advertisement for VRID {config.VirtualRouterId}{Claims(advertisement)} was ignored: " +
+            $"{problem}. {Consequence(advertisement, config)}{Upper(remedy)}" + (config.Fenced
+                ? "; a fenced floating VIP cannot share its VRID with a router outside the cluster: stop the sender, or choose another VRID"
+                : "");
 
     private static string Claims(VrrpAdvertisement advertisement) =>
         advertisement.Addresses.Count == 0

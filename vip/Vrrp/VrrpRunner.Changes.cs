@@ -66,7 +66,7 @@ public sealed partial class VrrpRunner
         if (seen.Primary is null)
         {
             if (!_withoutAddress.TryAdd(member, BootClock.Now) && BootClock.Now >= _withoutAddress[member] + AddressPatience)
-                Step(member, new VrrpInput.InterfaceUnusable("the interface has no address to advertise from"));
+                Step(member, new VrrpInput.InterfaceUnusable("the interface has no source address for VRRP advertisements"));
             return;
         }
         _withoutAddress.Remove(member);
@@ -81,15 +81,15 @@ public sealed partial class VrrpRunner
         {
             // With a fence the next renewal gives them their time.
             _interfaces[member].Add(seen.Missing, AddressLifetime is null ? null : TimeSpan.FromSeconds(1));
-            var text = $"{string.Join(", ", seen.Missing)} was taken " +
-                $"off {_config[member].AddressInterface ?? _config[member].Interface} by somebody else and is put back; "
-                + "see what manages the interface (systemd-networkd: KeepConfiguration=static)";
+            var text = $"{string.Join(", ", seen.Missing)} was removed " +
+                $"from {_config[member].AddressInterface ?? _config[member].Interface} by another program, and restored; "
+                + "configure the network manager to keep the address (systemd-networkd: KeepConfiguration=static)";
             _observer?.Invoke(member, new VrrpOutput.Alarm(VrrpAlarm.AddressesRemoved, router.LocalAddress, text));
-            Step(member, new VrrpInput.Healed("its addresses were put back"));
+            Step(member, new VrrpInput.Healed("the floating VIP's addresses were restored"));
         }
         else if (moved)
         {
-            Step(member, new VrrpInput.Healed("the interface has another MAC address"));
+            Step(member, new VrrpInput.Healed("the interface's MAC address changed"));
         }
         // They go with a link that was down, or with their source address.
         Route(member);

@@ -298,22 +298,22 @@ public sealed partial class VrrpRunner : IDisposable
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Information, "VRID {Vrid}: {From} -> {To}: {Reason}")]
+        [LoggerMessage(1, LogLevel.Information, "VRID {Vrid}: VRRP state changed, {From} -> {To}: {Reason}")]
         public static partial void Transition(ILogger logger, byte vrid, VrrpState from, VrrpState to, string reason);
 
-        [LoggerMessage(2, LogLevel.Warning, "VRID {Vrid}: {Kind} from {Peer}: {Detail}")]
+        [LoggerMessage(2, LogLevel.Warning, "VRID {Vrid}: VRRP alarm {Kind} from {Peer}: {Detail}")]
         public static partial void Alarm(ILogger logger, byte vrid, VrrpAlarm kind, string peer, string detail);
 
-        [LoggerMessage(3, LogLevel.Debug, "VRID {Vrid}: an advertisement could not be sent")]
+        [LoggerMessage(3, LogLevel.Debug, "VRID {Vrid}: a VRRP advertisement could not be sent")]
         public static partial void NotSent(ILogger logger, byte vrid);
 
-        [LoggerMessage(4, LogLevel.Information, "VRRP runs at normal priority (no CAP_SYS_NICE)")]
+        [LoggerMessage(4, LogLevel.Information, "the VRRP thread runs at normal scheduling priority because the daemon lacks CAP_SYS_NICE")]
         public static partial void NormalPriority(ILogger logger);
 
-        [LoggerMessage(6, LogLevel.Warning, "VRID {Vrid}: {Error}")]
+        [LoggerMessage(6, LogLevel.Warning, "VRID {Vrid}: a kernel operation for the virtual router failed: {Error}")]
         public static partial void Refused(ILogger logger, byte vrid, string error);
 
-        [LoggerMessage(5, LogLevel.Error, "VRID {Vrid}: the virtual router stopped")]
+        [LoggerMessage(5, LogLevel.Error, "VRID {Vrid}: the virtual router stopped after an unexpected error")]
         public static partial void Failed(ILogger logger, Exception exception, byte vrid);
     }
 }

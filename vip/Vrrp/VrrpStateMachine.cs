@@ -118,9 +118,9 @@ public static class VrrpStateMachine
 
         private string TakeOverReason() => (Router.ActiveRouter, Router.PreemptAt) switch
         {
-            (null, _) => "no Active Router heard",
+            (null, _) => "no advertisement received from an active VRRP router",
             ({ } active, null) => $"no advertisement from {active.Source} for {ActiveDownInterval().TotalSeconds:0.###} s",
-            ({ } active, _) => $"preempts {active.Source}, priority {active.Priority}",
+            ({ } active, _) => $"preempted {active.Source}, which has the lower priority {active.Priority}",
         };
 
         private void Receive(VrrpAdvertisement advertisement)
@@ -205,7 +205,8 @@ public static class VrrpStateMachine
             var source = advertisement.Source;
             if (source.Equals(Router.LocalAddress))
                 return Refuse(VrrpAlarm.OwnSourceAddress, source,
-                    "an advertisement with this node's own source address: a loop, or a second machine with this address");
+                    "received a VRRP advertisement with this node's own source address; " +
+                        "check for a network loop or a duplicate IP address");
             // The others change as well, a moment earlier or later.
             if (Router.Former is { } former && now < former.Until)
                 return Understands(Config, advertisement) || Understands(former.Config, advertisement);
@@ -216,37 +217,42 @@ public static class VrrpStateMachine
             }
             if (Config.UnicastPeers.Count > 0 && !Config.UnicastPeers.Contains(source))
                 return Refuse(VrrpAlarm.UnknownPeer, source,
-                    VrrpRefusals.Text(advertisement, Config, "its sender is none of the unicast peers", "make it one, or stop it"));
+                    VrrpRefusals.Text(advertisement, Config, "the sender is not a configured unicast peer",
+                        "add the sender with --partner, or stop the sender"));
             if (advertisement.Version != Config.Version)
                 return Refuse(VrrpAlarm.VersionMismatch, source, VrrpRefusals.Text(advertisement, Config,
-                    $"it speaks version {(int)advertisement.Version}, this node {(int)Config.Version}", "configure one version on both"));
+                    $"the sender uses VRRP version {(int)advertisement.Version}, but this node uses version {(int)Config.Version}",
+                    "configure the same version on both routers"));
             if (advertisement.IntervalCs != Config.AdvertisementIntervalCs)
             {
                 Raise(VrrpAlarm.IntervalMismatch, source, $"the peer advertises every {advertisement.IntervalCs * 10} ms, this node " +
-                    $"every {Config.AdvertisementIntervalCs * 10} ms; configure one interval");
+                    $"every {Config.AdvertisementIntervalCs * 10} ms; configure the same VRRP advertisement interval on both");
                 if (Config.Version == VrrpVersion.V2)
                     return false;
             }
 
             if (advertisement.Priority == VrrpPacket.OwnerPriority && Config.IsOwner)
-                Raise(VrrpAlarm.SecondOwner, source, "two routers have priority 255; only the node that owns the addresses may");
+                Raise(VrrpAlarm.SecondOwner, source,
+                    "two VRRP routers have priority 255; use 255 only on the router that owns the addresses");
             else if (advertisement.Priority == Config.Priority && !Config.Fenced)
                 Raise(VrrpAlarm.EqualPriority, source,
-                    $"both have priority {Config.Priority}, so the higher address wins; give each node its own priority");
+                    $"this node and the peer both have priority {Config.Priority}, so the higher IP address wins; " +
+                        "give each node a different priority");
             var addresses = advertisement.Addresses.ToHashSet();
             // The link-local address of IPv6 may be made of the VRID alone.
             if (!addresses.Any(
                 theirs => Config.Addresses.Any(
                     ours => ours.Address.Equals(theirs) && (!theirs.IsIPv6LinkLocal || Config.Addresses.Count == 1))))
                 Raise(VrrpAlarm.OtherRouter, source, $"another virtual router uses " +
-                    $"VRID {Config.VirtualRouterId}, for {string.Join(", ", advertisement.Addresses)}; give one of the two another VRID");
+                    $"VRID {Config.VirtualRouterId}, for {string.Join(", ", advertisement.Addresses)}; " +
+                        "change the VRID of one of the two routers");
             else if (!addresses.SetEquals(Config.Addresses.Select(a => a.Address)))
                 Raise(VrrpAlarm.AddressListMismatch, source,
                     $"the peer advertises {string.Join(", ", advertisement.Addresses)}, this " +
-                        $"node {string.Join(", ", Config.Addresses.Select(a => a.Address))}; configure one list");
+                        $"node {string.Join(", ", Config.Addresses.Select(a => a.Address))}; configure the same addresses on both");
             if (Config.Fenced && Router.State == VrrpState.Active && advertisement.Priority != VrrpPacket.ReleasePriority)
                 Raise(VrrpAlarm.UnfencedPeer, source,
-                    $"advertises priority {advertisement.Priority} without the lease; stop it, or give it another VRID");
+                    $"a VRRP router advertises priority {advertisement.Priority} without the lease; stop that router, or change its VRID");
             return true;
         }
 

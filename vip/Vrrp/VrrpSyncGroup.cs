@@ -46,9 +46,9 @@ public static class VrrpSyncGroup
 
     private static VrrpInput? Consequence(VrrpRouter router, VrrpOutput.Transition transition) => transition switch
     {
-        { To: VrrpState.Active } => new VrrpInput.GroupBecameActive($"with VRID {router.Config.VirtualRouterId} of its group"),
+        { To: VrrpState.Active } => new VrrpInput.GroupBecameActive($"follows VRID {router.Config.VirtualRouterId} of the same sync group"),
         { From: VrrpState.Active } =>
-            new VrrpInput.GroupLeftActive($"with VRID {router.Config.VirtualRouterId} of its group: {transition.Reason}"),
+            new VrrpInput.GroupLeftActive($"follows VRID {router.Config.VirtualRouterId} of the same sync group: {transition.Reason}"),
         _ => null,
     };
 

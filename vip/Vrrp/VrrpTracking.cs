@@ -68,10 +68,10 @@ public static class VrrpTracking
         if (fault is not null)
             return (0, $"{fault.Kind.ToString().ToLowerInvariant()} {fault.Name} is down");
         if (configured == VrrpPacket.OwnerPriority)
-            return (configured, "priority of the owner");
+            return (configured, "this node is the VRRP address owner");
         var delta = tracks.Sum(t => t.Change);
         var down = tracks.Where(t => !t.Up || (t.Kind == VrrpTrackKind.File && t.Change < 0)).Select(t => t.Name).ToArray();
         return (Math.Clamp(configured + delta, 1, 254),
-            down.Length == 0 ? "all tracked objects are up" : $"down: {string.Join(", ", down)}");
+            down.Length == 0 ? "all tracked objects are up" : $"tracked objects down: {string.Join(", ", down)}");
     }
 }

@@ -22,7 +22,7 @@ internal static class UdpProber
             var length = await socket.ReceiveAsync(buffer, cancellation);
             return plan.Check.Expect is not { } expect || buffer.AsSpan(0, length).IndexOf(HealthSpecs.Bytes(expect)) >= 0
                 ? ProbeResult.Pass
-                : ProbeResult.Bad($"the answer of {length} bytes does not contain '{expect}'");
+                : ProbeResult.Bad($"the UDP response of {length} bytes does not contain '{expect}'");
         }
         catch (OperationCanceledException) when (plan.Check.Expect is null)
         {
@@ -47,7 +47,7 @@ internal static class ExecProber
         }
         catch (IOException e)
         {
-            return ProbeResult.Bad($"it could not be run: {e.Message}");
+            return ProbeResult.Bad($"the check command could not be started: {e.Message}");
         }
         using (process)
         {
@@ -66,7 +66,7 @@ internal static class ExecProber
             {
                 process.Kill(entireProcessTree: true);
                 // The program is on this node: that it hangs is no matter of paths.
-                return ProbeResult.Bad($"it did not end within {plan.Check.TimeoutMs} ms");
+                return ProbeResult.Bad($"the check command did not exit within {plan.Check.TimeoutMs} ms");
             }
         }
     }

@@ -54,7 +54,7 @@ internal static class StreamProbers
         }
         catch (System.Security.Authentication.AuthenticationException e)
         {
-            return ProbeResult.Bad($"TLS: {e.Message}");
+            return ProbeResult.Bad($"TLS handshake failed: {e.Message}");
         }
         return await HttpAsync(plan, new StreamBytes(stream), cancellation);
     }
@@ -154,11 +154,11 @@ internal static class HttpAnswer
     {
         // HTTP-version SP 3DIGIT SP (RFC 9112 section 4)
         if (answer.Length < 12)
-            return ended ? ProbeResult.Bad(answer.IsEmpty ? "the connection ended without an answer" : "the answer is cut off") : null;
+            return ended ? ProbeResult.Bad(answer.IsEmpty ? "connection closed without a response" : "truncated HTTP response") : null;
         if (!answer.StartsWith("HTTP/1."u8) || answer[8] != ' ')
-            return ProbeResult.Bad("the answer is not HTTP/1");
+            return ProbeResult.Bad("the response is not HTTP/1");
         if (!int.TryParse(answer.Slice(9, 3), NumberStyles.None, CultureInfo.InvariantCulture, out var status))
-            return ProbeResult.Bad("the answer has no status code");
+            return ProbeResult.Bad("the HTTP response has no status code");
         if (!HealthSpecs.Accepts(check.Status, status))
             return ProbeResult.Bad($"HTTP status {status}, accepted: {check.Status}");
         if (check.Body is null)
@@ -186,6 +186,7 @@ internal static class GrpcAnswer
         var status = body.Length >= 7 && body[0] == 0 && body[5] == 0x08 ? body[6] : 0;
         return status == Serving
             ? ProbeResult.Pass
-            : ProbeResult.Bad($"it says {(status < Words.Length ? Words[status] : status.ToString(CultureInfo.InvariantCulture))}");
+            : ProbeResult.Bad("gRPC health status " +
+                $"{(status < Words.Length ? Words[status] : status.ToString(CultureInfo.InvariantCulture))}");
     }
 }

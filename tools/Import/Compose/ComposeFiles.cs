@@ -27,7 +27,7 @@ internal sealed class ComposeFiles(IReadOnlyDictionary<string, string> environme
         if (!File.Exists(file) || depth > MostDepth)
         {
             problems.Add(new Problem(new Place(file, 1, 1), depth > MostDepth ? "this file includes itself" : "there is no such file",
-                "name the file itself"));
+                "check the file path and any 'include' or 'extends' entry that refers to it"));
             return null;
         }
         var folder = Path.GetDirectoryName(Path.GetFullPath(file))!;
@@ -75,7 +75,7 @@ internal sealed class ComposeFiles(IReadOnlyDictionary<string, string> environme
         var from = file is null ? services : Load(Path.Combine(folder, file), depth + 1)?.Map("services");
         if (name is null || from?.Map(name) is not { } parent || steps > MostDepth)
         {
-            notes.Note(extends.Place, $"there is no service '{name}' to extend", "name one of the file");
+            notes.Note(extends.Place, $"there is no service '{name}' to extend", "set 'extends' to a service that the file defines");
             return service;
         }
         return Merge(Extended(parent, from, folder, depth, steps + 1), service);

@@ -10,10 +10,10 @@ internal sealed class ComposeImport(Imported into)
     // What is about containers, and goes on as it is.
     private static readonly Dictionary<string, string> NotCarried = new()
     {
-        ["links"] = "every service of a network is found by its name; 'aliases' gives further ones",
-        ["external_links"] = "put both on one network",
-        ["extra_hosts"] = "it stays in the container",
-        ["dns"] = "'overlaynet dns' answers in containers, and asks the host's servers for other names",
+        ["links"] = "every service on a network resolves by name; use 'aliases' for additional names",
+        ["external_links"] = "attach both containers to the same network",
+        ["extra_hosts"] = "keep this setting in the Compose file",
+        ["dns"] = "OverlayNet's DNS server answers container queries and forwards other names to the host's DNS servers",
     };
 
     public void Read(MapNode file)
@@ -24,7 +24,8 @@ internal sealed class ComposeImport(Imported into)
         foreach (var name in used.Where(name => networks?.Entries.All(entry => entry.Key != name) ?? true).ToList())
         {
             if (name != Default)
-                into.Note(services[0].Place, $"the network '{name}' is defined nowhere", "it is made with a subnet of its own");
+                into.Note(services[0].Place, $"the network '{name}' is used but not defined",
+                    "the network is created with an automatically assigned subnet");
             into.Add("networks", NameOf(name, null, file), []);
         }
         foreach (var entry in networks?.Entries ?? [])
@@ -39,16 +40,17 @@ internal sealed class ComposeImport(Imported into)
         var name = NameOf(entry.Key, map, file);
         if (map["external"] is TextNode { Text: "true" or "yes" or "on" } or MapNode)
         {
-            into.Note(entry.Place, $"the network '{name}' is made elsewhere", "see that it is there: 'overlaynet network ls'");
+            into.Note(entry.Place, $"the network '{name}' is external and is not imported",
+                "check that the network exists with 'overlaynet network ls'");
             return;
         }
         var (pools, options) = (map.Map("ipam")?.List("config").OfType<MapNode>().ToList() ?? [], map.Map("driver_opts"));
         MapNode? Pool(bool isSix) => pools.FirstOrDefault(pool => pool.Text("subnet")?.Contains(':', StringComparison.Ordinal) == isSix);
         if (map["enable_ipv6"] is TextNode { Text: "true" } and { Place: var place } && Pool(true) is null)
-            into.Note(place, "an IPv6 subnet is not chosen for you", "name one: 'subnet6: fd00:10::/64'");
+            into.Note(place, "IPv6 subnets are not assigned automatically", "specify one, for example 'subnet6: fd00:10::/64'");
         if (map.Text("driver") is { } driver and not ("overlay" or "bridge" or "default"))
-            into.Note(map["driver"]!.Place, $"every network is an overlay, not {driver}",
-                "leave containers that need the host's segment with docker");
+            into.Note(map["driver"]!.Place, $"network driver {driver} is not supported, so the network is imported as an overlay",
+                "keep containers that need the host's LAN on a Docker network");
         into.Add("networks", name,
         [
             Imported.One("subnet", Pool(false)?.Text("subnet")),
@@ -68,14 +70,14 @@ internal sealed class ComposeImport(Imported into)
         var map = (MapNode)entry.Value;
         if (map.Text("network_mode") is { } mode && mode != "bridge")
         {
-            into.Note(map["network_mode"]!.Place, $"'{entry.Key}' is on no network of its own ({mode})",
-                "it is left out: clients reach it at its host");
+            into.Note(map["network_mode"]!.Place, $"'{entry.Key}' sets network_mode ({mode})",
+                "the service is not imported; clients reach it through its host");
             return;
         }
         foreach (var (key, instead) in NotCarried)
         {
             if (map[key] is { } value)
-                into.Note(value.Place, $"'{key}' of '{entry.Key}' is not carried over", instead);
+                into.Note(value.Place, $"'{key}' of '{entry.Key}' is not imported", instead);
         }
         var ports = ComposePorts.Of(map, into, out var isHost);
         var name = into.Name("services", entry.Key, underscores: true);

@@ -25,7 +25,7 @@ internal static class ComposePorts
                     ports.AddRange(Pair(map.Place, map.Text("published") ?? "", target, map.Text("protocol") ?? "tcp", notes));
                     break;
                 default:
-                    notes.Note(port.Place, "this is no port", "write '8080:80', or 'target' and 'published'");
+                    notes.Note(port.Place, "this entry is not a valid port mapping", "write '8080:80', or 'target' and 'published'");
                     break;
             }
         }
@@ -55,24 +55,25 @@ internal static class ComposePorts
     {
         if (protocol is not ("tcp" or "udp"))
         {
-            notes.Note(place, $"services carry tcp and udp, not {protocol}", "leave this port out");
+            notes.Note(place, $"services support only tcp and udp, not {protocol}", "remove this port");
             return [];
         }
         var suffix = protocol == "udp" ? "/udp" : "";
         var (outside, inside) = (Range(published), Range(target));
         if (inside.Count == 0 || (published.Length > 0 && outside.Count == 0))
         {
-            notes.Note(place, $"'{published}:{target}' is no port", "write '8080:80'");
+            notes.Note(place, $"'{published}:{target}' is not a valid port mapping", "use the form '8080:80'");
             return [];
         }
         if (outside.Count > inside.Count && inside.Count == 1)
         {
-            notes.Note(place, $"of the ports {published} compose takes one that is free", $"{Text.Number(outside[0])} is in its place");
+            notes.Note(place, $"choosing a free port from the range {published} is not supported",
+                $"port {Text.Number(outside[0])} is published instead");
             outside = outside[..1];
         }
         if (outside.Count > 0 && outside.Count != inside.Count)
         {
-            notes.Note(place, $"{published} and {target} are not equally many ports", "write ranges of one length");
+            notes.Note(place, $"port ranges {published} and {target} differ in length", "use ranges of the same length");
             return [];
         }
         return inside.Select((port, at) => $"{(outside.Count > 0 ? $"{Text.Number(outside[at])}:" : "")}{Text.Number(port)}{suffix}");
@@ -81,8 +82,8 @@ internal static class ComposePorts
     private static void HostAddress(Place place, string? address, Imported notes)
     {
         if (address is not (null or "" or "0.0.0.0" or "[::]" or "::"))
-            notes.Note(place, $"published ports answer at every address of every node, not at {address} alone",
-                "leave the published port out, or drop others by the host's firewall");
+            notes.Note(place, $"published ports listen on every address of every node, not only on {address}",
+                "remove the published port, or restrict access with the host firewall");
     }
 
     private static (string Text, string Protocol) Protocol(string text) =>

@@ -79,7 +79,8 @@ internal sealed class ComposeVariables(IReadOnlyDictionary<string, string> value
                 return "";
             default:
                 if (value is null)
-                    notes.Note(place, $"the variable {name} is not set, and nothing is in its place", "set it, or write it into .env");
+                    notes.Note(place, $"the variable {name} is not set, so an empty string is used",
+                        "set the variable in the environment or in .env");
                 return value ?? "";
         }
     }

@@ -67,13 +67,13 @@ internal sealed partial class ConsulImport(Imported into, string? network, strin
     {
         if ((Text(definition, "name") ?? label ?? Text(definition, "id")) is not { } name)
         {
-            into.Note(definition.Place, "this service has no name", "give it one, and import it again");
+            into.Note(definition.Place, "this service has no name", "add a name, and import again");
             return;
         }
         if (Text(definition, "kind") is { Length: > 0 } kind)
         {
-            into.Note(definition.Place, $"'{name}' is a {kind}, a part of Consul's mesh",
-                "connections go from client to backend without one");
+            into.Note(definition.Place, $"'{name}' is a {kind}, which is part of Consul's service mesh and is not imported",
+                "clients connect directly to backends, without a proxy");
             return;
         }
         var service = _services.TryGetValue(name, out var known) ? known : _services[name] = new Merged();
@@ -82,8 +82,8 @@ internal sealed partial class ConsulImport(Imported into, string? network, strin
             service.Ports.Add(port);
         var host = Text(definition, "address") is { Length: > 0 } own ? own : address;
         if (host is null)
-            into.Note(definition.Place, $"'{name}' is at the address of its agent, which the file does not say",
-                $"give it: --address ADDRESS; or attach its containers: 'overlaynet attach --service {name}'");
+            into.Note(definition.Place, $"'{name}' uses its Consul agent's address, which is not in the file",
+                $"pass --address ADDRESS, or attach the service's containers with 'overlaynet attach --service {name}'");
         else
             service.Backends.Add(
                 $"{(host.Contains(':', StringComparison.Ordinal) ? $"[{host}]" : host)}{(port is null ? "" : $":{port}")}{Weight(definition)}");
@@ -93,19 +93,19 @@ internal sealed partial class ConsulImport(Imported into, string? network, strin
             service.Labels[entry.Key] = (entry.Value as TextNode)?.Text ?? "";
         foreach (var (key, instead) in new[]
                  {
-                     ("connect", "connections go from client to backend, without a sidecar"), ("proxy",
-                         "connections go from client to backend, without a sidecar"), ("taggedaddresses",
-                             "a service has one address in each family"),
-                     ("token", "who may change services is whoever may use the daemon's socket"), ("ports",
-                         "make a service for each named port"),
+                     ("connect", "clients connect directly to backends, without a sidecar"), ("proxy",
+                         "clients connect directly to backends, without a sidecar"), ("taggedaddresses",
+                             "a service has one address per IP family"),
+                     ("token", "there are no ACL tokens: access to the daemon's socket controls changes"), ("ports",
+                         "create a service for each named port"),
                  })
         {
             if (Find(definition, key) is { } value)
-                into.Note(value.Place, $"'{key}' of '{name}' is not carried over", instead);
+                into.Note(value.Place, $"'{key}' of '{name}' is not imported", instead);
         }
         var checks = List(definition, "checks").Concat(List(definition, "check")).OfType<MapNode>().ToList();
         foreach (var check in checks.Skip(1))
-            into.Note(check.Place, $"'{name}' has several checks, and a service here has one", "the first is taken");
+            into.Note(check.Place, $"'{name}' has several health checks, but a service can have only one", "the first check is used");
         if (checks.Count > 0)
             service.Health ??= Check(checks[0], port, host is not null);
     }
@@ -159,9 +159,10 @@ internal sealed partial class ConsulImport(Imported into, string? network, strin
         if (Text(check, "ttl") is { } ttl && !isExternal)
             return $"ttl:{ttl}";
         into.Note(check.Place, Text(check, "ttl") is not null
-            ? "a backend that is no container cannot tell its own health"
-            : $"this check ({string.Join(", ", check.Entries.Select(entry => entry.Key).Take(3))}) runs on its agent's host",
-            "let it answer: 'health: tcp' or 'health: http:/ready'");
+            ? "ttl checks are not supported for external backends"
+            : $"this check ({string.Join(", ", check.Entries.Select(entry => entry.Key).Take(3))}) runs on the Consul agent's host and " +
+                "is not imported",
+            "add a network check, such as 'health: tcp' or 'health: http:/ready'");
         return null;
     }
 

@@ -23,8 +23,8 @@ internal sealed class HclTree
         }
         catch (FormatException e)
         {
-            problems.Add(new Problem(tree.Here(), $"this is no HCL: {e.Message}",
-                "mend this line or the one before it: 'key = value', braces, quotation marks"));
+            problems.Add(new Problem(tree.Here(), $"invalid HCL: {e.Message}",
+                "check the 'key = value' syntax, braces and quotation marks on this line and the previous line"));
             return null;
         }
     }
@@ -36,7 +36,7 @@ internal sealed class HclTree
     private MapNode Body(char end, int depth)
     {
         if (depth > MostDepth)
-            throw new FormatException("it is nested too deeply");
+            throw new FormatException("blocks are nested too deeply");
         var place = Here();
         var entries = new List<MapEntry>();
         while (true)
@@ -162,7 +162,7 @@ internal sealed class HclTree
         var word = lines[0][(isIndented ? 3 : 2)..].Trim();
         var end = Array.FindIndex(lines, 1, line => line.Trim() == word);
         if (end < 0)
-            throw new FormatException($"no line says '{word}'");
+            throw new FormatException($"the heredoc has no closing '{word}' line");
         var body = lines[1..end];
         // Its line endings may have been longer.
         for (var line = 0; line < end; line++)

@@ -18,8 +18,8 @@ internal static class BackendCheck
             return [];
         var (backend, check) = checks[0];
         foreach (var other in checks.Skip(1).Where(other => Text(other.Check) != Text(check)))
-            into.Note(other.Check.Place, "this check is another than the first one, and a service has one",
-                "see whether the first does for all, or make a second service");
+            into.Note(other.Check.Place, "this health check differs from the first, and a service can have only one",
+                "verify that the first check suits all backends, or create a second service");
         var options = new List<string>();
         if (Kind(check, backend, server, isUdp, options, into) is not { } kind)
             return [];
@@ -45,7 +45,7 @@ internal static class BackendCheck
     {
         var port = check.Last("connect_port")?.Value;
         foreach (var more in check.All("connect_ip", "bindto", "bind_if", "bind_port", "fwmark", "host", "http_protocol"))
-            into.Note(more.Place, $"'{more.Keyword}' is not carried over", "backends are asked at their own addresses, by three nodes");
+            into.Note(more.Place, $"'{more.Keyword}' is not imported", "three nodes check each backend at the backend's own address");
         switch (check.Keyword)
         {
             case "HTTP_GET" or "SSL_GET":
@@ -53,7 +53,7 @@ internal static class BackendCheck
             case "TCP_CHECK":
                 return port is null ? "tcp" : $"tcp:{port}";
             case "SMTP_CHECK":
-                into.Note(check.Place, "mail servers are not greeted", "that they accept connections is checked in its place");
+                into.Note(check.Place, "SMTP_CHECK is not supported", "a TCP connect check is used instead");
                 return port is null ? "tcp" : $"tcp:{port}";
             case "DNS_CHECK":
                 options.Add($"send={Query(check.Last("name")?.Value ?? ".", check.Last("type")?.Value ?? "SOA")}");
@@ -66,14 +66,14 @@ internal static class BackendCheck
                     options.Add($"expect={Hex(reply)}");
                 return port is null ? "udp" : $"udp:{port}";
             case "PING_CHECK":
-                into.Note(check.Place, "backends are not asked by ping",
+                into.Note(check.Place, "PING_CHECK is not supported",
                     isUdp
-                        ? "that the port is not refused is checked in its place"
-                        : "that they accept connections is checked in its place");
+                        ? "a UDP port check is used instead"
+                        : "a TCP connect check is used instead");
                 return isUdp ? "udp" : "tcp";
             default:
-                into.Note(check.Place, $"{check.Keyword} runs on the director, and here no node is that",
-                    "let the backend answer it over HTTP: 'health: http:8080/ready'");
+                into.Note(check.Place, $"{check.Keyword} runs on the keepalived host and is not imported",
+                    "expose the backend's health over HTTP, and set 'health: http:8080/ready'");
                 return null;
         }
     }
@@ -82,11 +82,12 @@ internal static class BackendCheck
     {
         var urls = check.All("url").ToList();
         foreach (var url in urls.Skip(1))
-            into.Note(url.Place, "a check asks for one URL, the first", "let that one depend on the others");
+            into.Note(url.Place, "only the first URL of a health check is imported",
+                "make the first URL fail whenever this URL would fail");
         var first = urls.FirstOrDefault() ?? check;
         foreach (var more in first.All("digest", "regex", "regex_no_match"))
-            into.Note(more.Place, $"'{more.Keyword}' is not carried over",
-                "'health-options: [body=TEXT]' says what the answer must contain");
+            into.Note(more.Place, $"'{more.Keyword}' is not imported",
+                "use 'health-options: [body=TEXT]' to require text in the response body");
         if ((first.Last("virtualhost") ?? check.Last("virtualhost") ?? backend.Last("virtualhost") ?? server.Last("virtualhost"))
             ?.Value is { } host)
             options.Add($"host={host}");

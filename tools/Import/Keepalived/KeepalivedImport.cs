@@ -32,9 +32,9 @@ internal sealed class KeepalivedImport(Imported into)
         var tree = Statement.Tree(lines.Lines, problems);
         _trees.Add(tree);
         foreach (var other in tree.Block.Where(statement => !Top.Contains(statement.Keyword)))
-            into.Note(other.Place, $"'{other.Keyword}' is not carried over", Instead(other.Keyword));
+            into.Note(other.Place, $"'{other.Keyword}' is not imported", Instead(other.Keyword));
         foreach (var other in tree.In("vrrp_sync_group").Where(statement => !OfGroups.Contains(statement.Keyword)))
-            into.Note(other.Place, $"'{other.Keyword}' of a sync group is not carried over", "its instances belong in 'group { }'");
+            into.Note(other.Place, $"'{other.Keyword}' of a sync group is not imported", "list the sync group's instances in 'group { }'");
         var global = new Statement(new Place(file, 1, 1), ["global_defs"], [.. tree.In("global_defs")]);
         foreach (var instance in tree.All("vrrp_instance"))
         {
@@ -63,11 +63,12 @@ internal sealed class KeepalivedImport(Imported into)
 
     private static string Instead(string keyword) => keyword switch
     {
-        "static_ipaddress" or "static_routes" or "static_rules" or "track_group" => "the host's own network configuration has what stays",
-        "bfd_instance" => "a script that asks the BFD daemon, in 'tracks'",
-        "interface_up_down_delays" or "linkbeat_interfaces" or "linkbeat_use_polling" => "'tracks: [\"interface:NAME,rise=N,fall=N\"]'",
-        "garp_group" => "'announce-every' repeats announcements",
-        _ => "there is no such thing here",
+        "static_ipaddress" or "static_routes" or "static_rules" or "track_group" =>
+            "put static addresses, routes and rules in the host's network configuration",
+        "bfd_instance" => "add a script that queries the BFD daemon to 'tracks'",
+        "interface_up_down_delays" or "linkbeat_interfaces" or "linkbeat_use_polling" => "use 'tracks: [\"interface:NAME,rise=N,fall=N\"]'",
+        "garp_group" => "use 'announce-every' to repeat gratuitous ARP",
+        _ => "OverlayNet has no equivalent setting",
     };
 
     /// <summary>Seconds with a fraction as milliseconds.</summary>

@@ -59,12 +59,13 @@ internal sealed partial class KeepalivedText(string id, Imported notes)
     {
         if (depth > MostDepth)
         {
-            notes.Note(place, "this file includes itself", "take the include out");
+            notes.Note(place, "this file includes itself", "remove the circular include");
             return;
         }
         var files = Glob(Path.Combine(folder, pattern)).ToList();
         if (files.Count == 0)
-            notes.Note(place, $"no file is like {pattern}", "import it where it is, or leave it");
+            notes.Note(place, $"no file matches the include pattern {pattern}",
+                "run the import on the host that has the files, or ignore this note if they are not needed");
         foreach (var file in files)
             Read(file, SavedText.Read(File.ReadAllBytes(file)), depth + 1);
     }
@@ -93,8 +94,8 @@ internal sealed partial class KeepalivedText(string id, Imported notes)
     {
         if (depth > MostDepth || Lines.Count > MostLines)
         {
-            notes.Note(place, depth > MostDepth ? "this parameter contains itself" : "this makes more lines than can be imported",
-                "write the lines out");
+            notes.Note(place, depth > MostDepth ? "this parameter refers to itself" : "the configuration expands to too many lines",
+                "replace the parameter or sequence with literal lines");
             return;
         }
         if (Conditional(line) is not { } text || text.Length == 0)
@@ -112,7 +113,7 @@ internal sealed partial class KeepalivedText(string id, Imported notes)
         var replaced = Parameter().Replace(text,
             match => _parameters.GetValueOrDefault(match.Groups[1].Success ? match.Groups[1].Value : match.Groups[2].Value) ?? match.Value);
         if (text.Contains("${_RANDOM", StringComparison.Ordinal))
-            notes.Note(place, "a random number is another one each time", "write the number that is to stay");
+            notes.Note(place, "${_RANDOM} cannot be imported because its value changes each time", "replace it with a fixed number");
         if (replaced == text)
         {
             Lines.Add(new ConfigurationLine(place, text));
@@ -144,7 +145,7 @@ internal sealed partial class KeepalivedText(string id, Imported notes)
         var close = line.IndexOf(')', StringComparison.Ordinal);
         if (open < 0 || close < open)
         {
-            notes.Note(place, "this sequence has no end", "close it with ')'");
+            notes.Note(place, "this ~SEQ or ~LST sequence is not closed", "close it with ')'");
             return;
         }
         var (kind, rest) = (line[..open], line[(close + 1)..].TrimStart());

@@ -22,7 +22,8 @@ internal static class Routing
             if (convert(line) is { } text)
                 yield return text;
             else
-                into.Note(line.Place, $"the {kind} '{string.Join(' ', line.Words)}' cannot follow a VIP", "set it in a 'notify' program");
+                into.Note(line.Place, $"the {kind} '{string.Join(' ', line.Words)}' uses syntax that a floating VIP does not support",
+                    $"add the {kind} from a 'notify' program");
         }
     }
 

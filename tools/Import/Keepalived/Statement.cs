@@ -53,7 +53,7 @@ internal sealed record Statement(Place Place, IReadOnlyList<string> Words, List<
                     if (open.Peek().Block is [.., var last])
                         open.Push(last);
                     else
-                        problems.Add(new Problem(line.Place, "nothing stands before this '{'", "write the block's name in front of it"));
+                        problems.Add(new Problem(line.Place, "this '{' has no keyword before it", "add the block's keyword"));
                 }
                 else if (word == "}")
                 {
@@ -62,7 +62,7 @@ internal sealed record Statement(Place Place, IReadOnlyList<string> Words, List<
                         open.Pop();
                     else
                         problems.Add(
-                            new Problem(line.Place, "this '}' closes nothing", "take it out, or write the '{' that it belongs to"));
+                            new Problem(line.Place, "this '}' has no matching '{'", "remove the '}', or add the missing '{'"));
                 }
                 else
                 {
@@ -72,7 +72,7 @@ internal sealed record Statement(Place Place, IReadOnlyList<string> Words, List<
             End();
         }
         while (open.Count > 1)
-            problems.Add(new Problem(open.Peek().Place, $"'{open.Pop().Keyword}' is never closed", "write its '}'"));
+            problems.Add(new Problem(open.Peek().Place, $"'{open.Pop().Keyword}' is never closed", "add the missing '}'"));
         return top;
     }
 }

@@ -27,8 +27,9 @@ internal static class Tracking
                 continue;
             foreach (var more in process.All("quorum", "quorum_max", "param_match", "full_command", "delay", "fork_delay",
                 "terminate_delay"))
-                into.Note(more.Place, $"'{more.Keyword}' is not carried over: a process is there when one of its name runs",
-                    "a script that counts, in 'tracks'");
+                into.Note(more.Place,
+                    $"'{more.Keyword}' is not imported: process tracking only tests whether a process with that name runs",
+                    "add a script that tests this condition to 'tracks'");
             var comm = Path.GetFileName(name);
             tracks.Add($"process:{comm[..Math.Min(comm.Length, LongestProcess)]}{Weight(line, process, "1", into)}");
         }
@@ -38,7 +39,8 @@ internal static class Tracking
                 tracks.Add($"file:{path}{Weight(line, file, "1", into)}");
         }
         foreach (var line in from.In("track_bfd"))
-            into.Note(line.Place, $"BFD session '{line.Keyword}' is not followed", "a script that asks the BFD daemon, in 'tracks'");
+            into.Note(line.Place, $"BFD session '{line.Keyword}' cannot be tracked",
+                "add a script that queries the BFD daemon to 'tracks'");
         return tracks;
     }
 
@@ -46,7 +48,7 @@ internal static class Tracking
     {
         var found = defined.LastOrDefault(statement => statement.Value == line.Keyword);
         if (found is null)
-            into.Note(line.Place, $"'{line.Keyword}' is defined nowhere", "keepalived ignores it as well");
+            into.Note(line.Place, $"'{line.Keyword}' is tracked but not defined", "the entry is ignored, as in keepalived");
         return found;
     }
 
@@ -54,8 +56,8 @@ internal static class Tracking
     {
         var from = line.After("weight") is not null ? line : defined?.Last("weight");
         if (from?.Words.Contains("reverse") == true)
-            into.Note(from.Place, "a weight that counts the other way round is not here",
-                "a script that fails when the thing is there, in 'tracks'");
+            into.Note(from.Place, "'reverse' weights are not supported",
+                "add a script with the opposite exit status to 'tracks'");
         var weight = line.After("weight") ?? defined?.Last("weight")?.Value ?? initial;
         return weight == "0" ? "" : $",weight={weight}";
     }
@@ -93,7 +95,7 @@ internal static class Tracking
             // A track's arguments end at a space or a comma, so only a command without them can be handed to the shell.
             if (words is [var command] && !command.Contains(',', StringComparison.Ordinal))
                 return $"script:/bin/sh -c {command}";
-            into.Note(line.Place, $"'{text}' needs a shell", "put it into a script, and name that in 'tracks'");
+            into.Note(line.Place, $"'{text}' needs a shell", "put the command in a script file, and add the script to 'tracks'");
             return null;
         }
         var program = words[0][0] == '/'

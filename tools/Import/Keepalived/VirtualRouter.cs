@@ -60,14 +60,15 @@ internal sealed class VirtualRouter
         if (instance.Last("virtual_router_id")?.Value is not { } vrid || instance.Last("interface")?.Value is not { } networkInterface)
         {
             into.Note(instance.Place, $"instance '{name}' has " +
-                $"no {(instance.Last("virtual_router_id") is null ? "virtual_router_id" : "interface")}", "name one, and import it again");
+                $"no {(instance.Last("virtual_router_id") is null ? "virtual_router_id" : "interface")}",
+                    "add the missing setting, and import again");
             return null;
         }
         var router = new VirtualRouter(name, instance.Place, vrid, networkInterface);
         router.ReadAddresses(instance, into);
         if (router.Addresses.Count == 0)
         {
-            into.Note(instance.Place, $"instance '{name}' has no address", "name one in virtual_ipaddress, and import it again");
+            into.Note(instance.Place, $"instance '{name}' has no address", "add an address to virtual_ipaddress, and import again");
             return null;
         }
         router.ReadPriority(instance, node, into);
@@ -84,7 +85,7 @@ internal sealed class VirtualRouter
         router._rules.AddRange(Routing.Rules(instance, into));
         foreach (var statement in instance.Block.Where(
             statement => !Known.Contains(statement.Keyword) && !Needless.Contains(statement.Keyword)))
-            into.Note(statement.Place, $"'{statement.Keyword}' is not carried over", Instead(statement.Keyword));
+            into.Note(statement.Place, $"'{statement.Keyword}' is not imported", Instead(statement.Keyword));
         return router;
     }
 
@@ -92,8 +93,8 @@ internal sealed class VirtualRouter
     public void Join(VirtualRouter other, Imported into)
     {
         if (!Addresses.ToHashSet().SetEquals(other.Addresses))
-            into.Note(other.Place, $"instance '{other.Name}' has other addresses than in {Place.File}",
-                "those of the first file are taken");
+            into.Note(other.Place, $"instance '{other.Name}' has different addresses than in {Place.File}",
+                "the addresses from the first file are used");
         _priorities.AddRange(other._priorities);
         _sources.AddRange(other._sources);
         _partners.AddRange(other._partners.Except(_partners).ToList());
@@ -126,16 +127,16 @@ internal sealed class VirtualRouter
             foreach (var line in instance.In(block))
             {
                 if (!IPAddress.TryParse(line.Keyword.Split('/')[0], out _))
-                    into.Note(line.Place, $"'{line.Keyword}' is not an address", "write one, and import it again");
+                    into.Note(line.Place, $"'{line.Keyword}' is not an IP address", "correct the address, and import again");
                 else if (list.Contains(line.Keyword))
-                    into.Note(line.Place, $"{line.Keyword} stands here twice", "it is taken once");
+                    into.Note(line.Place, $"{line.Keyword} is listed twice", "the duplicate is ignored");
                 else
                     list.Add(line.Keyword);
                 if (line.After("dev") is { } device && device != Interface)
-                    into.Note(line.Place, $"{line.Keyword} would be on {device}, and here a VIP has one interface, {Interface}",
-                        $"make it a VIP of its own with 'interface: {device}' and the same 'sync-group'");
+                    into.Note(line.Place, $"{line.Keyword} is on {device}, but a floating VIP has only one interface ({Interface})",
+                        $"create a separate floating VIP with 'interface: {device}' and the same 'sync-group'");
                 foreach (var word in line.Words.Where(word => word is "label" or "peer" or "home" or "mngtmpaddr" or "autojoin"))
-                    into.Note(line.Place, $"'{word}' of {line.Keyword} is not carried over", "the address is there without it");
+                    into.Note(line.Place, $"'{word}' of {line.Keyword} is not imported", "the address is imported without this option");
             }
         }
     }
@@ -146,8 +147,8 @@ internal sealed class VirtualRouter
         var priority = int.TryParse(text, out var number) ? number : 100;
         if (priority > Highest)
         {
-            into.Note(instance.Last("priority")!.Place, $"priority {text} is for the owner of an address, which nodes here are not",
-                $"{Highest} is in its place");
+            into.Note(instance.Last("priority")!.Place, $"priority {text} is reserved for the VRRP address owner, which a node cannot be",
+                $"priority {Highest} is used instead");
             priority = Highest;
         }
         _priorities.Add($"{node}={Text.Number(priority)}");
@@ -176,8 +177,8 @@ internal sealed class VirtualRouter
         _more.Add(Imported.Switch("unicast", _partners.Count > 0));
         var authentication = instance.In("authentication").ToList();
         if (authentication.FirstOrDefault(line => line.Keyword == "auth_type") is { Value: not "PASS" } type)
-            into.Note(type.Place, $"auth_type {type.Value} is not here",
-                "nobody can share this VRID with keepalived: move it in one step, or set keepalived to auth_type PASS first");
+            into.Note(type.Place, $"auth_type {type.Value} is not supported",
+                "stop keepalived before you create the floating VIP, or switch keepalived to auth_type PASS first to run both together");
         else if (authentication.FirstOrDefault(line => line.Keyword == "auth_pass") is { Value: { } password } && version == "2")
             _more.Add(new Setting("auth-pass", password[..Math.Min(password.Length, PasswordLength)]));
     }
@@ -192,30 +193,30 @@ internal sealed class VirtualRouter
                 statement.Keyword switch { "notify_master" => "active=", "notify_backup" => "backup=", _ => "" });
             if (program.Length == 0 || program[0] != '/' || program.Contains(' ', StringComparison.Ordinal))
             {
-                into.Note(statement.Place, $"'{program}' is no program by itself",
-                    $"put it into a script, and write 'notify: [{state}/path/of/it]'");
+                into.Note(statement.Place, $"'{program}' is not an absolute program path without arguments",
+                    $"put the command in a script file, and set 'notify: [{state}/path/to/script]'");
                 continue;
             }
             _notify.Add(state + program);
-            into.Note(statement.Place, $"{program} gets other words here: NAME STATE PRIORITY EPOCH",
-                "let it read them; states are 'initialize', 'backup' and 'active'");
+            into.Note(statement.Place, $"{program} receives different arguments than under keepalived: NAME STATE PRIORITY EPOCH",
+                "adapt the program to these arguments; the states are 'initialize', 'backup' and 'active'");
         }
         foreach (var statement in group?.All("notify_fault", "notify_stop", "smtp_alert") ?? [])
-            into.Note(statement.Place, $"'{statement.Keyword}' is not carried over", Instead(statement.Keyword));
+            into.Note(statement.Place, $"'{statement.Keyword}' is not imported", Instead(statement.Keyword));
     }
 
     private static string Instead(string keyword) => keyword switch
     {
-        "smtp_alert" => "alert by the metrics and rules of docs/metrics.md",
-        "notify_fault" => "'notify: [initialize=/path]' runs when the VIP cannot be held",
-        "notify_stop" or "notify_deleted" or "notify_master_rx_lower_pri" => "'notify: [/path]' runs at every change of state",
-        "track_bfd" => "a script that asks the BFD daemon, in 'tracks'",
-        "dont_track_primary" => "a VIP always follows its own interface",
-        "no_accept" or "strict_mode" => "the holder answers at its addresses; drop what it should not by the host's firewall",
-        "lvs_sync_daemon_interface" => "every node has the flows it balances",
-        "mcast_dst_ip" => "the group is 224.0.0.18 or ff02::12; or use 'unicast: true'",
-        "down_timer_adverts" => "three intervals, as in RFC 9568",
-        "old_unicast_checksum" => "'checksum: message' for version 3",
-        _ => "there is no such thing here",
+        "smtp_alert" => "use the metrics and alerting rules in docs/metrics.md",
+        "notify_fault" => "use 'notify: [initialize=/path]', which runs when the node cannot hold the floating VIP",
+        "notify_stop" or "notify_deleted" or "notify_master_rx_lower_pri" => "use 'notify: [/path]', which runs at every state change",
+        "track_bfd" => "add a script that queries the BFD daemon to 'tracks'",
+        "dont_track_primary" => "a floating VIP always tracks its own interface",
+        "no_accept" or "strict_mode" => "the active node always accepts packets for the floating VIP; use the host firewall to drop them",
+        "lvs_sync_daemon_interface" => "connection state is not synchronized between nodes",
+        "mcast_dst_ip" => "the multicast group is always 224.0.0.18 or ff02::12; use 'unicast: true' to avoid multicast",
+        "down_timer_adverts" => "a backup always takes over after three missed advertisements, as in RFC 9568",
+        "old_unicast_checksum" => "use 'checksum: message' with VRRP version 3",
+        _ => "OverlayNet has no equivalent setting",
     };
 }

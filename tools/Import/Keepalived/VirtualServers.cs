@@ -49,7 +49,8 @@ internal sealed class VirtualServers(Imported into, string? network)
                 continue;
             if (protocol is not ("TCP" or "UDP"))
             {
-                into.Note(server.Last("protocol")!.Place, $"services carry TCP and UDP, not {protocol}", "leave this one to keepalived");
+                into.Note(server.Last("protocol")!.Place, $"services support only TCP and UDP, not {protocol}",
+                    "keep this virtual server in keepalived");
                 continue;
             }
             Read(server, tree, protocol == "UDP");
@@ -76,19 +77,21 @@ internal sealed class VirtualServers(Imported into, string? network)
             if (router is { Addresses.Count: 1 } && service.Count() == 1 && _fronts.Count(front => router.Has(front.Address)) == 1)
                 router.Front = (first.Name, network ?? OwnNetwork, port);
             else if (first.Port == "0")
-                into.Note(first.Place, $"all ports of {first.Address} at once are not published", "name the ports: 'ports: [\"80:80\"]'");
+                into.Note(first.Place, $"publishing all ports of {first.Address} is not supported",
+                    "list each port, for example 'ports: [\"80:80\"]'");
             else if (published.Add((first.Port, first.IsUdp)))
             {
                 // Every node answers there at each of its addresses, those of floating VIPs among them.
                 port = $"{first.Port}:{port}";
                 if (router is null)
                     into.Note(first.Place, $"no vrrp_instance has {first.Address}",
-                        $"nodes answer port {first.Port} at their own addresses; for this one make a VIP with 'service: {first.Name}'");
+                        $"port {first.Port} is published on the nodes' own addresses; to serve {first.Address}, " +
+                            $"create a floating VIP with 'service: {first.Name}'");
             }
             else
             {
-                into.Note(first.Place, $"port {port} is published by another service already",
-                    $"give {first.Address} a VIP of its own, with 'service: {first.Name}' and 'ports: [{port}]'");
+                into.Note(first.Place, $"port {port} is already published by another service",
+                    $"create a separate floating VIP for {first.Address} with 'service: {first.Name}' and 'ports: [{port}]'");
             }
             into.Add("services", first.Name,
                 [new("network", network ?? OwnNetwork), first.Port == "0" ? null : new Setting("ports", Several: [port]),
@@ -105,17 +108,17 @@ internal sealed class VirtualServers(Imported into, string? network)
         foreach (var line in lines)
         {
             if (line.Words.Count == 0 || line.Keyword == "fwmark")
-                into.Note(line.Place, "packets are not told apart by firewall marks", "name address and port instead, and import it again");
+                into.Note(line.Place, "fwmark virtual servers are not supported", "specify an address and port instead, and import again");
             else if (Range(line.Keyword) is { Count: > 0 } range)
                 addresses.AddRange(range.Select(address => (address, line.Value ?? "0", line.Place)));
             else
-                into.Note(line.Place, $"'{line.Keyword}' is not an address", "write one, and import it again");
+                into.Note(line.Place, $"'{line.Keyword}' is not an IP address", "correct the address, and import again");
         }
         var backends = server.All("real_server").ToList();
         if (addresses.Count == 0 || backends.Count == 0)
         {
             if (backends.Count == 0)
-                into.Note(server.Place, "this virtual server has no real server", "it is left out");
+                into.Note(server.Place, "this virtual server has no real server", "the virtual server is not imported");
             return;
         }
         Remarks(server, backends);
@@ -146,7 +149,7 @@ internal sealed class VirtualServers(Imported into, string? network)
     {
         if (!IPAddress.TryParse(server.Value, out var address))
         {
-            into.Note(server.Place, $"'{server.Value}' is not an address", "write one, and import it again");
+            into.Note(server.Place, $"'{server.Value}' is not an IP address", "correct the address, and import again");
             return null;
         }
         var port = server.Words.Count > 2 && server.Words[2] != "0" ? $":{server.Words[2]}" : "";
@@ -157,14 +160,14 @@ internal sealed class VirtualServers(Imported into, string? network)
     private void Remarks(Statement server, List<Statement> backends)
     {
         if (server.Last("lb_kind", "lvs_method") is { Value: { } kind } method && !kind.Equals("NAT", StringComparison.OrdinalIgnoreCase))
-            into.Note(method.Place, $"{method.Keyword} {kind}: here backends are reached at their own addresses",
-                "take the virtual address off the backends' interfaces after the move");
+            into.Note(method.Place, $"{method.Keyword} {kind} is not imported: OverlayNet forwards to each backend's own address (NAT)",
+                "remove the virtual address from the backends' interfaces after the migration");
         foreach (var statement in server.Block.Where(statement => !Known.Contains(statement.Keyword)))
-            into.Note(statement.Place, $"'{statement.Keyword}' is not carried over", Instead(statement.Keyword));
+            into.Note(statement.Place, $"'{statement.Keyword}' is not imported", Instead(statement.Keyword));
         foreach (var statement in backends.SelectMany(
             backend => backend.All("notify_up", "notify_down", "uthreshold", "lthreshold", "inhibit_on_failure", "smtp_alert",
                 "lvs_method")))
-            into.Note(statement.Place, $"'{statement.Keyword}' is not carried over", Instead(statement.Keyword));
+            into.Note(statement.Place, $"'{statement.Keyword}' is not imported", Instead(statement.Keyword));
     }
 
     /// <summary><c>192.0.2.1</c>, <c>192.0.2.1-9</c>, <c>2001:db8::1-f</c>, <c>192.0.2.1-192.0.2.9</c> or <c>192.0.2.8/29</c>.</summary>
@@ -207,14 +210,15 @@ internal sealed class VirtualServers(Imported into, string? network)
 
     private static string Instead(string keyword) => keyword switch
     {
-        "sorry_server" => "while every backend fails, all are used; have one of them say sorry, or give clients a second service",
-        "quorum" or "hysteresis" => "'health-options: [panic=PERCENT]' says with which share all are used again",
-        "quorum_up" or "quorum_down" or "notify_up" or "notify_down" => "'overlaynet events --follow' tells of each change",
-        "inhibit_on_failure" => "a backend that fails gets no new connections, and keeps what it answers",
-        "uthreshold" or "lthreshold" => "'scheduler: lc' sends new connections to the backend with the fewest",
-        "smtp_alert" => "alert by the metrics and rules of docs/metrics.md",
-        "persistence_granularity" or "persistence_engine" => "'affinity' goes by the client's address",
-        "ops" => "UDP flows stay on their backend while they live",
-        _ => "there is no such thing here",
+        "sorry_server" => "when all backends fail, traffic still goes to all of them; serve the error page from a backend, " +
+            "or give clients a fallback service",
+        "quorum" or "hysteresis" => "use 'health-options: [panic=PERCENT]' to send traffic to all backends when too few are healthy",
+        "quorum_up" or "quorum_down" or "notify_up" or "notify_down" => "use 'overlaynet events --follow' to watch backend state changes",
+        "inhibit_on_failure" => "a failed backend gets no new connections, but its established connections are not closed at once",
+        "uthreshold" or "lthreshold" => "use 'scheduler: lc' to send new connections to the backend with the fewest",
+        "smtp_alert" => "use the metrics and alerting rules in docs/metrics.md",
+        "persistence_granularity" or "persistence_engine" => "session affinity ('affinity') always uses the client's full IP address",
+        "ops" => "all datagrams of a UDP flow go to the same backend",
+        _ => "OverlayNet has no equivalent setting",
     };
 }

@@ -17,8 +17,8 @@ internal sealed class SwarmImport(Imported into)
             else if (item.Text("Name") is not null && item["IPAM"] is not null)
                 _networks.Add(item);
             else
-                into.Note(item.Place, "this is neither a network nor a service",
-                    "give the output of 'docker network inspect' and 'docker service inspect'");
+                into.Note(item.Place, "this JSON object is neither a network nor a service",
+                    "pass the output of 'docker network inspect' and 'docker service inspect'");
         }
     }
 
@@ -30,8 +30,8 @@ internal sealed class SwarmImport(Imported into)
         foreach (var service in _services)
             Service(service);
         foreach (var missing in wanted.Where(id => id is not null && _networks.TrueForAll(network => !Is(network, id))))
-            into.Note(_services[0].Place, $"the network {missing} is not among what was read",
-                "add the output of 'docker network inspect' of it");
+            into.Note(_services[0].Place, $"the network {missing} is missing from the input",
+                "add the output of 'docker network inspect' for that network");
     }
 
     private void Network(MapNode network)
@@ -40,8 +40,8 @@ internal sealed class SwarmImport(Imported into)
         MapNode? Pool(bool isSix) => pools.Find(pool => pool.Text("Subnet")?.Contains(':', StringComparison.Ordinal) == isSix);
         var options = network.Map("Options");
         if (Pool(false)?.Text("Subnet") is { } subnet)
-            into.Note(network.Place, $"while Swarm has {subnet}, this cluster cannot have it",
-                $"write another subnet for '{into.Name("networks", network.Text("Name")!)}', or apply when Swarm's network is gone");
+            into.Note(network.Place, $"OverlayNet cannot use subnet {subnet} while Swarm uses it",
+                $"choose another subnet for '{into.Name("networks", network.Text("Name")!)}', or remove Swarm's network first");
         into.Add("networks", into.Name("networks", network.Text("Name")!),
         [
             Imported.One("subnet", Pool(false)?.Text("Subnet")),
@@ -65,7 +65,8 @@ internal sealed class SwarmImport(Imported into)
         var ports = (endpoint?.List("Ports") ?? []).OfType<MapNode>().ToList();
         if (attachments.Count == 0)
         {
-            into.Note(service.Place, $"'{name}' is on the ingress network alone", "it is on the network 'lan' here");
+            into.Note(service.Place, $"'{name}' is attached only to Swarm's ingress network",
+                "the service is imported into the network 'lan'");
             if (into.Objects.TrueForAll(item => item is not { Section: "networks", Name: "lan" }))
                 into.Add("networks", "lan", []);
             attachments = [new MapNode(service.Place, [])];
@@ -91,7 +92,7 @@ internal sealed class SwarmImport(Imported into)
         }
         if (spec.Map("Mode") is { } mode)
             into.Note(mode.Place, $"the containers of '{name}' are started by Swarm",
-                $"start them by compose, Nomad or systemd with the label " +
+                "start the containers with Compose, Nomad or systemd with the label " +
                     $"'overlaynet.service={into.Name("services", name, underscores: true)}'");
     }
 

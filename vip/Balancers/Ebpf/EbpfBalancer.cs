@@ -38,7 +38,8 @@ public sealed class EbpfBalancer : IBalancer
     public EbpfBalancer(string node, TimeProvider? time = null, string? cgroup = null)
     {
         if (node.Length == 0 || !node.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_'))
-            throw new ArgumentException($"'{node}' cannot name a directory of pins: letters, digits, '-' and '_' only", nameof(node));
+            throw new ArgumentException(
+                $"'{node}' is not a valid name for a BPF pin directory; use only letters, digits, '-' and '_'", nameof(node));
         _directory = $"{PinRoot}/{node}";
         _time = time ?? TimeProvider.System;
         _wantedCgroup = cgroup;
@@ -62,7 +63,7 @@ public sealed class EbpfBalancer : IBalancer
 
     /// <inheritdoc/>
     public string? Refuses(VipService service) => PathSelection.CountsConnections(service.Scheduler)
-        ? $"scheduler {service.Scheduler} counts the connections of all clients"
+        ? $"scheduler {service.Scheduler} needs per-backend connection counts, which only ipvs has"
         : null;
 
     /// <inheritdoc/>
@@ -105,7 +106,7 @@ public sealed class EbpfBalancer : IBalancer
         var errors = new List<VipError>();
         var wanted = ReadCookies(networks, errors);
         if (Gone(wanted).Length + Changed(wanted).Length is var containers and > 0)
-            changes.Add(Change("all", $"{containers} containers learnt or forgotten"));
+            changes.Add(Change("all", $"{containers} containers added to or removed from the BPF maps"));
         Audit(changes, write: false);
         return new BalancerReport { Changes = changes, Errors = errors, NextDue = NextDue };
     }
@@ -147,7 +148,7 @@ public sealed class EbpfBalancer : IBalancer
         if (_tables.Empty)
         {
             Remove();
-            changes.Add(Change("all", "programs and tables removed"));
+            changes.Add(Change("all", "BPF programs and maps removed"));
         }
         return new BalancerReport { Changes = changes, Errors = errors, NextDue = NextDue };
     }
@@ -159,7 +160,7 @@ public sealed class EbpfBalancer : IBalancer
         {
             var others = BpfFileSystem.List(PinRoot).Where(node => $"{PinRoot}/{node}" != _directory);
             foreach (var node in OrphanedPins.Sweep(others, _time.GetUtcNow() - OrphanedAfter))
-                changes.Add(Change("all", $"programs and tables of node {node}, none of whose containers exists any more, removed"));
+                changes.Add(Change("all", $"stale BPF programs and maps of node {node} removed, because none of its containers exists"));
         }
         var maps = SocketMaps.Adopt(_directory);
         if (maps is null)
@@ -209,20 +210,20 @@ public sealed class EbpfBalancer : IBalancer
             return;
         var lost = _hooks.Lost();
         if (lost.Count > 0)
-            changes.Add(Change("all", $"programs attached again at {string.Join(", ", lost)}", mended: true));
+            changes.Add(Change("all", $"BPF programs reattached at {string.Join(", ", lost)}", mended: true));
         var pins = BpfFileSystem.List(_directory).Count;
         if (pins < SocketMaps.Count + SocketHooks.Count)
-            changes.Add(Change("all", $"{SocketMaps.Count + SocketHooks.Count - pins} pins made again", mended: true));
+            changes.Add(Change("all", $"{SocketMaps.Count + SocketHooks.Count - pins} BPF pins recreated", mended: true));
         if (write && (lost.Count > 0 || pins < SocketMaps.Count + SocketHooks.Count))
             Install(_tables!.Maps);
         if (_tables!.Audit(write) is var entries and > 0)
-            changes.Add(Change("all", $"{entries} frontends written again", mended: true));
+            changes.Add(Change("all", $"{entries} service frontends rewritten in the BPF maps", mended: true));
         var found = _tables.Maps.Netns.Entries<ulong, NetnsNetworks>().ToDictionary();
         var containers = _netns.Count(entry => !found.TryGetValue(entry.Key, out var value) || !value.Equals(entry.Value)) +
             found.Keys.Count(cookie => !_netns.ContainsKey(cookie));
         if (containers == 0)
             return;
-        changes.Add(Change("all", $"{containers} containers' networks written again", mended: true));
+        changes.Add(Change("all", $"network entries of {containers} containers rewritten in the BPF maps", mended: true));
         if (write)
         {
             _tables.Maps.Netns.RemoveAll<ulong>(found.Keys.Where(cookie => !_netns.ContainsKey(cookie)).ToArray());
@@ -262,7 +263,7 @@ public sealed class EbpfBalancer : IBalancer
         _tables!.Maps.Netns.RemoveAll<ulong>(gone);
         foreach (var cookie in gone)
             _netns.Remove(cookie);
-        changes.Add(Change("all", $"{gone.Length} containers forgotten"));
+        changes.Add(Change("all", $"{gone.Length} containers removed from the BPF maps"));
     }
 
     private void LearnNetns(Dictionary<ulong, NetnsNetworks> wanted, List<VipChange> changes)
@@ -274,7 +275,7 @@ public sealed class EbpfBalancer : IBalancer
             changed.Select(entry => entry.Value).ToArray());
         foreach (var (cookie, value) in changed)
             _netns[cookie] = value;
-        changes.Add(Change("all", $"{changed.Length} containers learnt"));
+        changes.Add(Change("all", $"{changed.Length} containers added to the BPF maps"));
     }
 
     private ulong[] Gone(Dictionary<ulong, NetnsNetworks> wanted) => [.. _netns.Keys.Where(cookie => !wanted.ContainsKey(cookie))];
@@ -292,8 +293,8 @@ public sealed class EbpfBalancer : IBalancer
         {
             var reaper = Reaper([.. overdue]);
             var (some, destroyed, _) = reaper.MoveDatagrams();
-            Say(some, "moved to other real servers");
-            Say(destroyed + reaper.Destroy(), "of drained real servers destroyed");
+            Say(some, "moved to other backends");
+            Say(destroyed + reaper.Destroy(), "connected to drained backends closed");
             Fail(reaper);
             if (reaper.Errors.Count == 0)
                 overdue.ForEach(_tables.Cut);
@@ -307,8 +308,8 @@ public sealed class EbpfBalancer : IBalancer
             var reaper = Reaper(bound);
             var (some, destroyed, left) = reaper.MoveDatagrams();
             (left > 0 ? _waiting : _moved).UnionWith(bound.Select(Binding));
-            Say(some, "moved to other real servers");
-            Say(destroyed, "of removed real servers destroyed");
+            Say(some, "moved to other backends");
+            Say(destroyed, "connected to removed backends closed");
             Fail(reaper);
         }
         var due = _tables.Due();
@@ -316,7 +317,7 @@ public sealed class EbpfBalancer : IBalancer
         if (doomed.Length > 0)
         {
             var reaper = Reaper(doomed);
-            Say(reaper.Destroy(), "of removed real servers destroyed");
+            Say(reaper.Destroy(), "connected to removed backends closed");
             Fail(reaper);
         }
         foreach (var real in due)

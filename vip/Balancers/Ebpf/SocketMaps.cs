@@ -153,7 +153,7 @@ internal sealed class SocketMaps : IDisposable
             "sockets" => new(BpfMapType.SocketStorage, label, sizeof(int), SocketBinding.Size, 0, BpfMapFlags.NoPreallocation),
             "flows" => new(BpfMapType.LruHash, label, FlowKey.Size, Flow.Size, FlowEntries),
             "affinity" => new(BpfMapType.LruHash, label, AffinityKey.Size, Affinity.Size, Clients),
-            _ => throw new ArgumentOutOfRangeException(nameof(name), name, "no such map"),
+            _ => throw new ArgumentOutOfRangeException(nameof(name), name, "unknown BPF map"),
         };
     }
 }

@@ -23,15 +23,16 @@ internal static class SocketProbe
             if (!BpfCgroup.IsRoot(cgroup))
             {
                 return (null, BalancerAvailability.No(
-                    $"{cgroup} shows only a part of the cgroup2 hierarchy, so that containers elsewhere would be missed; run the daemon " +
-                        $"in the host's cgroup namespace (docker run --cgroupns=host)"));
+                    $"{cgroup} shows only part of the cgroup2 hierarchy, so containers in other cgroups would not be balanced; " +
+                        "run the daemon in the host's cgroup namespace (docker run --cgroupns=host)"));
             }
             BpfFileSystem.EnsureMounted();
             return Canary(cgroup) is { } failure ? (null, BalancerAvailability.No(failure)) : (cgroup, BalancerAvailability.Yes);
         }
         catch (Exception e) when (e is KernelException or IOException or UnauthorizedAccessException or PlatformNotSupportedException)
         {
-            return (null, BalancerAvailability.No($"{e.Message}; needs Linux 5.18 and CAP_BPF, CAP_NET_ADMIN, CAP_SYS_ADMIN"));
+            return (null, BalancerAvailability.No(
+                $"{e.Message}; the eBPF balancer needs Linux 5.18 and CAP_BPF, CAP_NET_ADMIN, CAP_SYS_ADMIN"));
         }
     }
 
@@ -67,9 +68,10 @@ internal static class SocketProbe
             return (answer, maps.Services[0].Refused) switch
             {
                 (SocketError.ConnectionRefused, > 0) => null,
-                (_, 0) => $"programs at {cgroup} are attached and do not run for this process's sockets (another cgroup hierarchy, or " +
+                (_, 0) => $"BPF programs are attached at {cgroup} but do not run for the daemon's sockets (another cgroup hierarchy, or " +
                     $"net_cls/net_prio of cgroup v1 in use)",
-                _ => $"a program's refusal reaches a connecting process as {answer}, not as ECONNREFUSED (bpf_set_retval needs Linux 5.18)",
+                _ => $"a connection rejected by a BPF program fails with {answer} instead of ECONNREFUSED " +
+                    "(bpf_set_retval needs Linux 5.18)",
             };
         }
         finally

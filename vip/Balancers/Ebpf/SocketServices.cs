@@ -220,7 +220,7 @@ internal sealed class SocketServices
         {
             if (next.Backends.ContainsKey(endpoint))
                 continue;
-            changes.Add(Change(network.Name, $"service {service.Name}: real server {endpoint} removed"));
+            changes.Add(Change(network.Name, $"service {service.Name}: backend {endpoint} removed"));
             if (write)
                 Depart(new Departed(backend, network.Id, service.Id, endpoint), service.DrainSeconds);
         }
@@ -252,8 +252,8 @@ internal sealed class SocketServices
                     _draining.TryAdd(backend, new Departed(backend, network.Id, service.Id, real.EndpointId));
                 if (record.Flags == wanted.Flags && (record.Deadline != 0) == real.Drains && record.Service == index)
                     return backend;
-                said?.Add(Change(network.Name, $"service {service.Name}: real " +
-                    $"server {real.EndpointId} {(real.Weight > 0 ? "takes" : "takes no")} new connections"));
+                said?.Add(Change(network.Name, $"service {service.Name}: backend {real.EndpointId} " +
+                    $"{(real.Weight > 0 ? "takes" : "takes no")} new connections"));
                 if (write)
                 {
                     record.Service = index;
@@ -269,7 +269,7 @@ internal sealed class SocketServices
                 Depart(new Departed(backend, network.Id, service.Id, real.EndpointId), 0);
             }
         }
-        said?.Add(Change(network.Name, $"service {service.Name}: real server {real.EndpointId} added"));
+        said?.Add(Change(network.Name, $"service {service.Name}: backend {real.EndpointId} added"));
         if (!write)
             return null;
         backend = (uint)Take(_backendIndices, 1);
@@ -325,7 +325,7 @@ internal sealed class SocketServices
         }
         foreach (var key in served?.Frontends.Except(next.Frontends) ?? [])
         {
-            changed?.Add(Change(network.Name, $"service {service.Name}: a frontend removed"));
+            changed?.Add(Change(network.Name, $"service {service.Name}: frontend (service VIP and port) removed"));
             changed = null;
             if (write)
                 _remove.Add(key);
@@ -338,7 +338,7 @@ internal sealed class SocketServices
             next.Frontends.Add(key);
             if (_frontends.TryGetValue(key, out var have) && have == value)
                 return;
-            changed?.Add(Change(network.Name, $"service {service.Name}: frontend changed"));
+            changed?.Add(Change(network.Name, $"service {service.Name}: frontend (service VIP and port) changed"));
             changed = null;
             if (write)
                 _set[key] = value;
@@ -386,7 +386,7 @@ internal sealed class SocketServices
         var wanted = _services.Values.SelectMany(served => served.Frontends).ToHashSet();
         var stale = _frontends.Keys.Where(key => !wanted.Contains(key)).ToArray();
         foreach (var service in _unclaimedServices)
-            changes.Add(Change("(left behind)", $"service with number {service} removed"));
+            changes.Add(Change("(no longer known)", $"stale service number {service} removed from the BPF maps"));
         if (!write)
             return;
         _remove.AddRange(stale);

@@ -46,14 +46,14 @@ internal sealed class Director
         Settings(network, netns, table, findings);
         // A virtual address is there only while the table behind it is: last to come, first to go.
         foreach (var address in addresses.Surplus)
-            Change(findings, network, $"virtual address {address.Address} removed", () => addresses.Remove(address));
+            Change(findings, network, $"service VIP {address.Address} removed", () => addresses.Remove(address));
         Helpers(network, plan, netns, findings);
         Table(network, plan, known, table, findings);
         foreach (var address in addresses.Missing)
-            Change(findings, network, $"virtual address {address} added", () => addresses.Add(address),
+            Change(findings, network, $"service VIP {address} added", () => addresses.Add(address),
                 _applied?.Addresses.Contains(address) == true);
         foreach (var address in findings.Write ? addresses.WaitForKernelRoutes() : [])
-            findings.Failed(network, null, network.Netns, $"the kernel has not added the local route to virtual address {address} yet");
+            findings.Failed(network, null, network.Netns, $"the kernel has not added the local route to service VIP {address} yet");
         Routes(network, addresses, findings);
     }
 
@@ -85,11 +85,11 @@ internal sealed class Director
             return settings;
         });
         foreach (var (name, value) in different)
-            findings.Changed(network, network.Netns, $"{name} = {value}", _applied is not null);
+            findings.Changed(network, network.Netns, $"sysctl {name} = {value}", _applied is not null);
         if (table.Timeouts() != DirectorSettings.Timeouts)
         {
             var wanted = DirectorSettings.Timeouts;
-            Change(findings, network, $"timeouts {wanted.Tcp} (tcp), {wanted.TcpFin} (tcp fin), {wanted.Udp} (udp)",
+            Change(findings, network, $"IPVS timeouts set to {wanted.Tcp} (tcp), {wanted.TcpFin} (tcp fin), {wanted.Udp} (udp)",
                 () => table.SetTimeouts(wanted), _applied is not null);
         }
     }
@@ -101,12 +101,14 @@ internal sealed class Director
         if (elements.Count == 0)
         {
             if (OwnedTable.Exists(nft, DirectorTable.Layout.Table))
-                Change(findings, network, "marks and refusals removed", () => OwnedTable.Remove(nft, DirectorTable.Layout.Table));
+                Change(findings, network,
+                    "nftables mark and reject rules for IPVS removed", () => OwnedTable.Remove(nft, DirectorTable.Layout.Table));
             return;
         }
         var (added, deleted, _) = DirectorTable.Layout.Reconcile(nft, _ => elements, findings.Write);
         if (added.Count + deleted.Count > 0)
-            findings.Changed(network, network.Netns, $"marks and refusals: {added.Count} added, {deleted.Count} removed");
+            findings.Changed(network, network.Netns,
+                $"nftables mark and reject entries for IPVS: {added.Count} added, {deleted.Count} removed");
     }
 
     /// <summary>Only the node's own traffic needs these: a failure is reported and stops nothing.</summary>

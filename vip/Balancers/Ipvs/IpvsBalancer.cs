@@ -37,7 +37,8 @@ public sealed class IpvsBalancer(TimeProvider time) : IBalancer
     }
 
     public string? Refuses(VipService service) =>
-        service.ReachesOutside || service.RealServers.Any(server => server.External) ? "external backends cannot answer as the VIP"
+        service.ReachesOutside || service.RealServers.Any(server => server.External)
+        ? "IPVS direct routing does not support external backends"
         : Schedulers.Contains(service.Scheduler) ? null
         : $"scheduler '{service.Scheduler}' is not one of {string.Join(", ", Schedulers)}";
 

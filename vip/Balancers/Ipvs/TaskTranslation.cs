@@ -55,9 +55,9 @@ internal sealed class TaskTranslation
         foreach (var element in keep.Except(wanted))
             findings.Due(Deadline(element, findings));
         foreach (var element in added)
-            findings.Changed(network, task.NetnsPath, $"translation of {TaskTable.Describe(element)} added", _applied.Contains(element));
+            findings.Changed(network, task.NetnsPath, $"NAT entry for {TaskTable.Describe(element)} added", _applied.Contains(element));
         foreach (var element in deleted)
-            findings.Changed(network, task.NetnsPath, $"translation of {TaskTable.Describe(element)} removed");
+            findings.Changed(network, task.NetnsPath, $"NAT entry for {TaskTable.Describe(element)} removed");
         if (!findings.Write)
             return;
         foreach (var element in _lingering.Keys.Where(element => !keep.Contains(element) || wanted.Contains(element)).ToList())
@@ -102,6 +102,6 @@ internal sealed class TaskTranslation
     {
         var name = $"net/ipv4/conf/{task.Interface}/accept_local";
         if (netns.Run(() => Sysctl.Read(name) is "0" && Sysctl.Write(name, "1")))
-            findings.Changed(network, task.NetnsPath, $"{name} = 1");
+            findings.Changed(network, task.NetnsPath, $"sysctl {name} = 1");
     }
 }

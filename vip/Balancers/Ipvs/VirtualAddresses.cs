@@ -46,7 +46,7 @@ internal sealed class VirtualAddresses
         var bridges = new RouteLinks(socket).Dump().Where(link => link.Kind == "bridge").ToList();
         if (bridges.Count != 1 && wanted.Count > 0)
             throw new IOException(
-                $"network namespace {network.Netns} has {bridges.Count} bridges; virtual addresses go on the one of the network");
+                $"network namespace {network.Netns} has {bridges.Count} bridges; exactly one is needed to hold the service VIPs");
         return new VirtualAddresses(socket, network, bridges.Count == 1 ? bridges[0].Index : 0, wanted);
     }
 
@@ -117,7 +117,7 @@ internal sealed class VirtualAddresses
             // In IPv4 the replacement takes the place of the kernel's; in IPv6 it stands beside it.
             if (address.AddressFamily == AddressFamily.InterNetworkV6)
                 changes.AddRange(
-                    others.Select(other => ($"local route to {address} of the kernel removed", (Action)(() => _routes.Delete(other)))));
+                    others.Select(other => ($"kernel-generated local route to {address} removed", (Action)(() => _routes.Delete(other)))));
         }
         changes.AddRange(local.Where(route => route.Protocol == Maker && !Wanted.Contains(route.Destination.BaseAddress))
             .Select(stale => ($"local route to {stale.Destination.BaseAddress} removed", (Action)(() => _routes.Delete(stale)))));

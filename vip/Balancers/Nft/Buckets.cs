@@ -68,7 +68,7 @@ public static class Buckets
         if (servers == 0)
             return new int[weights.Length];
         if (servers > Most)
-            throw new ArgumentException($"a service can have {Most} real servers, not {servers}", nameof(weights));
+            throw new ArgumentException($"a service can have at most {Most} backends, not {servers}", nameof(weights));
         var best = new int[weights.Length];
         var candidate = new int[weights.Length];
         var least = double.PositiveInfinity;

@@ -41,7 +41,9 @@ public sealed class NftBalancer : IBalancer
     public BalancerAvailability Availability => _availability ??= Probe();
 
     public string? Refuses(VipService service) =>
-        PathSelection.CountsConnections(service.Scheduler) ? $"scheduler {service.Scheduler} counts connections" : null;
+        PathSelection.CountsConnections(service.Scheduler)
+            ? $"scheduler {service.Scheduler} needs per-backend connection counts, which only ipvs has"
+            : null;
 
     public BalancerReport Apply(VipConfig config) => OnThread(() => Run(config, observe: false));
 
@@ -247,7 +249,7 @@ public sealed class NftBalancer : IBalancer
                     using var netns = new NftNamespace(path, isNetwork, _closer).Open();
                     var cut = FlowKeeper.Cut(netns, network, due, removed);
                     if (cut > 0)
-                        changes.Add(new VipChange(Name, network.Name, path, $"{cut} flows to real servers that are gone ended"));
+                        changes.Add(new VipChange(Name, network.Name, path, $"{cut} conntrack entries of removed backends deleted"));
                 }
                 catch (KernelException e)
                 {
@@ -314,7 +316,8 @@ public sealed class NftBalancer : IBalancer
         }
         catch (KernelException e)
         {
-            return BalancerAvailability.No($"this kernel lacks a part of nftables (needs nf_tables with nat, reject, numgen, hash and " +
+            return BalancerAvailability.No(
+                $"this kernel lacks a required nftables feature (needs nf_tables with nat, reject, numgen, hash and " +
                 $"ct, and CAP_NET_ADMIN): {e.Message}");
         }
     }

@@ -209,7 +209,7 @@ internal sealed class NftImage(NfFamily family, int vni, byte? published = null)
     {
         if (before is null)
         {
-            said.Add($"service {after!.Source.Name}: {after.Vip} added with {after.Servers.Length} real servers " +
+            said.Add($"service {after!.Source.Name}: {after.Vip} added with {after.Servers.Length} backends " +
                 $"in {after.BucketServers.Length} buckets");
             return;
         }
@@ -219,13 +219,13 @@ internal sealed class NftImage(NfFamily family, int vni, byte? published = null)
             return;
         }
         foreach (var server in after.Servers.Except(before.Servers))
-            said.Add($"service {after.Source.Name}: real server {server} added");
+            said.Add($"service {after.Source.Name}: backend {server} added");
         foreach (var server in before.Servers.Except(after.Servers))
         {
             var draining = after.Source.RealServers.Any(real => server.Equals(real.Address4) || server.Equals(real.Address6));
-            said.Add($"service {after.Source.Name}: real server {server} {(draining ? "drains" : "removed")}");
+            said.Add($"service {after.Source.Name}: backend {server} {(draining ? "drains" : "removed")}");
         }
         if (after.Servers.Length == before.Servers.Length && !after.Servers.Except(before.Servers).Any())
-            said.Add($"service {after.Source.Name}: changed");
+            said.Add($"service {after.Source.Name}: load-balancing rules changed");
     }
 }

@@ -61,7 +61,7 @@ internal sealed class NftNamespace(string path, bool isNetwork, BackgroundCloser
                 if (!nft.TryCommit(ref batch, now))
                 {
                     if (attempt == Tries)
-                        throw new KernelException($"nftables of {Path}", 11, "somebody else keeps changing the rule set");
+                        throw new KernelException($"nftables of {Path}", 11, "another program keeps changing the ruleset");
                     continue;
                 }
                 if (result.Written > 0)

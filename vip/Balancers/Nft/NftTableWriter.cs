@@ -72,7 +72,7 @@ internal static class NftTableWriter
         {
             batch.DeleteTable(table);
             Load(ref batch, image, networkNamespace);
-            return "of another kind, replaced";
+            return "table had an unexpected layout and was replaced";
         }
         var said = new List<string>();
         foreach (var set in wantedSets.Where(set => !sets.ContainsKey(set.Name)))
@@ -144,7 +144,7 @@ internal static class NftTableWriter
             changed++;
         }
         if (changed > 0)
-            said.Add($"{changed} classes changed");
+            said.Add($"{changed} service dispatch entries changed");
     }
 
     private static void CompareElements(ref NfTablesBatch batch, NfTables nft, NftImage image, Dictionary<string, NfSet> sets,
@@ -186,7 +186,7 @@ internal static class NftTableWriter
             added++;
         }
         if (added + deleted > 0)
-            said.Add($"elements: {added - changed} added, {deleted} deleted, {changed} changed");
+            said.Add($"set elements: {added - changed} added, {deleted} deleted, {changed} changed");
     }
 
     private static bool SameKind(NfSet a, NfSet b) =>
