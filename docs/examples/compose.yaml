@@ -1,5 +1,9 @@
-# overlaynetd beside other containers of a host: docker compose -f docs/examples/compose.yaml up -d
-# Then, as on any host: docker compose exec overlaynetd overlaynet init
+# Runs overlaynetd in a container. From the root of the source:
+#   ./tools/build-deb
+#   docker compose -f docs/examples/compose.yaml up -d
+#   docker compose -f docs/examples/compose.yaml exec overlaynetd overlaynet init
+# This setup attaches network namespaces under /run/netns. It does not provide the Docker network driver, and the image contains
+# neither etcd nor wireguard-go. For those, install the package on the host (docs/install.md).
 services:
   overlaynetd:
     image: overlaynet
