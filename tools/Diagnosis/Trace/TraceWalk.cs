@@ -138,7 +138,7 @@ internal static class TraceWalk
                 return Fine("target", service.Name, $"{destination.Address} is the service VIP; the backends are in a peer cluster");
             return destination.Backends.Count > 0
                 ? Fine("target", service.Name,
-                    $"{destination.Address} is the service VIP, with {Text.Number(destination.Backends.Count)} backends")
+                    $"{destination.Address} is the service VIP; available backends: {Text.Number(destination.Backends.Count)}")
                 : Fault("target", service.Name, "the service has no available backend", null,
                     $"run 'overlaynet service backends {service.Name}' to see the state of each backend");
         }
