@@ -1,0 +1,32 @@
+using OverlayNet.UnitTests.Promises;
+
+namespace OverlayNet.UnitTests.Tools;
+
+/// <summary>Every runbook has the same structure, so that an operator who is paged knows where to look.</summary>
+public sealed class OperatorPageTests
+{
+    private static readonly string[] Sections = ["## Impact", "## Diagnosis", "## Fix"];
+
+    public static TheoryData<string> Runbooks =>
+        [.. Directory.GetFiles(Path.Combine(FilePromises.Root, "docs", "runbooks"), "*.md")
+            .Select(page => Path.GetRelativePath(FilePromises.Root, page)).Order(StringComparer.Ordinal)];
+
+    [Theory]
+    [MemberData(nameof(Runbooks))]
+    public void A_runbook_starts_with_a_title_that_names_its_alert(string runbook)
+    {
+        var title = File.ReadLines(Path.Combine(FilePromises.Root, runbook)).First();
+
+        Assert.StartsWith("# OverlayNet", title, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [MemberData(nameof(Runbooks))]
+    public void A_runbook_gives_impact_diagnosis_and_fix(string runbook)
+    {
+        var headings = File.ReadLines(Path.Combine(FilePromises.Root, runbook))
+            .Where(line => line.StartsWith("## ", StringComparison.Ordinal)).ToArray();
+
+        Assert.Equal(Sections, headings);
+    }
+}
