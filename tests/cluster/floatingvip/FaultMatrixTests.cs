@@ -66,7 +66,7 @@ public sealed class FaultMatrixTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// The full count: OVERLAYNET_SOAK_RUNS (600) runs in OVERLAYNET_SOAK_WORLDS (3) worlds at once; its report is committed. In pieces:
+    /// The full count: OVERLAYNET_SOAK_RUNS (600) runs in OVERLAYNET_SOAK_WORLDS (3) worlds at once; its report goes to out/. In pieces:
     /// OVERLAYNET_SOAK_MINUTES ends one, OVERLAYNET_SOAK_SEED begins the next, and OVERLAYNET_SOAK_FILE keeps the runs, so that the report
     /// is of all.
     /// </summary>
@@ -166,7 +166,7 @@ public sealed class FaultMatrixTests(ITestOutputHelper output)
             text.AppendLine().AppendLine(CultureInfo.InvariantCulture, $"WORLD LOST {line}");
         lock (Gate)
         {
-            var directory = Path.Combine(Tree.Root, "docs", "results");
+            var directory = Path.Combine(Tree.Root, "out", "tests");
             Directory.CreateDirectory(directory);
             File.WriteAllText(Path.Combine(directory, "floating-vip-faults.md"), text.ToString());
         }
