@@ -18,6 +18,9 @@ internal sealed class Reassertion(string nodeId, RegistryClient client, EventLog
             .ToList();
         var answer = await client.AssertAsync(nodeId, new AssertRequest { Incarnation = next.Incarnation, Endpoints = living },
             cancellation);
+        // Every node that joins starts without a snapshot, and nothing was replaced for it.
+        if (known.Incarnation == 0)
+            return;
         events.Append("registry", "reassert", nodeId,
             $"reported {living.Count} running endpoints to the replaced registry (incarnation {next.Incarnation}); " +
                 $"{answer.Restored.Count} of them were registered " +

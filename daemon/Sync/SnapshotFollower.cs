@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Telemetry;
+using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Sync;
@@ -17,6 +18,7 @@ public sealed partial class SnapshotFollower(
     Func<Snapshot, WatchMessage, CancellationToken, Task>? reassert = null)
 {
     private const string Name = "registry follower";
+    private const long FirstIncarnation = 1;
 
     // Signs of life come each second; a stream silent for longer is dead although its connection may not know it.
     private static readonly TimeSpan Silence = TimeSpan.FromSeconds(5);
@@ -36,6 +38,7 @@ public sealed partial class SnapshotFollower(
     private readonly long _made = time.GetTimestamp();
     private long _lastContact;
     private long _assertedIncarnation;
+    private bool _mustReportEmptyState;
     private Snapshot? _saved;
 
     // A change that could not be taken in would come again, and fail again.
@@ -135,7 +138,7 @@ public sealed partial class SnapshotFollower(
                 || (e is OperationCanceledException && !cancellation.IsCancellationRequested))
             {
                 DaemonInstruments.StreamEvents.Add(1, DaemonInstruments.Tag("event", "lost"));
-                Log.Lost(logger, Current.Revision, e.Message);
+                Log.Lost(logger, Current.Revision, e.Reason());
             }
             catch
             {
@@ -165,6 +168,7 @@ public sealed partial class SnapshotFollower(
                 _confirmed.TrySetResult();
                 if (Twinned(_registry) is var twin && !ReferenceEquals(twin, _registry))
                     Publish(twin, Volatile.Read(ref _held));
+                await ReportEmptyStateAsync(message, watchdog.Token);
                 continue;
             }
             if (message.TraceParent is not null)
@@ -197,7 +201,19 @@ public sealed partial class SnapshotFollower(
             watchdog.CancelAfter(Silence);
             _wantsWhole = false;
             _confirmed.TrySetResult();
+            _mustReportEmptyState |= known.Incarnation == 0 && next.Incarnation > FirstIncarnation;
+            await ReportEmptyStateAsync(message, watchdog.Token);
         }
+    }
+
+    /// <summary>A restored registry allocates no addresses until every node has reported, including one that lost its state and so
+    /// cannot see that the registry was replaced.</summary>
+    private async Task ReportEmptyStateAsync(WatchMessage message, CancellationToken cancellation)
+    {
+        if (!_mustReportEmptyState || Stale || reassert is null)
+            return;
+        await reassert(Snapshot.Empty, message, cancellation);
+        _mustReportEmptyState = false;
     }
 
     private void Publish(Snapshot registry, ImmutableDictionary<string, Endpoint> held)
@@ -234,7 +250,7 @@ public sealed partial class SnapshotFollower(
                 }
                 catch (IOException e)
                 {
-                    Log.SaveFailed(logger, snapshot.Revision, e.Message);
+                    Log.SaveFailed(logger, snapshot.Revision, e.Reason());
                 }
                 await Task.Delay(SaveDelay + (SaveDelayPerEndpoint * snapshot.Endpoints.Count), time, cancellation)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

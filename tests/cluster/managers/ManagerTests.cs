@@ -142,7 +142,7 @@ public sealed class ManagerTests(ITestOutputHelper output)
         var node = world.Nodes[0];
         var early = world.Populate(node);
         var file = $"{world.Cluster.Directory}/registry.backup";
-        Assert.Contains("restored it into a store that was thrown away", node.Cli("backup", "--output", file).Output,
+        Assert.Contains("verified the backup with a test restore", node.Cli("backup", "--output", file).Output,
             StringComparison.Ordinal);
         Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(file));
         var late = world.Cluster.AddBackend("late", node, ManagersCluster.Network, "web");
@@ -170,10 +170,30 @@ public sealed class ManagerTests(ITestOutputHelper output)
         node.Cli("restore", file);
         Assert.Equal(id, (string)node.CliJson("status")["nodeId"]!);
         Assert.Contains(ManagersCluster.Network, Networks(node));
+        Wait.Until("the new host allocates addresses",
+            () => node.TryCli("service", "create", "--network", ManagersCluster.Network, "after").Code == 0);
 
         File.AppendAllText(file, "x");
         var damaged = node.TryCli("restore", "--force", file);
         Assert.Equal(2, damaged.Code);
+    }
+
+    [Fact]
+    public void A_restored_registry_stops_waiting_for_a_worker_that_lost_its_snapshot()
+    {
+        using var cluster = Cluster.Start(2);
+        var (manager, worker) = (cluster.Nodes[0], cluster.Nodes[1]);
+        var file = $"{cluster.Directory}/registry.backup";
+        manager.Cli("network", "create", "app");
+        manager.Cli("backup", "--output", file);
+        worker.Kill();
+        File.Delete($"{worker.State}/snapshot.json");
+        manager.Cli("restore", "--force", file);
+        Assert.Contains("node2", manager.TryCli("service", "create", "--network", "app", "web").Error, StringComparison.Ordinal);
+
+        worker.Start();
+
+        Wait.Until("addresses are allocated", () => manager.TryCli("service", "create", "--network", "app", "web").Code == 0);
     }
 
     [Fact]
