@@ -15,30 +15,25 @@ internal static class DaemonLogging
         logging.SetMinimumLevel(options.LogLevel).AddFilter("Microsoft", LogLevel.Warning)
             // Kestrel logs a failed TLS handshake at debug level, and nowhere else.
             .AddFilter("Microsoft.AspNetCore.Server.Kestrel.Https", options.LogLevel);
-        AddFormat(logging, options.LogJson);
-        if (!JournalStream.IsStandardOutput)
-            return;
-        logging.Services.AddSingleton<ConsoleFormatter>(new JournalFormatter(BuiltInFormatter(options.LogJson)));
-        logging.AddConsole(console => console.FormatterName = JournalFormatter.FormatterName);
+        var formatter = options.LogJson
+            ? JsonFormatter()
+            : new TextLogFormatter(TimeProvider.System, TimestampFormat, alwaysShowStack: options.LogLevel <= LogLevel.Debug);
+        if (JournalStream.IsStandardOutput)
+            formatter = new JournalFormatter(formatter);
+        // The first formatter that is registered under a name is used.
+        logging.Services.AddSingleton(formatter);
+        logging.AddConsole(console => console.FormatterName = formatter.Name);
     });
 
     /// <summary>Reports on standard error why the daemon cannot run.</summary>
     public static void Fatal(string message) =>
         Console.Error.WriteLine($"{(JournalStream.IsStandardError ? Priority(LogLevel.Error) : "")}overlaynetd: {message}");
 
-    private static void AddFormat(ILoggingBuilder logging, bool json)
-    {
-        if (json)
-            logging.AddJsonConsole(console => (console.UseUtcTimestamp, console.TimestampFormat) = (true, TimestampFormat));
-        else
-            logging.AddSimpleConsole(
-                console => (console.SingleLine, console.UseUtcTimestamp, console.TimestampFormat) = (true, true, TimestampFormat + " "));
-    }
-
     // The built-in formatters are internal types, which only a service provider can create.
-    private static ConsoleFormatter BuiltInFormatter(bool json) =>
-        new ServiceCollection().AddLogging(logging => AddFormat(logging, json)).BuildServiceProvider().GetServices<ConsoleFormatter>()
-            .Single(formatter => formatter.Name == (json ? ConsoleFormatterNames.Json : ConsoleFormatterNames.Simple));
+    private static ConsoleFormatter JsonFormatter() => new ServiceCollection()
+        .AddLogging(logging => logging.AddJsonConsole(
+            console => (console.UseUtcTimestamp, console.TimestampFormat) = (true, TimestampFormat)))
+        .BuildServiceProvider().GetServices<ConsoleFormatter>().Single(formatter => formatter.Name == ConsoleFormatterNames.Json);
 
     // sd-daemon(3).
     private static string Priority(LogLevel level) => level switch
@@ -52,10 +47,8 @@ internal static class DaemonLogging
 
     /// <summary>Puts the priority in front of a line; journald removes it. The built-in systemd formatter would change the text and
     /// cannot write JSON.</summary>
-    private sealed class JournalFormatter(ConsoleFormatter inner) : ConsoleFormatter(FormatterName)
+    private sealed class JournalFormatter(ConsoleFormatter inner) : ConsoleFormatter("journal")
     {
-        public const string FormatterName = "journal";
-
         public override void Write<TState>(in LogEntry<TState> logEntry, IExternalScopeProvider? scopeProvider, TextWriter textWriter)
         {
             textWriter.Write(Priority(logEntry.LogLevel));
