@@ -47,9 +47,10 @@ internal static class CommandLine
         catch (DaemonUnreachable failure)
         {
             Complain(error, failure.Message, failure.IsSilent
-                ? "it runs, and hangs or is very busy: 'overlaynet doctor' works without it; killing and starting it again loses no " +
-                    "connection"
-                : $"start overlaynetd, or name its socket with --socket or {Shell.SocketVariable}; 'overlaynet status' works without it");
+                ? "the daemon is running but is hung or overloaded: run 'overlaynet doctor', which works without the daemon, or run " +
+                    "'systemctl restart overlaynetd', which keeps container connections open"
+                : $"start overlaynetd, or give its socket path with --socket or {Shell.SocketVariable}; 'overlaynet status' works " +
+                    "without the daemon");
             return ExitCodes.Failed;
         }
         catch (Exception e) when (MissingPart.Of(e) is { } missing)
@@ -59,14 +60,15 @@ internal static class CommandLine
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or KernelException)
         {
-            Complain(error, e.Message, Environment.IsPrivilegedProcess ? null : "run it as root");
+            Complain(error, e.Message, Environment.IsPrivilegedProcess ? null : "run the command as root");
             return ExitCodes.Failed;
         }
         catch (Exception e) when (e is not OperationCanceledException)
         {
             var place = e.StackTrace?.Split('\n')[0].Trim();
-            Complain(error, $"this should not happen: {e.GetType().Name}: {e.Message}",
-                $"please report it, with the output of 'overlaynet bundle' ({place})");
+            Complain(error, $"internal error (this should not happen): {e.Reason()}",
+                "report this bug, and attach the archive from 'overlaynet bundle report.tar.gz' (details for developers: " +
+                    $"{e.GetType().Name} {place})");
             return ExitCodes.Failed;
         }
     }
@@ -74,7 +76,8 @@ internal static class CommandLine
     internal static RootCommand Root()
     {
         var shell = new Shell();
-        var root = new RootCommand("Overlay networks, names and virtual IPs for containers on a few Linux machines.")
+        var root = new RootCommand(
+            "Manage VXLAN overlay networks, DNS, load-balanced services and floating VIPs for containers on Linux hosts.")
         {
             shell.Socket,
             shell.Json,

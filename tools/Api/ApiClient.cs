@@ -88,7 +88,7 @@ internal sealed class ApiClient : IDisposable
             }
             catch (Exception e) when (e is IOException or HttpRequestException)
             {
-                throw new DaemonUnreachable(_socket, "the stream broke off");
+                throw new DaemonUnreachable(_socket, "the connection closed in the middle of the response");
             }
             if (line is null)
                 yield break;
@@ -114,8 +114,8 @@ internal sealed class ApiClient : IDisposable
         }
         catch (JsonException e)
         {
-            throw new CommandFailure(ExitCodes.Failed, $"the daemon's answer cannot be read: {e.Message}",
-                "use the overlaynet that came with this overlaynetd");
+            throw new CommandFailure(ExitCodes.Failed, $"cannot parse the daemon's response: {e.Reason()}",
+                "use the same version of overlaynet and overlaynetd");
         }
     }
 
@@ -145,8 +145,8 @@ internal sealed class ApiClient : IDisposable
         catch (HttpRequestException e) when (e.InnerException is SocketException { SocketErrorCode: SocketError.AccessDenied })
         {
             // It may well be running: nothing can be said of it.
-            throw new CommandFailure(ExitCodes.Failed, $"you may not use the daemon's socket {_socket}: permission denied",
-                "run it as root, with sudo in front");
+            throw new CommandFailure(ExitCodes.Failed, $"cannot open the daemon's socket {_socket}: permission denied",
+                "run the command as root, for example with sudo");
         }
         catch (HttpRequestException e)
         {
@@ -162,7 +162,8 @@ internal sealed class ApiClient : IDisposable
             {
                 _saidStale = true;
                 Console.Error.WriteLine(
-                    "overlaynet: stale: no majority of managers (or no manager) confirms this; it is what this node knew last");
+                    "overlaynet: stale: no quorum of managers is reachable, so this output comes from the node's cached state and may be " +
+                        "out of date");
             }
             return response;
         }
@@ -173,7 +174,7 @@ internal sealed class ApiClient : IDisposable
     private static string Reason(HttpRequestException e) => (e.InnerException ?? e) switch
     {
         SocketException { SocketErrorCode: SocketError.AddressNotAvailable } => "no such socket",
-        SocketException { SocketErrorCode: SocketError.ConnectionRefused } => "nothing listens",
+        SocketException { SocketErrorCode: SocketError.ConnectionRefused } => "connection refused",
         var other => other.Message,
     };
 
@@ -191,8 +192,8 @@ internal sealed class ApiClient : IDisposable
         {
             // Not ours: said below with its status.
         }
-        return new CommandFailure(code, $"the daemon answered {status} {response.ReasonPhrase}",
-            "use the overlaynet that came with this overlaynetd")
+        return new CommandFailure(code, $"the daemon returned HTTP {status} {response.ReasonPhrase}",
+            "use the same version of overlaynet and overlaynetd")
         {
             IsUnknownRoute = response.StatusCode is HttpStatusCode.NotFound or HttpStatusCode.MethodNotAllowed,
         };

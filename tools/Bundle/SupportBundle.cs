@@ -69,7 +69,7 @@ internal sealed class SupportBundle : IDisposable
         }
         catch (Exception e) when (e is IOException or InvalidOperationException)
         {
-            Add($"{name}.missing", $"{program.Name} {string.Join(' ', arguments)}: {e.Message}\n");
+            Add($"{name}.missing", $"{program.Name} {string.Join(' ', arguments)}: {e.Reason()}\n");
         }
     }
 

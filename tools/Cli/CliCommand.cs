@@ -28,11 +28,11 @@ internal sealed class HelpWithExamples(HelpAction help) : SynchronousCommandLine
     private const string Beginning =
         """
         Where to begin:
-          overlaynet init                                       on the first machine
-          overlaynet token show worker                          there: prints the command for the others
-          overlaynet network create --subnet 10.10.0.0/24 app   a network
-          overlaynet attach --network app --netns NAME          a container on it
-          overlaynet doctor                                     when something does not work
+          overlaynet init                                       create a cluster on the first host
+          overlaynet token show worker                          print the join command for the other hosts
+          overlaynet network create --subnet 10.10.0.0/24 app   create an overlay network
+          overlaynet attach --network app --netns NAME          attach a container's network namespace
+          overlaynet doctor                                     diagnose problems on this node
 
         """;
 

@@ -36,7 +36,7 @@ internal static class DataCentres
             }
             catch (CommandFailure failure)
             {
-                invocation.Error.WriteLine($"overlaynet: {name ?? own} is missing: {failure.Message}");
+                invocation.Error.WriteLine($"overlaynet: data centre {name ?? own} is missing from the output: {failure.Message}");
             }
         }
         if (asJson)

@@ -23,18 +23,18 @@ internal static class Inputs
         new(name) { Description = description, HelpName = help };
 
     public static Option<string[]> Texts(string name, string description, string help, params string[] aliases) =>
-        new(name, aliases) { Description = description, HelpName = help, DefaultValueFactory = _ => [] };
+        new(name, aliases) { Description = $"{description} {HelpText.Repeatable}", HelpName = help, DefaultValueFactory = _ => [] };
 
     public static Option<int?> Number(string name, int least, int most, string description, string help) => new(name)
     {
-        Description = string.Create(CultureInfo.InvariantCulture, $"{description} ({least}-{most})"),
+        Description = WithRange(description, least, most),
         HelpName = help,
         CustomParser = result => ParseNumber(result, name, least, most),
     };
 
     public static Argument<int?> NumberArgument(string name, int least, int most, string description) => new(name)
     {
-        Description = string.Create(CultureInfo.InvariantCulture, $"{description} ({least}-{most})"),
+        Description = WithRange(description, least, most),
         CustomParser = result => ParseNumber(result, name, least, most),
     };
 
@@ -46,7 +46,7 @@ internal static class Inputs
         {
             if (!IsAddress(value, out var address) || (family is { } wanted && address.AddressFamily != wanted))
                 result.AddError(Complaint($"{name} '{value}' is not an {FamilyName(family)} address",
-                    $"give one such as {(family == AddressFamily.InterNetworkV6 ? "fd00:10::5" : "10.10.0.5")}"));
+                    $"give an address such as {(family == AddressFamily.InterNetworkV6 ? "fd00:10::5" : "10.10.0.5")}"));
         }));
         return option;
     }
@@ -68,7 +68,8 @@ internal static class Inputs
 
     /// <summary><c>KEY=VALUE</c>, any number.</summary>
     /// <param name="removable">An empty text alone stands for no labels.</param>
-    public static Option<string[]> Labels(string name = "--label", string description = "Label, any number", bool removable = false)
+    public static Option<string[]> Labels(string name = "--label", string description = "Label to set. Default: none.",
+        bool removable = false)
     {
         var option = Texts(name, description, "KEY=VALUE");
         option.Validators.Add(result => Each(result, value =>
@@ -95,13 +96,14 @@ internal static class Inputs
     }
 
     /// <summary>One word of a fixed set, compared without regard to case.</summary>
+    /// <remarks>The description must end with the words: the file schema and the compatibility test read them from there.</remarks>
     public static Option<string?> Word(string name, string description, params string[] words)
     {
-        var option = new Option<string?>(name) { Description = $"{description}: {string.Join(", ", words)}", HelpName = WordHelp };
+        var option = new Option<string?>(name) { Description = $"{description} One of: {string.Join(", ", words)}", HelpName = WordHelp };
         option.Validators.Add(result => Each(result, value =>
         {
             if (!words.Contains(value, StringComparer.OrdinalIgnoreCase))
-                result.AddError(Complaint($"{name} '{value}' is unknown", $"say one of {string.Join(", ", words)}"));
+                result.AddError(Complaint($"{name} '{value}' is unknown", $"use one of {string.Join(", ", words)}"));
         }));
         option.CompletionSources.Add(words);
         return option;
@@ -115,7 +117,7 @@ internal static class Inputs
         {
             if (!IsPort(value))
                 result.AddError(Complaint($"--port '{value}' is not [NAME=][PUB:]TARGET[/PROTO]",
-                    "ports are 1-65535 and the protocol tcp or udp, such as 80, 8080:80 or dns=53/udp"));
+                    "use ports in the range 1-65535 and the protocol tcp or udp, such as 80, 8080:80 or dns=53/udp"));
         }));
         return option;
     }
@@ -158,6 +160,10 @@ internal static class Inputs
         if (!network.Equals(address))
             result.AddError(Complaint($"{name} '{value}' has bits set beyond its /{length}", $"write it as {network}/{length}"));
     }
+
+    private static string WithRange(string description, int min, int max) => max == int.MaxValue
+        ? description
+        : string.Create(CultureInfo.InvariantCulture, $"{description} Range: {min}-{max}.");
 
     private static IPAddress NetworkAddress(IPAddress address, int length)
     {

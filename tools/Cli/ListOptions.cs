@@ -7,8 +7,9 @@ namespace OverlayNet.Tools.Cli;
 /// <summary><c>--quiet</c> and <c>--format</c> of commands that list, as Docker has them.</summary>
 internal sealed class ListOptions(Shell shell, params string[] headers)
 {
-    private readonly Option<bool> _quiet = new("--quiet", "-q") { Description = "Only the ids" };
-    private readonly Option<string?> _format = Inputs.Text("--format", "table, json, or fields such as '{{.ID}} {{.Name}}'", "TEXT");
+    private readonly Option<bool> _quiet = new("--quiet", "-q") { Description = "Print only the IDs." };
+    private readonly Option<string?> _format = Inputs.Text("--format",
+        "Output format: table, json, or a template such as '{{.ID}} {{.Name}}'. Default: table.", "TEXT");
 
     public void AddTo(Command command)
     {
@@ -17,7 +18,8 @@ internal sealed class ListOptions(Shell shell, params string[] headers)
         command.Validators.Add(result =>
         {
             if (result.GetValue(shell.Json) && result.GetValue(_format) is not null)
-                result.AddError(Inputs.Complaint("--json and --format are given", "say one of them: --format json has a line for each"));
+                result.AddError(Inputs.Complaint(
+                    "--json and --format cannot be used together", "use only one of them; --format json prints one JSON object per line"));
         });
     }
 

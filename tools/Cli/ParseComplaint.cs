@@ -27,7 +27,7 @@ internal sealed record ParseComplaint(string Message, string Remedy)
                 ? new ParseComplaint($"there is no command '{word}'{(command is RootCommand ? "" : $" of '{PathOf(command)}'")}",
                     Join(OtherTools.Command(command, word) ?? DidYouMean(
                         word, command.Subcommands.Where(verb => !verb.Hidden).SelectMany(verb => verb.Aliases.Prepend(verb.Name))), help))
-                : new ParseComplaint($"'{word}' is one word too many for '{PathOf(command)}'", help);
+                : new ParseComplaint($"unexpected argument '{word}' for '{PathOf(command)}'", help);
         }
         var cause = parsed.Errors[0];
         // The parser's own words for a missing argument do not say which one.

@@ -14,7 +14,7 @@ internal sealed class Shell
 
     public Option<string> Socket { get; } = new("--socket")
     {
-        Description = $"Unix socket of the daemon (also {SocketVariable})",
+        Description = $"Path of the daemon's Unix socket. Default: ${SocketVariable} if set, otherwise {DefaultSocket}.",
         HelpName = "PATH",
         Recursive = true,
         DefaultValueFactory = _ => Environment.GetEnvironmentVariable(SocketVariable) is { Length: > 0 } path ? path : DefaultSocket,
@@ -22,11 +22,17 @@ internal sealed class Shell
 
     public Option<bool> Json { get; } = new("--json")
     {
-        Description = "Print the daemon's answer as JSON",
+        Description = "Print the result as JSON.",
         Recursive = true,
     };
 
-    private Option<string?> Dc { get; } = new("--dc") { Description = "In that peer; reads: or all", HelpName = "NAME", Recursive = true };
+    private Option<string?> Dc { get; } = new("--dc")
+    {
+        Description = "Run the command in the named peer cluster (data centre). The ls, inspect and backends commands also accept " +
+            "'all'. Default: the local cluster.",
+        HelpName = "NAME",
+        Recursive = true,
+    };
 
     /// <summary>Gives all verbs of a noun <c>--dc</c>.</summary>
     public Command AcrossDataCentres(Command noun)
@@ -37,8 +43,8 @@ internal sealed class Shell
 
     public ApiClient Connect(ParseResult parsed) => parsed.GetValue(Dc) is var dc && dc is not (DataCentres.All or "")
         ? new(parsed.GetValue(Socket)!, dc: dc)
-        : throw new CommandFailure(ExitCodes.BadInput, $"--dc '{dc}': this command is for one data centre",
-            "name one of 'overlaynet peer ls'");
+        : throw new CommandFailure(ExitCodes.BadInput, $"--dc '{dc}': this command runs in exactly one data centre",
+            "give one of the peer names that 'overlaynet peer ls' lists");
 
     public bool WantsJson(ParseResult parsed) => parsed.GetValue(Json);
 

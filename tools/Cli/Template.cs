@@ -32,8 +32,8 @@ internal sealed partial class Template
             template._parts.Add((Unescape(text[at..match.Index]), null, false));
             at = match.Index + match.Length;
             if (Field().Match(match.Groups[1].Value) is not { Success: true } field)
-                throw new CommandFailure(ExitCodes.BadInput, $"--format '{match.Value}' is not understood",
-                    "give fields such as {{.Name}} and {{json .}}; for more say --json and use jq");
+                throw new CommandFailure(ExitCodes.BadInput, $"--format '{match.Value}' is not a supported template expression",
+                    "use fields such as {{.Name}} or {{json .}}; for anything more complex, use --json with jq");
             var path = field.Groups[2].Value.Split('.', StringSplitOptions.RemoveEmptyEntries);
             if (path.Length > 0 && !known.Contains(path[0], StringComparer.OrdinalIgnoreCase))
                 throw new CommandFailure(ExitCodes.BadInput, $"--format '{match.Value}': there is no field '{path[0]}'",

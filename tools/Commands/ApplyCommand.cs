@@ -17,27 +17,27 @@ internal static class ApplyCommand
     {
         var files = new Option<string[]>("--file", "-f")
         {
-            Description = "File, folder of .yaml, .yml and .json files (without its subfolders), or - for standard " +
-            "input; any number",
+            Description = "Cluster file, directory of .yaml, .yml and .json files (subdirectories are not read), or - for standard " +
+                $"input. {HelpText.Repeatable}",
             HelpName = "FILE",
             Required = true
         };
         var dry = new Option<bool>("--dry-run")
         {
-            Description = "Show what would be done, and do nothing; ends with 3 if there is something to do"
+            Description = "Show the planned changes without making them. Exits with code 3 if there are any."
         };
         var prune = new Option<bool>("--prune")
         {
-            Description = "Remove what an earlier apply of files with the same 'name:' made, and these do not have"
+            Description = "Remove objects that an earlier apply with the same 'name:' created and that are no longer in the files."
         };
         var revision = new Option<long?>("--revision")
         {
-            Description = "Only if nothing that would be changed has been changed since: " +
-            "the revision that --dry-run named",
+            Description = "Apply only if the affected objects have not changed since this revision, which --dry-run prints. Default: no " +
+                "revision check.",
             HelpName = "N"
         };
         var command = new CliCommand(
-            "apply", "Make networks, services and floating VIPs what files say; what already is so stays untouched",
+            "apply", "Create or update networks, services and floating VIPs to match YAML or JSON files.",
             "apply --dry-run -f cluster.yaml", "apply -f cluster.yaml", "apply --prune -f cluster.d", "apply -f -")
         {
             files, dry, prune, revision,
@@ -95,8 +95,8 @@ internal static class ApplyCommand
         }
         catch (CommandFailure failure) when (failure.IsUnknownRoute)
         {
-            throw new CommandFailure(ExitCodes.Failed, "the daemon is of an earlier release, which knows no files",
-                "upgrade it; 'overlaynet version' says which it is");
+            throw new CommandFailure(ExitCodes.Failed, "the daemon is too old to support 'overlaynet apply'",
+                "upgrade the daemon; 'overlaynet status' shows its version");
         }
     }
 
@@ -107,9 +107,9 @@ internal static class ApplyCommand
         foreach (var problem in problems)
             parsed.InvocationConfiguration.Error.WriteLine(
                 problem.Place.Line == 0 ? $"{problem.Place.File}: {problem.Message}; {problem.Remedy}" : problem.ToString());
-        throw new CommandFailure(ExitCodes.BadInput, $"nothing was " +
-            $"changed: {Text.Number(problems.Count)} {(problems.Count == 1 ? "mistake" : "mistakes")}",
-            "mend what is listed above, and try again");
+        throw new CommandFailure(ExitCodes.BadInput,
+            $"nothing was changed: {Text.Number(problems.Count)} {(problems.Count == 1 ? "error" : "errors")} found",
+            "fix the errors listed above and try again");
     }
 
     private static int Write(ParseResult parsed, ApplyReport report, bool isDry)
@@ -122,13 +122,13 @@ internal static class ApplyCommand
         if (report.Stopped is { } stopped)
         {
             var open = report.Changes.Where(change => !change.Done).Select(change => $"{change.Kind} {change.Name}");
-            throw new CommandFailure(ExitCodes.Failed, $"{stopped.Message}. Not done: {string.Join(", ", open)}",
-                $"{stopped.Remedy}; the same command does the rest");
+            throw new CommandFailure(ExitCodes.Failed, $"{stopped.Message}. Not applied: {string.Join(", ", open)}",
+                $"{stopped.Remedy}; then run the same command again to apply the remaining changes");
         }
-        var same = report.Unchanged == 0 ? "" : $"; {Text.Number(report.Unchanged)} as described already";
+        var same = report.Unchanged == 0 ? "" : $"; {Text.Number(report.Unchanged)} unchanged";
         output.WriteLine(!isDry ? $"{Difference.Count(report.Changes, "made", "changed", "removed")}{same}"
             : report.Changes.Count == 0 ? $"nothing to do{same}"
-            : $"{Difference.Count(report.Changes, "to make", "to change", "to remove")}{same}. Exactly this is done with " +
+            : $"{Difference.Count(report.Changes, "to make", "to change", "to remove")}{same}. To apply exactly this plan, use " +
                 $"--revision {Text.Number(report.Revision)}");
         return ExitCode(report, isDry);
     }

@@ -13,14 +13,16 @@ internal static class AttachCommand
     public static Command Create(Shell shell)
     {
         var options = new AttachOptions(shell);
-        var netns = NamespaceOption("Network namespace to attach: a name below /run/netns, or a path");
-        var pid = Inputs.Number("--pid", 1, int.MaxValue, "Attach the namespace of this process instead", "PID");
+        var netns = NamespaceOption("Network namespace to attach: a name in /run/netns, or a path. Required unless --pid is given.");
+        var pid = Inputs.Number("--pid", 1, int.MaxValue,
+            "Attach the network namespace of the process with this ID. Required unless --netns is given.", "PID");
         var resolv = new Option<bool>("--resolv-conf")
         {
-            Description = "Write /etc/netns/NAME/resolv.conf, so that 'ip netns exec NAME' asks the network's resolver"
+            Description = "Write /etc/netns/NAME/resolv.conf, so that programs started with 'ip netns exec NAME' use the network's DNS " +
+                "server."
         };
         var command = new CliCommand(
-            "attach", "Attach a network namespace of this node to a network",
+            "attach", "Attach a network namespace on this node to an overlay network.",
             "attach --network app --service web --netns web1", "attach --network app --netns /proc/4242/ns/net --ip 10.10.0.50 --alias db")
         {
             netns, pid, resolv,
@@ -29,7 +31,8 @@ internal static class AttachCommand
         command.Validators.Add(result =>
         {
             if (result.GetResult(netns) is null == result.GetResult(pid) is null)
-                result.AddError(Inputs.Complaint("say which namespace, once", "give --netns NAME|PATH or --pid PID"));
+                result.AddError(Inputs.Complaint("exactly one network namespace must be given",
+                    "give either --netns NAME|PATH or --pid PID"));
         });
         shell.Action(command, async (parsed, api, cancellation) =>
         {
@@ -69,20 +72,28 @@ internal sealed class AttachOptions
     private readonly Option<string?> _network, _name, _ip, _ip6, _mac, _interface;
     private readonly Option<string[]> _services, _aliases, _labels;
     private readonly Option<int?> _weight;
-    private readonly HealthOptions _health = new("Check of its own, in place of its service's");
+    private readonly HealthOptions _health = new(
+        "Health check for this endpoint, overriding the service's check", "Default: the service's check.",
+        value => $"Default: as in the service's check, or {value} with --health.");
 
     public AttachOptions(Shell shell)
     {
-        _network = Objects.ReferenceOption("--network", "Network to attach to", NetworkCommands.ListPath, shell);
+        _network = Objects.ReferenceOption("--network", "Network to attach to.", NetworkCommands.ListPath, shell);
         _network.Required = true;
-        _services = Objects.ReferencesOption("--service", "Service to be a backend of, any number", ServiceCommands.ListPath, shell);
-        _name = Inputs.Text("--name", "Name of the endpoint; default: the namespace's", "NAME");
-        _ip = Inputs.Address("--ip", "IPv4 address; default: the next free one", System.Net.Sockets.AddressFamily.InterNetwork);
-        _ip6 = Inputs.Address("--ip6", "IPv6 address; default: the next free one", System.Net.Sockets.AddressFamily.InterNetworkV6);
-        _mac = Inputs.Text("--mac", "MAC address; default: one that follows from the address", "MAC");
-        _aliases = Inputs.Texts("--alias", "Further name of the endpoint, any number", "NAME");
-        _weight = Inputs.Number("--weight", 0, 65535, "Share of new connections; 0: none. Default: 1", "WEIGHT");
-        _interface = Inputs.Text("--interface", "Name of the interface inside the namespace; default: eth0", "NAME");
+        _services = Objects.ReferencesOption("--service",
+            "Add the endpoint as a backend of this service. Default: none.", ServiceCommands.ListPath, shell);
+        _name = Inputs.Text("--name", "Name of the endpoint. Default: derived from the name of the network namespace.", "NAME");
+        _ip = Inputs.Address("--ip",
+            "IPv4 address of the endpoint. Default: the next free address in the subnet.", System.Net.Sockets.AddressFamily.InterNetwork);
+        _ip6 = Inputs.Address("--ip6",
+            "IPv6 address of the endpoint. Default: the next free address in the subnet.", System.Net.Sockets.AddressFamily.InterNetworkV6);
+        _mac = Inputs.Text("--mac", "MAC address of the endpoint. Default: derived from the IP address.", "MAC");
+        _aliases = Inputs.Texts("--alias", "Additional DNS name for the endpoint. Default: none.", "NAME");
+        _weight = Inputs.Number("--weight", 0, 65535,
+            "Load-balancing weight relative to the service's other backends; 0 means no new connections. Default: " +
+                $"{Defaults.Endpoint.Weight}.", "WEIGHT");
+        _interface = Inputs.Text("--interface",
+            $"Name of the interface to create inside the namespace. Default: {Defaults.Endpoint.Interface}.", "NAME");
         _labels = Inputs.Labels();
     }
 

@@ -10,14 +10,15 @@ internal static class AuthorityCommand
 {
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(500);
 
-    public static Command Create(Shell shell) => new CliCommand("ca", "The CA that signs the nodes' certificates", "ca show", "ca rotate")
+    public static Command Create(Shell shell) => new CliCommand("ca",
+        "Manage the certificate authority (CA) that signs node certificates.", "ca show", "ca rotate")
     {
         Show(shell), Rotate(shell),
     };
 
     private static CliCommand Show(Shell shell)
     {
-        var command = new CliCommand("show", "Show the CA, and how far its replacement is", "ca show");
+        var command = new CliCommand("show", "Show the cluster's CA and the progress of a CA rotation.", "ca show");
         shell.Read(command, _ => "/v1/ca/rotation", (parsed, body) => Print(parsed, body));
         return command;
     }
@@ -26,10 +27,11 @@ internal static class AuthorityCommand
     {
         var wait = new Option<bool>("--wait")
         {
-            Description = "Until every node has a certificate of the new CA and the old one is not trusted any more"
+            Description = "Wait until every node has a certificate from the new CA and the old CA is no longer trusted."
         };
-        var command = new CliCommand("rotate", "Replace the CA under way: first every node trusts the new one too, then it signs; join " +
-            "tokens become new", "ca rotate --wait") { wait };
+        var command = new CliCommand("rotate",
+            "Replace the cluster's CA without downtime and renew all node certificates. The join tokens change.",
+            "ca rotate --wait") { wait };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var body = await api.PostAsync("/v1/ca/rotate", cancellation);
@@ -50,17 +52,17 @@ internal static class AuthorityCommand
     {
         var output = parsed.InvocationConfiguration.Output;
         var report = ApiClient.Parse(body, OverlayNetJson.Default.AuthorityReport);
-        output.WriteLine($"CA {report.Signer} signs, until {report.SignerExpiresAt:u}");
+        output.WriteLine($"CA {report.Signer} signs node certificates and is valid until {report.SignerExpiresAt:u}");
         foreach (var trusted in report.Trusted.Where(ca => ca != report.Signer))
-            output.WriteLine($"CA {trusted} is trusted too");
+            output.WriteLine($"CA {trusted} is also trusted");
         output.WriteLine(report.Phase switch
         {
-            "trusting" => $"Being replaced, phase 1 of 2: every node is told to trust the new one; waits for: {Names(report)}",
-            "renewing" => $"Being replaced, phase 2 of 2: every node gets a certificate of the new one; waits for: {Names(report)}",
-            _ => "It is not being replaced",
+            "trusting" => $"CA rotation, phase 1 of 2: nodes are adding the new CA to their trusted CAs; waiting for: {Names(report)}",
+            "renewing" => $"CA rotation, phase 2 of 2: nodes are getting certificates from the new CA; waiting for: {Names(report)}",
+            _ => "No CA rotation is in progress",
         });
     }
 
     private static string Names(AuthorityReport report) =>
-        report.WaitsFor.Count > 0 ? string.Join(", ", report.WaitsFor) : "nobody, it goes on in a moment";
+        report.WaitsFor.Count > 0 ? string.Join(", ", report.WaitsFor) : "no nodes (this phase is about to finish)";
 }

@@ -30,9 +30,9 @@ internal static class BackendsView
         foreach (var backend in backends)
         {
             foreach (var prober in backend.Probers.Where(prober => prober.Reason.Length > 0))
-                output.WriteLine($"{backend.Endpoint}: {prober.Node} finds {prober.Outcome}: {prober.Reason}");
+                output.WriteLine($"{backend.Endpoint}: health check from {prober.Node} returned {prober.Outcome}: {prober.Reason}");
             if (backend.Held is { } held)
-                output.WriteLine($"{backend.Endpoint}: held: {held}");
+                output.WriteLine($"{backend.Endpoint}: state change held back: {held}");
         }
     }
 }

@@ -18,28 +18,30 @@ internal static class BundleCommand
 
     public static Command Create(Shell shell)
     {
-        var file = new Argument<string>("FILE") { Description = "Archive to write, such as node1.tar.gz; must not exist" };
+        var file = new Argument<string>("FILE") { Description = "Archive to create, such as node1.tar.gz. The file must not exist." };
         file.Validators.Add(result =>
         {
             if (result.Tokens is [var token] && !token.Value.EndsWith(Extension, StringComparison.Ordinal)
                 && !token.Value.EndsWith(".tgz", StringComparison.Ordinal))
                 result.AddError(Inputs.Complaint($"FILE '{token.Value}' does not end in {Extension} or .tgz",
-                    "name the archive it will be, such as node1.tar.gz"));
+                    "give an archive file name such as node1.tar.gz"));
         });
         var state = StatusCommand.StateOption();
         var command = new CliCommand(
-            "bundle", "Write status, doctor, events, snapshot, and the kernel's tables of this node's namespaces into an archive, keys " +
-                "and tokens taken out; works without its daemon",
+            "bundle",
+            "Write a support archive with this node's status, diagnostics, logs and kernel network state. Keys and tokens are redacted. " +
+                "Works without the daemon.",
             "bundle node1.tar.gz", "bundle --state /var/lib/overlaynet /tmp/node1.tar.gz")
         { file, state };
         command.SetAction(async (parsed, cancellation) =>
         {
             var path = parsed.GetValue(file)!;
             if (File.Exists(path))
-                throw new CommandFailure(ExitCodes.BadInput, $"FILE '{path}' exists", "name another, or remove it");
+                throw new CommandFailure(ExitCodes.BadInput, $"FILE '{path}' already exists",
+                    "choose another file name, or remove the existing file");
             var entries = await WriteAsync(shell, parsed, path, parsed.GetValue(state)!, cancellation);
             parsed.InvocationConfiguration.Output.WriteLine(
-                $"{path}: {Text.Number(entries)} files, private keys and tokens taken out; names and addresses are in it");
+                $"{path}: {Text.Number(entries)} files; private keys and tokens are redacted, but host names and IP addresses are not");
             return ExitCodes.Ok;
         });
         return command;
@@ -53,7 +55,7 @@ internal static class BundleCommand
         bundle.Add("written.txt", $"{now:O} on {Environment.MachineName}\n{Environment.OSVersion}\n");
         var report = await DoctorCommand.ExamineAsync(shell, parsed, node?.State ?? state, fix: false, [], null, null, cancellation);
         bundle.Add("doctor.json", JsonSerializer.Serialize(report, OverlayNetJson.Default.DoctorReport));
-        var status = node?.Status ?? KernelAndDisk.Look(node?.State ?? state).ToStatus(node?.Why ?? "it does not answer");
+        var status = node?.Status ?? KernelAndDisk.Look(node?.State ?? state).ToStatus(node?.Why ?? "the daemon does not answer");
         bundle.Add("status.json", JsonSerializer.Serialize(status, OverlayNetJson.Default.StatusReport));
         if (node is not null)
             bundle.Add("snapshot.json", JsonSerializer.Serialize(node.Snapshot, OverlayNetJson.Default.RegistrySnapshot));

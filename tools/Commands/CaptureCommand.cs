@@ -16,37 +16,54 @@ namespace OverlayNet.Tools.Commands;
 internal static class CaptureCommand
 {
     private const int LongestFrame = 262144, LeastSnap = 64;
+    private const string NoTarget = "Default: all VXLAN and VRRP traffic.";
 
     public static Command Create(Shell shell)
     {
-        var service = Objects.ReferenceOption("--service", "Traffic of a service: its VIP and every backend", "/v1/services", shell);
-        var endpoint = Objects.ReferenceOption("--endpoint", "Traffic of an endpoint", "/v1/endpoints", shell);
-        var network = Objects.ReferenceOption("--network", "Everything in a network: each local port and the tunnel", "/v1/networks",
+        var service = Objects.ReferenceOption("--service",
+            $"Capture the traffic of this service, at its service VIP and at all its backends. {NoTarget}", "/v1/services", shell);
+        var endpoint = Objects.ReferenceOption("--endpoint", $"Capture the traffic of this endpoint. {NoTarget}", "/v1/endpoints", shell);
+        var network = Objects.ReferenceOption("--network",
+            $"Capture this network's traffic on every local container interface and the VXLAN device. {NoTarget}", "/v1/networks",
             shell);
-        var node = Objects.ReferenceOption("--node", "Traffic with a node on the underlay", "/v1/nodes", shell);
-        var vip = Inputs.Address("--vip", "Traffic of a virtual address, with its ARP, ND and VRRP");
-        var on = Inputs.Texts("--on", "Capture on these nodes at once, in one order of time (on a manager); 'all' is every node", "NODE");
+        var node = Objects.ReferenceOption("--node",
+            $"Capture underlay (host network) traffic to and from this node. {NoTarget}", "/v1/nodes", shell);
+        var vip = Inputs.Address("--vip",
+            $"Capture the traffic of this service VIP or floating VIP, including ARP, IPv6 neighbour discovery and VRRP. {NoTarget}");
+        var on = Inputs.Texts("--on",
+            "Capture on this node, or on 'all' nodes, and merge the packets by time. Must run on a manager. Default: the local node.",
+            "NODE");
         on.CompletionSources.Add(context => Objects.Names(context, "/v1/nodes", shell));
-        var nodeLimit = Inputs.Number("--node-limit", 1, 4096, "Megabytes that another node sends at most, 256 if not given (with --on)",
+        var nodeLimit = Inputs.Number("--node-limit", 1, 4096,
+            "With --on, the maximum amount of captured data that each remote node sends, in megabytes. Default: 256.",
             "MB");
-        var withoutApi = new Option<bool>("--without-api") { Description = "Leave out what daemons say to each other on the underlay" };
-        var filter = Inputs.Text("--filter", "Only packets that pass this filter, in tcpdump's words (man pcap-filter)", "EXPRESSION");
-        var read = Inputs.Texts("--read", "Read files (pcap, pcapng, also with gzip; '-' is the standard input) instead of the network; " +
-            "several are merged by time", "FILE", "-r");
-        var write = Inputs.Text("--write", "Write pcapng; '-' is the standard output", "FILE");
+        var withoutApi = new Option<bool>("--without-api")
+        {
+            Description = "Exclude API traffic between OverlayNet daemons from the capture.",
+        };
+        var filter = Inputs.Text("--filter",
+            "Capture only packets that match this tcpdump filter expression (see pcap-filter(7)). Default: no filter.", "EXPRESSION");
+        var read = Inputs.Texts("--read",
+            "Read packets from a pcap or pcapng file, optionally gzipped, or from standard input ('-'). Several files are merged by " +
+                "time. Default: capture live.", "FILE", "-r");
+        var write = Inputs.Text("--write", "Write the packets to this pcapng file, or to standard output ('-'). Default: no file.", "FILE");
         write.Aliases.Add("-w");
-        var count = Inputs.Number("--count", 1, int.MaxValue, "Stop after this many packets", "N");
+        var count = Inputs.Number("--count", 1, int.MaxValue, "Stop after this many packets. Default: no limit.", "N");
         count.Aliases.Add("-c");
-        var seconds = Inputs.Number("--duration", 1, 86400, "Stop after this many seconds", "SECONDS");
-        var snap = Inputs.Number("--snap", LeastSnap, LongestFrame, "Octets to keep of a packet", "OCTETS");
-        var size = Inputs.Number("--file-size", 1, 1_000_000, "Start a new file after this many megabytes", "MB");
-        var files = Inputs.Number("--files", 2, 1000, "Keep this many files: the oldest is written over (with --file-size)", "N");
-        var quiet = new Option<bool>("--quiet", "-q") { Description = "No line for each packet, only what they show in the end" };
+        var seconds = Inputs.Number("--duration", 1, 86400,
+            "Stop after this many seconds. Default: run until interrupted (at most one hour on remote nodes).", "SECONDS");
+        var snap = Inputs.Number("--snap", LeastSnap, LongestFrame,
+            $"Maximum number of bytes to capture from each packet (snapshot length). Default: {LongestFrame}.", "BYTES");
+        var size = Inputs.Number("--file-size", 1, 1_000_000,
+            "With --write, start a new file after this many megabytes. Default: a single file.", "MB");
+        var files = Inputs.Number("--files", 2, 1000,
+            "With --file-size, keep this many files and overwrite the oldest. Default: keep all files.", "N");
+        var quiet = new Option<bool>("--quiet", "-q") { Description = "Print only the final analysis, not a line for each packet." };
         var state = StatusCommand.StateOption();
         var command = new CliCommand(
             "capture",
-            "Capture by object at the right places of this node or of several, decode, and say what the packets show (exit code 1 when " +
-                "an error is among it)",
+            "Capture, decode and analyse the packets of a service, endpoint, network, node or floating VIP. Exits with code 1 if the analysis " +
+                "finds an error.",
             "capture --service web", "capture --service web --on all --write web.pcapng",
             "capture --endpoint web1 --duration 10 --write web1.pcapng", "capture --vip 192.0.2.100",
             "capture --read node1.pcapng --read node2.pcapng",
@@ -58,20 +75,23 @@ internal static class CaptureCommand
             var targets = new Option[] { service, endpoint, network, node, vip }.Count(
                 option => result.GetResult(option) is { Implicit: false });
             if (targets > 1)
-                result.AddError(Inputs.Complaint("more than one object is given",
-                    "name one of --service, --endpoint, --network, --node, --vip; narrow it with --filter"));
+                result.AddError(Inputs.Complaint("more than one capture target is given",
+                    "use only one of --service, --endpoint, --network, --node and --vip; narrow the capture with --filter"));
             if (targets > 0 && result.GetResult(read) is { Implicit: false })
                 result.AddError(
-                    Inputs.Complaint("--read and an object are given", "a file has its own packets: narrow them with --filter"));
+                    Inputs.Complaint(
+                        "--read cannot be used with --service, --endpoint, --network, --node or --vip",
+                        "use --filter to select packets from a file"));
             if (result.GetResult(on) is { Implicit: false } && result.GetResult(read) is { Implicit: false })
-                result.AddError(Inputs.Complaint("--read and --on are given", "files are read here: give each with --read"));
+                result.AddError(Inputs.Complaint("--read and --on cannot be used together",
+                    "copy the capture files to this host and give each with --read"));
             if (result.GetValue(nodeLimit) is not null && result.GetResult(on) is null or { Implicit: true })
                 result.AddError(Inputs.Complaint("--node-limit is given without --on", "name the nodes with --on"));
             if (result.GetValue(files) is not null && result.GetValue(size) is null)
-                result.AddError(Inputs.Complaint("--files is given without --file-size", "say how large each file may become, such as " +
-                    "--file-size 100"));
+                result.AddError(Inputs.Complaint("--files is given without --file-size",
+                    "set the size of each file in megabytes, such as --file-size 100"));
             if (result.GetValue(size) is not null && result.GetValue(write) is null or "-")
-                result.AddError(Inputs.Complaint("--file-size is given without a file to write", "name one with --write"));
+                result.AddError(Inputs.Complaint("--file-size is given without a file to write", "give an output file with --write"));
         });
         command.SetAction(async (parsed, cancellation) =>
         {
@@ -104,8 +124,8 @@ internal static class CaptureCommand
                 WithoutApi = parsed.GetValue(withoutApi),
             };
             if (snapshot is null)
-                throw new CommandFailure(ExitCodes.Failed, "this node is no member of a cluster, so there is nothing of it to capture",
-                    "join a cluster first, name its state directory with --state, or read a file with --read");
+                throw new CommandFailure(ExitCodes.Failed, "cannot capture: this node is not a member of a cluster",
+                    "join a cluster first, give the daemon's state directory with --state, or read a capture file with --read");
             if (parsed.GetValue(on) is { Length: > 0 } names)
             {
                 using var api = shell.Connect(parsed);

@@ -9,21 +9,25 @@ namespace OverlayNet.Tools.Commands;
 /// <summary><c>overlaynet cluster</c>: what concerns the cluster as a whole.</summary>
 internal static class ClusterCommands
 {
-    public static Command Create(Shell shell) => new CliCommand("cluster", "The cluster as a whole", "cluster downgrade --check")
+    public static Command Create(Shell shell) => new CliCommand("cluster", "Run cluster-wide checks.", "cluster downgrade --check")
     {
         Downgrade(shell),
     };
 
     private static CliCommand Downgrade(Shell shell)
     {
-        var check = new Option<bool>("--check") { Description = "Say what is in use that the release before this one does not have" };
-        var command = new CliCommand("downgrade", "Whether the release before this one can take over; exit code 1 when something is in " +
-            "the way", "cluster downgrade --check") { check };
+        var check = new Option<bool>("--check")
+        {
+            Description = "List the features in use that the previous release does not support. This option is required.",
+        };
+        var command = new CliCommand("downgrade",
+            "Check whether the cluster can be downgraded to the previous release. Exits with code 1 if a feature in use prevents the " +
+                "downgrade.", "cluster downgrade --check") { check };
         command.Validators.Add(result =>
         {
             if (!result.GetValue(check))
-                result.AddError(Inputs.Complaint("a downgrade is made by installing the older package, on one node after the other",
-                    "say --check to see what is in the way of it"));
+                result.AddError(Inputs.Complaint("--check is missing: this command only checks whether a downgrade is possible",
+                    "run 'overlaynet cluster downgrade --check', then install the older package on one node at a time"));
         });
         command.SetAction(async (parsed, cancellation) =>
         {
@@ -42,7 +46,7 @@ internal static class ClusterCommands
     private static void Print(TextWriter output, DowngradeReport report)
     {
         if (report.Obstacles.Count == 0)
-            output.WriteLine($"Nothing is in the way: the release before {report.Version} can take over, one node after the other");
+            output.WriteLine($"No feature blocks a downgrade: you can install the release before {report.Version}, one node at a time");
         foreach (var obstacle in report.Obstacles)
         {
             output.WriteLine($"{obstacle.Capability}: used by {string.Join(", ", obstacle.UsedBy)}");

@@ -11,8 +11,9 @@ internal static class CniCommand
 {
     public static Command Create(Shell shell)
     {
-        var command = new CliCommand("cni", "The CNI plugin: called by container runtimes, with CNI_COMMAND and the rest in the " +
-            "environment", "cni config --network app > /etc/cni/net.d/50-app.conflist");
+        var command = new CliCommand("cni",
+            "Run as a CNI plugin (called by container runtimes), or generate a CNI configuration.",
+            "cni config --network app > /etc/cni/net.d/50-app.conflist");
         command.SetAction(_ =>
         {
             using var input = Console.OpenStandardInput();
@@ -25,12 +26,14 @@ internal static class CniCommand
 
     private static CliCommand Config(Shell shell)
     {
-        var network = Objects.ReferenceOption("--network", "Network that containers join", NetworkCommands.ListPath, shell);
+        var network = Objects.ReferenceOption("--network", "Network that the containers attach to.", NetworkCommands.ListPath, shell);
         network.Required = true;
-        var service = Objects.ReferenceOption("--service", "Service that they are backends of", ServiceCommands.ListPath, shell);
-        var name = Inputs.Text("--name", "Name of the configuration, which runtimes list; default: the network's", "NAME");
-        var portmap = new Option<bool>("--portmap") { Description = "Publish ports by the portmap plugin" };
-        var command = new CliCommand("config", "Print a network configuration list for /etc/cni/net.d",
+        var service = Objects.ReferenceOption("--service",
+            "Add the containers as backends of this service. Default: none.", ServiceCommands.ListPath, shell);
+        var name = Inputs.Text("--name",
+            "Name of the CNI network, as container runtimes list it. Default: the value of --network.", "NAME");
+        var portmap = new Option<bool>("--portmap") { Description = "Add the CNI portmap plugin, so that containers can publish ports." };
+        var command = new CliCommand("config", "Print a CNI network configuration list for /etc/cni/net.d.",
             "cni config --network app --service web --name app-web") { network, service, name, portmap };
         command.SetAction(parsed =>
         {

@@ -43,7 +43,7 @@ internal static class CompletionCommand
         complete -c overlaynet -a '(__overlaynet_complete)'
         """;
 
-    public static Command Create() => new CliCommand("completion", "Print a completion script for a shell", "completion bash > " +
+    public static Command Create() => new CliCommand("completion", "Print a shell completion script.", "completion bash > " +
         "/etc/bash_completion.d/overlaynet", "completion zsh > \"${fpath[1]}/_overlaynet\"",
         "completion fish > ~/.config/fish/completions/overlaynet.fish")
     {
@@ -52,7 +52,7 @@ internal static class CompletionCommand
 
     private static CliCommand Print(string name, string script)
     {
-        var command = new CliCommand(name, $"Print the script for {name}");
+        var command = new CliCommand(name, $"Print the completion script for {name}.");
         command.SetAction(parsed => parsed.InvocationConfiguration.Output.WriteLine(script));
         return command;
     }

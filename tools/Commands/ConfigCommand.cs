@@ -15,10 +15,10 @@ internal static class ConfigCommand
     {
         var file = new Argument<string>("FILE")
         {
-            Description = $"Configuration file; default: {DefaultFile}",
+            Description = $"Configuration file to check. Default: {DefaultFile}.",
             DefaultValueFactory = _ => DefaultFile,
         };
-        var check = new CliCommand("check", "Say whether the daemon would take a configuration file, without starting it", "config check",
+        var check = new CliCommand("check", "Validate a daemon configuration file without starting the daemon.", "config check",
             "config check /etc/overlaynet/overlaynetd.yaml") { file };
         check.SetAction(parsed =>
         {
@@ -31,9 +31,9 @@ internal static class ConfigCommand
             return result.ExitCode == ExitCodes.Ok ? ExitCodes.Ok
                 : throw new CommandFailure(result.ExitCode, complaint.StartsWith(Daemon + ": ", StringComparison.Ordinal)
                     ? complaint[(Daemon.Length + 2)..]
-                    : complaint, $"correct the file and check it again; the settings: {Daemon} --help");
+                    : complaint, $"correct the file and check it again; '{Daemon} --help' lists the settings");
         });
-        return new CliCommand("config", "The daemon's configuration file", "config check") { check };
+        return new CliCommand("config", "Check the daemon's configuration file.", "config check") { check };
     }
 
     /// <summary>Beside this program, as packages and builds have it, or in PATH.</summary>
@@ -42,6 +42,6 @@ internal static class ConfigCommand
             (Environment.GetEnvironmentVariable("PATH") ?? "").Split(':'))
             .OfType<string>().Where(Path.IsPathRooted).Select(directory => Tool.Own(Path.Combine(directory, Daemon)))
             .FirstOrDefault(daemon => daemon.IsInstalled)
-        ?? throw new CommandFailure(ExitCodes.Failed, $"{Daemon} is not installed here, and this command needs it",
-            $"run this where {Daemon} is");
+        ?? throw new CommandFailure(ExitCodes.Failed, $"this command needs {Daemon}, which is not installed on this host",
+            $"run the command on a host where {Daemon} is installed");
 }

@@ -9,14 +9,17 @@ internal static class DetachCommand
 {
     public static Command Create(Shell shell)
     {
-        var network = Objects.ReferenceOption("--network", "Network to detach from", NetworkCommands.ListPath, shell);
-        var netns = AttachCommand.NamespaceOption("Network namespace to detach: a name below /run/netns, or a path");
+        var network = Objects.ReferenceOption("--network",
+            "Network to detach from. Required unless ENDPOINT is given.", NetworkCommands.ListPath, shell);
+        var netns = AttachCommand.NamespaceOption(
+            "Network namespace to detach: a name in /run/netns, or a path. Required unless ENDPOINT is given.");
         var endpoint = new Argument<string?>("ENDPOINT")
         {
-            Description = "Name or id, instead of --network and --netns",
+            Description = "Name or ID of the endpoint to detach. Required unless --network and --netns are given.",
             Arity = ArgumentArity.ZeroOrOne,
         };
-        var command = new CliCommand("detach", "Take a network namespace of this node off a network", "detach --network app --netns web1",
+        var command = new CliCommand("detach",
+            "Detach a network namespace on this node from an overlay network.", "detach --network app --netns web1",
             "detach web1") { network, netns, endpoint };
         command.Validators.Add(result =>
         {
@@ -25,7 +28,9 @@ internal static class DetachCommand
             var byName = result.GetResult(endpoint) is { Tokens.Count: > 0 };
             if (byName == byPlace || (byName && partly))
                 result.AddError(
-                    Inputs.Complaint("say what to detach, in one way", "give --network and --netns, or an endpoint's name or id"));
+                    Inputs.Complaint(
+                        "the endpoint to detach must be given in exactly one way",
+                        "give either --network and --netns, or the name or ID of the endpoint"));
         });
         shell.Action(command, async (parsed, api, cancellation) =>
         {

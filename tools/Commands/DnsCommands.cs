@@ -12,7 +12,7 @@ internal static class DnsCommands
     private static readonly string[] Types = ["A", "AAAA", "SRV", "PTR", "TXT", "SOA", "NS", "ANY"];
 
     public static Command Create(Shell shell) =>
-        new CliCommand("dns", "What this node's resolver would answer, and why", "dns query web", "dns table --network app")
+        new CliCommand("dns", "Query and inspect this node's DNS server.", "dns query web", "dns table --network app")
         {
             Query(shell),
             OwnRecords(shell),
@@ -22,14 +22,15 @@ internal static class DnsCommands
 
     private static CliCommand Query(Shell shell)
     {
-        var name = new Argument<string>("NAME") { Description = "Name to look up; an address for its PTR" };
-        var type = Inputs.Word("--type", "Record type; default A (PTR for an address)", Types);
-        var from = Inputs.Text("--from", "Endpoint (name, id or address) to ask as; default: the node itself", "ENDPOINT");
+        var name = new Argument<string>("NAME") { Description = "DNS name to look up, or an IP address for a reverse (PTR) lookup." };
+        var type = Inputs.Word("--type", "DNS record type. Default: A, or PTR for an IP address.", Types);
+        var from = Inputs.Text("--from",
+            "Resolve the name as this endpoint (name, ID or IP address) would. Default: resolve as the host.", "ENDPOINT");
         var explain = new Option<bool>("--explain")
         {
-            Description = "Also print who asks, where it was searched, and all sections of the answer"
+            Description = "Also print the query's source, the networks searched, and all sections of the DNS response."
         };
-        var command = new CliCommand("query", "Ask this node's resolver, as an endpoint would", "dns query web",
+        var command = new CliCommand("query", "Look up a name with this node's DNS server and explain the answer.", "dns query web",
             "dns query --explain _http._tcp.web --type SRV --from client") { type, from, explain, name };
         shell.Read(command,
             parsed => "/v1/dns/query" + Text.Query(("name", parsed.GetValue(name)),
@@ -54,7 +55,7 @@ internal static class DnsCommands
         output.WriteLine($"searched: {Text.Or(string.Join(", ", report.Networks))}");
         output.WriteLine($"answered from: {report.Origin}{(report.Age > 0 ? $", {Text.Number(report.Age)} s old" : "")}");
         if (report.InKernel)
-            output.WriteLine("given by: the kernel, without the daemon");
+            output.WriteLine("served by: the in-kernel DNS responder (the query does not reach the daemon)");
         if (report.Candidates.Count > 0)
             output.WriteLine($"forwarded to: {string.Join(", ", report.Candidates)}");
         foreach (var record in report.Authority)
@@ -65,8 +66,9 @@ internal static class DnsCommands
 
     private static CliCommand OwnRecords(Shell shell)
     {
-        var network = Objects.ReferenceOption("--network", "Only this network's names", NetworkCommands.ListPath, shell);
-        var command = new CliCommand("table", "List every record this node answers from the registry", "dns table",
+        var network = Objects.ReferenceOption("--network",
+            "List only the records of this network. Default: all networks.", NetworkCommands.ListPath, shell);
+        var command = new CliCommand("table", "List the cluster's DNS records that this node serves.", "dns table",
             "dns table --network app --json") { network };
         shell.Read(command, parsed => "/v1/dns/table" + Text.Query(("network", parsed.GetValue(network))), (parsed, body) =>
         {
@@ -80,7 +82,7 @@ internal static class DnsCommands
 
     private static CliCommand Cache(Shell shell)
     {
-        var command = new CliCommand("cache", "List every answer of an upstream server that this node remembers", "dns cache",
+        var command = new CliCommand("cache", "List the upstream DNS answers in this node's cache.", "dns cache",
             "dns cache --json");
         shell.Read(command, _ => "/v1/dns/cache", (parsed, body) =>
         {
@@ -102,10 +104,10 @@ internal static class DnsCommands
     {
         var domain = new Argument<string?>("DOMAIN")
         {
-            Description = "Only answers at and below this domain",
+            Description = "Flush only this domain and its subdomains. Default: the whole cache.",
             Arity = ArgumentArity.ZeroOrOne,
         };
-        var command = new CliCommand("flush", "Forget cached answers of the upstream servers", "dns flush",
+        var command = new CliCommand("flush", "Flush this node's cache of upstream DNS answers.", "dns flush",
             "dns flush corp.example") { domain };
         shell.Action(command, async (parsed, api, cancellation) =>
         {

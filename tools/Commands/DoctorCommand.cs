@@ -27,25 +27,33 @@ internal static class DoctorCommand
     {
         var quick = new Option<bool>("--quick")
         {
-            Description = "Only what the daemon finds by itself: nothing is sent, and no root is needed"
+            Description = "Run only the daemon's built-in checks, which send no probe packets and do not need root."
         };
-        var fix = new Option<bool>("--fix") { Description = "Mend what can be mended without harm, and say what was done" };
-        var verbose = new Option<bool>("--verbose", "-v") { Description = "Also print each stage of name resolution with its latency" };
-        var only = Inputs.Texts("--only", $"Make only these checks: {string.Join(", ", Checkup.All.Select(part => part.Name))}", "CHECK");
+        var fix = new Option<bool>("--fix")
+        {
+            Description = "Repair the problems that are safe to fix automatically, and list the repairs.",
+        };
+        var verbose = new Option<bool>("--verbose", "-v") { Description = "Also print each stage of DNS resolution with its latency." };
+        var only = Inputs.Texts("--only",
+            $"Run only this group of checks ({string.Join(", ", Checkup.All.Select(part => part.Name))}). Default: all checks.", "CHECK");
         only.CompletionSources.Add(Checkup.All.Select(part => part.Name).ToArray());
         var state = StatusCommand.StateOption();
         var command = new CliCommand(
-            "doctor", "Check kernel, network, paths and state of this node; works without its daemon (exit code 1 when something is wrong)",
+            "doctor",
+            "Diagnose this node's kernel, network connectivity and cluster state. Works without the daemon. Exits with code 1 if a check " +
+                "finds an error.",
             "doctor", "doctor --verbose", "doctor --fix", "doctor --json", "doctor --state /var/lib/overlaynet")
         { quick, fix, verbose, only, state };
         command.Validators.Add(result =>
         {
             foreach (var name in (result.GetValue(only) ?? []).Where(name => Checkup.All.All(part => part.Name != name)))
                 result.AddError(Inputs.Complaint($"--only '{name}': there is no such check",
-                    $"name one of {string.Join(", ", Checkup.All.Select(part => part.Name))}"));
+                    $"use one of {string.Join(", ", Checkup.All.Select(part => part.Name))}"));
             if (result.GetValue(only) is { Length: > 0 } && result.GetValue(quick))
                 result.AddError(
-                    Inputs.Complaint("--only and --quick are given", "give one of them: --quick makes the daemon's own checks only"));
+                    Inputs.Complaint(
+                        "--only and --quick cannot be used together",
+                        "use only one of them; --quick runs only the daemon's built-in checks"));
         });
         command.SetAction(async (parsed, cancellation) =>
         {
@@ -151,7 +159,7 @@ internal static class DoctorCommand
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException or KernelException)
             {
-                done.Add($"{finding.Check} {finding.Object}: not mended: {e.Message}");
+                done.Add($"{finding.Check} {finding.Object}: repair failed: {e.Message}");
             }
         }
         if (isRunning && all.Any(
@@ -159,7 +167,7 @@ internal static class DoctorCommand
         {
             using var api = shell.Connect(parsed);
             await api.PostAsync("/v1/compare", cancellation);
-            done.Add("the daemon was told to compare everything with the kernel");
+            done.Add("asked the daemon to resync the kernel with the desired state");
         }
         return done;
     }

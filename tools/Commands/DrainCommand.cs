@@ -14,10 +14,13 @@ internal static class DrainCommand
     public static CliCommand Create(Shell shell, Option<string?> network)
     {
         var references = Objects.References("ENDPOINT", "endpoint", EndpointCommands.ListPath, shell);
-        var detach = new Option<bool>("--detach", "-d") { Description = "Do not wait for nodes and flows" };
+        var detach = new Option<bool>("--detach", "-d")
+        {
+            Description = "Return immediately instead of waiting for open connections to end.",
+        };
         var command = new CliCommand(
-            "drain", "Send endpoints no new connections, and wait until every node knows and live flows have ended (at most the " +
-                "service's drain time)",
+            "drain",
+            "Stop sending new connections to endpoints, and wait until their open connections end or the service's drain timeout expires.",
             "endpoint drain web1", "endpoint drain --detach web1 web2") { network, detach, references };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
@@ -51,7 +54,7 @@ internal static class DrainCommand
                 continue;
             if (report.Flows.Count > 0)
                 parsed.InvocationConfiguration.Error.WriteLine(
-                    $"{report.Endpoint}: its drain time is over, and {Text.Number(report.Flows.Values.Sum())} flows are left " +
+                    $"{report.Endpoint}: the drain timeout expired with {Text.Number(report.Flows.Values.Sum())} connections still open " +
                         $"({string.Join(", ", report.Flows.Select(flow => $"{flow.Key} {Text.Number(flow.Value)}"))})");
             return;
         }

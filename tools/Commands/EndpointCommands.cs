@@ -12,31 +12,39 @@ internal static class EndpointCommands
     public const string ListPath = "/v1/endpoints";
 
     public static Command Create(Shell shell) =>
-        new CliCommand("endpoint", "Attachments of containers to networks", "endpoint ls --service web", "endpoint drain web1")
+        new CliCommand("endpoint",
+            "Manage endpoints (containers attached to a network).", "endpoint ls --service web", "endpoint drain web1")
         {
             List(shell),
             Objects.Inspect(shell, "endpoint", ListPath, "endpoint inspect web1", Network(shell)),
             DrainCommand.Create(shell, Network(shell)),
-            State(shell, "activate", EndpointState.Healthy, "Send drained endpoints new connections again"),
+            State(shell, "activate", EndpointState.Healthy, "Resume sending new connections to drained endpoints."),
             SetWeight(shell),
             SetHealth(shell),
             Check(shell),
             EndpointOtelCommands.Connections(shell, Network(shell)),
             EndpointOtelCommands.Otel(shell, Network(shell)),
-            Objects.Remove(shell, "endpoint", ListPath, "Remove endpoints and what they have in the kernel", "endpoint rm web1",
+            Objects.Remove(shell, "endpoint", ListPath, "Remove endpoints and their network interfaces.", "endpoint rm web1",
                 Network(shell)),
         };
 
     private static Option<string?> Network(Shell shell) =>
-        Objects.ReferenceOption("--network", "Network, where the endpoint's name alone is ambiguous", NetworkCommands.ListPath, shell);
+        Objects.ReferenceOption("--network",
+            "Network of the endpoint, needed only if the endpoint's name is ambiguous. Default: search all networks.",
+            NetworkCommands.ListPath, shell);
 
     private static CliCommand List(Shell shell)
     {
-        var network = Objects.ReferenceOption("--network", "Only endpoints of this network", NetworkCommands.ListPath, shell);
-        var service = Objects.ReferenceOption("--service", "Only endpoints of this service", ServiceCommands.ListPath, shell);
-        var node = Objects.ReferenceOption("--node", "Only endpoints on this node", "/v1/nodes", shell);
-        var all = new Option<bool>("--all", "-a") { Description = "Also the nodes' own endpoints" };
-        var command = new CliCommand("ls", "List the endpoints", "endpoint ls", "endpoint ls --service web --json",
+        var network = Objects.ReferenceOption("--network",
+            "List only the endpoints of this network. Default: all networks.", NetworkCommands.ListPath, shell);
+        var service = Objects.ReferenceOption("--service",
+            "List only the endpoints of this service. Default: no filter.", ServiceCommands.ListPath, shell);
+        var node = Objects.ReferenceOption("--node", "List only the endpoints on this node. Default: all nodes.", "/v1/nodes", shell);
+        var all = new Option<bool>("--all", "-a")
+        {
+            Description = "Also list the endpoints that hold each node's own address in a network.",
+        };
+        var command = new CliCommand("ls", "List endpoints.", "endpoint ls", "endpoint ls --service web --json",
             "endpoint ls --quiet --node node2") { network, service, node, all };
         var options = new ListOptions(shell, "ID", "NAME", "NETWORK", "SERVICE", "NODE", "ADDRESS", "MAC", "STATE", "WEIGHT");
         options.AddTo(command);
@@ -90,15 +98,15 @@ internal static class EndpointCommands
 
     private static CliCommand Check(Shell shell)
     {
-        var status = new Argument<string>("STATUS") { Description = "What the application says of itself: pass, warn or fail" };
+        var status = new Argument<string>("STATUS") { Description = "Health status to report: pass, warn (counts as passing) or fail." };
         status.Validators.Add(result =>
         {
             if (result.Tokens is [{ Value: not ("pass" or "warn" or "fail") } token])
-                result.AddError(Inputs.Complaint($"STATUS '{token.Value}' is unknown", "say pass, warn or fail"));
+                result.AddError(Inputs.Complaint($"STATUS '{token.Value}' is unknown", "use pass, warn or fail"));
         });
         var reference = Objects.Reference("ENDPOINT", "endpoint", ListPath, shell);
-        var note = Inputs.Text("--note", "Why, for people", "TEXT");
-        var command = new CliCommand("check", "Say how an endpoint of this node is, where its service has a ttl check",
+        var note = Inputs.Text("--note", "Free-text explanation to record with the status. Default: none.", "TEXT");
+        var command = new CliCommand("check", "Report the health of an endpoint on this node that has a TTL health check.",
             "endpoint check pass web1", "endpoint check fail web1 --note 'queue is full'") { note, status, reference };
         shell.Action(command, (parsed, api, cancellation) => api.PostAsync(
             $"{ListPath}/{Text.Escape(parsed.GetValue(reference)!)}/check", new CheckWord
@@ -113,9 +121,10 @@ internal static class EndpointCommands
     {
         var reference = Objects.Reference("ENDPOINT", "endpoint", ListPath, shell);
         var network = Network(shell);
-        var health = new HealthOptions("Check of its own, or none for its service's again");
+        var health = new HealthOptions("Health check for this endpoint ('none' restores the service's check)",
+            HealthOptions.Replaced, _ => HelpText.Unchanged);
         var command = new CliCommand(
-            "set-health", "Check an endpoint otherwise than its service's others", "endpoint set-health --health http:8080/ready web1",
+            "set-health", "Override the service's health check for one endpoint.", "endpoint set-health --health http:8080/ready web1",
             "endpoint set-health --health-interval 1s web1", "endpoint set-health --health none web1")
         {
             network, reference,
@@ -124,7 +133,7 @@ internal static class EndpointCommands
         command.Validators.Add(result =>
         {
             if (!health.IsGiven(result))
-                result.AddError(Inputs.Complaint("say which check", "give --health or one of the --health- options"));
+                result.AddError(Inputs.Complaint("no health check option is given", "give --health or one of the --health-* options"));
         });
         shell.Action(command,
             (parsed, api, cancellation) =>
@@ -139,13 +148,14 @@ internal static class EndpointCommands
     {
         var reference = Objects.Reference("ENDPOINT", "endpoint", ListPath, shell);
         var network = Network(shell);
-        var weight = Inputs.NumberArgument("WEIGHT", 0, 65535, "Share of new connections relative to the service's other endpoints");
-        var command = new CliCommand("set-weight", "Change an endpoint's share of new connections", "endpoint set-weight web1 3") { network,
+        var weight = Inputs.NumberArgument("WEIGHT", 0, 65535,
+            "Load-balancing weight relative to the service's other backends; 0 means no new connections.");
+        var command = new CliCommand("set-weight", "Set an endpoint's load-balancing weight.", "endpoint set-weight web1 3") { network,
             reference, weight };
         command.Validators.Add(result =>
         {
             if (result.GetResult(weight) is not { Tokens.Count: > 0 })
-                result.AddError(Inputs.Complaint("WEIGHT is missing", "say which, as in 'overlaynet endpoint set-weight web1 3'"));
+                result.AddError(Inputs.Complaint("WEIGHT is missing", "give a weight, as in 'overlaynet endpoint set-weight web1 3'"));
         });
         shell.Action(command,
             (parsed, api, cancellation) =>

@@ -15,7 +15,7 @@ internal static class EndpointOtelCommands
     public static CliCommand Otel(Shell shell, Option<string?> network)
     {
         var reference = Objects.Reference("ENDPOINT", "endpoint", EndpointCommands.ListPath, shell);
-        var command = new CliCommand("otel", "Print the environment by which an application's telemetry names its endpoint",
+        var command = new CliCommand("otel", "Print the OpenTelemetry resource attributes of an endpoint as an environment variable.",
             "endpoint otel web1", "env $(overlaynet endpoint otel web1) ./server") { network, reference };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
@@ -57,7 +57,7 @@ internal static class EndpointOtelCommands
     public static CliCommand Connections(Shell shell, Option<string?> network)
     {
         var reference = Objects.Reference("ENDPOINT", "endpoint", EndpointCommands.ListPath, shell);
-        var command = new CliCommand("connections", "Show which instance each connection of a container through a VIP went to",
+        var command = new CliCommand("connections", "List a container's connections to service VIPs and the backend of each connection.",
             "endpoint connections client1") { network, reference };
         shell.Action(command, async (parsed, api, cancellation) =>
         {

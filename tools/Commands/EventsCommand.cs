@@ -14,24 +14,27 @@ internal static partial class EventsCommand
     public static Command Create(Shell shell)
     {
         var since = Inputs.Text("--since",
-            "Start after this sequence number, or this long ago (30s, 10m, 2h, 1d); default: everything kept", "SEQ|DURATION");
+            "Show only events after this sequence number, or from this long ago (with a unit: 30s, 10m, 2h, 1d). Default: all stored " +
+                "events.", "SEQ|DURATION");
         since.Validators.Add(result =>
         {
             if (result.Tokens is [var token] && !Since().IsMatch(token.Value))
                 result.AddError(Inputs.Complaint($"--since '{token.Value}' is neither a sequence number nor a duration",
                     "give a number such as 120, or a duration such as 30s, 10m, 2h or 1d"));
         });
-        var follow = new Option<bool>("--follow", "-f") { Description = "Go on as events happen" };
+        var follow = new Option<bool>("--follow", "-f") { Description = "Keep running and print new events as they occur." };
         var cluster = new Option<bool>("--cluster",
             "-c")
-        { Description = "Also what is recorded at the managers: every write to the registry, in one stream by time" };
-        var command = new CliCommand("events", "Show what happened on this node and in the cluster", "events --since 10m",
+        { Description = "Also show the managers' events, which record every change to the cluster, merged by time." };
+        var command = new CliCommand("events", "Show the event log of this node or the cluster.", "events --since 10m",
             "events --cluster --follow", "events --follow --json") { since, follow, cluster };
         command.Validators.Add(result =>
         {
             if (result.GetValue(cluster) && result.GetValue(since) is { } number && char.IsAsciiDigit(number[^1]))
                 result.AddError(
-                    Inputs.Complaint($"--since '{number}' is a number of one node's events", "with --cluster give a duration such as 10m"));
+                    Inputs.Complaint(
+                        $"--since '{number}' is a per-node sequence number and cannot be used with --cluster",
+                        "with --cluster give a duration such as 10m"));
         });
         shell.Action(command, async (parsed, api, cancellation) =>
         {

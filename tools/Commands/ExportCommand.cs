@@ -15,8 +15,8 @@ internal static class ExportCommand
 
     public static Command Create(Shell shell)
     {
-        var schema = new Option<bool>("--schema") { Description = "Print the JSON schema of such files instead, for editors" };
-        var command = new CliCommand("export", "Print networks, services and floating VIPs as a file for 'overlaynet apply'",
+        var schema = new Option<bool>("--schema") { Description = "Print the JSON Schema of cluster files instead, for use in editors." };
+        var command = new CliCommand("export", "Print all networks, services and floating VIPs as a YAML file for 'overlaynet apply'.",
             "export > cluster.yaml", "export --schema > overlaynet.schema.json") { schema };
         command.SetAction(async (parsed, cancellation) =>
         {

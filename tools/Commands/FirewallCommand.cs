@@ -13,16 +13,18 @@ internal static class FirewallCommand
 {
     private const string Formats = "nft, ufw or firewalld";
 
-    public static Command Create(Shell shell) => new CliCommand("firewall", "The host's firewall", "firewall show") { Show(shell) };
+    public static Command Create(Shell shell) => new CliCommand("firewall",
+        "Show the host firewall rules that OverlayNet needs.", "firewall show") { Show(shell) };
 
     private static CliCommand Show(Shell shell)
     {
         var format = new Option<string?>("--format")
         {
-            Description = $"Print rules for this firewall: {Formats}. Default: a table of the ports",
+            Description = $"Print rules for this firewall: {Formats}. Default: a table of the ports.",
             HelpName = "FIREWALL",
         };
-        var command = new CliCommand("show", "Print what this node needs from the host's firewall; changes nothing", "firewall show",
+        var command = new CliCommand("show",
+            "Print the ports or rules that the host's firewall must allow. Does not change the firewall.", "firewall show",
             "firewall show --format nft", "firewall show --format ufw | sh") { format };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
@@ -30,7 +32,8 @@ internal static class FirewallCommand
             if (chosen is not (null or "nft" or "ufw" or "firewalld"))
                 throw new CommandFailure(ExitCodes.BadInput, $"--format '{chosen}': unknown firewall", $"use {Formats}");
             if (chosen is not null && shell.WantsJson(parsed))
-                throw new CommandFailure(ExitCodes.BadInput, $"--format '{chosen}' and --json exclude each other", "leave one of them out");
+                throw new CommandFailure(ExitCodes.BadInput,
+                    $"--format '{chosen}' and --json cannot be used together", "use only one of the two options");
             var body = await api.GetAsync("/v1/firewall", cancellation);
             var needs = ApiClient.Parse(body, FirewallJson.Default.FirewallReport);
             if (shell.WantsJson(parsed))

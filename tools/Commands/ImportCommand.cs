@@ -18,8 +18,9 @@ internal static class ImportCommand
 {
     private const string DockerSocket = "/var/run/docker.sock";
 
-    public static Command Create(Shell shell) => new CliCommand("import", "Write a file for 'overlaynet apply' from other programs' " +
-        "files, and say what could not be carried over", "import compose > cluster.yaml")
+    public static Command Create(Shell shell) => new CliCommand("import",
+        "Convert a keepalived, Compose, Swarm or Consul configuration into a file for 'overlaynet apply'. Unsupported settings are " +
+            "reported.", "import compose > cluster.yaml")
     {
         Keepalived(shell),
         Compose(),
@@ -31,13 +32,13 @@ internal static class ImportCommand
     {
         var files = new Argument<string[]>("[NODE=]FILE")
         {
-            Description = "keepalived.conf of a host, with the node that it becomes; default: this host. Name the files of all hosts " +
-                "that share the addresses",
+            Description = "A host's keepalived.conf, optionally prefixed with the host's node name (the local host name if omitted). " +
+                "Give the files of all hosts that share the addresses.",
             Arity = ArgumentArity.OneOrMore,
         };
         var network = NetworkOption(shell);
         var command = new CliCommand(
-            "keepalived", "Instances become floating VIPs, virtual servers services with backends",
+            "keepalived", "Convert keepalived VRRP instances into floating VIPs, and virtual servers into services.",
             "import keepalived /etc/keepalived/keepalived.conf > cluster.yaml",
             "import keepalived node1=one.conf node2=two.conf > cluster.yaml")
         {
@@ -62,11 +63,12 @@ internal static class ImportCommand
     {
         var files = new Argument<string[]>("FILE")
         {
-            Description = "Compose files, each laid over the one before; default: the one in " +
-            "this folder",
+            Description = "Compose files; later files override earlier ones. Default: the Compose file in the current directory.",
             Arity = ArgumentArity.ZeroOrMore
         };
-        var command = new CliCommand("compose", "Networks, services with their ports, aliases and labels", "import compose > cluster.yaml",
+        var command = new CliCommand("compose",
+            "Convert the networks and services of a Docker Compose project, with their ports, aliases and labels.",
+            "import compose > cluster.yaml",
             "import compose compose.yaml compose.prod.yaml > cluster.yaml") { files };
         command.SetAction(parsed => Write(parsed, (into, problems) =>
         {
@@ -87,7 +89,7 @@ internal static class ImportCommand
         string? First(params string[] names) => names.Select(file => Path.Combine(name, file)).FirstOrDefault(File.Exists);
         var main = First("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml")
             ?? throw new CommandFailure(ExitCodes.BadInput, $"there is no compose file in {Path.GetFullPath(name)}",
-                "name one: overlaynet import compose FILE");
+                "give the path of a Compose file: overlaynet import compose FILE");
         return new[] { main, First("compose.override.yaml", "compose.override.yml", "docker-compose.override.yaml",
             "docker-compose.override.yml") }.OfType<string>();
     }
@@ -96,17 +98,17 @@ internal static class ImportCommand
     {
         var files = new Argument<string[]>("FILE")
         {
-            Description = "Output of 'docker network inspect' and 'docker service inspect'; " +
-            "default: ask Docker on this machine, a manager of the swarm",
+            Description = "Files with the output of 'docker network inspect' and 'docker service inspect'. Default: query Docker on this " +
+                "host, which must be a Swarm manager.",
             Arity = ArgumentArity.ZeroOrMore
         };
         var socket = new Option<string>("--docker")
         {
-            Description = "Docker's socket",
+            Description = $"Path of the Docker API socket. Default: {DockerSocket}.",
             HelpName = "PATH",
             DefaultValueFactory = _ => DockerSocket,
         };
-        var command = new CliCommand("swarm", "Swarm's overlay networks and services", "import swarm > cluster.yaml",
+        var command = new CliCommand("swarm", "Convert Docker Swarm overlay networks and services.", "import swarm > cluster.yaml",
             "import swarm networks.json services.json > cluster.yaml") { socket, files };
         command.SetAction(async (parsed, cancellation) =>
         {
@@ -142,15 +144,16 @@ internal static class ImportCommand
                 using var answer = await docker.GetAsync(path, cancellation);
                 var text = await answer.Content.ReadAsStringAsync(cancellation);
                 if (!answer.IsSuccessStatusCode)
-                    throw new CommandFailure(ExitCodes.Failed, $"Docker refuses {path}: {text.Trim()}",
-                        "run this on a manager of the swarm, or give it the output of 'docker network inspect' and 'docker service " +
-                            "inspect'");
+                    throw new CommandFailure(ExitCodes.Failed, $"the Docker API request {path} failed: {text.Trim()}",
+                        "run this command on a Swarm manager, or give files with the output of 'docker network inspect' and 'docker " +
+                            "service inspect'");
                 answers.Add((path, text));
             }
             catch (HttpRequestException e)
             {
-                throw new CommandFailure(ExitCodes.Failed, $"Docker does not answer on {socket}: {(e.InnerException ?? e).Message}",
-                    "run this on a manager of the swarm as root, or name files");
+                throw new CommandFailure(ExitCodes.Failed, $"Docker does not answer on {socket}: {(e.InnerException ?? e).Reason()}",
+                    "run this command as root on a Swarm manager, or give files with the output of 'docker network inspect' and 'docker " +
+                        "service inspect'");
             }
         }
         return answers;
@@ -160,12 +163,13 @@ internal static class ImportCommand
     {
         var files = new Argument<string[]>("FILE|DIR")
         {
-            Description = "Service definitions in JSON or HCL",
+            Description = "Consul service definitions in JSON or HCL, or directories that contain them.",
             Arity = ArgumentArity.OneOrMore,
         };
         var network = NetworkOption(shell);
-        var address = Inputs.Address("--address", "Of the host whose agent has the files, for services that name no address");
-        var command = new CliCommand("consul", "Service definitions become services with backends",
+        var address = Inputs.Address("--address",
+            "IP address of the Consul agent's host, used for services that define no address. Default: none.");
+        var command = new CliCommand("consul", "Convert Consul service definitions into services with external backends.",
             "import consul --address 192.0.2.31 /etc/consul.d > cluster.yaml") { network, address, files };
         command.SetAction(parsed => Write(parsed, (into, problems) =>
         {
@@ -182,7 +186,7 @@ internal static class ImportCommand
     }
 
     private static Option<string?> NetworkOption(Shell shell) =>
-        Objects.ReferenceOption("--network", "Network for the services; default: one named lan, which the file makes",
+        Objects.ReferenceOption("--network", "Network for the imported services. Default: a new network named lan.",
             NetworkCommands.ListPath, shell);
 
     private static int Write(ParseResult parsed, Action<Imported, List<Problem>> import)
@@ -193,13 +197,14 @@ internal static class ImportCommand
         foreach (var problem in problems)
             error.WriteLine(problem);
         if (problems.Count > 0)
-            throw new CommandFailure(ExitCodes.BadInput, "nothing was written: this cannot be read",
-                "mend what is listed above, and try again");
+            throw new CommandFailure(ExitCodes.BadInput, "nothing was written: the input files contain errors",
+                "fix the errors listed above and try again");
         foreach (var note in into.Notes)
             error.WriteLine(note);
         if (into.Objects.Count == 0)
-            throw new CommandFailure(ExitCodes.BadInput, "nothing was written: there is no network, service or address here",
-                "see what is said above, and name other files");
+            throw new CommandFailure(ExitCodes.BadInput,
+                "nothing was written: the input contains no network, service or floating VIP to import",
+                "read the notes above, and check that you gave the right files");
         ClusterFileWriter.Write(parsed.InvocationConfiguration.Output, into.Objects);
         return ExitCodes.Ok;
     }

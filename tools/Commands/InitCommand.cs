@@ -13,12 +13,18 @@ internal static class InitCommand
     public static Command Create(Shell shell)
     {
         var address = Inputs.Address("--address",
-            "Underlay address of this node; default: the configured one, else the one its default route leaves from");
-        var name = Inputs.Text("--name", "This node's name, one DNS label; default: the host's name", "NAME");
-        var dc = Inputs.Text("--dc", "Name of the data centre, one DNS label", "NAME");
-        var domain = Inputs.Text("--domain", "DNS domain of the cluster; default: overlay.internal", "DOMAIN");
-        var port = Inputs.Number("--port", 1, 65535, "TCP port for other nodes; default: 7373", "PORT");
-        var command = new CliCommand("init", "Make this node the first one (and a manager) of a new cluster", "init --address 192.0.2.1",
+            "IP address that other nodes use to reach this node. Default: the node.address setting, or the source address of the default " +
+                "route.");
+        var name = Inputs.Text("--name",
+            "Name of this node (a single DNS label). Default: the node.name setting, or the host name.", "NAME");
+        var dc = Inputs.Text("--dc",
+            "Name of this cluster's data centre (a single DNS label). Default: the node.dc setting, or dc1.", "NAME");
+        var domain = Inputs.Text("--domain",
+            "DNS domain of the cluster. Default: the cluster.domain setting, or overlay.internal.", "DOMAIN");
+        var port = Inputs.Number("--port", 1, 65535,
+            "TCP port that other nodes use to reach this node's API; must match the daemon's listen.port setting. Default: " +
+                $"{Defaults.Init.ApiPort}.", "PORT");
+        var command = new CliCommand("init", "Create a new cluster with this node as its first manager.", "init --address 192.0.2.1",
             "init --address 192.0.2.1 --dc fra --domain corp.internal")
         {
             address, name, dc, domain, port,
@@ -31,7 +37,7 @@ internal static class InitCommand
                 NodeName = parsed.GetValue(name),
                 Dc = parsed.GetValue(dc),
                 ClusterDomain = parsed.GetValue(domain),
-                ApiPort = parsed.GetValue(port) ?? 7373,
+                ApiPort = parsed.GetValue(port) ?? Defaults.Init.ApiPort,
             }, OverlayNetJson.Default.InitRequest, cancellation);
             var output = parsed.InvocationConfiguration.Output;
             if (shell.WantsJson(parsed))
@@ -41,7 +47,7 @@ internal static class InitCommand
             }
             var status = ApiClient.Parse(body, OverlayNetJson.Default.StatusReport);
             output.WriteLine($"Cluster {status.ClusterId} initialised; node {status.NodeName} ({status.NodeId}) is its manager.");
-            output.WriteLine("To add a node, run on it the command that this prints here: overlaynet token show worker");
+            output.WriteLine("To add a node, print the join command on this manager with: overlaynet token show worker");
         });
         return command;
     }

@@ -14,18 +14,22 @@ internal static class JoinCommand
     {
         var token = new Option<string>("--token")
         {
-            Description = "From 'overlaynet token show' on a manager",
+            Description = "Join token, as printed by 'overlaynet token show' on a manager.",
             HelpName = "TOKEN",
             Required = true,
         };
         var host = new Argument<string>("HOST")
         {
-            Description = "A manager: address or name, with :PORT when it is not 7373 (IPv6 in brackets)"
+            Description = $"Address or host name of a manager. Append :PORT if the port is not {Defaults.Init.ApiPort}; put an IPv6 " +
+                "address in brackets."
         };
-        var address = Inputs.Address("--address", "Underlay address of this node; default: the one that reaches the manager");
-        var name = Inputs.Text("--name", "This node's name, one DNS label; default: the host's name", "NAME");
-        var command = new CliCommand("join", "Join a cluster", "join --token ONTKN-… 192.0.2.1",
-            "join --token ONTKN-… --address 192.0.2.2 [2001:db8::1]:7373")
+        var address = Inputs.Address("--address",
+            "IP address that other nodes use to reach this node. Default: the node.address setting, or the local address used to reach " +
+                "the manager.");
+        var name = Inputs.Text("--name",
+            "Name of this node (a single DNS label). Default: the node.name setting, or the host name.", "NAME");
+        var command = new CliCommand("join", "Join this host to an existing cluster.", "join --token ONTKN-… 192.0.2.1",
+            "join --token ONTKN-… --address 192.0.2.2 '[2001:db8::1]:7373'")
         {
             token, address, name, host,
         };
@@ -57,8 +61,12 @@ internal static class LeaveCommand
 {
     public static Command Create(Shell shell)
     {
-        var force = new Option<bool>("--force", "-f") { Description = "Also with containers attached, or as the last manager" };
-        var command = new CliCommand("leave", "Leave the cluster and remove what it made on this node", "leave", "leave --force") { force };
+        var force = new Option<bool>("--force", "-f")
+        {
+            Description = "Leave even if containers are still attached or this node is the last manager.",
+        };
+        var command = new CliCommand("leave",
+            "Leave the cluster and remove the cluster's networks from this host.", "leave", "leave --force") { force };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var left = await api.PostAsync(parsed.GetValue(force) ? "/v1/leave?force=true" : "/v1/leave", cancellation);

@@ -11,24 +11,26 @@ internal static class ManualCommand
 {
     public static Command Create()
     {
-        var command = new CliCommand("manual", "Print the manual page in man's format", "manual | man -l -") { Hidden = true };
+        var command = new CliCommand("manual",
+            "Print the overlaynet(1) manual page in roff format.", "manual | man -l -") { Hidden = true };
         command.SetAction(parsed => Write(parsed.InvocationConfiguration.Output, parsed.RootCommandResult.Command));
         return command;
     }
 
     private static void Write(TextWriter output, Command root)
     {
-        output.WriteLine($".TH OVERLAYNET 1 \"\" \"OverlayNet {Protocol.Release}\" \"OverlayNet's manual\"");
-        output.WriteLine(".SH NAME\noverlaynet \\- overlay networks, names and virtual IPs for containers");
+        output.WriteLine($".TH OVERLAYNET 1 \"\" \"OverlayNet {Protocol.Release}\" \"OverlayNet Manual\"");
+        output.WriteLine(".SH NAME\noverlaynet \\- manage overlay networks, DNS, services and floating VIPs for containers");
         output.WriteLine(".SH SYNOPSIS\n.B overlaynet\n.I COMMAND\n.RI [ OPTIONS ]");
-        output.WriteLine(".SH DESCRIPTION\nTells the daemon of this machine,\n.BR overlaynetd (8),\nwhat to do, and shows what it does.");
-        output.WriteLine(".SH OPTIONS OF EVERY COMMAND");
+        output.WriteLine(".SH DESCRIPTION\nManages an OverlayNet cluster through the local daemon,\n.BR overlaynetd (8).");
+        output.WriteLine(".SH GLOBAL OPTIONS");
         Options(output, root);
         output.WriteLine(".SH COMMANDS");
         foreach (var command in root.Subcommands)
             Describe(output, command);
-        output.WriteLine(".SH EXIT STATUS\n0: done. 1: it could not be carried out. 2: the request itself is wrong; nothing was changed. " +
-            "3: a trial run of apply found something to do.");
+        output.WriteLine(
+            ".SH EXIT STATUS\n0: success. 1: the operation failed, or a diagnostic command found a fault. 2: invalid input; nothing was " +
+                "changed. 3: a dry run of apply found changes to make.");
         output.WriteLine(".SH SEE ALSO\n.BR overlaynetd (8),\n.BR overlaynetd.yaml (5)");
     }
 
@@ -36,10 +38,10 @@ internal static class ManualCommand
     {
         if (command.Hidden)
             return;
-        var arguments = string.Concat(
-            command.Arguments.Select(argument => argument.Arity.MinimumNumberOfValues == 0 ? $" [{argument.Name}]" : $" {argument.Name}"));
-        output.WriteLine($".SS {Text($"{ParseComplaint.PathOf(command)}{arguments}")}");
-        output.WriteLine(Text(command.Description ?? "") + ".");
+        output.WriteLine($".SS {Text(HelpText.Usage(command))}");
+        output.WriteLine(Text(command.Description ?? ""));
+        foreach (var argument in command.Arguments)
+            output.WriteLine($".TP\n.I {Text(argument.Name)}\n{Text(argument.Description ?? "")}");
         Options(output, command);
         if (command is CliCommand { Examples: { Count: > 0 } examples })
         {
@@ -55,11 +57,7 @@ internal static class ManualCommand
     private static void Options(TextWriter output, Command command)
     {
         foreach (var option in command.Options.Where(option => !option.Hidden && option is not (HelpOption or VersionOption)))
-        {
-            var names = string.Join(", ", option.Aliases.Append(option.Name));
-            output.WriteLine($".TP\n.B {Text(option.HelpName is { } value ? $"{names} {value}" : names)}");
-            output.WriteLine(Text(option.Description ?? ""));
-        }
+            output.WriteLine($".TP\n.B {Text(HelpText.Syntax(option))}\n{Text(HelpText.Meaning(option))}");
     }
 
     /// <summary>For roff: a hyphen that can be copied, and no line that looks like a request.</summary>

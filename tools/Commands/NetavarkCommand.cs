@@ -14,8 +14,8 @@ internal static class NetavarkCommand
 {
     public static Command Create(Shell shell)
     {
-        var command = new CliCommand("netavark", "The netavark plugin: called by podman 5", "netavark info");
-        var info = new CliCommand("info", "Print the plugin's version and its API's");
+        var command = new CliCommand("netavark", "Run as a netavark network plugin (called by Podman 5).", "netavark info");
+        var info = new CliCommand("info", "Print the plugin version and the netavark API version.");
         info.SetAction(parsed => parsed.InvocationConfiguration.Output.WriteLine(
             new JsonObject
             {
@@ -23,7 +23,8 @@ internal static class NetavarkCommand
                 ["api_version"] = NetavarkPlugin.ApiVersion
             }.ToJsonString()));
         command.Subcommands.Add(info);
-        command.Subcommands.Add(Verb(shell, "create", "Check and complete a podman network; JSON on standard input", withNetns: false,
+        command.Subcommands.Add(Verb(shell, "create",
+            "Validate and complete a Podman network definition, read as JSON from standard input.", withNetns: false,
             async (api, input, _, cancellation) =>
             {
                 var reference = NetavarkPlugin.NetworkOf(input);
@@ -32,7 +33,9 @@ internal static class NetavarkCommand
                 return NetavarkPlugin.Create(input, network);
             }));
         command.Subcommands.Add(
-            Verb(shell, "setup", "Attach a container; JSON on standard input", withNetns: true, async (api, input, netns, cancellation) =>
+            Verb(shell, "setup",
+                "Attach a Podman container, described by JSON on standard input.",
+                withNetns: true, async (api, input, netns, cancellation) =>
             {
                 var attached = ApiClient.Parse(
                     await api.PostAsync("/v1/attach", NetavarkPlugin.Attach(input, netns), OverlayNetJson.Default.AttachRequest,
@@ -40,7 +43,7 @@ internal static class NetavarkCommand
                     OverlayNetJson.Default.AttachResponse);
                 return NetavarkPlugin.Status(attached);
             }));
-        command.Subcommands.Add(Verb(shell, "teardown", "Detach a container; JSON on standard input", withNetns: true,
+        command.Subcommands.Add(Verb(shell, "teardown", "Detach a Podman container, described by JSON on standard input.", withNetns: true,
             async (api, input, netns, cancellation) =>
             {
                 try
@@ -61,7 +64,7 @@ internal static class NetavarkCommand
     private static CliCommand Verb(Shell shell, string name, string description, bool withNetns,
         Func<ApiClient, JsonObject, string, CancellationToken, Task<JsonObject?>> act)
     {
-        var netns = new Argument<string>("NETNS") { Description = "Path of the container's network namespace" };
+        var netns = new Argument<string>("NETNS") { Description = "Path of the container's network namespace." };
         var command = new CliCommand(name, description);
         if (withNetns)
             command.Arguments.Add(netns);

@@ -13,38 +13,47 @@ internal static class NetworkCommands
     public const string ListPath = "/v1/networks";
 
     public static Command Create(Shell shell) =>
-        new CliCommand("network", "Overlay networks", "network create --subnet 10.10.0.0/24 app", "network ls")
+        new CliCommand("network", "Manage overlay networks.", "network create --subnet 10.10.0.0/24 app", "network ls")
         {
             Make(shell),
             List(shell),
             Objects.Inspect(shell, "network", ListPath, "network inspect app"),
-            Objects.Remove(shell, "network", ListPath, "Remove networks that nothing is attached to", "network rm app"),
+            Objects.Remove(shell, "network", ListPath, "Remove networks that have no endpoints or services.", "network rm app"),
             Prune(shell),
             Update(shell),
         };
 
     private static CliCommand Make(Shell shell)
     {
-        var name = new Argument<string>("NAME") { Description = "One DNS label, unique in the cluster" };
-        var subnet = Inputs.Prefixes("--subnet", "Subnet; once a family. Default: the next free /24 of 10.96.0.0/12");
-        var subnet6 = Inputs.Prefix("--subnet6", "IPv6 subnet", System.Net.Sockets.AddressFamily.InterNetworkV6);
-        var range = Inputs.Prefix("--ip-range", "Part of the IPv4 subnet that addresses are handed out from",
+        var name = new Argument<string>("NAME") { Description = "Name of the network: a single DNS label, unique in the cluster." };
+        var subnet = Inputs.Prefixes("--subnet",
+            "Subnet of the network, at most one IPv4 and one IPv6. Default: the next free /24 in 10.96.0.0/12, unless an IPv6 subnet is " +
+                "given.");
+        var subnet6 = Inputs.Prefix("--subnet6",
+            "IPv6 subnet of the network. Default: no IPv6.", System.Net.Sockets.AddressFamily.InterNetworkV6);
+        var range = Inputs.Prefix("--ip-range", "Allocate IPv4 addresses only from this part of the subnet. Default: the whole subnet.",
             System.Net.Sockets.AddressFamily.InterNetwork);
-        var gateway = Inputs.Address("--gateway", "IPv4 address of the gateway and resolver; default: the first of the subnet",
+        var gateway = Inputs.Address("--gateway",
+            "IPv4 address of the network's gateway and DNS server. Default: the first address of the subnet.",
             System.Net.Sockets.AddressFamily.InterNetwork);
-        var gateway6 = Inputs.Address("--gateway6", "IPv6 address of the gateway and resolver; default: the first of the subnet",
+        var gateway6 = Inputs.Address("--gateway6",
+            "IPv6 address of the network's gateway and DNS server. Default: the first address of the subnet.",
             System.Net.Sockets.AddressFamily.InterNetworkV6);
-        var vni = Inputs.Number("--vni", 1, 16777215, "VXLAN network identifier; default: the next free one from 4096 on", "VNI");
-        var mtu = Inputs.Number("--mtu", 576, 65485, "MTU inside the network, in bytes; default: the underlay's less VXLAN's overhead",
+        var vni = Inputs.Number("--vni", 1, 16777215, "VXLAN network identifier. Default: the next free VNI, starting at 4096.", "VNI");
+        var mtu = Inputs.Number("--mtu", 576, 65485,
+            "MTU of the network, in bytes. Default: the host network's MTU minus the VXLAN (and WireGuard) overhead.",
             "BYTES");
-        var isInternal = new Option<bool>("--internal") { Description = "No way to the outside: no default route, no egress NAT" };
-        var encrypted = new Option<bool>("--encrypted") { Description = "Carry it between nodes by WireGuard" };
+        var isInternal = new Option<bool>("--internal")
+        {
+            Description = "Isolate the network from external networks: no default route and no outbound NAT.",
+        };
+        var encrypted = new Option<bool>("--encrypted") { Description = "Encrypt traffic between nodes with WireGuard." };
         var overlap = new Option<bool>("--allow-overlap")
         {
-            Description = "Allow a subnet that overlaps another network's (never the hosts' routes)"
+            Description = "Allow the subnet to overlap another overlay network's subnet. Overlapping a host route is never allowed."
         };
         var labels = Inputs.Labels();
-        var command = new CliCommand("create", "Make an overlay network", "network create app",
+        var command = new CliCommand("create", "Create an overlay network.", "network create app",
             "network create --subnet 10.10.0.0/24 --subnet6 fd00:10::/64 app", "network create --internal --mtu 1400 backend")
         {
             subnet, subnet6, range, gateway, gateway6, vni, mtu, isInternal, encrypted, overlap, labels, name,
@@ -54,8 +63,8 @@ internal static class NetworkCommands
             var given = result.GetResult(subnet)?.Tokens.Select(token => token.Value)
                 .Concat(result.GetResult(subnet6)?.Tokens.Select(token => token.Value) ?? []).ToList() ?? [];
             foreach (var family in given.GroupBy(prefix => prefix.Contains(':')).Where(family => family.Count() > 1))
-                result.AddError(Inputs.Complaint($"--subnet is given twice for one family: {string.Join(" and ", family)}",
-                    "a network has at most one IPv4 and one IPv6 subnet; make a second network"));
+                result.AddError(Inputs.Complaint($"--subnet is given twice for one address family: {string.Join(" and ", family)}",
+                    "give at most one IPv4 and one IPv6 subnet, or create a second network"));
         });
         shell.Creation(command, ListPath, parsed =>
         {
@@ -82,14 +91,20 @@ internal static class NetworkCommands
     private static CliCommand Update(Shell shell)
     {
         var reference = Objects.Reference("NETWORK", "network", ListPath, shell);
-        var encrypted = new Option<bool?>("--encrypted") { Description = "=false ends it" };
-        var command = new CliCommand("update", "Encrypt a network", "network update --encrypted app") { encrypted, reference };
+        var encrypted = new Option<bool?>("--encrypted")
+        {
+            Description = "Encrypt traffic between nodes with WireGuard; --encrypted=false turns encryption off. Either change " +
+                "interrupts traffic briefly.",
+        };
+        var command = new CliCommand("update",
+            "Turn a network's encryption on or off.", "network update --encrypted app") { encrypted, reference };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var request = new NetworkUpdateRequest
             {
                 Encrypted = parsed.GetValue(encrypted)
-                    ?? throw new CommandFailure(ExitCodes.BadInput, "nothing is to be changed", "say --encrypted or --encrypted=false"),
+                    ?? throw new CommandFailure(ExitCodes.BadInput,
+                        "no setting to change is given", "give --encrypted or --encrypted=false"),
             };
             var body = await api.PatchAsync(Objects.PathOf(ListPath, parsed.GetValue(reference)!, parsed, null), request,
                 OverlayNetJson.Default.NetworkUpdateRequest, cancellation);
@@ -101,7 +116,7 @@ internal static class NetworkCommands
     private static CliCommand List(Shell shell)
     {
         var options = new ListOptions(shell, "NETWORK ID", "NAME", "VNI", "SUBNETS", "GATEWAYS", "MTU", "INTERNAL", "AGE");
-        var command = new CliCommand("ls", "List the networks", "network ls", "network ls --json",
+        var command = new CliCommand("ls", "List networks.", "network ls", "network ls --json",
             "network ls --format '{{.Name}} {{.Subnets}}'");
         options.AddTo(command);
         command.Aliases.Add("list");
@@ -124,8 +139,8 @@ internal static class NetworkCommands
 
     private static CliCommand Prune(Shell shell)
     {
-        var force = new Option<bool>("--force", "-f") { Description = "Do not ask" };
-        var command = new CliCommand("prune", "Remove every network without endpoints and services", "network prune --force") { force };
+        var force = new Option<bool>("--force", "-f") { Description = "Do not ask for confirmation." };
+        var command = new CliCommand("prune", "Remove all networks that have no endpoints or services.", "network prune --force") { force };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var output = parsed.InvocationConfiguration.Output;
@@ -145,7 +160,7 @@ internal static class NetworkCommands
 
     private static bool Confirmed(TextWriter output)
     {
-        output.Write("This removes every network without endpoints and services. Go on? [y/N] ");
+        output.Write("This removes all networks that have no endpoints or services. Continue? [y/N] ");
         return Console.In.ReadLine()?.Trim().ToLowerInvariant() is "y" or "yes";
     }
 }

@@ -9,32 +9,35 @@ namespace OverlayNet.Tools.Commands;
 /// <summary><c>overlaynet node</c>.</summary>
 internal static class NodeCommands
 {
-    public static Command Create(Shell shell) => new CliCommand("node", "The cluster's machines", "node ls", "node drain node2")
+    public static Command Create(Shell shell) => new CliCommand("node", "Manage the nodes of the cluster.", "node ls", "node drain node2")
     {
         List(shell),
         Objects.Inspect(shell, "node", "/v1/nodes", "node inspect node1"),
-        Availability(shell, "drain", NodeAvailability.Drain, "Take no new work on a node and drain what runs there"),
-        Availability(shell, "pause", NodeAvailability.Pause, "Take no new work on a node; what runs there goes on"),
-        Availability(shell, "activate", NodeAvailability.Active, "Take work on a node again"),
+        Availability(shell, "drain", NodeAvailability.Drain,
+            "Drain nodes: refuse new endpoints, send no new connections to their backends, and move their floating VIPs away."),
+        Availability(shell, "pause", NodeAvailability.Pause, "Pause nodes: refuse new endpoints, but keep existing endpoints in service."),
+        Availability(shell, "activate", NodeAvailability.Active, "Return drained or paused nodes to service."),
         Label(shell),
-        Role(shell, "promote", "Make workers managers: they get a share in the registry"),
-        Role(shell, "demote", "Make managers workers, as far as a majority is left"),
-        Objects.Remove(shell, "node", "/v1/nodes", "Remove a node that will not come back, and its endpoints", "node rm node3",
-            force: "Also while its daemon runs or it has endpoints"),
+        Role(shell, "promote", "Promote workers to managers, which replicate the cluster state."),
+        Role(shell, "demote", "Demote managers to workers, provided that the remaining managers keep a quorum."),
+        Objects.Remove(shell, "node", "/v1/nodes", "Permanently remove nodes from the cluster.", "node rm node3",
+            force: "Remove a node even if its daemon is running or it has endpoints. The endpoints are removed too."),
     };
 
     private static CliCommand Label(Shell shell)
     {
         var reference = Objects.Reference("NODE", "node", "/v1/nodes", shell);
-        var (add, remove) = (Inputs.Labels("--label-add", "Any number"), Inputs.Texts("--label-rm", "Any number", "KEY"));
-        var command = new CliCommand("update", "Change a node's labels", "node update --label-add zone=a node2") { add, remove, reference };
+        var add = Inputs.Labels("--label-add", $"Add a label to the node, or change a label's value. {HelpText.Unchanged}");
+        var remove = Inputs.Texts("--label-rm", $"Remove the label with this key from the node. {HelpText.Unchanged}", "KEY");
+        var command = new CliCommand("update",
+            "Add or remove node labels.", "node update --label-add zone=a node2") { add, remove, reference };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var path = $"/v1/nodes/{Text.Escape(parsed.GetValue(reference)!)}";
             var labels = (await api.GetAsync(path, OverlayNetJson.Default.Node, cancellation)).Labels.ToDictionary();
             if (parsed.GetValue(remove)?.FirstOrDefault(key => !labels.Remove(key)) is { } unknown)
-                throw new CommandFailure(ExitCodes.BadInput, $"--label-rm '{unknown}': there is no such label",
-                    "see 'overlaynet node inspect'");
+                throw new CommandFailure(ExitCodes.BadInput, $"--label-rm '{unknown}': the node has no such label",
+                    "list the node's labels with 'overlaynet node inspect'");
             foreach (var (key, value) in Inputs.LabelsOf(parsed.GetValue(add)) ?? [])
                 labels[key] = value;
             var body = await api.PatchAsync(path, new() { Labels = labels }, OverlayNetJson.Default.NodeUpdateRequest, cancellation);
@@ -45,10 +48,14 @@ internal static class NodeCommands
 
     private static CliCommand List(Shell shell)
     {
-        var command = new CliCommand("ls", "List the nodes, and what the managers can still lose", "node ls", "node ls --json",
+        var command = new CliCommand("ls",
+            "List nodes, and show how many manager failures the cluster can tolerate.", "node ls", "node ls --json",
             "node ls --managers --json");
         command.Aliases.Add("list");
-        var only = new Option<bool>("--managers") { Description = "The managers alone: their members of the store, their lag, the quorum" };
+        var only = new Option<bool>("--managers")
+        {
+            Description = "List only the managers, with their etcd membership, replication lag and quorum status.",
+        };
         command.Add(only);
         var options = new ListOptions(shell, "ID", "NAME", "STATE", "AVAILABILITY", "ROLE", "ADDRESS", "DC", "VERSION");
         options.AddTo(command);
@@ -98,7 +105,7 @@ internal static class NodeCommands
         if (managers is null)
         {
             if (nodes.Any(node => node.Role == NodeRole.Manager))
-                error.WriteLine("overlaynet: no word of the managers; names and VIPs go on from the last snapshot");
+                error.WriteLine("overlaynet: managers unreachable; serving DNS and service VIPs from cached state");
             return;
         }
         if (!onlyManagers)

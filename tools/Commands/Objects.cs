@@ -15,7 +15,7 @@ internal static class Objects
 
     public static Argument<string> Reference(string name, string noun, string listPath, Shell shell)
     {
-        var argument = new Argument<string>(name) { Description = $"Name, id or beginning of an id of a {noun}" };
+        var argument = new Argument<string>(name) { Description = $"Name, ID or ID prefix of the {noun}." };
         argument.CompletionSources.Add(context => Names(context, listPath, shell));
         return argument;
     }
@@ -24,7 +24,7 @@ internal static class Objects
     {
         var argument = new Argument<string[]>(name)
         {
-            Description = $"Names, ids or beginnings of ids of {noun}s",
+            Description = $"Names, IDs or ID prefixes of one or more {noun}s.",
             Arity = ArgumentArity.OneOrMore,
         };
         argument.CompletionSources.Add(context => Names(context, listPath, shell));
@@ -50,7 +50,7 @@ internal static class Objects
     public static CliCommand Inspect(Shell shell, string noun, string path, string example, Option<string?>? network = null)
     {
         var references = References(noun.ToUpperInvariant(), noun, path, shell);
-        var command = new CliCommand("inspect", $"Show everything about {noun}s as JSON", example) { references };
+        var command = new CliCommand("inspect", $"Show the details of one or more {noun}s as JSON.", example) { references };
         if (network is not null)
             command.Options.Add(network);
         shell.Action(command, async (parsed, api, cancellation) =>
@@ -68,7 +68,7 @@ internal static class Objects
         Option<string?>? network = null, string? force = null)
     {
         var forced = new Option<bool>("--force", "-f") { Description = force };
-        var references = References(noun.ToUpperInvariant(), noun, path, shell);
+        var references = References(noun.Split(' ')[^1].ToUpperInvariant(), noun, path, shell);
         var command = new CliCommand("rm", description, example) { references };
         command.Aliases.Add("remove");
         if (network is not null)

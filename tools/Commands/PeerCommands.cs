@@ -11,9 +11,11 @@ internal static class PeerCommands
 {
     private const string Path = DataCentres.PeersPath;
 
-    public static Command Create(Shell shell) => new CliCommand("peer", "Other data centres", "peer ls")
+    public static Command Create(Shell shell) => new CliCommand("peer", "Manage peering with clusters in other data centres.", "peer ls")
     {
-        new CliCommand("token", "Invitations", "peer token create --name east") { CreateToken(shell), RevokeToken(shell) },
+        new CliCommand("token",
+            "Manage the one-time tokens that let another cluster peer with this cluster.",
+            "peer token create --name east") { CreateToken(shell), RevokeToken(shell) },
         Add(shell),
         List(shell),
         Remove(shell),
@@ -22,8 +24,14 @@ internal static class PeerCommands
     public static CliCommand Export(Shell shell, Option<string?> network)
     {
         var reference = Objects.Reference("SERVICE", "service", ServiceCommands.ListPath, shell);
-        var to = new Option<string>("--to") { Description = "All of them, with commas; '' for none", HelpName = "PEERS", Required = true };
-        var command = new CliCommand("export", "Let peers use a service", "service export --to east web") { network, to, reference };
+        var to = new Option<string>("--to")
+        {
+            Description = "Comma-separated list of all peer clusters that may use the service; '' stops exporting the service.",
+            HelpName = "PEERS",
+            Required = true,
+        };
+        var command = new CliCommand("export",
+            "Export a service to peer clusters.", "service export --to east web") { network, to, reference };
         shell.Action(command, async (parsed, api, cancellation) => shell.WriteId(parsed,
             await api.PatchAsync(Objects.PathOf(ServiceCommands.ListPath, parsed.GetValue(reference)!, parsed, network),
                 new ServiceUpdateRequest { Export = parsed.GetValue(to) }, OverlayNetJson.Default.ServiceUpdateRequest, cancellation),
@@ -33,10 +41,16 @@ internal static class PeerCommands
 
     public static CliCommand Import(Shell shell)
     {
-        var source = new Argument<string>("PEER:NETWORK/SERVICE") { Description = "As 'peer ls' offers it" };
-        var network = Objects.ReferenceOption("--network", "Default: of the same name", NetworkCommands.ListPath, shell);
-        var name = Inputs.Text("--name", "Default: SERVICE-PEER", "NAME");
-        var command = new CliCommand("import", "Give a peer's service a VIP here", "service import --network app west:app/web")
+        var source = new Argument<string>("PEER:NETWORK/SERVICE")
+        {
+            Description = "Service to import, as shown in the OFFERS column of 'overlaynet peer ls', prefixed with the peer's name.",
+        };
+        var network = Objects.ReferenceOption("--network",
+            "Local network to create the service in. Default: the network with the same name as in the peer cluster.",
+            NetworkCommands.ListPath, shell);
+        var name = Inputs.Text("--name", "Local name of the imported service. Default: SERVICE-PEER, such as web-west.", "NAME");
+        var command = new CliCommand("import",
+            "Import a peer cluster's service and give it a local service VIP.", "service import --network app west:app/web")
         {
             network, name, source,
         };
@@ -57,34 +71,41 @@ internal static class PeerCommands
         return command;
     }
 
-    private static Option<string> Name() => new("--name") { Description = "Your word for the other cluster", Required = true };
+    private static Option<string> Name() =>
+        new("--name") { Description = "Name by which this cluster refers to the peer cluster.", HelpName = "NAME", Required = true };
 
     private static Option<string?> Allow() =>
-        Inputs.Word("--allow", "What it may do here by --dc; default: read", "none", "read", "manage");
+        Inputs.Word("--allow",
+            "Access that the peer cluster gets to this cluster through --dc commands. Default: read.", "none", "read", "manage");
 
     private static string Allowed(ParseResult parsed, Option<string?> allow) => parsed.GetValue(allow)?.ToLowerInvariant() ?? "read";
 
     private static CliCommand CreateToken(Shell shell)
     {
-        var (name, allow, quiet) = (Name(), Allow(), new Option<bool>("--quiet", "-q") { Description = "Only the token" });
+        var (name, allow, quiet) = (Name(), Allow(), new Option<bool>("--quiet", "-q") { Description = "Print only the token." });
         var command =
-            new CliCommand("create", "Invite one cluster, for ten minutes", "peer token create --name east") { name, allow, quiet };
+            new CliCommand("create",
+                "Create a peering token that one cluster can use once, within ten minutes.",
+                "peer token create --name east") { name, allow, quiet };
         shell.Action(command, async (parsed, api, cancellation) => shell.WriteId(parsed,
             await api.PostAsync($"{Path}/tokens", new PeerTokenRequest(parsed.GetValue(name)!, Allowed(parsed, allow)),
                 FederationJson.Default.PeerTokenRequest, cancellation),
             FederationJson.Default.PeerToken, token => parsed.GetValue(quiet) ? token.Token
-                : "On a manager of the other cluster, within ten minutes; --name is its word for this one:\n\n" +
+                : "Run this on a manager of the other cluster within ten minutes. " +
+                    "--name sets that cluster's name for this cluster:\n\n" +
                     $"    overlaynet peer add --name {(parsed.GetValue(name) == "dc2" ? "main" : "dc2")} {token.Token} {token.Host}"));
         return command;
     }
 
-    private static CliCommand RevokeToken(Shell shell) => Removal(shell, "revoke", "End an unused one", "peer token revoke east", "tokens");
+    private static CliCommand RevokeToken(Shell shell) => Removal(shell, "revoke",
+        "Revoke an unused peering token.", "peer token revoke east", "tokens");
 
-    private static CliCommand Remove(Shell shell) => Removal(shell, "rm", "End everything with a peer", "peer rm west", "peers");
+    private static CliCommand Remove(Shell shell) => Removal(shell, "rm",
+        "Remove a peer cluster and stop all traffic to and from it.", "peer rm west", "peers");
 
     private static CliCommand Removal(Shell shell, string verb, string description, string example, string kind)
     {
-        var name = new Argument<string>("NAME") { Description = "Of the peer" };
+        var name = new Argument<string>("NAME") { Description = "Name of the peer cluster." };
         var command = new CliCommand(verb, description, example) { name };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
@@ -97,10 +118,12 @@ internal static class PeerCommands
     private static CliCommand Add(Shell shell)
     {
         var (name, allow) = (Name(), Allow());
-        var token = new Argument<string>("TOKEN") { Description = "Of 'peer token create' in the other cluster" };
-        var host = new Argument<string>("HOST") { Description = "One of its managers" };
+        var token = new Argument<string>("TOKEN") { Description = "Token printed by 'overlaynet peer token create' in the other cluster." };
+        var host = new Argument<string>("HOST") { Description = "Address of a manager of the other cluster." };
         var command =
-            new CliCommand("add", "Take an invitation", "peer add --name west ONPEER-1-... 192.0.2.1") { name, allow, token, host };
+            new CliCommand("add",
+                "Peer with another cluster, using a token created in that cluster.",
+                "peer add --name west ONPEER-1-... 192.0.2.1") { name, allow, token, host };
         shell.Action(command, async (parsed, api, cancellation) => shell.WriteId(parsed,
             await api.PostAsync($"{Path}/peers",
                 new PeerAddRequest(parsed.GetValue(name)!, parsed.GetValue(token)!, parsed.GetValue(host)!, Allowed(parsed, allow)),
@@ -111,13 +134,14 @@ internal static class PeerCommands
 
     private static CliCommand List(Shell shell)
     {
-        var command = new CliCommand("ls", "List peers, and the ways to their nodes", "peer ls") { Aliases = { "list" } };
+        var command = new CliCommand("ls",
+            "List peer clusters, their reachability and the services they export.", "peer ls") { Aliases = { "list" } };
         shell.Read(command, _ => Path, (parsed, body) =>
         {
             var table = new Table("NAME", "MANAGERS", "WAYS", "ALLOWED", "OFFERS", "TROUBLE");
             foreach (var peer in ApiClient.Parse(body, FederationJson.Default.ListPeerReport))
                 table.Add(peer.Name,
-                    peer.Silence is null ? "heard" : $"silent for {Text.Age(peer.Silence.SinceUnixMs, DateTimeOffset.UtcNow)}",
+                    peer.Silence is null ? "heard" : $"unreachable for {Text.Age(peer.Silence.SinceUnixMs, DateTimeOffset.UtcNow)}",
                     Text.Or(string.Join(", ", peer.Ways.Values.CountBy(way => way).Select(way => $"{way.Key}: {way.Value}"))), peer.Allow,
                     Text.Or(string.Join(", ", peer.Offers)), Text.Or(peer.Silence?.Reason));
             table.Write(parsed.InvocationConfiguration.Output);

@@ -14,10 +14,11 @@ internal static class RecoveryCommands
     {
         var file = new Option<string>("--output", "-o")
         {
-            Description = "Where to write it; default: among the manager's own backups in its state directory",
+            Description = "File to write the backup to. Default: a new file beside the automatic backups in the manager's state directory.",
             HelpName = "FILE",
         };
-        var command = new CliCommand("backup", "Write the registry to a file and try it out, with or without a majority of managers",
+        var command = new CliCommand("backup",
+            "Back up the cluster state to a file and verify the backup. Works even without a quorum of managers.",
             "backup", "backup --output /root/registry.backup") { file };
         shell.Action(command, async (parsed, api, cancellation) =>
             Print(shell, parsed, await api.Patiently().PostAsync(
@@ -27,16 +28,19 @@ internal static class RecoveryCommands
 
     public static Command Restore(Shell shell)
     {
-        var file = new Argument<string>("FILE") { Description = "A file that 'overlaynet backup' wrote" };
+        var file = new Argument<string>("FILE") { Description = "Backup file written by 'overlaynet backup'." };
         var force = new Option<bool>("--force", "-f")
         {
-            Description = "Also in the place of a registry that works: what was written since the backup is lost"
+            Description = "Restore even if the cluster is working. All changes made since the backup are lost."
         };
         var address = Inputs.Address("--address",
-            "On a machine that is no member: its underlay address; default: that of the node of its name in the backup");
-        var name = Inputs.Text("--name", "On a machine that is no member: its name, one DNS label; default: the host's name", "NAME");
-        var command = new CliCommand("restore", "Put a backup in the place of the registry; on a new machine, make it the cluster's " +
-            "first manager", "restore registry.backup", "restore --name node1 --address 192.0.2.1 registry.backup") { file, force, address,
+            "When restoring on a host outside the cluster: the IP address that other nodes use to reach it. Default: the address of the " +
+                "node with the same name in the backup.");
+        var name = Inputs.Text("--name",
+            "When restoring on a host outside the cluster: its node name (a single DNS label). Default: the host name.", "NAME");
+        var command = new CliCommand("restore",
+            "Restore the cluster state from a backup. A host outside the cluster becomes the first manager of the restored cluster.",
+            "restore registry.backup", "restore --name node1 --address 192.0.2.1 registry.backup") { file, force, address,
                 name };
         shell.Action(command, async (parsed, api, cancellation) =>
             Print(shell, parsed, await api.Patiently().PostAsync("/v1/restore", new RestoreRequest
@@ -53,11 +57,12 @@ internal static class RecoveryCommands
     {
         var destroyed = new Option<string[]>("--destroyed")
         {
-            Description = "A manager that is off for good; needed for each that does not answer",
+            Description = $"Confirm that this manager is permanently lost. Required for each unreachable manager. {HelpText.Repeatable}",
             HelpName = "NODE",
             AllowMultipleArgumentsPerToken = true,
         };
-        var command = new CliCommand("recover", "Make a working cluster out of this manager, when a majority of them is destroyed",
+        var command = new CliCommand("recover",
+            "Rebuild the cluster from this manager after a majority of the managers is permanently lost.",
             "recover", "recover --destroyed node2 node3") { destroyed };
         shell.Action(command, async (parsed, api, cancellation) =>
             Print(shell, parsed, await api.Patiently().PostAsync("/v1/recover",

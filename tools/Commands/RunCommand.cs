@@ -14,9 +14,13 @@ internal static class RunCommand
     public static Command Create(Shell shell)
     {
         var options = new AttachOptions(shell);
-        var program = new ProgramArgument("CMD") { Description = "Program and its arguments, after --", Arity = ArgumentArity.OneOrMore };
+        var program = new ProgramArgument("CMD")
+        {
+            Description = "Program to run and its arguments. Put -- before the program name.",
+            Arity = ArgumentArity.OneOrMore,
+        };
         var command = new CliCommand(
-            "run", "Run a command in a namespace of its own on a network; both end together",
+            "run", "Run a program in a temporary network namespace that is attached to an overlay network.",
             "run --network app -- curl -s http://web/", "run --network app --service web --name web4 -- python3 -m http.server 80")
         {
             program,
@@ -56,7 +60,7 @@ internal static class RunCommand
         catch (Exception e) when (e is CommandFailure or DaemonUnreachable)
         {
             // The namespace goes anyway, and the daemon withdraws an endpoint whose namespace is gone.
-            error.WriteLine($"overlaynet: endpoint {endpoint} not detached: {e.Message}");
+            error.WriteLine($"overlaynet: could not detach endpoint {endpoint}: {e.Message}");
         }
     }
 }

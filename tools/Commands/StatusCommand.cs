@@ -14,8 +14,9 @@ internal static class StatusCommand
     public static Command Create(Shell shell)
     {
         var state = StateOption();
-        var command = new CliCommand("status", "Show this node's state; works on kernel and disk alone when the daemon is dead (then " +
-            "exit code 1)", "status", "status --json", "status --state /var/lib/overlaynet") { state };
+        var command = new CliCommand("status",
+            "Show this node's status. If the daemon is down, reads the kernel and the state directory instead and exits with code 1.",
+            "status", "status --json", "status --state /var/lib/overlaynet") { state };
         command.SetAction(async (parsed, cancellation) =>
         {
             var output = parsed.InvocationConfiguration.Output;
@@ -43,7 +44,8 @@ internal static class StatusCommand
 
     public static Option<string> StateOption() => new("--state")
     {
-        Description = $"The daemon's state directory, read when it does not answer (also {KernelAndDisk.StateVariable})",
+        Description = $"State directory of the daemon, read when the daemon does not respond. Default: ${KernelAndDisk.StateVariable} if " +
+            $"set, otherwise {KernelAndDisk.DefaultState}.",
         HelpName = "DIR",
         DefaultValueFactory = _ => Environment.GetEnvironmentVariable(KernelAndDisk.StateVariable) is { Length: > 0 } path
             ? path

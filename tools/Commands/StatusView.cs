@@ -19,8 +19,8 @@ internal static class StatusView
             Line(output, "Cluster", Text.Or(status.ClusterId));
             Line(output, "Revision", $"{Text.Number(status.AppliedRevision)} applied, {Text.Number(status.RegistryRevision)} known " +
                 $"(lag {Text.Number(Math.Max(0, status.RegistryRevision - status.AppliedRevision))})");
-            Line(output, "Managers", (status.ManagersReachable ? "reachable" : "NOT reachable, serving from the last snapshot")
-                + (status.SecondsSinceManager is { } since ? $", last word {Text.Seconds(since)} ago" : "")
+            Line(output, "Managers", (status.ManagersReachable ? "reachable" : "NOT reachable, serving from cached state")
+                + (status.SecondsSinceManager is { } since ? $", last contact {Text.Seconds(since)} ago" : "")
                 + (status.Managers.Count > 0 ? $": {string.Join(", ", status.Managers)}" : ""));
         }
         Section(output, "PARTS", Parts(status), status.Parts.Count);
@@ -51,7 +51,7 @@ internal static class StatusView
 
     private static Table Parts(StatusReport status)
     {
-        var table = new Table("PART", "STATE", "REVISION", "DETAIL", "LAST ERROR") { IsLastRare = true };
+        var table = new Table("PART", "STATE", "REVISION", "DETAIL", "LAST ERROR");
         foreach (var part in status.Parts)
         {
             var error = part.LastError is null

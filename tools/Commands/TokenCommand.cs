@@ -11,7 +11,7 @@ internal static class TokenCommand
 {
     private static readonly string[] Roles = ["worker", "manager"];
 
-    public static Command Create(Shell shell) => new CliCommand("token", "Show or replace the tokens that new nodes join with",
+    public static Command Create(Shell shell) => new CliCommand("token", "Manage the tokens that new nodes use to join the cluster.",
         "token show", "token rotate worker", "token create --once worker")
     {
         Show(shell), Rotate(shell), Further(shell), List(shell), Revoke(shell),
@@ -19,14 +19,15 @@ internal static class TokenCommand
 
     private static CliCommand Show(Shell shell)
     {
-        var role = Role("Only this role's token", ArgumentArity.ZeroOrOne);
-        var quiet = new Option<bool>("--quiet", "-q") { Description = "Print the token alone" };
-        var command = new CliCommand("show", "Show the tokens and how to join with them", "token show", "token show --quiet worker") { role,
+        var role = Role("Show only the token for this role: worker or manager. Default: both.", ArgumentArity.ZeroOrOne);
+        var quiet = new Option<bool>("--quiet", "-q") { Description = "Print only the token. Requires ROLE." };
+        var command = new CliCommand("show",
+            "Show the join tokens and the command to join with each token.", "token show", "token show --quiet worker") { role,
             quiet };
         command.Validators.Add(result =>
         {
             if (result.GetValue(quiet) && result.GetValue(role) is null)
-                result.AddError(Inputs.Complaint("--quiet needs a role", "say which token: overlaynet token show --quiet worker"));
+                result.AddError(Inputs.Complaint("--quiet needs a role", "give the role, as in 'overlaynet token show --quiet worker'"));
         });
         shell.Read(command, _ => "/v1/tokens", (parsed, body) => Print(parsed, body, parsed.GetValue(role), parsed.GetValue(quiet)));
         return command;
@@ -34,8 +35,9 @@ internal static class TokenCommand
 
     private static CliCommand Rotate(Shell shell)
     {
-        var role = Role("Whose token to replace", ArgumentArity.ExactlyOne);
-        var command = new CliCommand("rotate", "Replace a token: the old one lets nobody in any more, members stay",
+        var role = Role("Role whose join token is replaced: worker or manager.", ArgumentArity.ExactlyOne);
+        var command = new CliCommand("rotate",
+            "Replace a join token. The old token stops working; nodes that have already joined are not affected.",
             "token rotate worker") { role };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
@@ -50,10 +52,10 @@ internal static class TokenCommand
 
     private static CliCommand Further(Shell shell)
     {
-        var role = Role("What it makes of a node", ArgumentArity.ExactlyOne);
-        var ttl = Inputs.Number("--ttl", 1, 366 * 86400, "Seconds until it ends; default: an hour", "SECONDS");
-        var once = new Option<bool>("--once") { Description = "It lets in one node, once" };
-        var command = new CliCommand("create", "Make a further token, which ends by itself; its secret is shown this once",
+        var role = Role("Role of the nodes that join with the token: worker or manager.", ArgumentArity.ExactlyOne);
+        var ttl = Inputs.Number("--ttl", 1, 366 * 86400, "Lifetime of the token, in seconds. Default: 3600.", "SECONDS");
+        var once = new Option<bool>("--once") { Description = "Make the token single-use: only one node can join with it." };
+        var command = new CliCommand("create", "Create a temporary join token. The token is displayed only once.",
             "token create worker", "token create --once --ttl 600 manager") { role, ttl, once };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
@@ -70,16 +72,16 @@ internal static class TokenCommand
                 return;
             }
             var made = ApiClient.Parse(body, OverlayNetJson.Default.TokenInfo);
-            output.WriteLine($"To add " +
-                $"a {Text.Word(made.Role)}{(made.Once ? ", one" : "")}, until {made.ExpiresAt?.ToLocalTime():u}: overlaynet join " +
-                    $"--token {made.Token} {made.Host ?? "HOST"}");
+            output.WriteLine(
+                $"To add a {Text.Word(made.Role)} ({(made.Once ? "single use, " : "")}valid until {made.ExpiresAt?.ToLocalTime():u}): " +
+                    $"overlaynet join --token {made.Token} {made.Host ?? "HOST"}");
         });
         return command;
     }
 
     private static CliCommand List(Shell shell)
     {
-        var command = new CliCommand("ls", "List the tokens, without their secrets", "token ls");
+        var command = new CliCommand("ls", "List join tokens without their secrets.", "token ls");
         command.Aliases.Add("list");
         shell.Read(command, _ => "/v1/tokens/list", (parsed, body) =>
         {
@@ -95,8 +97,9 @@ internal static class TokenCommand
 
     private static CliCommand Revoke(Shell shell)
     {
-        var id = new Argument<string>("ID") { Description = "Of a further token, as 'token ls' shows it" };
-        var command = new CliCommand("revoke", "End a further token at once; members stay", "token revoke 1a2b3c4d") { id };
+        var id = new Argument<string>("ID") { Description = "ID of a temporary join token, as shown by 'overlaynet token ls'." };
+        var command = new CliCommand("revoke",
+            "Revoke a temporary join token. Nodes that have already joined are not affected.", "token revoke 1a2b3c4d") { id };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             await api.DeleteAsync($"/v1/tokens/{Text.Escape(parsed.GetValue(id)!)}", cancellation);
@@ -107,11 +110,11 @@ internal static class TokenCommand
 
     private static Argument<string?> Role(string description, ArgumentArity arity)
     {
-        var argument = new Argument<string?>("ROLE") { Description = $"{description}: {string.Join(" or ", Roles)}", Arity = arity };
+        var argument = new Argument<string?>("ROLE") { Description = description, Arity = arity };
         argument.Validators.Add(result =>
         {
             if (result.Tokens is [var token] && !Roles.Contains(token.Value))
-                result.AddError(Inputs.Complaint($"role '{token.Value}' is unknown", $"say {string.Join(" or ", Roles)}"));
+                result.AddError(Inputs.Complaint($"role '{token.Value}' is unknown", $"use {string.Join(" or ", Roles)}"));
         });
         argument.CompletionSources.Add(Roles);
         return argument;

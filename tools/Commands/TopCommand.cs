@@ -20,12 +20,13 @@ internal static class TopCommand
 
     public static Command Create(Shell shell)
     {
-        var once = new Option<bool>("--once") { Description = "One look, then end" };
-        var interval = Inputs.Number("--interval", 1, 3600, $"Seconds between two looks (default {Text.Number(DefaultSeconds)})",
+        var once = new Option<bool>("--once") { Description = "Print one sample and exit." };
+        var interval = Inputs.Number("--interval", 1, 3600, $"Refresh interval, in seconds. Default: {DefaultSeconds}.",
             "SECONDS");
         var state = StatusCommand.StateOption();
         var command = new CliCommand(
-            "top", "Watch this node: traffic of networks, connections and shares of services' backends, drops, other nodes' lag",
+            "top",
+            "Show live statistics for this node: network traffic, packet drops, connections per backend, and the sync lag of other nodes.",
             "top", "top --interval 5", "top --once --json")
         { once, interval, state };
         command.SetAction(async (parsed, cancellation) =>
@@ -69,10 +70,10 @@ internal static class TopCommand
         TimeSpan at, CancellationToken cancellation)
     {
         using var node = await NodeView.OpenAsync(shell, parsed, state, cancellation)
-            ?? throw new CommandFailure(ExitCodes.Failed, "this node is no member of a cluster", "join a cluster first");
+            ?? throw new CommandFailure(ExitCodes.Failed, "this node is not a member of a cluster", "join a cluster first");
         if (node.Condition != DaemonCondition.Running)
-            throw new CommandFailure(ExitCodes.Failed, $"the daemon does not count: {node.Why}",
-                "'overlaynet status' and 'overlaynet doctor' work without it");
+            throw new CommandFailure(ExitCodes.Failed, $"cannot read statistics because the daemon is not responding: {node.Why}",
+                "run 'overlaynet status' or 'overlaynet doctor', which work without the daemon");
         using var api = shell.Connect(parsed);
         var backends = new Dictionary<string, IReadOnlyList<BackendReport>>();
         foreach (var service in node.Snapshot.Services.Where(service => node.Networks.Any(network => network.Id == service.NetworkId)))

@@ -17,35 +17,36 @@ internal static class TraceCommand
     public static Command Create(Shell shell)
     {
         var from = Objects.Reference("FROM", "endpoint of this node, or its namespace", "/v1/endpoints", shell);
-        from.Description = "Endpoint of this node (name, id), or the name or path of its namespace";
+        from.Description = "Source endpoint on this node: its name or ID, or the name or path of its network namespace.";
         var to = new Argument<string>("NAME[:PORT]")
         {
-            Description = "Name or address to reach; without a port the service's first, else an echo request"
+            Description = "Destination name or IP address. Without a port, the trace uses the service's first port, or else an ICMP echo " +
+                "request."
         };
-        var four = new Option<bool>("-4") { Description = "IPv4 only" };
-        var six = new Option<bool>("-6") { Description = "IPv6 only" };
-        var udp = new Option<bool>("--udp") { Description = "Send a UDP datagram instead of opening a TCP connection" };
-        var dry = new Option<bool>("--no-probe") { Description = "Send nothing but the DNS query" };
-        var verbose = new Option<bool>("--verbose", "-v") { Description = "Also print each hop that is fine" };
+        var four = new Option<bool>("-4") { Description = "Trace only IPv4." };
+        var six = new Option<bool>("-6") { Description = "Trace only IPv6." };
+        var udp = new Option<bool>("--udp") { Description = "Probe with a UDP datagram instead of a TCP connection." };
+        var dry = new Option<bool>("--no-probe") { Description = "Do not send a probe packet; send only the DNS query." };
+        var verbose = new Option<bool>("--verbose", "-v") { Description = "Also print the details of the hops that pass." };
         var state = StatusCommand.StateOption();
         var command = new CliCommand(
             "trace",
-            "Walk from an endpoint to a name, desired state against the kernel, and send a packet along (exit code 1 when a hop is at " +
-                "fault)",
+            "Check each hop from an endpoint to a name or address, and send a probe packet. Exits with code 1 if a hop fails.",
             "trace client1 web", "trace client1 web:80 -6", "trace /run/netns/blue 10.10.0.7:5432", "trace client1 dns:53 --udp --json")
         { from, to, four, six, udp, dry, verbose, state };
         command.Validators.Add(result =>
         {
             if (result.GetValue(four) && result.GetValue(six))
-                result.AddError(Inputs.Complaint("-4 and -6 are given", "give one of them, or neither for both families"));
+                result.AddError(Inputs.Complaint("-4 and -6 cannot be used together",
+                    "use only one of them, or omit both to trace IPv4 and IPv6"));
         });
         command.SetAction(async (parsed, cancellation) =>
         {
             var target = TraceTarget.Parse(parsed.GetValue(to)!);
             using var node = await NodeView.OpenAsync(shell, parsed, parsed.GetValue(state)!, cancellation)
                 ?? throw new CommandFailure(ExitCodes.Failed,
-                    "this node is no member of a cluster: neither its daemon nor its disk knows one",
-                    "join a cluster first, or name its state directory with --state");
+                    "this node is not a member of a cluster",
+                    "join a cluster first, or give the daemon's state directory with --state");
             using var api = shell.Connect(parsed);
             var report = await new TraceRun(node, Explain).RunAsync(
                 parsed.GetValue(from)!, target, parsed.GetValue(four)
@@ -78,8 +79,9 @@ internal static class TraceCommand
 
     private static void Write(TextWriter output, TraceReport report, NodeView node, bool verbose)
     {
-        output.WriteLine(
-            $"{report.From} on {report.Node} to {report.To}{(node.Condition == DaemonCondition.Running ? "" : $" (by kernel and disk, revision {Text.Number(node.Snapshot.Revision)}: {node.Why})")}");
+        output.WriteLine($"{report.From} on {report.Node} to {report.To}" + (node.Condition == DaemonCondition.Running
+            ? ""
+            : $" (from the kernel and cached state at revision {Text.Number(node.Snapshot.Revision)}: {node.Why})"));
         Hops(output, report.Hops, verbose);
         foreach (var path in report.Paths)
         {
@@ -111,7 +113,10 @@ internal static class TraceCommand
     {
         var requests = probe.Seen.Where(seen => seen.Request).ToList();
         output.WriteLine(
-            $"  {(probe.Outcome == "answered" ? "ok   " : "FAULT")} {"probe",-10} {probe.Protocol} from {probe.Source}{(probe.Mark > 0 ? $" port {Text.Number(probe.Mark)}" : "")}: {probe.Outcome}{(probe.RoundTripMs is { } ms ? string.Create(CultureInfo.InvariantCulture, $" in {ms:0.00} ms") : "")}{(probe.Backend is { } backend ? $" by {backend}" : "")}");
+            $"  {(probe.Outcome == "answered" ? "ok   " : "FAULT")} {"probe",-10} {probe.Protocol} from {probe.Source}" +
+            $"{(probe.Mark > 0 ? $" port {Text.Number(probe.Mark)}" : "")}: {(probe.Outcome == "silent" ? "timed out" : probe.Outcome)}" +
+            $"{(probe.RoundTripMs is { } ms ? string.Create(CultureInfo.InvariantCulture, $" in {ms:0.00} ms") : "")}" +
+            $"{(probe.Backend is { } backend ? $" (backend {backend})" : "")}");
         foreach (var (word, seen) in new[] { ("seen", requests), ("answer", probe.Seen.Where(seen => !seen.Request).ToList()) })
         {
             if (seen.Count > 0)
@@ -120,6 +125,8 @@ internal static class TraceCommand
         }
         if (probe.Outcome == "silent")
             output.WriteLine(
-                requests.Count > 0 ? $"        lost behind {requests[^1].Point}" : "        it did not leave the endpoint's namespace");
+                requests.Count > 0
+                    ? $"        the probe packet was last seen at {requests[^1].Point}"
+                    : "        the probe packet did not leave the endpoint's network namespace");
     }
 }

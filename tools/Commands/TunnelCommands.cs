@@ -12,7 +12,7 @@ internal static class TunnelCommands
     private const string Nodes = "/v1/nodes";
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(45), Look = TimeSpan.FromMilliseconds(250);
 
-    public static Command Create(Shell shell) => new CliCommand("tunnel", "WireGuard between nodes", "tunnel ls")
+    public static Command Create(Shell shell) => new CliCommand("tunnel", "Manage the WireGuard tunnels between nodes.", "tunnel ls")
     {
         List(shell),
         Rotate(shell),
@@ -20,7 +20,7 @@ internal static class TunnelCommands
 
     private static CliCommand List(Shell shell)
     {
-        var command = new CliCommand("ls", "List this node's WireGuard peers", "tunnel ls") { Aliases = { "list" } };
+        var command = new CliCommand("ls", "List this node's WireGuard peers.", "tunnel ls") { Aliases = { "list" } };
         shell.Read(command, _ => "/v1/tunnel", (parsed, body) =>
         {
             var table = new Table("NODE", "ENDPOINT", "HANDSHAKE", "RECEIVED", "SENT", "KEY");
@@ -34,14 +34,23 @@ internal static class TunnelCommands
 
     private static CliCommand Rotate(Shell shell)
     {
-        var name = new Argument<string?>("NODE") { Description = "Default: this one", Arity = ArgumentArity.ZeroOrOne };
-        var all = new Option<bool>("--all") { Description = "Every node" };
-        var detach = new Option<bool>("--detach", "-d") { Description = "Do not wait" };
-        var command = new CliCommand("rotate", "Replace a node's key", "tunnel rotate node2", "tunnel rotate --all") { all, detach, name };
+        var name = new Argument<string?>("NODE")
+        {
+            Description = "Node whose WireGuard key is replaced. Default: the local node.",
+            Arity = ArgumentArity.ZeroOrOne,
+        };
+        var all = new Option<bool>("--all") { Description = "Replace the WireGuard keys of all nodes." };
+        var detach = new Option<bool>("--detach", "-d")
+        {
+            Description = "Return immediately instead of waiting until the new keys are in use.",
+        };
+        var command = new CliCommand("rotate",
+            "Replace a node's WireGuard key.", "tunnel rotate node2", "tunnel rotate --all") { all, detach, name };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             if (parsed.GetValue(all) && parsed.GetValue(name) is { } both)
-                throw new CommandFailure(ExitCodes.BadInput, $"NODE '{both}' and --all exclude each other", "leave one of them out");
+                throw new CommandFailure(ExitCodes.BadInput, $"NODE '{both}' and --all cannot be used together",
+                    "give either a node or --all");
             var nodes = await api.GetAsync(Nodes, OverlayNetJson.Default.ListNode, cancellation);
             var chosen = nodes.Where(node => parsed.GetValue(all) && NodeTunnel.Of(node) is not null).Select(node => node.Id).ToList();
             if (chosen.Count == 0)
@@ -70,13 +79,15 @@ internal static class TunnelCommands
                 ids.Remove(node.Id);
                 output.WriteLine(IsDone(node)
                     ? $"{node.Name}: key {Text.Number(node.Tunnel!.Active.Generation)} is in use"
-                    : $"{node.Name}: is away, and replaces its key when it returns");
+                    : $"{node.Name}: unreachable; the node will replace its WireGuard key when it reconnects");
             }
             if (nodes.Find(node => ids.Contains(node.Id)) is not { } slow)
                 return;
             if (waited >= Patience)
-                throw new CommandFailure(ExitCodes.Failed, $"{slow.Name} keeps its old key for a node that would lose packets without it",
-                    $"the rotation goes on by itself; 'overlaynet status' on {slow.Name} says whom it waits for");
+                throw new CommandFailure(ExitCodes.Failed,
+                    $"{slow.Name} still keeps its old WireGuard key, because another node has not switched to the new key yet",
+                    $"wait for the key rotation to finish in the background; 'overlaynet status' on {slow.Name} shows which nodes have " +
+                        "not switched");
             await Task.Delay(Look, cancellation);
         }
     }

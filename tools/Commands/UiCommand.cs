@@ -12,10 +12,18 @@ internal static class UiCommand
 {
     public static Command Create(Shell shell)
     {
-        var listen = Inputs.Text("--listen", "With TLS; default: a free port of 127.0.0.1", "HOST:PORT");
-        var certificate = Inputs.Text("--certificate", "PEM, with its key; default: self-signed", "FILE");
-        var changes = new Option<bool>("--allow-changes") { Description = "Drain, activate, weigh, move VIPs" };
-        var command = new CliCommand("ui", "Show the cluster in a browser", "ui", "ui --allow-changes") { listen, certificate, changes };
+        var listen = Inputs.Text("--listen",
+            "Address and port for the web UI. Addresses other than loopback are served over HTTPS. Default: a free port on 127.0.0.1.",
+            "HOST:PORT");
+        var certificate = Inputs.Text("--certificate",
+            "PEM file with the TLS certificate and its private key. Default: a self-signed certificate, or plain HTTP on loopback.",
+            "FILE");
+        var changes = new Option<bool>("--allow-changes")
+        {
+            Description = "Allow changes from the web UI: draining, activating, setting weights and moving floating VIPs.",
+        };
+        var command = new CliCommand("ui",
+            "Start the web UI and print its URL.", "ui", "ui --allow-changes") { listen, certificate, changes };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             // Whatever is wrong with the daemon or the membership is said here, not in the browser.
@@ -29,8 +37,8 @@ internal static class UiCommand
             {
                 var isAddress = line.StartsWith("http", StringComparison.Ordinal);
                 output.WriteLine(!isAddress ? line
-                    : isFirst ? $"Open this address; it is good once. Ctrl-C ends the page.\n  {line}"
-                    : $"A browser has opened it. For another one:\n  {line}");
+                    : isFirst ? $"Open this single-use URL in a browser. Press Ctrl-C to stop the web UI.\n  {line}"
+                    : $"The previous URL has been used. To open the web UI in another browser, use:\n  {line}");
                 if (isAddress && isFirst)
                     OpenBrowser(line);
                 isFirst &= !isAddress;
@@ -38,7 +46,7 @@ internal static class UiCommand
             var complaint = (await server.StandardError.ReadToEndAsync(cancellation)).Trim().Split(": ", 2)[^1];
             await server.WaitForExitAsync(cancellation);
             throw new CommandFailure(server.ExitCode == ExitCodes.BadInput ? ExitCodes.BadInput : ExitCodes.Failed,
-                Text.Or(complaint, "the page's server has ended"), "see 'overlaynet ui --help'");
+                Text.Or(complaint, "the web UI server exited unexpectedly"), "see 'overlaynet ui --help'");
         });
         return command;
     }

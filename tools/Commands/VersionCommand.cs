@@ -9,7 +9,8 @@ internal static class VersionCommand
 {
     public static Command Create()
     {
-        var command = new CliCommand("version", "Print this program's version; 'overlaynet status' has the daemon's", "version");
+        var command = new CliCommand("version",
+            "Print the version of this command-line tool. 'overlaynet status' shows the daemon's version.", "version");
         command.SetAction(parsed => parsed.InvocationConfiguration.Output.WriteLine(Protocol.Release));
         return command;
     }

@@ -14,7 +14,7 @@ internal static class VipCommands
     private static readonly TimeSpan MovePatience = TimeSpan.FromSeconds(15), MoveLook = TimeSpan.FromMilliseconds(100);
 
     public static Command Create(Shell shell) => new CliCommand(
-        "vip", "Addresses that move between nodes, with never two owners",
+        "vip", "Manage floating VIPs: IP addresses that fail over between nodes.",
         "vip create --address 192.0.2.100/24 --vrid 51 --interface eth0 front", "vip explain front", "vip move front node2")
     {
         Make(shell),
@@ -22,25 +22,38 @@ internal static class VipCommands
         List(shell),
         Explain(shell),
         Move(shell),
-        Objects.Remove(shell, "vip", ListPath, "Remove floating VIPs; their holders give them up", "vip rm front"),
+        Objects.Remove(shell, "floating VIP", ListPath, "Remove floating VIPs and release their addresses.", "vip rm front"),
     };
 
     private static CliCommand Make(Shell shell)
     {
-        var name = new Argument<string>("NAME") { Description = "One DNS label" };
+        var name = new Argument<string>("NAME") { Description = "Name of the floating VIP (a single DNS label)." };
         var settings = new VipSettings(shell);
         settings.Addresses.Required = true;
-        var vrid = Inputs.Number("--vrid", 0, 255, "Virtual router's number, 1 to 255; nobody else on the segment may use it", "VRID");
+        var vrid = Inputs.Number("--vrid", 0, 255, "", "VRID");
+        // The parser lets 0 through, so that the daemon explains why it is reserved; help gives the usable range.
+        vrid.Description = "VRRP virtual router ID, which must be unique on the network segment. Range: 1-255.";
         vrid.Required = true;
-        var networkInterface = Inputs.Text("--interface", "Interface on every node that may hold it", "NAME");
+        var networkInterface = Inputs.Text("--interface",
+            "Network interface for the floating VIP. Every eligible node must have an interface with this name.", "NAME");
         networkInterface.Required = true;
-        var mode = Inputs.Word("--mode", "Who decides; fenced is the default", "fenced", "vrrp");
-        var profile = Inputs.Word("--profile", "How fast a crash is noticed: within 4.5 s, or within 1 s at a price", "default", "fast");
-        var storeLoss = Inputs.Word("--store-loss", "What a holder does without the registry", "release", "hold-all", "vrrp");
-        var group = Inputs.Text("--sync-group", "VIPs of one group move together", "NAME");
-        var macvlan = new Option<bool>("--macvlan") { Description = "Give the addresses the virtual router's own MAC address" };
+        var mode = Inputs.Word("--mode",
+            "How the holder is elected: fenced requires a lease from the managers, which prevents split brain; vrrp is plain VRRP, as in " +
+                "keepalived. Default: fenced.", "fenced", "vrrp");
+        var profile = Inputs.Word("--profile",
+            "Failover time after the holder crashes: at most 4.5 s (default) or 1 s (fast). With fast, a daemon restart or the loss of " +
+                "the etcd leader also interrupts the floating VIP. Default: default.", "default", "fast");
+        var storeLoss = Inputs.Word("--store-loss",
+            "What the holder does when the managers lose quorum or are unreachable: release the floating VIP, keep it while all other " +
+                "eligible nodes agree (hold-all), or fall back to plain VRRP. Default: release.", "release", "hold-all", "vrrp");
+        var group = Inputs.Text("--sync-group",
+            "Sync group to join. Floating VIPs in the same group always move together. Default: none.", "NAME");
+        var macvlan = new Option<bool>("--macvlan")
+        {
+            Description = "Put the addresses on a macvlan interface with the VRRP virtual MAC address (keepalived's use_vmac).",
+        };
         var command = new CliCommand(
-            "create", "Make a floating VIP",
+            "create", "Create a floating VIP.",
             "vip create --address 192.0.2.100/24 --vrid 51 --interface eth0 front",
             "vip create --address 192.0.2.100/24 --address 2001:db8::100/64 --vrid 51 --interface eth0 --priority node1=150 --priority " +
                 "node2=100 front",
@@ -94,10 +107,14 @@ internal static class VipCommands
     {
         var reference = Objects.Reference("VIP", "floating VIP", ListPath, shell);
         var settings = new VipSettings(shell, update: true);
-        var preempt = new Option<bool>("--preempt") { Description = "A higher priority that comes back takes the VIP" };
-        var multicast = new Option<bool>("--no-unicast") { Description = "Advertise to the multicast group" };
+        var preempt = new Option<bool>("--preempt")
+        {
+            Description = "Enable preemption: a node with a higher priority takes over the floating VIP from the current holder.",
+        };
+        var multicast = new Option<bool>("--no-unicast") { Description = "Send VRRP advertisements by multicast instead of unicast." };
         var command = new CliCommand(
-            "update", "Change a floating VIP while its holder keeps it; what is not named stays as it is, an empty text ('') removes",
+            "update",
+            "Update a floating VIP without moving it. Omitted options keep their current values; an empty value ('') clears a setting.",
             "vip update --priority node1=100 --priority node2=150 front",
             "vip update --address 192.0.2.100/24 --address 192.0.2.101/24 front", "vip update --track process:haproxy --notify '' front")
         {
@@ -141,7 +158,8 @@ internal static class VipCommands
 
     private static bool? Switch(ParseResult parsed, Option<bool> on, Option<bool> off) => (parsed.GetValue(on), parsed.GetValue(off)) switch
     {
-        (true, true) => throw new CommandFailure(ExitCodes.BadInput, $"{on.Name} and {off.Name} contradict each other", "give one of them"),
+        (true, true) => throw new CommandFailure(ExitCodes.BadInput,
+            $"{on.Name} and {off.Name} cannot be used together", "use only one of the two options"),
         (true, false) => true,
         (false, true) => false,
         _ => null,
@@ -150,7 +168,7 @@ internal static class VipCommands
     private static CliCommand List(Shell shell)
     {
         var options = new ListOptions(shell, "ID", "NAME", "ADDRESSES", "VRID", "INTERFACE", "MODE", "HOLDER", "EPOCH");
-        var command = new CliCommand("ls", "List the floating VIPs and who holds them", "vip ls", "vip ls --json",
+        var command = new CliCommand("ls", "List floating VIPs and the node that holds each.", "vip ls", "vip ls --json",
             "vip ls --format '{{.Name}} {{.Holder}}'");
         options.AddTo(command);
         command.Aliases.Add("list");
@@ -185,7 +203,8 @@ internal static class VipCommands
     {
         var reference = Objects.Reference("VIP", "floating VIP", ListPath, shell);
         reference.Arity = ArgumentArity.ZeroOrOne;
-        var command = new CliCommand("explain", "Why this node holds a floating VIP, or does not", "vip explain front",
+        reference.Description += " Default: all floating VIPs.";
+        var command = new CliCommand("explain", "Explain why this node does or does not hold a floating VIP.", "vip explain front",
             "vip explain --json") { reference };
         shell.Read(command, parsed => $"/v1/vip-explain{Text.Query(("vip", parsed.GetValue(reference)))}", (parsed, body) =>
         {
@@ -199,7 +218,7 @@ internal static class VipCommands
     {
         var reference = Objects.Reference("VIP", "floating VIP", ListPath, shell);
         var node = Objects.Reference("NODE", "node", "/v1/nodes", shell);
-        var command = new CliCommand("move", "Hand a floating VIP to a node, which keeps it whatever the priorities say",
+        var command = new CliCommand("move", "Move a floating VIP to a node, which then keeps it regardless of priorities.",
             "vip move front node2") { reference, node };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
@@ -221,8 +240,8 @@ internal static class VipCommands
                 }
                 if (patience.IsCancellationRequested)
                     throw new CommandFailure(ExitCodes.Failed,
-                        $"{vip.Name}: {target.Name} has not taken it within {MovePatience.TotalSeconds:0} s",
-                        $"see 'overlaynet vip explain {vip.Name}' on {target.Name} and on the holder");
+                        $"node {target.Name} did not take over floating VIP {vip.Name} within {MovePatience.TotalSeconds:0} s",
+                        $"run 'overlaynet vip explain {vip.Name}' on {target.Name} and on the current holder");
                 await Task.Delay(MoveLook, cancellation);
             }
         });
@@ -242,10 +261,11 @@ internal static class VipCommands
         {
             Line("lease", vip.LeaseLeftMs is { } lease ? $"{Milliseconds(lease)} left" : "nobody's");
             Line("gate", vip.GateLeftMs is { } gate
-                ? $"open for {Milliseconds(gate)} ({vip.Gate})"
-                : $"shut{(vip.Gate.Length > 0 ? $" ({vip.Gate})" : "")}");
-            Line("policy", $"profile {Text.Word(vip.Profile)}; without the " +
-                $"registry {(vip.StoreLoss == StoreLoss.HoldAll ? "hold-all" : Text.Word(vip.StoreLoss))}");
+                ? $"open for {Milliseconds(gate)}, then the fencing filter blocks the address unless the lease is renewed ({vip.Gate})"
+                : $"closed: this node does not answer for the address{(vip.Gate.Length > 0 ? $" ({vip.Gate})" : "")}");
+            Line("policy",
+                $"profile {Text.Word(vip.Profile)}; on loss of the managers: " +
+                    $"{(vip.StoreLoss == StoreLoss.HoldAll ? "hold-all" : Text.Word(vip.StoreLoss))}");
         }
         Line("priority", $"{Text.Number(vip.Priority)}: {Text.Or(vip.PriorityReason)}");
         if (vip.SyncGroup is { } group)

@@ -9,75 +9,103 @@ namespace OverlayNet.Tools.Commands;
 internal sealed class VipSettings(Shell shell, bool update = false)
 {
     public Option<string[]> Addresses { get; } = Inputs.Texts(
-        "--address", "Address with the prefix of the segment, of either family, any number", "ADDRESS/PREFIX");
+        "--address",
+        "IPv4 or IPv6 address of the floating VIP, with the prefix length of its " +
+            $"subnet.{(update ? " " + HelpText.ListDefault(update) : "")}", "ADDRESS/PREFIX");
 
     public Option<string[]> Excluded { get; } = Inputs.Texts("--excluded-address",
-        "Address that moves with the others and is in no advertisement, of either family, any number", "ADDRESS/PREFIX");
+        "Additional IPv4 or IPv6 address that moves with the floating VIP but is not listed in VRRP advertisements. " +
+            $"{HelpText.ListDefault(update)}", "ADDRESS/PREFIX");
 
     public Option<string[]> Routes { get; } = Inputs.Texts("--route",
-        "Route that the holder has, then ,via=ADDRESS ,interface=NAME ,source=ADDRESS ,table=N ,metric=N; without an interface it is the " +
-            "VIP's. Any number", "PREFIX");
+        "Route to install on the node that holds the floating VIP. Append any of ,via=ADDRESS ,interface=NAME ,source=ADDRESS ,table=N " +
+            $",metric=N. Without interface=, the route uses the floating VIP's interface. {HelpText.ListDefault(update)}", "PREFIX");
 
     public Option<string[]> Rules { get; } = Inputs.Texts("--rule",
-        "Routing rule that the holder has, from:PREFIX,table=N or to:PREFIX,table=N, then ,priority=N (1000). Any number", "RULE");
+        "Policy routing rule to install on the node that holds the floating VIP: from:PREFIX,table=N or to:PREFIX,table=N. Append " +
+            $",priority=N for a rule priority other than 1000. {HelpText.ListDefault(update)}", "RULE");
 
     public Option<string[]> Priorities { get; } = Inputs.Texts(
-        "--priority", "For all nodes (100), or for one; naming nodes leaves the others out. Any number", "[NODE=]N");
+        "--priority",
+        "VRRP priority (1-254, highest wins) of one node (NODE=N) or of all other nodes (N). If only NODE=N values are given, other " +
+            $"nodes cannot hold the floating VIP. {HelpText.ListDefault(update, $"{Defaults.Vip.Priority} for all nodes")}", "[NODE=]N");
 
-    public Option<string[]> NodeLabels { get; } = Inputs.Labels("--node-label", "Only nodes with this label take part, any number", update);
+    public Option<string[]> NodeLabels { get; } = Inputs.Labels("--node-label",
+        $"Allow only nodes with this label to hold the floating VIP. {HelpText.ListDefault(update, "all nodes")}", update);
 
     public Option<int?> Advert { get; } = Inputs.Number(
-        "--advert", 10, 255000, "Interval of advertisements in milliseconds, a multiple of 10; default 1000", "MS");
+        "--advert", 10, 255000,
+        $"VRRP advertisement interval, in milliseconds (a multiple of 10). {HelpText.Default(update, Defaults.Vip.AdvertMs)}", "MS");
 
-    public Option<int?> Version { get; } = Inputs.Number("--vrrp-version", 2, 3, "Version of VRRP; default 3", "N");
+    public Option<int?> Version { get; } = Inputs.Number("--vrrp-version", 2, 3,
+        $"VRRP protocol version. {HelpText.Default(update, Defaults.Vip.Version)}", "N");
 
-    public Option<bool> Unicast { get; } = new(
-        "--unicast")
-    { Description = "Advertise to the other nodes' addresses instead of the multicast group (IPv4)" };
+    public Option<bool> Unicast { get; } = new("--unicast")
+    {
+        Description = "Send VRRP advertisements to the other nodes by unicast instead of multicast (IPv4).",
+    };
 
     public Option<string[]> Partners { get; } = Inputs.Texts(
-        "--partner", "Router outside the cluster that shares the VIP, by unicast; with --mode vrrp. Any number", "ADDRESS");
+        "--partner",
+        "Address of a VRRP router outside the cluster, such as keepalived, that shares the floating VIP over unicast. Only for --mode " +
+            $"vrrp. {HelpText.ListDefault(update)}", "ADDRESS");
 
     public Option<string?> Password { get; } = Inputs.Text(
-        "--auth-pass", "Password of keepalived's auth_type PASS, in clear on the wire; with --mode vrrp --vrrp-version 2", "TEXT");
+        "--auth-pass",
+        "VRRPv2 password (keepalived's auth_pass), sent in clear text. Only for --mode vrrp with --vrrp-version 2. " +
+            $"{HelpText.Default(update, "no authentication")}", "TEXT");
 
     public Option<string?> Checksum { get; } = Inputs.Word(
-        "--checksum", "What version 3 sums up over IPv4; pseudo-header is the default, as keepalived's", "pseudo-header", "message");
+        "--checksum",
+        "Whether the VRRPv3 checksum over IPv4 includes the IP pseudo-header, as in keepalived, or covers only the VRRP message. " +
+            $"{HelpText.Default(update, "pseudo-header")}", "pseudo-header", "message");
 
     public Option<int?> StartupDelay { get; } = Inputs.Number("--startup-delay", 0, 3_600_000,
-        "How long after its start a node takes over from nobody, in milliseconds; with --mode vrrp", "MS");
+        "Time after startup during which a node does not take over the floating VIP, in milliseconds. Only for --mode vrrp. " +
+            $"{HelpText.Default(update, Defaults.Vip.StartupDelayMs)}", "MS");
 
     public Option<int?> Announce { get; } =
         Inputs.Number("--announce-every", 0, 3_600_000,
-            "How often the owner tells the neighbours its MAC address again, in milliseconds; default 0, only after changes", "MS");
+            "Interval between repeated gratuitous ARP and neighbour advertisements, in milliseconds (at least 1000); 0 sends them only " +
+                $"after a change. {HelpText.Default(update, Defaults.Vip.AnnounceMs)}", "MS");
 
-    public Option<bool> NoPreempt { get; } = new(
-        "--no-preempt")
-    { Description = "A higher priority that comes back does not take the VIP" };
+    public Option<bool> NoPreempt { get; } = new("--no-preempt")
+    {
+        Description = "Disable preemption: the current holder keeps the floating VIP when a node with a higher priority comes back.",
+    };
 
     public Option<int?> PreemptDelay { get; } = Inputs.Number("--preempt-delay", 0, 3_600_000,
-        "How long a higher priority waits before it takes the VIP, in milliseconds", "MS");
+        "Time that a node with a higher priority waits before it takes over the floating VIP, in milliseconds. " +
+            $"{HelpText.Default(update, Defaults.Vip.PreemptDelayMs)}", "MS");
 
     public Option<string[]> Tracks { get; } = Inputs.Texts("--track",
-        "interface:NAME, process:NAME, script:PATH, route:PREFIX or file:PATH, then ,weight=N ,interval=MS ,timeout=MS ,rise=N ,fall=N; " +
-            "without a weight down means not fit. Any number", "KIND:TARGET");
+        "Condition that a node must meet to hold the floating VIP: interface:NAME, process:NAME, script:PATH, route:PREFIX or file:PATH. " +
+            "Append ,weight=N to adjust the node's priority instead of disqualifying the node; ,interval=MS (milliseconds, " +
+            $"{Defaults.Track.IntervalMs} if omitted) and ,timeout=MS to time a script; ,rise=N and ,fall=N for the consecutive results " +
+            $"needed ({Defaults.Track.Rise} if omitted). {HelpText.ListDefault(update)}", "KIND:TARGET");
 
     public Option<string[]> Notify { get; } =
-        Inputs.Texts("--notify", "Program run at every change, or when that state is entered, with NAME STATE PRIORITY EPOCH. Any number " +
-            "of states", "[STATE=]PATH");
+        Inputs.Texts("--notify",
+            "Program to run on every state change of the floating VIP, or with STATE= only on entering that state. The program receives " +
+                $"the arguments NAME STATE PRIORITY EPOCH. {HelpText.Default(update, "none")}", "[STATE=]PATH");
 
     public Option<string?> ScriptUser { get; } = Inputs.Text(
-        "--script-user", "User that tracked scripts and notify programs run as; default: root", "NAME");
+        "--script-user", $"User that runs the --track scripts and --notify programs. {HelpText.Default(update, "root")}", "NAME");
 
-    public Option<string?> Service { get; } = Objects.ReferenceOption("--service", "Service whose balancer answers the ports",
+    public Option<string?> Service { get; } = Objects.ReferenceOption("--service",
+        $"Load-balance connections to the floating VIP across this service's backends. Requires --port. {HelpText.Default(update, "none")}",
         ServiceCommands.ListPath, shell);
 
     public Option<string?> Network { get; } = Objects.ReferenceOption(
-        "--network", "The service's network, where its name alone is ambiguous", NetworkCommands.ListPath, shell);
+        "--network",
+        "Network of the --service, needed only if the service's name is ambiguous. Default: search all networks.",
+        NetworkCommands.ListPath, shell);
 
-    public Option<string[]> Ports { get; } = Inputs.Ports("Port at the VIP; [PORT:]PORT-OF-THE-SERVICE, with --service");
+    public Option<string[]> Ports { get; } = Inputs.Ports(
+        "Port on the floating VIP to forward to --service: 80 forwards port 80, and 8080:80 forwards port 8080 to the service's port 80. " +
+            $"PROTO is tcp (if omitted) or udp. {HelpText.ListDefault(update)}");
 
-    public Option<string[]> Labels { get; } = Inputs.Labels(removable: update);
+    public Option<string[]> Labels { get; } = Inputs.Labels("--label", $"Label to set. {HelpText.ListDefault(update)}", update);
 
     public void AddTo(Command command)
     {

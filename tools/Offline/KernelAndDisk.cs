@@ -26,7 +26,7 @@ internal sealed class KernelAndDisk
         var look = new KernelAndDisk(stateDirectory);
         if (!Directory.Exists(stateDirectory))
         {
-            look._differences.Add($"there is no state directory {stateDirectory} (--state names another)");
+            look._differences.Add($"there is no state directory {stateDirectory} (use --state to give another path)");
             return look;
         }
         look._pid = look.RunningHolder();
@@ -62,7 +62,8 @@ internal sealed class KernelAndDisk
             {
                 Name = "daemon",
                 Ok = false,
-                Detail = _pid is null ? "the kernel goes on with what it has" : "the process runs and does not answer",
+                Detail = _pid is null ? "not running; the kernel keeps forwarding with its last " +
+                    "configuration" : "the process is running but does not respond",
                 LastError = why,
             },
             new PartStatus
@@ -70,7 +71,7 @@ internal sealed class KernelAndDisk
                 Name = "kernel",
                 Ok = _differences.Count == 0,
                 Revision = _snapshot?.Revision ?? 0,
-                Detail = _differences.Count == 0 ? "namespaces as in the last snapshot" : "",
+                Detail = _differences.Count == 0 ? "network namespaces match the cached cluster state" : "",
                 LastError = _differences.Count == 0 ? null : string.Join("; ", _differences),
             },
         ],
@@ -93,9 +94,9 @@ internal sealed class KernelAndDisk
                 Object = "overlaynetd",
                 Message = why,
                 Remedy = _pid is null
-                    ? "start overlaynetd: it adopts what is in the kernel"
-                    : $"look at process {_pid.Value.ToString(CultureInfo.InvariantCulture)}; killing and starting it again loses no " +
-                        $"connection",
+                    ? "start overlaynetd; the daemon takes over the existing kernel configuration"
+                    : $"inspect the hung daemon (process {_pid.Value.ToString(CultureInfo.InvariantCulture)}), or kill and restart it; " +
+                        "container connections stay open",
             },
             .. _differences.Select(
                 difference => new Finding
@@ -104,7 +105,7 @@ internal sealed class KernelAndDisk
                     Check = "desired-state.namespaces",
                     Object = _state,
                     Message = difference,
-                    Remedy = "start overlaynetd: it mends what differs",
+                    Remedy = "start overlaynetd; the daemon repairs the kernel configuration when it starts",
                 }),
         ],
     };
@@ -138,7 +139,7 @@ internal sealed class KernelAndDisk
             });
         }
         _differences.AddRange(
-            present.Order(StringComparer.Ordinal).Select(left => $"namespace {left} belongs to no network of the last snapshot"));
+            present.Order(StringComparer.Ordinal).Select(left => $"namespace {left} belongs to no network in the cached cluster state"));
     }
 
     private ServiceStatus Describe(Service service)
@@ -151,7 +152,7 @@ internal sealed class KernelAndDisk
             Vip = string.Join(", ", new[] { service.Vip4, service.Vip6 }.Where(vip => vip is not null)),
             Healthy = members.Count(endpoint => endpoint.State is EndpointState.Healthy or EndpointState.Recovering),
             Total = members.Count,
-            Why = "as of the last snapshot",
+            Why = "from cached cluster state",
         };
     }
 
@@ -181,7 +182,7 @@ internal sealed class KernelAndDisk
             var root = document.RootElement;
             if (Member(root, "nodeId") is { Length: > 0 } id)
                 return new Identity(id, Member(root, "nodeName"));
-            _differences.Add($"{path} names no node");
+            _differences.Add($"{path} contains no node ID");
         }
         catch (Exception e) when (e is FileNotFoundException or DirectoryNotFoundException)
         {
@@ -189,7 +190,7 @@ internal sealed class KernelAndDisk
         }
         catch (Exception e) when (e is IOException or JsonException)
         {
-            _differences.Add($"{path}: {e.Message}");
+            _differences.Add($"cannot read {path}: {e.Reason()}");
         }
         return null;
     }
@@ -204,7 +205,9 @@ internal sealed class KernelAndDisk
         }
         catch (Exception e) when (e is IOException or JsonException)
         {
-            _differences.Add($"{path}: {(e is FileNotFoundException ? "does not exist: nothing was ever received" : e.Message)}");
+            _differences.Add(e is FileNotFoundException
+                ? $"{path} does not exist: this node has never received the cluster state from a manager"
+                : $"cannot read {path}: {e.Reason()}");
             return null;
         }
     }

@@ -10,9 +10,6 @@ internal sealed class Table(params string[] headers)
     private const int LeastWidth = 12;
     private readonly List<string[]> _rows = [headers];
 
-    /// <summary>The last column is seldom filled: while it is not, no line is made longer for it.</summary>
-    public bool IsLastRare { get; init; }
-
     /// <summary>Without the headers.</summary>
     public IEnumerable<string[]> Rows => _rows.Skip(1);
 
@@ -33,8 +30,6 @@ internal sealed class Table(params string[] headers)
         var widths = columns.Select(column => _rows.Max(row => row[column].Length)).ToArray();
         if (terminal is { } room)
             Fit(widths, room - indent.Length);
-        else if (IsLastRare && Rows.All(row => row[^1] is "" or "-"))
-            widths[^2] = 0;
         foreach (var row in _rows)
         {
             var cells = columns.Select((column, place) => Cell(row[column], widths[place], terminal is not null, colour && row != headers));

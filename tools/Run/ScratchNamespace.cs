@@ -85,7 +85,8 @@ internal sealed partial class ScratchNamespace : IDisposable
     private static void LoopbackUp(string name)
     {
         if (Ip("-n", name, "link", "set", "lo", "up") is { ExitCode: not 0 } failed)
-            throw new CommandFailure(ExitCodes.Failed, $"loopback of namespace {name}: {failed.Error.Trim()}");
+            throw new CommandFailure(ExitCodes.Failed,
+                $"cannot bring up the loopback interface in network namespace {name}: {failed.Error.Trim()}");
     }
 
     private static ToolResult Ip(params string[] arguments)

@@ -31,15 +31,15 @@ public sealed class OutputTests
     }
 
     [Fact]
-    public void A_column_that_is_seldom_filled_makes_no_line_longer()
+    public void An_empty_last_column_is_under_its_heading_in_a_pipe()
     {
-        var table = new Table("PART", "DETAIL", "LAST ERROR") { IsLastRare = true };
+        var table = new Table("PART", "DETAIL", "LAST ERROR");
         table.Add("dns", "a long detail", "-");
         var output = new StringWriter();
 
         table.Write(output);
 
-        Assert.Equal("PART   DETAIL   LAST ERROR\ndns    a long detail   -\n", output.ToString());
+        Assert.Equal("PART   DETAIL          LAST ERROR\ndns    a long detail   -\n", output.ToString());
     }
 
     [Fact]
@@ -87,7 +87,7 @@ public sealed class OutputTests
         var (code, _, error) = await daemon.Run("node", "ls");
 
         Assert.Equal(1, code);
-        Assert.StartsWith("overlaynet: the daemon answered 502", error, StringComparison.Ordinal);
+        Assert.StartsWith("overlaynet: the daemon returned HTTP 502", error, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -119,12 +119,12 @@ public sealed class OutputTests
     [InlineData("service create --network a --scheduler best web", "--scheduler 'best'", "wrr")]
     [InlineData("endpoint set-weight web1 65536", "WEIGHT '65536'", "65535")]
     [InlineData("endpoint set-weight web1 x", "WEIGHT 'x'", "65535")]
-    [InlineData("endpoint set-health web1", "which check", "--health")]
-    [InlineData("attach --network a", "which namespace", "--netns")]
-    [InlineData("attach --network a --netns x --pid 4", "which namespace", "--pid")]
+    [InlineData("endpoint set-health web1", "no health check option", "--health")]
+    [InlineData("attach --network a", "exactly one network namespace", "--netns")]
+    [InlineData("attach --network a --netns x --pid 4", "exactly one network namespace", "--pid")]
     [InlineData("attach --network a --netns x --weight -1", "--weight '-1'", "65535")]
-    [InlineData("detach --network a", "what to detach", "--netns")]
-    [InlineData("detach --network a --netns x web1", "what to detach", "endpoint")]
+    [InlineData("detach --network a", "the endpoint to detach", "--netns")]
+    [InlineData("detach --network a --netns x web1", "the endpoint to detach", "endpoint")]
     [InlineData("events --since yesterday", "--since 'yesterday'", "10m")]
     [InlineData("token show chief", "role 'chief'", "worker or manager")]
     [InlineData("token show --quiet", "--quiet", "worker")]

@@ -56,7 +56,7 @@ public sealed partial class ReferencePageTests
 
     // At the beginning of a line or of inline code, up to two spaces (a comment), a pipe, a redirection, an option in brackets or the
     // code's end.
-    [GeneratedRegex(@"(?:^ *(?:sudo )?|`(?:sudo )?|\$\(|&& (?:sudo )?)overlaynet ((?=[a-z-])(?:'[^'\n]*'|""[^""\n]*""|(?!  )[^'""`|>&;#()[\n])+)", RegexOptions.Multiline)]
+    [GeneratedRegex(@"(?:^[ $]*(?:sudo )?|`(?:sudo )?|\$\(|&& (?:sudo )?)overlaynet ((?=[a-z-])(?:'[^'\n]*'|""[^""\n]*""|(?!  )[^'""`|>&;#()[\n])+)", RegexOptions.Multiline)]
     private static partial Regex Shown();
 
     [GeneratedRegex(@"(?:'[^']*'|""[^""]*""|[^\s'""])+")]

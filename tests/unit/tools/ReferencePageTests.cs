@@ -1,10 +1,10 @@
 using System.Collections;
 using System.CommandLine;
-using System.CommandLine.Help;
 using System.Globalization;
 using System.Net;
 using System.Reflection;
 using System.Text;
+using System.Text.RegularExpressions;
 using OverlayNet.Daemon.Configuration;
 using OverlayNet.Tools;
 using OverlayNet.Tools.Cli;
@@ -20,7 +20,7 @@ public sealed partial class ReferencePageTests
     /// <summary>Set to 1, the lists are written instead of compared.</summary>
     private const string Variable = "OVERLAYNET_WRITE_REFERENCE";
 
-    private const string HowTo = $"write it anew: {Variable}=1 dotnet test tests/unit --filter ReferencePageTests";
+    private const string HowTo = $"regenerate the page with: {Variable}=1 dotnet test tests/unit --filter ReferencePageTests";
 
     // A text that each kind of setting takes, and that is no setting's initial value.
     private static readonly string[] Values =
@@ -31,9 +31,12 @@ public sealed partial class ReferencePageTests
     public void Every_command_is_in_the_manual_as_the_program_has_it()
     {
         var text = new StringBuilder();
-        var described = new HashSet<(string, string?)>();
-        foreach (var command in CommandLine.Root().Subcommands)
-            Describe(text, command, described);
+        var commands = CommandLine.Root().Subcommands.Where(command => !command.Hidden).ToList();
+        text.Append("\n| Command | Description |\n|---|---|\n");
+        foreach (var command in commands)
+            text.Append(CultureInfo.InvariantCulture, $"| {Links([command], Name)} | {Escape(command.Description!)} |\n");
+        foreach (var command in commands)
+            Describe(text, command);
 
         Compare("docs/cli.md", "## Every command", text.ToString());
     }
@@ -41,40 +44,66 @@ public sealed partial class ReferencePageTests
     [Fact]
     public void Every_setting_is_in_the_manual_as_the_daemon_has_it()
     {
-        var text = new StringBuilder();
+        var text = new StringBuilder("\n| Setting | Default | Meaning |\n|---|---|---|\n");
         foreach (var setting in OptionKeys.All)
         {
-            var initial = Initial(setting) is { } value && !setting.Meaning.Contains("default:", StringComparison.Ordinal)
-                ? $" ({value})"
-                : "";
-            text.Append(CultureInfo.InvariantCulture, $"- `{setting.Key}`{initial}: {setting.Meaning}\n");
+            var stated = StatedDefault().Match(setting.Meaning);
+            var initial = stated.Success ? Escape(stated.Groups[1].Value) : Initial(setting) is { } value ? Code(value) : "not set";
+            var meaning = (stated.Success ? setting.Meaning[..stated.Index] : setting.Meaning).TrimEnd('.');
+            text.Append(CultureInfo.InvariantCulture, $"| `{setting.Key}` | {initial} | {Escape(meaning)} |\n");
         }
 
         Compare("docs/configuration.md", "## Every setting", text.ToString());
     }
 
-    /// <summary>An option is explained where it comes first, and named where it comes again.</summary>
-    private static void Describe(StringBuilder text, Command command, HashSet<(string, string?)> described)
+    /// <summary>Each command's section is complete in itself, so that a reader can follow a link to it.</summary>
+    private static void Describe(StringBuilder text, Command command)
     {
-        if (command.Hidden)
-            return;
-        if (command.Parents.Any(parent => parent is RootCommand))
-            text.Append(CultureInfo.InvariantCulture, $"\n### {command.Name}\n");
-        var arguments = string.Concat(
-            command.Arguments.Select(argument => argument.Arity.MinimumNumberOfValues == 0 ? $" [{argument.Name}]" : $" {argument.Name}"));
-        text.Append(CultureInfo.InvariantCulture,
-            $"\n`{ParseComplaint.PathOf(command)["overlaynet ".Length..]}{arguments}`: {command.Description}\n");
-        var options = command.Options.Where(option => !option.Hidden && option is not (HelpOption or VersionOption))
-            .ToLookup(option => described.Add((option.Name, option.Description)));
-        foreach (var option in options[true])
+        var level = command.Parents.Any(parent => parent is RootCommand) ? "###" : "####";
+        text.Append(CultureInfo.InvariantCulture, $"\n{level} {Name(command)}\n\n{Escape(command.Description!)}\n");
+        text.Append(CultureInfo.InvariantCulture, $"\n```text\nUsage: {HelpText.Usage(command)}\n```\n");
+        var verbs = command.Subcommands.Where(verb => !verb.Hidden).ToList();
+        if (command.Aliases.Count > 0)
+            text.Append(CultureInfo.InvariantCulture, $"\nAlias: `{string.Join("`, `", command.Aliases)}`\n");
+        if (verbs.Count > 0)
+            text.Append(CultureInfo.InvariantCulture, $"\nCommands: {Links(verbs, verb => verb.Name)}\n");
+
+        var inherited = command.Parents.OfType<CliCommand>().SelectMany(parent => parent.Options).Where(option => option.Recursive);
+        var options = verbs.Count > 0 ? [] : command.Options.Concat(inherited).Where(option => !option.Hidden).ToList();
+        Table(text, "Argument", [.. command.Arguments.Select(argument => (argument.Name, argument.Description!))]);
+        Table(text, "Option", [.. options.Select(option => (HelpText.Syntax(option), HelpText.Meaning(option)))]);
+
+        if (command is CliCommand { Examples: { Count: > 0 } examples })
             text.Append(CultureInfo.InvariantCulture,
-                $"- `{string.Join(", ", option.Aliases.Append(option.Name))}{(option.HelpName is { } value ? $" {value}" : "")}`: {option.Description}\n");
-        if (options[false].Any())
-            text.Append(CultureInfo.InvariantCulture,
-                $"- as above: {string.Join(", ", options[false].Select(option => $"`{option.Name}`"))}\n");
-        foreach (var verb in command.Subcommands)
-            Describe(text, verb, described);
+                $"\nExamples:\n\n```text\n{string.Join('\n', examples.Select(CliCommand.Typed))}\n```\n");
+        foreach (var verb in verbs)
+            Describe(text, verb);
     }
+
+    private static void Table(StringBuilder text, string heading, List<(string Name, string Meaning)> rows)
+    {
+        if (rows.Count > 0)
+            text.Append(CultureInfo.InvariantCulture, $"\n| {heading} | Description |\n|---|---|\n");
+        foreach (var (name, meaning) in rows)
+            text.Append(CultureInfo.InvariantCulture, $"| {Code(name)} | {Escape(meaning)} |\n");
+    }
+
+    private static string Name(Command command) => ParseComplaint.PathOf(command)["overlaynet ".Length..];
+
+    private static string Links(IEnumerable<Command> commands, Func<Command, string> label) =>
+        string.Join(", ", commands.Select(command => $"[{label(command)}](#{Name(command).Replace(' ', '-')})"));
+
+    private static string Code(string cell) => $"`{cell.Replace("|", "\\|", StringComparison.Ordinal)}`";
+
+    /// <summary>Plain text, without what Markdown would take for markup.</summary>
+    private static string Escape(string text) => Markup().Replace(text, "\\$0");
+
+    [GeneratedRegex("[|*<$]")]
+    private static partial Regex Markup();
+
+    // The last clause of a setting's meaning, where the default is not a fixed value.
+    [GeneratedRegex(@"[;.,] [Dd]efault: (.*?)\.?$")]
+    private static partial Regex StatedDefault();
 
     /// <summary>The initial value is that of the property that the setting changes.</summary>
     private static string? Initial(OptionKey setting)
@@ -104,7 +133,7 @@ public sealed partial class ReferencePageTests
         null => null,
         string text => text,
         bool or Enum => value.ToString()!.ToLowerInvariant(),
-        TimeSpan time => $"{time.TotalSeconds.ToString(CultureInfo.InvariantCulture)} s",
+        TimeSpan time => $"{time.TotalSeconds.ToString(CultureInfo.InvariantCulture)}s",
         IPAddress or IPEndPoint => value.ToString(),
         IEnumerable many => string.Join(", ", many.Cast<object>().Select(Text)) is { Length: > 0 } list ? list : null,
         _ => Convert.ToString(value, CultureInfo.InvariantCulture),

@@ -1,0 +1,100 @@
+using System.CommandLine;
+using System.CommandLine.Help;
+using System.Text.RegularExpressions;
+using OverlayNet.Tools;
+using OverlayNet.Tools.Cli;
+
+namespace OverlayNet.UnitTests.Tools;
+
+/// <summary>Help gives the meaning, the unit and the default of every option.</summary>
+public sealed partial class HelpTests
+{
+    // A value's placeholder, and what the description of such a value must contain.
+    private static readonly Dictionary<string, string> Units = new()
+    {
+        ["SECONDS"] = @"\bseconds\b",
+        ["MS"] = @"\bmilliseconds\b",
+        ["DURATION"] = @"with a unit: \d+m?s, \d+",
+        ["BYTES"] = @"\bbytes\b",
+        ["MB"] = @"\bmegabytes\b",
+    };
+
+    // Placeholders of numbers that have no unit.
+    private static readonly string[] Unitless = ["N", "COUNT", "PID", "PORT", "VNI", "VRID", "WEIGHT"];
+
+    [Fact]
+    public void Every_command_argument_and_option_is_described_in_sentences()
+    {
+        var symbols = Commands().SelectMany(command => command.Arguments.Concat<Symbol>(OptionsOf(command)).Prepend(command)
+            .Select(symbol => (Command: command, Symbol: symbol)));
+
+        AssertNone(symbols.Where(one => !Sentences().IsMatch(one.Symbol.Description ?? "")));
+    }
+
+    [Fact]
+    public void Every_option_with_a_value_says_what_omitting_it_means()
+    {
+        var values = Options().Where(one => one.Option.ValueType != typeof(bool) && one.Option.ValueType != typeof(bool?)).ToList();
+
+        Assert.True(values.Count > 150);
+        AssertNone(values.Where(one => one.Option.HelpName is null));
+        AssertNone(values.Where(one => !Omission().IsMatch(HelpText.Meaning(one.Option))));
+    }
+
+    [Fact]
+    public void Every_optional_argument_says_what_omitting_it_means() =>
+        AssertNone(Commands().SelectMany(command => command.Arguments
+            .Where(argument => argument.Arity.MinimumNumberOfValues == 0 && argument.ValueType != typeof(int?))
+            .Where(argument => !Omission().IsMatch(argument.Description!)).Select(argument => (command, argument))));
+
+    /// <summary>--network only helps to find the object.</summary>
+    [Fact]
+    public void Options_of_update_commands_promise_no_default() =>
+        AssertNone(Options().Where(one => one.Command.Name is "update" or "set-health" && one.Option.Name != "--network"
+            && one.Option.Description!.Contains("Default:", StringComparison.Ordinal)));
+
+    [Fact]
+    public void Every_repeatable_option_says_so() =>
+        AssertNone(Options().Where(one =>
+            one.Option.ValueType.IsArray != one.Option.Description!.Contains(HelpText.Repeatable, StringComparison.Ordinal)));
+
+    [Fact]
+    public void Every_duration_and_size_states_its_unit()
+    {
+        var numbers = Options().Where(one => one.Option.ValueType == typeof(int?) || TimeOrSize().IsMatch(one.Option.Name)
+            || UnitOf(one.Option) is not null).Where(one => one.Option.ValueType != typeof(bool)).ToList();
+
+        Assert.True(numbers.Count > 40);
+        AssertNone(numbers.Where(one => UnitOf(one.Option) is { } unit
+            ? !Regex.IsMatch(one.Option.Description!, unit)
+            : TimeOrSize().IsMatch(one.Option.Name) || !Unitless.Contains(one.Option.HelpName)));
+    }
+
+    private static string? UnitOf(Option option) => Units.GetValueOrDefault(option.HelpName?.Split('|')[^1] ?? "");
+
+    private static IEnumerable<Command> Commands() => Below(CommandLine.Root());
+
+    private static IEnumerable<Command> Below(Command command) => command.Subcommands.SelectMany(Below).Prepend(command);
+
+    private static IEnumerable<Option> OptionsOf(Command command) =>
+        command.Options.Where(option => option is not (HelpOption or VersionOption));
+
+    private static IEnumerable<(Command Command, Option Option)> Options() =>
+        Commands().SelectMany(command => OptionsOf(command).Select(option => (command, option)));
+
+    private static void AssertNone<T>(IEnumerable<(Command Command, T Symbol)> wrong) where T : Symbol
+    {
+        var lines = wrong.Select(one => $"{ParseComplaint.PathOf(one.Command)} {one.Symbol.Name}: {one.Symbol.Description}").ToList();
+        Assert.True(lines.Count == 0, string.Join('\n', lines));
+    }
+
+    // At least two words, ending with a full stop or with the allowed values.
+    [GeneratedRegex(@"^[A-Z]\S* .*\.( One of: [\w, -]+)?$")]
+    private static partial Regex Sentences();
+
+    [GeneratedRegex(@"\. (Default: \S|Required\b|Unchanged if omitted\.)")]
+    private static partial Regex Omission();
+
+    [GeneratedRegex("(after|delay|duration|every|interval|limit|mtu|size|timeout|ttl)$")]
+    private static partial Regex TimeOrSize();
+}
