@@ -7,6 +7,7 @@ using OverlayNet.Daemon.Hosting;
 using OverlayNet.Daemon.Keeper;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Ui;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon;
 
@@ -67,7 +68,7 @@ internal static class Program
         catch (Exception e) when (e is StateLockedException or InvalidDataException or IOException or UnauthorizedAccessException
             or RegistryException or Registry.Store.RegistryStoreException)
         {
-            DaemonLogging.Fatal(e.Message);
+            DaemonLogging.Fatal(e.Reason());
             return Failed;
         }
     }

@@ -12,7 +12,7 @@ public readonly record struct MacAddress(ulong Value) : IComparable<MacAddress>
     public static MacAddress Read(ReadOnlySpan<byte> octets)
     {
         if (octets.Length < Length)
-            throw new ArgumentException($"a MAC address has {Length} octets, not {octets.Length}", nameof(octets));
+            throw new ArgumentException($"a MAC address has {Length} bytes, not {octets.Length}", nameof(octets));
         ulong value = 0;
         for (var i = 0; i < Length; i++)
             value = value << 8 | octets[i];
@@ -29,7 +29,7 @@ public readonly record struct MacAddress(ulong Value) : IComparable<MacAddress>
     /// <summary>Reads colon-separated hex, such as <c>02:42:0a:60:00:05</c>.</summary>
     /// <exception cref="FormatException">Not six colon-separated octets.</exception>
     public static MacAddress Parse(string text) =>
-        TryParse(text, out var mac) ? mac : throw new FormatException($"'{text}' is not a MAC address (six hex octets with colons)");
+        TryParse(text, out var mac) ? mac : throw new FormatException($"'{text}' is not a MAC address (six hex bytes with colons)");
 
     public static bool TryParse(string? text, out MacAddress mac)
     {

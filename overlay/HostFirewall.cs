@@ -139,8 +139,9 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
     }
 
     private static string Describe(FilterChange change, NfFamily family, string variant) =>
-        (change.Inserted is [var (chain, _, _),
-            ..] ? $"insert OverlayNet's accept rules before the end of chain {chain}" : "delete stale accept rules") +
+        (change.Inserted is [var (chain, _, _), ..]
+            ? $"insert OverlayNet's accept rules before the end of chain {chain}"
+            : "delete stale accept rules") +
         $" in {(family == NfFamily.IPv6 ? "ip6tables" : "iptables")}-{variant}";
 
     private (uint Generation, List<(NfFamily Family, FilterTable Table)> Tables) ReadIptables(NfTables nft)

@@ -266,7 +266,7 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
     // Every namespace's loopback link has index 1.
     private const int Loopback = 1;
 
-    private static int OnlyHost(IPAddress address) => address.AddressFamily == System.Net.Sockets.AddressFamily.InterNetworkV6 ? 128 : 32;
+    private static int OnlyHost(IPAddress address) => RuleParts.Only(address).PrefixLength;
 
     private static IPNetwork Default(IPAddress family) => new(OnlyHost(family) == 128 ? IPAddress.IPv6Any : IPAddress.Any, 0);
 }

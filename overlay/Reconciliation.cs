@@ -69,7 +69,7 @@ internal sealed class Reconciliation(bool dryRun)
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
         {
-            Fail(network, what, e.Message);
+            Fail(network, what, e.Reason());
             return false;
         }
     }

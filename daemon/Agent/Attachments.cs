@@ -61,7 +61,7 @@ public sealed partial class Attachments(
         }
         catch (Exception e)
         {
-            Log.Undone(logger, endpoint.Id, endpoint.Name, e.Message);
+            Log.Undone(logger, endpoint.Id, endpoint.Name, e.Reason());
             await registry.DeleteEndpointAsync(endpoint.Id, CancellationToken.None);
             throw e is TimeoutException
                 ? Refuse(HttpStatusCode.GatewayTimeout, "build-timeout", "netns", request.Netns,

@@ -1,6 +1,7 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Sync;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Agent;
 
@@ -28,7 +29,7 @@ public sealed partial class RemoteReadiness(RegistryClient registry, SnapshotFol
         catch (Exception e) when (e is RegistryException or OperationCanceledException or IOException)
         {
             // Includes a manager of an earlier release, which has no such route.
-            Log.Unknown(logger, endpoint.Name, e is OperationCanceledException ? "no manager answered in time" : e.Message);
+            Log.Unknown(logger, endpoint.Name, e is OperationCanceledException ? "no manager answered in time" : e.Reason());
         }
     }
 

@@ -164,7 +164,7 @@ internal sealed partial class AnsweringDevices(KernelAnswers? kernel, KeeperClie
         catch (Exception e) when (e is KernelException or IOException or InvalidDataException)
         {
             if (_refused.Add(what))
-                Log.Refused(logger, what, e.Message);
+                Log.Refused(logger, what, e.Reason());
             return false;
         }
     }

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Sync;
+using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 using OverlayNet.Overlay;
 
@@ -165,7 +166,7 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
             {
                 // A fault in a planner or writer must not end the loop that would mend it at the next snapshot.
                 Log.Failed(logger, e, snapshot.Revision);
-                outcome = new ApplyOutcome { Revision = Last.Revision, Errors = new Dictionary<string, string> { [""] = e.Message } };
+                outcome = new ApplyOutcome { Revision = Last.Revision, Errors = new Dictionary<string, string> { [""] = e.Reason() } };
             }
             Complete(outcome, snapshot.Incarnation);
             Supervisor.Raise(Name, Applied, outcome);

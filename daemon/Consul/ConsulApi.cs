@@ -5,6 +5,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Telemetry;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Consul;
 
@@ -171,7 +172,7 @@ internal sealed partial class ConsulApi(ILocalNode daemon, bool scripts, TimePro
         }
         catch (JsonException e)
         {
-            await RefuseAsync(context, StatusCodes.Status400BadRequest, $"Request decode failed: {e.Message}");
+            await RefuseAsync(context, StatusCodes.Status400BadRequest, $"Request decode failed: {e.Reason()}");
         }
         catch (OperationCanceledException)
         {
@@ -181,7 +182,7 @@ internal sealed partial class ConsulApi(ILocalNode daemon, bool scripts, TimePro
         catch (Exception e) when (!context.Response.HasStarted)
         {
             Log.Failed(logger, context.Request.Path, e);
-            await RefuseAsync(context, StatusCodes.Status500InternalServerError, e.Message);
+            await RefuseAsync(context, StatusCodes.Status500InternalServerError, e.Reason());
         }
     }
 

@@ -116,7 +116,7 @@ internal static class DnsReports
 
     private static string Why(DnsExplanation explained) => explained.Origin switch
     {
-        "table" => $"{explained.Rule}: {explained.Entry} in network {explained.Network}, revision {explained.Revision}",
+        "table" => $"{explained.Rule}: {explained.Entry} in network {explained.Network}",
         "none" => explained.Rule,
         _ => $"{explained.Rule}: {explained.Origin}{(explained.Upstream is { } upstream ? $" {upstream}" : "")}",
     };

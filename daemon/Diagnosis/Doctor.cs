@@ -53,7 +53,7 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
                     Severity = "error",
                     Check = name,
                     Object = agent.Membership.NodeName,
-                    Message = $"this check could not run: {e.Message}",
+                    Message = $"this check could not run: {e.Reason()}",
                 });
             }
         }

@@ -5,6 +5,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Federation;
 
@@ -55,7 +56,7 @@ internal sealed class PeerClient(string name, HttpMessageHandler handler, IReadO
             catch (Exception e) when (e is HttpRequestException or OperationCanceledException or ObjectDisposedException
                 && !cancel.IsCancellationRequested)
             {
-                reason = e is HttpRequestException ? e.GetBaseException().Message : "the request timed out";
+                reason = e is HttpRequestException ? e.GetBaseException().Reason() : "the request timed out";
                 if (isCommand && e is not HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError })
                     break;
             }

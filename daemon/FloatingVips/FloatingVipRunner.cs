@@ -307,13 +307,13 @@ internal sealed partial class FloatingVipRunner : IDisposable
         }
         catch (Exception e) when (e is KernelException or ArgumentException or IOException)
         {
-            if (before.Reason != e.Message)
+            if (before.Reason != e.Reason())
             {
-                Log.Refused(_logger, plan.Set, snapshot.Revision, e.Message);
+                Log.Refused(_logger, plan.Set, snapshot.Revision, e.Reason());
                 foreach (var vip in plan.Vips)
-                    _events("vip", "refused", vip.Name, e.Message, snapshot.Revision);
+                    _events("vip", "refused", vip.Name, e.Reason(), snapshot.Revision);
             }
-            _refused[plan.Set] = (plan.Fingerprint, e.Message, _time.GetTimestamp());
+            _refused[plan.Set] = (plan.Fingerprint, e.Reason(), _time.GetTimestamp());
         }
     }
 

@@ -3,6 +3,7 @@ using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Sync;
+using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 using OverlayNet.Vip.Fence;
 
@@ -47,9 +48,9 @@ internal sealed partial class RegistryLeaseStore(RegistryClient client, string n
             catch (Exception e) when (e is RegistryException or IOException or HttpRequestException or OperationCanceledException)
             {
                 // Once per change of reason: managers may be gone for hours.
-                if (!cancellation.IsCancellationRequested && _trouble != e.Message)
-                    Log.Lost(logger, e.Message);
-                _trouble = e.Message;
+                if (!cancellation.IsCancellationRequested && _trouble != e.Reason())
+                    Log.Lost(logger, e.Reason());
+                _trouble = e.Reason();
             }
             await Task.Delay(Retry, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }

@@ -3,6 +3,7 @@ using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Daemon.Telemetry;
+using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Health;
@@ -193,9 +194,9 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
                 && !cancellation.IsCancellationRequested)
             {
                 HealthMetrics.ReportsLost.Add(1);
-                if (_trouble != e.Message)
-                    Log.NotReported(_logger, e.Message);
-                _trouble = e.Message;
+                if (_trouble != e.Reason())
+                    Log.NotReported(_logger, e.Reason());
+                _trouble = e.Reason();
                 // Whoever answers next may know nothing: everything is said again.
                 fullAt = 0;
                 await Task.Delay(Retry, _time, cancellation);

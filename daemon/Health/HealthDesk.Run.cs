@@ -3,6 +3,7 @@ using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Telemetry;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Health;
 
@@ -26,7 +27,7 @@ internal sealed partial class HealthDesk
                 || (e is OperationCanceledException && !stop.IsCancellationRequested))
             {
                 // What stands is looked at again: nothing is lost by a failed attempt.
-                Log.NotDecided(_logger, e.Message);
+                Log.NotDecided(_logger, e.Reason());
                 await Task.Delay(AfterFailure, _time, stop);
             }
         }

@@ -274,7 +274,7 @@ internal sealed partial class HealthProber : IDisposable
         catch (Exception e)
         {
             if (e is KernelException)
-                Log.NoNamespace(_logger, netnsName, e.Message);
+                Log.NoNamespace(_logger, netnsName, e.Reason());
             else
                 Supervisor.Report(Name, netnsName, e);
             // Whatever it was, they are due again.
@@ -308,7 +308,7 @@ internal sealed partial class HealthProber : IDisposable
         {
             result = timeout.IsCancellationRequested ? ProbeResult.NoAnswer($"no answer within {plan.Check.TimeoutMs} ms")
                 : e.GetBaseException() is SocketException inner && ProbeResult.Of(inner) is { } of ? of
-                : ProbeResult.Bad(e.GetBaseException().Message);
+                : ProbeResult.Bad(e.GetBaseException().Reason());
         }
         catch (Exception e)
         {
@@ -346,7 +346,7 @@ internal sealed partial class HealthProber : IDisposable
 
     private ProbeResult? LocalFault(PlannedCheck plan, Exception e)
     {
-        Log.LocalFault(_logger, plan.EndpointId, e.Message);
+        Log.LocalFault(_logger, plan.EndpointId, e.Reason());
         return null;
     }
 

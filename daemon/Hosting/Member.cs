@@ -11,6 +11,7 @@ using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Runtimes.Docker;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.Sync;
+using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Hosting;
@@ -198,9 +199,9 @@ internal sealed partial class Member : IAsyncDisposable
         }
         catch (Exception e) when ((e is IOException or System.Net.Sockets.SocketException) && (_manager is null || !HasAddress()))
         {
-            if (_notListening != e.Message)
-                Log.NotListening(_loggers.CreateLogger<Member>(), _identity.Current.Membership.Address, _options.ApiPort, e.Message);
-            _notListening = e.Message;
+            if (_notListening != e.Reason())
+                Log.NotListening(_loggers.CreateLogger<Member>(), _identity.Current.Membership.Address, _options.ApiPort, e.Reason());
+            _notListening = e.Reason();
             await StopListenerAsync();
         }
     }
@@ -247,7 +248,7 @@ internal sealed partial class Member : IAsyncDisposable
             }
             catch (Exception e) when (e is RegistryException or IOException or HttpRequestException or CryptographicException)
             {
-                Log.RoleNotTaken(_loggers.CreateLogger<Member>(), e.Message);
+                Log.RoleNotTaken(_loggers.CreateLogger<Member>(), e.Reason());
                 await Task.Delay(RoleRetry, _time, _stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
             catch (OperationCanceledException)
@@ -313,7 +314,7 @@ internal sealed partial class Member : IAsyncDisposable
             }
             catch (Exception e) when (e is RegistryException or IOException or HttpRequestException or CryptographicException)
             {
-                Log.IdentityNotKept(_loggers.CreateLogger<Member>(), e.Message);
+                Log.IdentityNotKept(_loggers.CreateLogger<Member>(), e.Reason());
                 pause = RoleRetry;
             }
             catch (OperationCanceledException)

@@ -2,6 +2,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.Telemetry;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Http;
 
@@ -67,7 +68,7 @@ internal static partial class RequestHandler
             await RefuseAsync(context, e.StatusCode, new ErrorBody
             {
                 Code = "bad-request",
-                Message = $"request: {e.Message}",
+                Message = $"request: {e.Reason()}",
                 Field = "request",
                 Remedy = "send a well-formed HTTP request",
             });
@@ -82,7 +83,7 @@ internal static partial class RequestHandler
             await RefuseAsync(context, StatusCodes.Status500InternalServerError, new ErrorBody
             {
                 Code = "internal",
-                Message = $"internal error in {route.Method} {route.Path}: {e.Message}",
+                Message = $"internal error in {route.Method} {route.Path}: {e.Reason()}",
                 Field = "request",
                 Remedy = "check the daemon's log ('journalctl -u overlaynetd') and run 'overlaynet doctor'",
             });

@@ -81,7 +81,7 @@ public sealed record BackupFile(BackupHeader Header, IReadOnlyList<Put> Content)
         }
         catch (Exception e) when (e is JsonException or IOException or UnauthorizedAccessException or FormatException)
         {
-            throw new InvalidDataException($"{path} cannot be read as a backup: {e.Message}", e);
+            throw new InvalidDataException($"{path} cannot be read as a backup: {e.Reason()}", e);
         }
     }
 
@@ -105,7 +105,7 @@ public sealed record BackupFile(BackupHeader Header, IReadOnlyList<Put> Content)
         }
         catch (Exception e) when (e is ArgumentException or JsonException or FormatException)
         {
-            throw new InvalidDataException($"the backup cannot be restored: {e.Message}", e);
+            throw new InvalidDataException($"the backup cannot be restored: {e.Reason()}", e);
         }
     }
 }

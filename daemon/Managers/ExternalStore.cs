@@ -6,6 +6,7 @@ using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Managers;
 
@@ -65,7 +66,7 @@ internal static class ExternalStore
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)
         {
             handler.Dispose();
-            throw new RegistryStoreException($"etcd.ca, etcd.cert or etcd.key cannot be read: {e.Message}", e);
+            throw new RegistryStoreException($"etcd.ca, etcd.cert or etcd.key cannot be read: {e.Reason()}", e);
         }
     }
 }

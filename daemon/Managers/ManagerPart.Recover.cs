@@ -48,7 +48,7 @@ internal sealed partial class ManagerPart
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
         {
-            throw Refuse.Unavailable($"the backup failed: {e.Message}");
+            throw Refuse.Unavailable($"the backup failed: {e.Reason()}");
         }
     }
 
@@ -169,7 +169,7 @@ internal sealed partial class ManagerPart
             // The registry that was kept is still in its place, and the disk may lack the room.
             if (kept is not null)
                 File.Delete(kept);
-            throw Refuse.Unavailable($"{e.Message}; the registry is unchanged");
+            throw Refuse.Unavailable($"{e.Reason()}; the registry is unchanged");
         }
         await Ready.WaitAsync(cancel);
         // The new registry may be at the revision that the old one had, so a change of that tells nothing.
@@ -303,7 +303,7 @@ internal sealed partial class ManagerPart
             }
             catch (Exception e) when (e is RegistryException or IOException)
             {
-                Log.BackupFailed(_loggers.CreateLogger<ManagerPart>(), e.Message);
+                Log.BackupFailed(_loggers.CreateLogger<ManagerPart>(), e.Reason());
             }
             catch (OperationCanceledException)
             {

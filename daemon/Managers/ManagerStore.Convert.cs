@@ -1,5 +1,6 @@
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Managers;
 
@@ -94,7 +95,7 @@ internal sealed partial class ManagerStore
         }
         catch (Exception e) when (e is RegistryStoreException or IOException)
         {
-            Log.PutOff(_logger, "rollback to the previous etcd", e.Message);
+            Log.PutOff(_logger, "rollback to the previous etcd", e.Reason());
         }
     }
 

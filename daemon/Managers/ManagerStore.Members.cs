@@ -3,6 +3,7 @@ using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Daemon.Registry.Store.Etcd.Wire;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Managers;
 
@@ -186,7 +187,7 @@ internal sealed partial class ManagerStore
         }
         catch (Exception e) when (e is RegistryStoreException or RegistryException or HttpRequestException or IOException)
         {
-            Log.PutOff(_logger, "supervision", e.Message);
+            Log.PutOff(_logger, "supervision", e.Reason());
         }
         finally
         {

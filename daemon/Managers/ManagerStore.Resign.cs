@@ -1,4 +1,5 @@
 using OverlayNet.Daemon.Registry.Store;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Managers;
 
@@ -20,7 +21,7 @@ internal sealed partial class ManagerStore
         }
         catch (Exception e) when (e is RegistryStoreException or HttpRequestException or IOException)
         {
-            Log.PutOff(_logger, "leaving the etcd cluster", e.Message);
+            Log.PutOff(_logger, "leaving the etcd cluster", e.Reason());
         }
     }
 }

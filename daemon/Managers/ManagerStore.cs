@@ -4,6 +4,7 @@ using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Managers;
 
@@ -124,9 +125,9 @@ internal sealed partial class ManagerStore : IAsyncDisposable
             }
             catch (Exception e) when (e is RegistryStoreException or RegistryException or HttpRequestException or IOException)
             {
-                if (Trouble != e.Message)
-                    Log.NotOpen(_logger, e.Message);
-                Trouble = e.Message;
+                if (Trouble != e.Reason())
+                    Log.NotOpen(_logger, e.Reason());
+                Trouble = e.Reason();
                 // Its members are gone for good, or work without it: waiting for them would never end.
                 if (Record is { Incarnation: > 0 } record && NewestElsewhere() > record.Incarnation)
                     await ForgetMemberAsync();

@@ -38,7 +38,7 @@ public sealed record StoreRecord
         catch (JsonException e)
         {
             throw new InvalidDataException(
-                $"{path} cannot be read: {e.Message}; move the file away, then join as a manager again or run 'overlaynet restore FILE'",
+                $"{path} cannot be read: {e.Reason()}; move the file away, then join as a manager again or run 'overlaynet restore FILE'",
                 e);
         }
     }

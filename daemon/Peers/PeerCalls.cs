@@ -6,6 +6,7 @@ using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Kernel;
 using static OverlayNet.Contracts.OverlayNetJson;
 
 namespace OverlayNet.Daemon.Peers;
@@ -135,7 +136,7 @@ internal static class PeerCalls
         {
             throw Refuse.Conflict("node-unreachable", "node", node.Name,
                 $"the node's daemon is unreachable on {node.Address} port {node.ApiPort}: " +
-                    $"{(e is OperationCanceledException ? "the request timed out" : (e.InnerException ?? e).Message)}",
+                    $"{(e is OperationCanceledException ? "the request timed out" : (e.InnerException ?? e).Reason())}",
                 $"allow TCP {node.ApiPort} between the nodes; run 'overlaynet doctor' on {node.Name}");
         }
     }

@@ -1,5 +1,6 @@
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Registry;
 
@@ -352,7 +353,7 @@ public sealed partial class ClusterRegistry
         }
         catch (Exception e) when (e is RegistryException or OperationCanceledException)
         {
-            Log.NodeStateNotWritten(_options.Logger, e.Message);
+            Log.NodeStateNotWritten(_options.Logger, e.Reason());
         }
     }
 

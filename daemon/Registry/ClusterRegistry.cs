@@ -5,6 +5,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Telemetry;
+using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Registry;
@@ -403,7 +404,7 @@ public sealed partial class ClusterRegistry : IAsyncDisposable
             }
             catch (Exception e) when (e is RegistryStoreException or JsonException or FormatException)
             {
-                Log.WatchBroken(_options.Logger, next, e.Message);
+                Log.WatchBroken(_options.Logger, next, e.Reason());
                 next = await ReloadAsync(next);
             }
         }
@@ -419,7 +420,7 @@ public sealed partial class ClusterRegistry : IAsyncDisposable
             }
             catch (Exception e) when (e is RegistryStoreException or JsonException or FormatException)
             {
-                Log.LoadFailed(_options.Logger, e.Message);
+                Log.LoadFailed(_options.Logger, e.Reason());
                 await Task.Delay(RetryAfterStoreError, _options.Time, _stop.Token)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
@@ -458,7 +459,7 @@ public sealed partial class ClusterRegistry : IAsyncDisposable
             }
             catch (Exception e) when (e is RegistryException or OperationCanceledException)
             {
-                Log.SweepPutOff(_options.Logger, e.Message);
+                Log.SweepPutOff(_options.Logger, e.Reason());
             }
         }
     }

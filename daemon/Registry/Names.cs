@@ -32,7 +32,7 @@ internal static class Names
     /// <summary>The name of a new service. C libraries take a number for an IPv4 address (inet_aton(3)) and never ask for it.</summary>
     /// <inheritdoc cref="Served"/>
     public static string NewService(string field, string? value) => IsNumber(Served(field, value))
-        ? throw Refuse.Invalid("invalid-name", field, value, "an all-digit name is parsed as an IPv4 address",
+        ? throw Refuse.Invalid("invalid-name", field, value, "clients parse a numeric name as an IPv4 address",
             "use a letter, too: web-" + value)
         : value!;
 

@@ -36,7 +36,7 @@ internal static class StateFile
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or JsonException)
         {
-            throw new InvalidDataException($"{path} cannot be read: {e.Message}", e);
+            throw new InvalidDataException($"{path} cannot be read: {e.Reason()}", e);
         }
     }
 

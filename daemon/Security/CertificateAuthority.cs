@@ -2,6 +2,7 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Security;
 
@@ -141,7 +142,7 @@ public sealed class CertificateAuthority : IDisposable
         }
         catch (ArgumentException e)
         {
-            throw new CryptographicException(e.Message, e);
+            throw new CryptographicException(e.Reason(), e);
         }
         using var key = csr.PublicKey.GetECDsaPublicKey();
         if (key is null || key.KeySize < 256)

@@ -87,7 +87,7 @@ public static class JoinClient
             throw new RegistryException(StatusCodes.Status503ServiceUnavailable, new ErrorBody
             {
                 Code = "no-manager",
-                Message = $"host '{manager}': no manager answers at this address: {e.InnerException?.Message ?? e.Message}",
+                Message = $"host '{manager}': no manager answers at this address: {(e.InnerException ?? e).Reason()}",
                 Field = "host",
                 Value = manager.ToString(),
                 Remedy = $"check that a manager is running on that host and that TCP port {manager.Port} is reachable from this host",

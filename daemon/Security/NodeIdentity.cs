@@ -101,7 +101,7 @@ public sealed class NodeIdentity : IDisposable
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException or CryptographicException)
         {
             throw new InvalidDataException(
-                $"this node's identity in {folder} cannot be used: {e.Message}; restore the directory from a backup, " +
+                $"this node's identity in {folder} cannot be used: {e.Reason()}; restore the directory from a backup, " +
                     "or delete the directory, remove the node with 'overlaynet node rm --force' and join again",
                 e);
         }

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Telemetry;
+using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Sync;
@@ -91,9 +92,9 @@ public sealed partial class Heartbeat(
         {
             DaemonInstruments.HeartbeatsLost.Add(1);
             // Once per change of reason: managers may be gone for hours.
-            if (_trouble != e.Message)
-                Log.Failed(logger, e.Message);
-            _trouble = e.Message;
+            if (_trouble != e.Reason())
+                Log.Failed(logger, e.Reason());
+            _trouble = e.Reason();
         }
     }
 

@@ -174,7 +174,7 @@ public sealed partial class OwnSession
         catch (Exception e) when (e is IOException or JsonException or UnauthorizedAccessException)
         {
             // Nothing is proven then, and managers are asked.
-            Log.Unreadable(_logger, _file, e.Message);
+            Log.Unreadable(_logger, _file, e.Reason());
             return new SessionRecord();
         }
     }
@@ -188,7 +188,7 @@ public sealed partial class OwnSession
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            Log.NotSaved(_logger, _file, e.Message);
+            Log.NotSaved(_logger, _file, e.Reason());
         }
     }
 

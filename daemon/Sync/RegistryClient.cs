@@ -7,6 +7,7 @@ using System.Text.Json.Serialization.Metadata;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Telemetry;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Sync;
 
@@ -246,7 +247,7 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
             throw new RegistryException(StatusCodes.Status502BadGateway, new ErrorBody
             {
                 Code = "not-understood",
-                Message = $"this daemon ({Protocol.Release}) cannot parse the response from manager {manager.Authority}: {e.Message}",
+                Message = $"this daemon ({Protocol.Release}) cannot parse the response from manager {manager.Authority}: {e.Reason()}",
                 Remedy = "upgrade this node to the manager's release; DNS and service VIPs keep working from cached state",
             }, e);
         }
@@ -410,7 +411,7 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
         {
             Code = "no-manager",
             Message = $"no manager answers " +
-                $"({string.Join(", ", managers.Select(m => m.Authority))}): {last?.InnerException?.Message ?? last?.Message}",
+                $"({string.Join(", ", managers.Select(m => m.Authority))}): {(last?.InnerException ?? last)?.Reason()}",
             Remedy = "bring a manager back, or check 'overlaynet status'; DNS and service VIPs keep working from cached state",
         }, last);
     }

@@ -33,7 +33,7 @@ public sealed class SnapshotFile(string stateDirectory, TimeProvider? time = nul
         // The latter: an id twice, a name that cannot be one.
         catch (Exception e) when (e is InvalidDataException or ArgumentException)
         {
-            Damage = $"{e.Message}. The damaged file was moved to {StateFile.SetAside(_path, (time ?? TimeProvider.System).GetUtcNow())}";
+            Damage = $"{e.Reason()}. The damaged file was moved to {StateFile.SetAside(_path, (time ?? TimeProvider.System).GetUtcNow())}";
             return null;
         }
     }

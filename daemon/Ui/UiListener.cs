@@ -4,6 +4,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Configuration;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Ui;
 
@@ -44,7 +45,7 @@ internal sealed record UiListener(IPEndPoint EndPoint, string Host, X509Certific
         }
         catch (Exception e) when (e is IOException or CryptographicException or ArgumentException or UnauthorizedAccessException)
         {
-            throw new ConfigurationException($"--certificate '{file}': cannot read a PEM certificate and private key: {e.Message}");
+            throw new ConfigurationException($"--certificate '{file}': cannot read a PEM certificate and private key: {e.Reason()}");
         }
     }
 

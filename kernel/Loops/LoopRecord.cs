@@ -58,7 +58,7 @@ internal sealed class LoopRecord
     {
         Count(1);
         var now = DateTimeOffset.UtcNow;
-        var error = item.Length == 0 ? exception.Message : $"{item}: {exception.Message}";
+        var error = item.Length == 0 ? exception.Reason() : $"{item}: {exception.Reason()}";
         lock (_gate)
         {
             // A loop that fails at once, again and again, must not fill the log.

@@ -54,7 +54,7 @@ internal static class Checkup
         catch (Exception e)
         {
             // Whatever it is, the other checks go on.
-            return [Diagnosed.Error(Failed, part.Name, $"this check could not run: {e.Message}", null,
+            return [Diagnosed.Error(Failed, part.Name, $"this check could not run: {e.Reason()}", null,
                 Environment.IsPrivilegedProcess
                     ? "fix the reported error and run 'overlaynet doctor' again; the other checks are not affected"
                     : "run 'overlaynet doctor' as root")];

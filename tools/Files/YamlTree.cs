@@ -1,3 +1,4 @@
+using OverlayNet.Kernel;
 using YamlDotNet.Core;
 using YamlDotNet.Core.Events;
 
@@ -37,7 +38,7 @@ internal sealed class YamlTree
         }
         catch (YamlException e)
         {
-            var message = (e.InnerException?.Message ?? e.Message).TrimEnd('.');
+            var message = (e.InnerException ?? e).Reason().TrimEnd('.');
             problems.Add(new Problem(tree.PlaceOf(e.Start), $"invalid YAML: {char.ToLowerInvariant(message[0])}{message[1..]}",
                 "check the indentation, quotation marks and the space in 'key: value' on this line and the previous line"));
         }

@@ -2,6 +2,7 @@ using System.Net;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 using OverlayNet.Tools.Output;
 
 namespace OverlayNet.Tools.Netavark;
@@ -24,7 +25,7 @@ internal static class NetavarkPlugin
         }
         catch (JsonException e)
         {
-            throw new CommandFailure(ExitCodes.BadInput, $"standard input is not JSON: {e.Message}");
+            throw new CommandFailure(ExitCodes.BadInput, $"standard input is not JSON: {e.Reason()}");
         }
     }
 

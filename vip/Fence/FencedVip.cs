@@ -239,9 +239,9 @@ public sealed partial class FencedVip : IDisposable, IVrrpCompanion
         {
             // Once: a registry may be gone for hours, and a fast VIP asks many times a second.
             if (!registry)
-                Log.NoPromise(_logger, _config.VipSet, e.Message);
+                Log.NoPromise(_logger, _config.VipSet, e.Reason());
             else if (Interlocked.Increment(ref _unanswered) == 1)
-                Log.NoAnswer(_logger, _config.VipSet, e.Message);
+                Log.NoAnswer(_logger, _config.VipSet, e.Reason());
         }
     }
 

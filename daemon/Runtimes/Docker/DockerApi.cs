@@ -109,7 +109,7 @@ internal sealed class DockerApi : IDisposable
         }
         catch (JsonException e)
         {
-            throw new DockerException($"cannot parse a Docker event: {e.Message}");
+            throw new DockerException($"cannot parse a Docker event: {e.Reason()}");
         }
     }
 
@@ -136,7 +136,7 @@ internal sealed class DockerApi : IDisposable
         }
         catch (JsonException e)
         {
-            throw new DockerException($"cannot parse the Docker API's response for {path}: {e.Message}");
+            throw new DockerException($"cannot parse the Docker API's response for {path}: {e.Reason()}");
         }
     }
 
@@ -152,7 +152,7 @@ internal sealed class DockerApi : IDisposable
         }
         catch (HttpRequestException e)
         {
-            throw new DockerException($"cannot reach the Docker API at {_path}: {e.InnerException?.Message ?? e.Message}");
+            throw new DockerException($"cannot reach the Docker API at {_path}: {(e.InnerException ?? e).Reason()}");
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {

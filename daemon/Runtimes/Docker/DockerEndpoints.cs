@@ -5,6 +5,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Runtimes.Docker;
@@ -116,7 +117,7 @@ internal sealed partial class DockerEndpoints(NodeAgent agent, TimeProvider time
         catch (Exception e) when (e is RegistryException or OperationCanceledException)
         {
             // The next application finds it still starting, and it is tried again.
-            Log.NotFinished(logger, endpoint.Id, endpoint.Name, e.Message);
+            Log.NotFinished(logger, endpoint.Id, endpoint.Name, e.Reason());
         }
         finally
         {

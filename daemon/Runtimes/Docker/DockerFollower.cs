@@ -5,6 +5,7 @@ using System.Threading.Channels;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Runtimes.Docker;
@@ -146,8 +147,8 @@ internal sealed partial class DockerFollower(
             }
             catch (Exception e) when (e is DockerException or RegistryException or TimeoutException)
             {
-                _error = e.Message;
-                Log.NotCompared(logger, e.Message);
+                _error = e.Reason();
+                Log.NotCompared(logger, e.Reason());
             }
         }
     }
@@ -206,7 +207,7 @@ internal sealed partial class DockerFollower(
         catch (Exception e) when (e is DockerException or RegistryException or TimeoutException or OperationCanceledException)
         {
             // The comparison that comes every few seconds does it again.
-            Log.NotLearned(logger, containerId, e.Message);
+            Log.NotLearned(logger, containerId, e.Reason());
         }
     }
 

@@ -100,13 +100,13 @@ internal sealed partial class PluginServer : IAsyncDisposable
         }
         catch (JsonException e)
         {
-            Log.Refused(_logger, method, e.Message);
-            await FailAsync(context, $"{method}: the request body is not a valid libnetwork request: {e.Message}");
+            Log.Refused(_logger, method, e.Reason());
+            await FailAsync(context, $"{method}: the request body is not a valid libnetwork request: {e.Reason()}");
         }
         catch (Exception e) when (e is not OperationCanceledException)
         {
             Log.Failed(_logger, e, method);
-            await FailAsync(context, $"{method}: {e.Message} (see 'overlaynet doctor' and the daemon's log)");
+            await FailAsync(context, $"{method}: {e.Reason()} (see 'overlaynet doctor' and the daemon's log)");
         }
     }
 

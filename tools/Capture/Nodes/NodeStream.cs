@@ -1,5 +1,6 @@
 using System.Globalization;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 using OverlayNet.Tools.Capture.Files;
 
 namespace OverlayNet.Tools.Capture.Nodes;
@@ -85,7 +86,7 @@ internal sealed class NodeStream
         catch (Exception e) when (e is IOException or CaptureFileException or ObjectDisposedException or OperationCanceledException
             or HttpRequestException)
         {
-            _sink.Ended(this, e.Message);
+            _sink.Ended(this, e.Reason());
         }
     }
 

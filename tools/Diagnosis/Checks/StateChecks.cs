@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 using OverlayNet.Tools.Diagnosis.Readings;
 
 namespace OverlayNet.Tools.Diagnosis.Checks;
@@ -86,7 +87,7 @@ internal static class StateChecks
         }
         catch (Exception e) when (e is IOException or JsonException or UnauthorizedAccessException)
         {
-            return e.Message;
+            return e.Reason();
         }
     }
 }

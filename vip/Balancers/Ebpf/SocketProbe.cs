@@ -32,7 +32,7 @@ internal static class SocketProbe
         catch (Exception e) when (e is KernelException or IOException or UnauthorizedAccessException or PlatformNotSupportedException)
         {
             return (null, BalancerAvailability.No(
-                $"{e.Message}; the eBPF balancer needs Linux 5.18 and CAP_BPF, CAP_NET_ADMIN, CAP_SYS_ADMIN"));
+                $"{e.Reason()}; the eBPF balancer needs Linux 5.18 and CAP_BPF, CAP_NET_ADMIN, CAP_SYS_ADMIN"));
         }
     }
 

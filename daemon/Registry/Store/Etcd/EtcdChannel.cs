@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Registry.Store.Etcd;
 
@@ -119,7 +120,7 @@ internal sealed class EtcdChannel : IDisposable
                 HttpRequestError: HttpRequestError.ConnectionError
                 or HttpRequestError.SecureConnectionError or HttpRequestError.NameResolutionError
             };
-            return new GrpcException(Address.Authority, GrpcCode.Unavailable, cause.InnerException?.Message ?? cause.Message, sent, e);
+            return new GrpcException(Address.Authority, GrpcCode.Unavailable, (cause.InnerException ?? cause).Reason(), sent, e);
         }
         if (status is null or { StatusCode: StatusCode.DeadlineExceeded or StatusCode.Cancelled })
             return new GrpcException(Address.Authority, GrpcCode.DeadlineExceeded,
