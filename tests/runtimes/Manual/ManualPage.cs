@@ -4,7 +4,14 @@ using OverlayNet.ClusterTests.Harness;
 namespace OverlayNet.RuntimeTests.Manual;
 
 /// <summary>A line to type, with the machines that the manual names for it and whether it says that it is refused.</summary>
-internal sealed record TypedLine(string Text, IReadOnlyList<int>? On, bool Refused);
+internal sealed record TypedLine(string Text, IReadOnlyList<int>? On, bool Refused)
+{
+    /// <summary>The output that the page shows under the command.</summary>
+    public IReadOnlyList<string> Shown { get; init; } = [];
+
+    /// <summary>Index in the page of the first line of <see cref="Shown"/>.</summary>
+    public int ShownAt { get; init; }
+}
 
 /// <summary>A code block of a page.</summary>
 /// <param name="PrintedIsTyped">The page goes on: what this prints is typed on the other machines.</param>
@@ -16,7 +23,7 @@ internal sealed record CodeBlock(string Page, string Text, IReadOnlyList<TypedLi
 /// <summary>A page of the operators' manual as its reader sees it. Where to type a line is taken from the page's own words.</summary>
 internal static partial class ManualPage
 {
-    private const string Fence = "```";
+    private const string Fence = "```", Prompt = "$ ";
 
     /// <summary>The pages that the package carries, and README.</summary>
     public static IEnumerable<string> All() =>
@@ -30,34 +37,37 @@ internal static partial class ManualPage
         var blocks = new List<CodeBlock>();
         for (var at = 0; at < lines.Length; at++)
         {
-            var (begin, end) = (at, at);
-            if (lines[at].StartsWith(Fence, StringComparison.Ordinal))
-                (begin, end) = (at + 1, Array.FindIndex(lines, at + 1, line => line.StartsWith(Fence, StringComparison.Ordinal)));
-            else if (at == 0 && lines[at].StartsWith("    ", StringComparison.Ordinal))
-                // A runbook begins with what to type.
-                end = Array.FindIndex(lines, line => !line.StartsWith("    ", StringComparison.Ordinal));
-            if (end == begin)
+            if (!lines[at].StartsWith(Fence, StringComparison.Ordinal))
                 continue;
-            var block = lines[begin..end];
+            var end = Array.FindIndex(lines, at + 1, line => line.StartsWith(Fence, StringComparison.Ordinal));
             var before = lines[..at].LastOrDefault(line => line.Length > 0) is { } lead && lead.EndsWith(':') ? lead : "";
             var after = lines[(end + 1)..].FirstOrDefault(line => line.Length > 0) ?? "";
-            blocks.Add(new CodeBlock(name, string.Join('\n', block), [.. Lines(block, Machines(before))],
-                after.StartsWith("Type what it prints on the others", StringComparison.Ordinal)));
+            // A console block has commands after a prompt, each followed by its output. A text block is only to be read.
+            if (lines[at] != Fence + "text")
+                blocks.Add(new CodeBlock(name, string.Join('\n', lines[(at + 1)..end]),
+                    lines[at] == Fence + "console" ? Session(lines, at + 1, end, Machines(before)) : [],
+                    after.StartsWith("Run the printed command on the other hosts", StringComparison.Ordinal)));
             at = end;
         }
         return blocks;
     }
 
-    /// <param name="on">Where the reader is.</param>
+    /// <param name="on">The hosts to start on. A comment that names hosts also applies to the lines after it.</param>
     public static IEnumerable<TypedLine> Lines(IEnumerable<string> text, IReadOnlyList<int>? on = null)
     {
         foreach (var line in text.Where(line => line.Trim().Length > 0))
         {
             var comment = Comment().Match(line).Groups[1].Value;
-            // Where the reader is, he stays.
             on = Machines(comment) ?? on;
             yield return new TypedLine(line.Trim(), on, comment.Contains("refused", StringComparison.Ordinal));
         }
+    }
+
+    private static List<TypedLine> Session(string[] page, int begin, int end, IReadOnlyList<int>? on)
+    {
+        var prompts = Enumerable.Range(begin, end - begin).Where(at => page[at].StartsWith(Prompt, StringComparison.Ordinal)).ToList();
+        return [.. Lines(prompts.Select(at => page[at][Prompt.Length..]), on).Zip(prompts, prompts.Skip(1).Append(end))
+            .Select(command => command.First with { Shown = page[(command.Second + 1)..command.Third], ShownAt = command.Second + 1 })];
     }
 
     /// <summary>The machines that a text sends its reader to; null: none, so he stays.</summary>
@@ -75,7 +85,7 @@ internal static partial class ManualPage
     [GeneratedRegex(@"\bon (every|each) (host|node)\b", RegexOptions.IgnoreCase)]
     private static partial Regex EveryHost();
 
-    [GeneratedRegex(@"\bon (the first host|a manager|any host)\b", RegexOptions.IgnoreCase)]
+    [GeneratedRegex(@"\bon (the first (host|node)|(a|the) manager|any (host|node))\b", RegexOptions.IgnoreCase)]
     private static partial Regex OneHost();
 
     [GeneratedRegex(@"\bon node\d((, | and )node\d)*")]

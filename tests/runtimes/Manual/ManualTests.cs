@@ -9,7 +9,7 @@ public sealed class ManualTests
     [Fact]
     public void Each_page_with_commands_is_typed_somewhere()
     {
-        var notes = Pages.Hosts.Concat(Pages.Sources).Concat(Pages.Runtimes).ToList();
+        var notes = Pages.Hosts.Concat(Pages.Sources).Concat(Pages.Runtimes).Append(Pages.Readme).ToList();
         foreach (var block in ManualPage.All().SelectMany(ManualPage.Blocks))
             Assert.True(notes.Any(page => block.Page.StartsWith(page.Page, StringComparison.Ordinal)),
                 $"{block} is typed nowhere: name its page in Pages.cs");
@@ -25,6 +25,19 @@ public sealed class ManualTests
     [Fact]
     [Trait("Category", "Soak")]
     public void Hosts_of_Debian_13_do_what_the_pages_say() => Type("trixie");
+
+    [Fact]
+    public void Two_Docker_hosts_do_what_the_README_says()
+    {
+        using var packages = new BuiltPackages(buildNewer: false);
+        using var hosts = new TypedHosts("trixie");
+        hosts.Bring(packages.Older, "overlaynet_VERSION_amd64.deb");
+        hosts.Bring(Images.Tar(Images.Busybox), "busybox.tar");
+
+        hosts.Type(Pages.Readme, Pages.Readme.Typed());
+
+        Assert.Empty(hosts.Output.Finish());
+    }
 
     private static void Type(string suite)
     {
@@ -42,14 +55,15 @@ public sealed class ManualTests
             {
                 hosts.Type(page, page.Typed());
             }
-            catch (AggregateException exception) when (page != Pages.Hosts[0])
+            catch (Exception e) when (e is AggregateException or InvalidOperationException && page != Pages.Hosts[0])
             {
-                wrong.Add(exception.InnerException!.Message);
+                wrong.Add(e.GetBaseException().Message);
             }
             if (page == Pages.Hosts[0])
                 hosts.KeepSettings();
             hosts.CleanUp();
         }
+        wrong.AddRange(hosts.Output.Finish());
         Assert.True(wrong.Count == 0, string.Join("\n\n", wrong));
     }
 }

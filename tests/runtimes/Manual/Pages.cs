@@ -34,8 +34,6 @@ internal sealed record PageNotes(string Page)
 /// <summary>The pages with commands, in the order in which they are typed.</summary>
 internal static class Pages
 {
-    private const string Sample = "shows what is printed";
-
     /// <summary>The network and the service that most pages speak of, with a container behind it and one beside it.</summary>
     private const string Served = """
         overlaynet network create --subnet 10.10.0.0/24 --subnet6 fd00:10::/64 app
@@ -53,75 +51,101 @@ internal static class Pages
 
     public static PageNotes[] Hosts { get; } =
     [
-        new("docs/install.md") { Untyped = [("build-deb", "README has it too: SourceTests")] },
+        new("docs/install.md")
+        {
+            Untyped = [("build-deb", "README has it too: SourceTests; the image takes Docker: DockerfileTests")],
+        },
         new("docs/networks.md") { Untyped = [("systemd-nspawn", "takes a machine within the machine: NspawnTests")] },
-        new("docs/services.md") { Before = "overlaynet network create app; ip netns add web1" },
-        new("docs/health.md") { Before = "overlaynet network create app" },
-        new("docs/dns.md") { Before = Served },
-        new("docs/doctor.md") { Before = Served, Untyped = [("answered in", Sample)] },
+        new("docs/services.md"),
+        new("docs/health.md"),
+        new("docs/dns.md"),
+        new("docs/doctor.md") { Before = Served },
         new("docs/capture.md")
         {
-            Before = Served + "\n" + FloatingVip,
-            // A capture goes on until its reader ends it.
-            Values =
-            [
-                ("--duration 10 ", "--duration 1 "), ("--service web ", "--service web --duration 1 "), ("--filter",
-                    "--duration 1 --filter"), ("--vip 192.0.2.100", "--vip 192.0.2.100 --duration 1"),
-                ("--read node1.pcapng --read node2.pcapng", "--read web1.pcapng --read web.pcapng"),
-            ],
-            Untyped = [("octets", Sample)],
+            // The requests that the page captures.
+            Before = Served + "\n" + FloatingVip + "\n" + """
+                overlaynet run --network app --name client2 -- sh -c 'while sleep 0.5; do curl -o /dev/null web; done' &>log & # on node2
+                until overlaynet capture --endpoint web1 --duration 1 | grep client2; do sleep 0.2; done # on node1
+                """,
         },
-        new("docs/floating-vips.md") { Before = Served },
-        new("docs/moving.md") { Before = $"echo 'consul.listen: 127.0.0.1:8500' >>{Settings}; {Restart}" },
-        new("docs/consul.md")
-        {
-            Before = "overlaynet network create --subnet 10.1.0.0/24 app; ip netns add one; overlaynet attach --network app --netns one " +
-                "--ip 10.1.0.7",
-            Files = [("listen:", Settings, Restart)],
-        },
-        new("docs/files.md") { Files = [("subnet: 10.30", "/root/shop.yaml", "true")] },
+        new("docs/floating-vips.md"),
+        new("docs/moving.md") { Files = [("vrrp_instance", "/root/keepalived.conf", "true"), ("consul.listen:", Settings, "true")] },
+        new("docs/consul.md") { Files = [("listen: 127.0.0.1:8500", Settings, "true")] },
+        new("docs/files.md") { Files = [("# shop.yaml", "/root/shop.yaml", "true")] },
         new("docs/api.md"),
-        new("docs/metrics.md") { Untyped = [("scrape_configs", "settings of Prometheus: MonitoringFileTests and MetricsTests")] },
+        new("docs/metrics.md")
+        {
+            Before = Served,
+            Files = [("metrics.listen:", Settings, "true")],
+            Untyped = [("scrape_configs", "settings of Prometheus: MonitoringFileTests and MetricsTests")],
+        },
         new("docs/tracing.md")
         {
             Before = Served + "\nprintf '#!/bin/sh\\n' >server; chmod +x server",
-            Untyped = [("POST /v1/attach", Sample)],
+            Files = [("log.json:", Settings, "true")],
+            Untyped = [("otlp.endpoint:", "takes a collector: TraceTests")],
         },
-        new("docs/cli.md") { Untyped = [("has bits set", Sample)] },
+        new("docs/cli.md"),
         new("docs/configuration.md") { Files = [("node:", Settings, Restart)] },
-        new("docs/encryption.md") { Untyped = [("--encrypted", "takes WireGuard: EncryptedNetworkTests and KernelTunnelTests")] },
-        new("docs/data-centres.md") { Untyped = [("overlaynet peer", "takes two clusters: DataCentreTests")] },
+        new("docs/encryption.md")
+        {
+            Untyped =
+            [
+                ("--encrypted", "takes WireGuard: EncryptedNetworkTests and KernelTunnelTests"),
+                ("overlaynet tunnel", "takes WireGuard: EncryptedNetworkTests and KernelTunnelTests"),
+            ],
+        },
+        new("docs/data-centres.md") { Untyped = [("overlaynet ", "takes two clusters: DataCentreTests")] },
         new("docs/ui.md") { Untyped = [("overlaynet ui", "takes a browser: PageTests")] },
         new("docs/security.md"),
         new("docs/firewall.md")
         {
             Untyped =
             [
-                ("PROTOCOL", Sample), ("--format nft", Sample), ("iptables -A", "takes iptables: OperatorRulesTests"),
-                ("ufw", "takes ufw: FirewallFrontendTests"), ("firewall-cmd", "takes firewalld: FirewallFrontendTests"),
+                ("iptables -A", "takes iptables: OperatorRulesTests"), ("--format ufw", "takes ufw: FirewallFrontendTests"),
+                ("ufw route", "takes ufw: FirewallFrontendTests"), ("firewall-cmd", "takes firewalld: FirewallFrontendTests"),
             ],
         },
-        new("docs/runbooks") { Before = Served + "\n" + FloatingVip, Values = [("VIP", "front"), ("SERVICE", "web"), ("NAME", "web")] },
+        new("docs/runbooks") { Before = Served + "\n" + FloatingVip },
+        new("docs/production.md"),
         new("docs/managers.md")
         {
             Before = Served,
             BeforeBlocks =
             [
+                ("# expect 3 of 3", ThreeManagers),
                 ("drill.backup", ThreeManagers),
-                ("node rm --force", ThreeManagers + "\nsystemctl stop overlaynetd # on node2 and node3\noverlaynet network create lost # " +
-                    "on node1: refused"),
+                ("# the survivor alone", ThreeManagers + "\nsystemctl stop overlaynetd # on node2 and node3\n" +
+                    "overlaynet network create lost # on node1: refused"),
             ],
-            Last = "node rm --force",
-            Untyped = [("etcdctl", "needs an etcd of the reader's own: ExternalStoreTests")],
+            Last = "# the survivor alone",
+            Untyped =
+            [
+                ("apt-get install", "takes the internet; the hosts have the package"),
+                ("join --token TOKEN", "the hosts are a cluster already: docs/install.md"),
+                ("restore --name", "takes an empty host: ManagerTests"),
+                ("# the lost managers", "takes an empty host: ManagerTests"),
+                ("etcdctl", "needs an etcd of the reader's own: ExternalStoreTests"),
+            ],
         },
     ];
 
     /// <summary>Typed where the source and an SDK are.</summary>
     public static PageNotes[] Sources { get; } =
     [
-        new("README.md") { Untyped = [("./tools/test", "what CI types")] },
+        new("README.md") { Untyped = [("./tools/test", "what CI types"), ("docker run", "takes two hosts: Readme")] },
         new("docs/quickstart.md"),
     ];
+
+    /// <summary>The README's example, typed on Docker hosts that do not have the package yet.</summary>
+    public static PageNotes Readme { get; } = new("README.md")
+    {
+        Before = """
+            docker import busybox.tar busybox # on every host
+            docker import --change 'CMD ["sh", "-c", "echo welcome >/index.html; exec httpd -f -h /"]' busybox.tar nginx
+            """,
+        Untyped = [("./tools/", "takes the source: Sources")],
+    };
 
     /// <summary>Typed where a container runtime is.</summary>
     public static PageNotes[] Runtimes { get; } =
@@ -133,7 +157,11 @@ internal static class Pages
                 docker import --change 'CMD ["httpd", "-f", "-h", "/"]' busybox.tar nginx
                 """,
             Files = [("\"dns\"", "/etc/docker/daemon.json", "systemctl restart docker")],
-            Untyped = [("docker plugin create", "takes a swarm and the source: DockerToolsTests")],
+            Untyped =
+            [
+                ("docker plugin create", "takes a swarm and the source: DockerToolsTests"),
+                ("external: true", "takes Compose: DockerToolsTests"),
+            ],
         },
         new("docs/cni.md")
         {
@@ -141,11 +169,12 @@ internal static class Pages
                 mount -t tmpfs tmpfs /var/lib/containers
                 printf '[containers]\npids_limit=0\ndefault_ulimits=["nofile=20000:20000","nproc=20000:20000"]\n' >/etc/containers/containers.conf
                 podman import --change 'CMD ["httpd", "-f", "-h", "/"]' busybox.tar busybox
-                overlaynet network create app
-                overlaynet service create --network app --port 80 web
                 """,
             Values = [("IMAGE", "busybox")],
-            Untyped = [("conflist", "takes podman 4, and containerd: PodmanTests and CtrTests")],
+            Untyped =
+            [
+                ("conflist", "takes podman 4, and containerd: PodmanTests and CtrTests"), ("sudo podman", "takes podman 4: PodmanTests"),
+            ],
         },
     ];
 }

@@ -42,6 +42,7 @@ internal sealed class TypedHosts : IDisposable
     private readonly Cluster _network = Cluster.Lay(0);
     private readonly BackgroundProcess _nameServer;
     private readonly SystemdMachine[] _machines;
+    private string _joinCommand = "false # no join command was printed";
 
     public TypedHosts(string suite)
     {
@@ -55,6 +56,8 @@ internal sealed class TypedHosts : IDisposable
             File.WriteAllText(machine.Root + "/root/.curlrc", "silent\nshow-error\nfail-with-body\nmax-time = 20\n");
         }
     }
+
+    public ShownOutput Output { get; } = new();
 
     /// <summary>Writes down for the typist in a home directory what he is to type there.</summary>
     public static void Write(string home, IEnumerable<TypedLine> lines) =>
@@ -79,17 +82,22 @@ internal sealed class TypedHosts : IDisposable
                 Type(block.Page, content.Then);
                 continue;
             }
-            var printed = "";
+            if (block.Lines.Count == 0)
+                throw new InvalidOperationException($"{block} has no command after a prompt, and Pages.cs does not say what it is");
             foreach (var line in block.Lines)
-                printed = Type(block.Page,
-                    line with
-                    {
-                        Text = page.Values.Aggregate(
-                        line.Text, (text, value) => text.Replace(value.Text, value.Value, StringComparison.Ordinal))
-                    });
+            {
+                var text = page.Values.Aggregate(
+                    line.Text, (text, value) => text.Replace(value.Text, value.Value, StringComparison.Ordinal));
+                // A page cannot know the join token: its reader copies the command that was printed.
+                if (text.Contains("overlaynet join", StringComparison.Ordinal) && text.Contains("TOKEN", StringComparison.Ordinal))
+                    text = _joinCommand;
+                var printed = Type(block.Page, line with { Text = text }).Split('\n', 2)[1];
+                if (printed.IndexOf("overlaynet join", StringComparison.Ordinal) is >= 0 and var join)
+                    _joinCommand = printed[join..].Split('\n')[0];
+                Output.Compare(block.Page, line, printed);
+            }
             if (block.PrintedIsTyped)
-                Type(block.Page,
-                    $"{printed[printed.IndexOf("overlaynet join", StringComparison.Ordinal)..].Split('\n')[0]} # on node2 and node3");
+                Type(block.Page, $"{_joinCommand} # on node2 and node3");
         }
     }
 
