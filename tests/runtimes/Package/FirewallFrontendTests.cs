@@ -31,7 +31,8 @@ public sealed class FirewallFrontendTests : IDisposable
     [Fact]
     public void With_ufw_egress_and_published_ports_work_unaided_and_its_route_rules_hold()
     {
-        Sh("systemctl stop firewalld; ufw --force enable");
+        // firewalld leaves its rules behind if it is stopped while it starts; --state waits until it runs.
+        Sh("systemctl start firewalld; firewall-cmd --state; systemctl stop firewalld; ufw --force enable");
         Install();
         Wait.Until("egress and the published port work", () => Egress("app") && Published(),
             seen: () => $"egress {Egress("app")}, published {Published()}\n{_machine.Run("overlaynet", "doctor")}");
