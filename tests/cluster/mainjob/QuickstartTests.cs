@@ -19,9 +19,10 @@ public sealed class QuickstartTests
             for (var run = 0; run < 2; run++)
             {
                 var shown = Quickstart().Succeeded().Output;
-                Assert.Equal(3, shown.Split('\n').Count(line => line.StartsWith("held connection: " +
-                    "", StringComparison.Ordinal) || line.StartsWith("node1: names ", StringComparison.Ordinal)));
+                Assert.Equal(3, shown.Split('\n').Count(line => line.StartsWith("long-lived connection: ", StringComparison.Ordinal)
+                    || line.StartsWith("node1: names ", StringComparison.Ordinal)));
                 Assert.DoesNotContain("NOT within", shown, StringComparison.Ordinal);
+                AssertOpensTheWebUi(shown.TrimEnd().Split('\n')[^1]);
             }
             Assert.Contains($"CLIENT={prefix}client", Quickstart("--env").Succeeded().Output, StringComparison.Ordinal);
         }
@@ -33,5 +34,17 @@ public sealed class QuickstartTests
             file => Path.GetFileName(file).StartsWith(prefix, StringComparison.Ordinal));
         Assert.False(Directory.Exists(directory));
         Assert.DoesNotContain(directory, File.ReadAllText("/proc/mounts"), StringComparison.Ordinal);
+    }
+
+    private static void AssertOpensTheWebUi(string command)
+    {
+        // Reads the address that the command prints, and fetches it as a browser would.
+        var page = Commands.Run("bash", "-c", $$"""
+            exec 3< <(exec {{command.Trim()["sudo ".Length..]}})
+            trap "kill $!" EXIT
+            read -r _ <&3 && read -r address <&3
+            curl --silent --fail --location --noproxy '*' --cookie '' "$address"
+            """);
+        Assert.Contains("<title>OverlayNet", page.Succeeded().Output, StringComparison.Ordinal);
     }
 }
