@@ -180,7 +180,7 @@ public sealed class CaptureTests(WebCluster web, ITestOutputHelper output) : IDi
     {
         var refused = Run(web.Cluster.Nodes[1], "capture", "--on", "node3", "--duration", "1");
         Assert.Equal(2, refused.Code);
-        Assert.Contains("only managers may capture on other nodes", refused.Error, StringComparison.Ordinal);
+        Assert.Contains("only managers can capture on other nodes", refused.Error, StringComparison.Ordinal);
         var identity = $"{web.Cluster.Nodes[1].State}/identity";
         var direct = Commands.AsRootIn(web.Cluster.Nodes[1].Netns, "curl", "-sk", "--cert", $"{identity}/node.pem", "--key",
             $"{identity}/node.pem", "-m", "10", "-w", "%{http_code}",
@@ -196,7 +196,7 @@ public sealed class CaptureTests(WebCluster web, ITestOutputHelper output) : IDi
     [InlineData("filter 'tcp prot 80'", "capture", "--network", "app", "--filter", "tcp prot 80")]
     [InlineData("Could not find file", "capture", "--read", "/nowhere.pcap")]
     [InlineData("neither pcap nor pcapng", "capture", "--read", "/etc/passwd")]
-    [InlineData("more than one object", "capture", "--network", "app", "--service", "web")]
+    [InlineData("more than one capture target", "capture", "--network", "app", "--service", "web")]
     [InlineData("--on 'node9': there is no such node", "capture", "--on", "node9")]
     [InlineData("--read and --on", "capture", "--on", "node1", "--read", "/etc/passwd")]
     public void What_cannot_be_captured_is_refused_with_a_remedy(string message, params string[] arguments)

@@ -214,7 +214,7 @@ public sealed class FaultGalleryTests(GalleryCluster world)
         ["the snapshot cannot be read"] = f =>
         {
             f.Overwrite($"{f.Node(3).State}/snapshot.json", "{ \"clusterId\":");
-            f.Expect(3, "state.snapshot", "snapshot.json", "daemon writes it");
+            f.Expect(3, "state.snapshot", "snapshot.json", "rewrites the file");
         },
         ["the certificate has expired"] = f =>
         {

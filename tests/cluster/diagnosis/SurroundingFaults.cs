@@ -126,7 +126,7 @@ internal static class SurroundingFaults
                 $"nameserver 10.10.0.1\nnameserver {Cluster.OutsideAddress}\noptions rotate timeout:1\nsearch app.overlay.internal\n");
             f.Users = () =>
                 In(f.World.Clients[0], "for i in 1 2 3 4 5 6 7 8 9 10 11 12; do getent ahostsv4 web.app.overlay.internal || exit 1; done");
-            f.Expect(1, "endpoint.resolver", "client1", "take 'rotate'").Heals(
+            f.Expect(1, "endpoint.resolver", "client1", "remove 'rotate'").Heals(
                 _ => File.WriteAllText(file, File.ReadAllText(file).Replace("rotate ", "", StringComparison.Ordinal)));
         },
         ["a container's own packet filter stops its look-ups"] = f =>
@@ -148,7 +148,7 @@ internal static class SurroundingFaults
             File.WriteAllText(file, $"127.0.0.1 localhost\n{Cluster.OutsideAddress} web\n");
             f.OnHeal(() => File.Delete(file));
             f.Users = () => In(f.World.Clients[0], "curl -s -m 1 http://web/");
-            f.Expect(1, "endpoint.hosts", "client1", $"out of {file}").Heals(_ => File.WriteAllText(file, "127.0.0.1 localhost\n"));
+            f.Expect(1, "endpoint.hosts", "client1", $"from {file}").Heals(_ => File.WriteAllText(file, "127.0.0.1 localhost\n"));
         },
         ["a clock is two hours behind"] = f =>
         {
@@ -169,7 +169,7 @@ internal static class SurroundingFaults
             var late = f.World.Cluster.Attach("late", f.Node(2), GalleryCluster.Network);
             f.Freeze(1);
             late.Remove();
-            f.Expect(2, "withdrawals.pending", "late", "bring the managers back");
+            f.Expect(2, "withdrawals.pending", "late", "restore the connection to the managers");
         },
     };
 

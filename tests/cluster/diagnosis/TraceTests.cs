@@ -45,7 +45,7 @@ public sealed class TraceTests(GalleryCluster world)
             var result = Commands.In(world.Manager.Netns, Path.Combine(Tree.Out, "overlaynet"), "--socket", world.Manager.Socket, "trace",
                 "client1", world.Backends[1].Address!, "-4");
             Assert.Equal(1, result.Code);
-            Assert.Contains("lost behind underlay", result.Output, StringComparison.Ordinal);
+            Assert.Contains("last seen at underlay", result.Output, StringComparison.Ordinal);
         }
         finally
         {
@@ -80,9 +80,9 @@ public sealed class TraceTests(GalleryCluster world)
     }
 
     [Theory]
-    [InlineData("is no endpoint of this node", "nobody", "web")]
+    [InlineData("is not an endpoint on this node", "nobody", "web")]
     [InlineData("not on this one", "client2", "web")]
-    [InlineData("is no port", "client1", "web:99999")]
+    [InlineData("is not a valid port", "client1", "web:99999")]
     public void Bad_input_is_refused_with_a_remedy(string message, string from, string to)
     {
         var result = Trace(1, from, to);

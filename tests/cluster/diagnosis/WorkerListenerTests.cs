@@ -15,12 +15,12 @@ public sealed class WorkerListenerTests
         {
             Wait.Until("another program has the port", () => Listener(worker).Contains("socat", StringComparison.Ordinal));
             worker.Start();
-            Wait.Until("the log names the port", () => worker.Log.Contains($"other nodes cannot ask this one (captures, probes of the " +
-                $"way): {worker.Address} port 7373", StringComparison.Ordinal), seen: () => worker.Log);
+            Wait.Until("the log names the port", () => worker.Log.Contains($"cannot listen on {worker.Address} port 7373, " +
+                "so other nodes cannot request", StringComparison.Ordinal), seen: () => worker.Log);
             Wait.Until("it follows the registry all the same", () => (bool)worker.CliJson("status")["managersReachable"]!);
         }
         Wait.Until("it listens", () => Listener(worker).Contains("overlaynetd", StringComparison.Ordinal), seen: () => worker.Log);
-        Assert.Contains("other nodes can ask this one again", worker.Log, StringComparison.Ordinal);
+        Assert.Contains("listening for requests from other nodes again", worker.Log, StringComparison.Ordinal);
     }
 
     private static string Listener(ClusterNode node) => Commands.In(node.Netns, "ss", "-Hltnp", "sport", "=", "7373").Output;

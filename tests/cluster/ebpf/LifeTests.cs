@@ -131,8 +131,8 @@ public sealed class LifeTests : IDisposable
         _world.Balancer.Dispose();
         _world.Balancer = new EbpfBalancer(_world.Node);
         Assert.NotNull(_world.Balancer.Apply(config).NextDue);
-        Assert.True(SpinWait.SpinUntil(() => _world.Balancer.Apply(config).Changes.Any(change => change.What == "1 sockets of drained " +
-            "real servers destroyed"), 10_000));
+        Assert.True(SpinWait.SpinUntil(() => _world.Balancer.Apply(config).Changes.Any(change => change.What == "1 sockets " +
+            "connected to drained backends closed"), 10_000));
         Assert.Throws<SocketException>(() => drained.Receive(new byte[1]));
         Assert.StartsWith("0.3 ", SocketWorld.Ask(other));
         Assert.Null(_world.Balancer.Apply(config).NextDue);
@@ -172,11 +172,11 @@ public sealed class LifeTests : IDisposable
         Assert.NotNull(_world.Balancer.Apply(empty).NextDue);
         Assert.StartsWith("0.2 ", SocketWorld.Ask(connected));
         var report = _world.Balancer.Apply(_world.Config(_world.Network(0, SocketWorld.Service((3, 1)))));
-        if (!report.Changes.Any(change => change.What == "1 sockets moved to other real servers"))
+        if (!report.Changes.Any(change => change.What == "1 sockets moved to other backends"))
             Assert.True(
                 SpinWait.SpinUntil(
                     () => _world.Balancer.Apply(_world.Config(_world.Network(0, SocketWorld.Service((3, 1))))).Changes.Any(
-                        change => change.What == "1 sockets moved to other real servers"), 10_000));
+                        change => change.What == "1 sockets moved to other backends"), 10_000));
         Assert.StartsWith("0.3 ", SocketWorld.AskFrom(unconnected, SocketWorld.Vip4).Answer);
         Assert.StartsWith("0.3 ", SocketWorld.Ask(connected));
         Assert.StartsWith("0.2 ", SocketWorld.Ask(stream));
@@ -362,7 +362,7 @@ public sealed class LifeTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     /// <summary>What other daemons left behind may be swept at any time.</summary>
-    private static bool Ours(OverlayNet.Vip.Balancers.VipChange change) => !change.What.StartsWith("programs and tables of node ");
+    private static bool Ours(OverlayNet.Vip.Balancers.VipChange change) => !change.What.StartsWith("stale BPF programs and maps ");
 
     private static VipService RandomService(Random random, string id) => new()
     {

@@ -38,7 +38,7 @@ public static class Drills
         OnlyAnsweredBy(second);
         foreach (var site in new[] { home, third })
             site.Manager.Cli("network", "create", "while-cut");
-        Wait.Until("dc3 is silent", () => home.Manager.Cli("peer", "ls").Output.Contains("silent", StringComparison.Ordinal));
+        Wait.Until("dc3 is silent", () => home.Manager.Cli("peer", "ls").Output.Contains("unreachable for", StringComparison.Ordinal));
         var all = home.Manager.Cli("service", "ls", "--dc", "all");
         Assert.Matches("(?s)dc1:.*dc2:.*dc3 is missing", all.Output + all.Error);
         Assert.Matches("peer.path dc3", home.Manager.TryCli("doctor").Output);
@@ -50,7 +50,7 @@ public static class Drills
         var across = home.Client.AskSteadily("http://web/");
         foreach (var node in third.Nodes)
             node.Kill();
-        Wait.Until("dc3 is silent", () => home.Manager.Cli("peer", "ls").Output.Contains("silent", StringComparison.Ordinal));
+        Wait.Until("dc3 is silent", () => home.Manager.Cli("peer", "ls").Output.Contains("unreachable for", StringComparison.Ordinal));
         OnlyAnsweredBy(third);
         NothingFailed(across);
         EncryptedCluster.DeleteDevicesIn(tunnel);

@@ -294,6 +294,6 @@ public sealed partial class FaultWorld : IDisposable
     [GeneratedRegex(@"^node(\d+), epoch \d+\.(\d+)")]
     private static partial Regex EpochInEvent();
 
-    [GeneratedRegex(@"-> Holder: acquired version \d+\.(\d+)")]
+    [GeneratedRegex(@"-> Holder: acquired the lease at epoch \d+\.(\d+)")]
     private static partial Regex EpochInLog();
 }

@@ -92,7 +92,7 @@ public sealed class DetectionTests(HealthCluster health, ITestOutputHelper outpu
             Commands.Run("kill", "-STOP", Cluster.Number(frozen.Pid)).Succeeded();
             var frozenAt = Stopwatch.GetTimestamp();
             Wait.Until("others look after its " +
-                "endpoints", () => ((string?)health.Apis[0].Backend(service.Name, service.Backends[1].Name)["held"])?.Contains("silent",
+                "endpoints", () => ((string?)health.Apis[0].Backend(service.Name, service.Backends[1].Name)["held"])?.Contains("no heartbeat",
                     StringComparison.Ordinal) == true);
             // HealthDeskOptions.WithdrawAfter (4 s) has no setting.
             Wait.Until("longer than a dead host would take", () => Stopwatch.GetElapsedTime(frozenAt) > TimeSpan.FromSeconds(8),
@@ -111,7 +111,7 @@ public sealed class DetectionTests(HealthCluster health, ITestOutputHelper outpu
             Assert.Equal("unreachable", health.Apis[0].State(service.Name, backend.Name));
             // By what its peers found, not by the timeout of 30 s for its heartbeats.
             Wait.Until("the event of the node's loss", () => health.Manager.Cli("events", "--since", "2m").Output
-                .Contains("no peer reaches anything on it", StringComparison.Ordinal));
+                .Contains("no other node can reach any endpoint on the node", StringComparison.Ordinal));
         }
         finally
         {

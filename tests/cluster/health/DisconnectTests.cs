@@ -29,7 +29,7 @@ public sealed class DisconnectTests
         Wait.Until("solo is stopped where it was cut off", () => Asks(here, "solo") == 7, TimeSpan.FromSeconds(40), () => cut.Log);
         Assert.NotEqual(0, backends["solo"].Exec("ping", "-c", "1", "-W", "1", "10.20.0.1").Code);
         Assert.Equal(0, Asks(here, "keep"));
-        Assert.Contains("stopped here", cut.Cli("events").Output, StringComparison.Ordinal);
+        Assert.Contains("stopped on this node", cut.Cli("events").Output, StringComparison.Ordinal);
         // Nothing that was stopped comes back by a restart.
         cut.Kill();
         cut.Start();

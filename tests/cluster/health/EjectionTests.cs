@@ -27,7 +27,7 @@ public sealed class EjectionTests(HealthCluster health, ITestOutputHelper output
         using var clients = health.Clients[2].Start(Tree.Library("paced_client.py"), service.Name, "80", "60").Says("running");
         var since = CheckedService.BlackHole(bad);
         var took = service.AwaitOut(bad, since, TimeSpan.FromSeconds(30));
-        Assert.Contains("ejected: clients have trouble", health.Manager.Cli("events", "--since", "1m").Output, StringComparison.Ordinal);
+        Assert.Matches(@"ejected: \d+ of \d+ client connections", health.Manager.Cli("events", "--since", "1m").Output);
         // A SYN is retransmitted after 1 s; then up to two scans of the clients, 3 s apart, and one check with its timeout.
         Latency.Report(output, $"outlier ejected, balancer {balancer}", took, 9);
     }

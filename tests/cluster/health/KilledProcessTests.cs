@@ -116,7 +116,7 @@ public sealed class KilledProcessTests(HealthCluster health, ITestOutputHelper o
     private TimeSpan AwaitOutByItsEnd(CheckedService service, Container backend, long since)
     {
         var took = service.AwaitOut(backend, since, TimeSpan.FromSeconds(30));
-        Assert.Contains("its process has ended", health.Manager.Cli("service", "backends", service.Name).Output, StringComparison.Ordinal);
+        Assert.Contains("server process exited", health.Manager.Cli("service", "backends", service.Name).Output, StringComparison.Ordinal);
         return took;
     }
 

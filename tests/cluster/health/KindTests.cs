@@ -28,7 +28,7 @@ public sealed class KindTests(HealthCluster health)
         var server = listener.Start("socat", $"TCP-LISTEN:7001,bind={listener.Address},fork,reuseaddr", "SYSTEM:true");
         tcp.AwaitState(listener.Name, "healthy");
         server.Dispose();
-        AwaitReason(tcp, listener, "process has ended");
+        AwaitReason(tcp, listener, "process exited");
 
         using var udp = One("udp:7002", out var echo, [.. Quick, "--health-option", @"send=ping\x0a", "--health-option", "expect=ping"]);
         AwaitReason(udp, echo, "connection refused");
@@ -46,7 +46,7 @@ public sealed class KindTests(HealthCluster health)
         backend.Start("openssl", "s_server", "-quiet", "-www", "-accept", "8443", "-key", key, "-cert", certificate);
         service.AwaitState(backend.Name, "healthy");
         Change(service, "verify=yes");
-        AwaitReason(service, backend, "TLS:");
+        AwaitReason(service, backend, "TLS handshake failed:");
     }
 
     [Fact]
@@ -87,7 +87,7 @@ public sealed class KindTests(HealthCluster health)
         Assert.Equal("starting", health.Apis[0].State(service.Name, backend.Name));
         backend.Node.Cli("endpoint", "check", "pass", backend.Name);
         service.AwaitState(backend.Name, "healthy");
-        AwaitReason(service, backend, "no word of the application");
+        AwaitReason(service, backend, "no ttl status report from the application");
         backend.Node.Cli("endpoint", "check", "warn", backend.Name, "--note", "a bit slow");
         service.AwaitState(backend.Name, "healthy");
         backend.Node.Cli("endpoint", "check", "fail", backend.Name, "--note", "queue is full");

@@ -58,7 +58,7 @@ public sealed class ChangeTests(WebCluster web)
         {
             Wait.Until($"{node.Name} has compared everything since",
                 () => node.CliJson("status") is var status && (long)status["comparedRevision"]! >= (long)status["registryRevision"]!);
-            Assert.DoesNotContain("mended", node.Log[logged..], StringComparison.Ordinal);
+            Assert.DoesNotContain("repaired", node.Log[logged..], StringComparison.Ordinal);
         }
     }
 

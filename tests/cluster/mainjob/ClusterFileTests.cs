@@ -45,7 +45,7 @@ public sealed class ClusterFileTests : IDisposable
         // As it was written, and as the cluster says it.
         var exported = Write("exported.yaml", Manager.Cli("export").Output);
         foreach (var same in new[] { file, exported })
-            Assert.Contains("nothing to do; 5 as described already", Manager.Cli("apply", "--dry-run", "-f", same).Output,
+            Assert.Contains("nothing to do; 5 unchanged", Manager.Cli("apply", "--dry-run", "-f", same).Output,
                 StringComparison.Ordinal);
 
         // With a mistake, and with something in use that is to go, nothing at all is done.
@@ -84,7 +84,7 @@ public sealed class ClusterFileTests : IDisposable
         using var first = Apply(two);
         var second = Manager.TryCli("apply", "-f", one);
         Wait.Until("the other's end", () => first.Ended);
-        Assert.True(second.Code == 0 || second.Error.Contains("since it was compared", StringComparison.Ordinal), second.ToString());
+        Assert.True(second.Code == 0 || second.Error.Contains("changes were computed", StringComparison.Ordinal), second.ToString());
         Manager.Cli("apply", "-f", one);
         Assert.Equal(0, Manager.TryCli("apply", "--dry-run", "-f", one).Code);
     }

@@ -78,7 +78,7 @@ public sealed partial class DamageTests(WebCluster web, ITestOutputHelper output
 
         Latency.Report(output, "damage to a network repaired", Wait.Until("an event says so", () => Mends(node) > mends), 5);
         Wait.Until("the kernel is as it was", () => Shape(watched) == before, seen: () => $"before:\n{before}\nnow:\n{Shape(watched)}");
-        Assert.Contains("mended", node.Log[logged..], StringComparison.Ordinal);
+        Assert.Contains("repaired", node.Log[logged..], StringComparison.Ordinal);
         Assert.Equal(30, web.Clients[0].Ask($"http://{web.Vip}/", 30).Count);
         Assert.Equal(30, web.Clients[1].Ask($"http://{web.Vip}/", 30).Count);
     }

@@ -42,7 +42,7 @@ public sealed class FirstPacketTests
 
         var refused = cluster.Nodes[1].TryCli("run", "--network", network.Name, "--mac", "0e:76:69:70:00:00", "--", "true");
         Assert.NotEqual(0, refused.Code);
-        Assert.Contains("service VIPs use it", refused.Error, StringComparison.Ordinal);
+        Assert.Contains("reserved for service VIPs", refused.Error, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -58,7 +58,7 @@ public sealed class OneMachineTests(WorkerCluster world) : IClassFixture<WorkerC
         File.Delete($"{copy.State}/keeper.sock");
         using (OwnMachine.Start(world.Cluster, copy))
         {
-            Wait.Until("the copy says what it is", () => Identity(copy).Contains("works on a copy", StringComparison.Ordinal),
+            Wait.Until("the copy says what it is", () => Identity(copy).Contains("has a copy of its", StringComparison.Ordinal),
                 seen: () => Identity(copy));
             Assert.Contains("overlaynet join", Identity(copy), StringComparison.Ordinal);
 

@@ -50,7 +50,7 @@ public sealed class RestartTests(WebCluster web)
         // The first answer is the daemon's, the second need not be: a container attached a moment ago has its program soon.
         var before = Answered();
         Wait.Until("the kernel answers", () => Ask(web.Dns) == web.Vip && Ask(web.Dns6, "AAAA") == web.Vip6 && Answered() != before);
-        Assert.Contains("given by: the kernel, without the daemon",
+        Assert.Contains("served by: the in-kernel DNS responder",
             node.Cli("dns", "query", "--explain", "web.app", "--from", client.EndpointId).Output, StringComparison.Ordinal);
         Ask(web.Dns6);
         Ask(web.Dns, "AAAA");

@@ -47,7 +47,7 @@ public sealed class ExternalStoreTests
         StartEtcd(cluster, pki);
         Wait.Until("writes pass again", () => nodes[0].TryCli("network", "create", "--subnet", "10.13.0.0/24", "again").Code == 0);
         nodes[0].Cli("backup", "--output", $"{cluster.Directory}/backup");
-        Assert.Contains("somebody else runs", nodes[0].TryCli("recover").Error, StringComparison.Ordinal);
+        Assert.Contains("in an external etcd", nodes[0].TryCli("recover").Error, StringComparison.Ordinal);
         // Without the client certificate nobody gets in.
         Assert.NotEqual(0, Commands.AsRootIn(nodes[0].Netns, "curl", "-s", "--max-time", "5", "--cacert", $"{pki}/ca.pem",
             $"https://{Cluster.OutsideAddress}:2379/health").Code);

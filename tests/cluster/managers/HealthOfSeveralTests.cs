@@ -30,7 +30,7 @@ public sealed class HealthOfSeveralTests(ITestOutputHelper output)
         web2.Exec("nft", "delete", "table", "inet", "fault").Succeeded();
         Wait.Until("it is back", () => nodes.All(node => State(node, "web2") == "healthy"));
         var told = Events(nodes[0], "web2");
-        Assert.Contains("of 2 other nodes say",
+        Assert.Contains("of 2 other nodes",
             Assert.Single(told, message => message.StartsWith("healthy to unhealthy", StringComparison.Ordinal)), StringComparison.Ordinal);
 
         // A drain waits for flows of nodes that other managers hear of, and not for its deadline when there are none.

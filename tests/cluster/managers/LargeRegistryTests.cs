@@ -48,7 +48,7 @@ public sealed class LargeRegistryTests(Xunit.Abstractions.ITestOutputHelper outp
         {
             var begun = kill;
             Wait.Until("the conversion begins",
-                () => Count(first, "converting to etcd: starting") > begun || File.Exists($"{first.State}/store.json"), Long);
+                () => Count(first, "SQLite to etcd: starting") > begun || File.Exists($"{first.State}/store.json"), Long);
             KillAfter(first, 0.3 * (kill + 1));
             Assert.Equal(content, Content(first, file));
         }

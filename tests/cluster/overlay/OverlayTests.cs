@@ -160,7 +160,7 @@ public sealed class OverlayTests
         {
             Shell.Run($"ip -n {foreign} link set lo alias overlaynet:elsewhere:{host.Config.NodeId}:other");
             host.Config = host.Config with { Networks = [db.For(host, underlay.Hosts)] };
-            Assert.Contains(host.Apply().Changes, change => change.What.Contains("not desired", StringComparison.Ordinal));
+            Assert.Contains(host.Apply().Changes, change => change.What.Contains("no longer needs", StringComparison.Ordinal));
             Assert.False(NamedNamespaces.Exists(host.Netns("web")));
             Assert.True(NamedNamespaces.Exists(foreign));
             Assert.DoesNotContain("eth0", Shell.Run($"ip -n {a} -br link"), StringComparison.Ordinal);
@@ -200,7 +200,7 @@ public sealed class OverlayTests
             };
             var report = host.Overlay.Apply(host.Config);
             Assert.Equal(["dark", "web"], report.Errors.Select(error => error.Network).Order());
-            Assert.Contains("no mark of ours", report.Errors.Single(error => error.Network == "web").Message, StringComparison.Ordinal);
+            Assert.Contains("was not created by", report.Errors.Single(error => error.Network == "web").Message, StringComparison.Ordinal);
             Assert.Contains("--encrypted", report.Errors.Single(error => error.Network == "dark").Message, StringComparison.Ordinal);
             Assert.True(NamedNamespaces.Exists(host.Netns("db")));
             Assert.False(NamedNamespaces.Exists(host.Netns("dark")));

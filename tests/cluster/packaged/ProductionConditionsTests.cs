@@ -142,7 +142,7 @@ public sealed class ProductionConditionsTests
         node.Stop();
 
         var lines = File.ReadAllLines(node.LogFile);
-        foreach (var (text, priority) in new[] { ("ready on", "<6>"), ("is also used by", "<4>"), ("is not served", "<3>") })
+        foreach (var (text, priority) in new[] { ("ready on", "<6>"), ("is also used by", "<4>"), ("cannot listen on", "<3>") })
             Assert.Equal(journal, lines.First(line => line.Contains(text, StringComparison.Ordinal)).StartsWith(priority));
         Assert.All(lines.Select(line => journal ? line[3..] : line), line =>
             Assert.Matches(@"^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z( |$)", json ? (string)JsonNode.Parse(line)!["Timestamp"]! : line));

@@ -19,7 +19,7 @@ public sealed partial class MonitoringFileTests(ReadableCluster readable)
     }
 
     [Fact]
-    public void Every_alert_has_a_runbook_that_begins_with_a_command()
+    public void Every_alert_has_a_runbook_with_a_command_to_type()
     {
         var rules = File.ReadAllText(Path.Combine(Monitoring, "overlaynet.rules.yaml"));
         var alerts = Regex.Count(rules, @"^ +- alert: ", RegexOptions.Multiline);
@@ -30,8 +30,8 @@ public sealed partial class MonitoringFileTests(ReadableCluster readable)
         Assert.Equal(alerts, runbooks.Count);
         foreach (var runbook in runbooks)
         {
-            var first = File.ReadLines(Path.Combine(Tree.Root, runbook)).First();
-            Assert.Matches("^    (overlaynet|systemctl) ", first);
+            var first = File.ReadLines(Path.Combine(Tree.Root, runbook)).First(line => line.StartsWith("$ ", StringComparison.Ordinal));
+            Assert.Matches(@"^\$ (overlaynet|systemctl) ", first);
             foreach (Match command in Regex.Matches(first, @"overlaynet ([a-z]+)"))
                 Assert.Equal(0, Commands.Run(Path.Combine(Tree.Out, "overlaynet"), command.Groups[1].Value, "--help").Code);
         }
@@ -60,6 +60,34 @@ public sealed partial class MonitoringFileTests(ReadableCluster readable)
         Assert.Empty(named.Except(exposed).Except(["overlaynet_dns"]));
     }
 
+    [Fact]
+    public void The_manual_gives_the_type_and_labels_of_every_exposed_metric()
+    {
+        var exposed = readable.Ask(readable.Manager, "/metrics").Lines.ToList();
+        var rows = MetricRow().Matches(File.ReadAllText(Path.Combine(Tree.Root, "docs", "metrics.md")))
+            .ToDictionary(row => row.Groups["name"].Value);
+
+        foreach (var words in exposed.Where(line => line.StartsWith("# TYPE ", StringComparison.Ordinal)).Select(line => line.Split(' ')))
+        {
+            var (name, type) = (words[2], words[3]);
+            Assert.True(rows.TryGetValue(name, out var row), $"docs/metrics.md has no row for {name}");
+            Assert.Equal($"{name} {type}", $"{name} {row.Groups["type"].Value}");
+            // A metric without samples shows no labels.
+            var series = type == "histogram" ? name + "_count" : name;
+            foreach (var sample in exposed.Where(line => line.Split('{', ' ')[0] == series))
+            {
+                var labels = string.Join(", ", Label().Matches(sample).Select(label => $"`{label.Groups[1].Value}`"));
+                Assert.Equal($"{name} {labels}", $"{name} {row.Groups["labels"].Value.Trim()}");
+            }
+        }
+    }
+
     [GeneratedRegex("overlaynet_[a-z_]+[a-z]|process_[a-z_]+")]
     private static partial Regex Metric();
+
+    [GeneratedRegex(@"^\| `(?<name>\w+)` \| (?<type>counter|gauge|histogram) \|(?<labels>[^|]*)\| \S", RegexOptions.Multiline)]
+    private static partial Regex MetricRow();
+
+    [GeneratedRegex("[{,]([a-z_]+)=\"")]
+    private static partial Regex Label();
 }

@@ -24,7 +24,7 @@ public sealed class EncryptedNetworkTests(ITestOutputHelper output)
         world.Rotate("--all");
 
         Assert.Contains("key 2, 1 of 1 peers", world.Manager.Cli("status").Output, StringComparison.Ordinal);
-        Assert.Contains("the old key is gone", world.Manager.Cli("events").Output, StringComparison.Ordinal);
+        Assert.Contains("old WireGuard key removed", world.Manager.Cli("events").Output, StringComparison.Ordinal);
         // This cluster has no upstream name server.
         Wait.Until("doctor finds no fault", () => Findings(world.Manager).All(check => check is "tunnel.userspace" or "dns.upstream"),
             seen: () => world.Manager.TryCli("doctor").Output);

@@ -28,7 +28,7 @@ public sealed class PageTests
         browser.Click("main td a");
         browser.Until("tr", $"web2.*{web.Backends[1].Address}");
         browser.Click("a[href='#sites']");
-        browser.Until("main", "No peers");
+        browser.Until("main", "No peer clusters");
 
         browser.Click("a[href='#vips']");
         browser.Until("td .good", "node1");

@@ -71,7 +71,7 @@ public sealed class MixedVersionTests(WebCluster web, OtherRelease next) : IClas
             node.Start();
             Wait.Until("it says why no manager takes it", () => node.TryCli("status").Output is var status
                 && status.Contains("protocol version", StringComparison.Ordinal)
-                && status.Contains("one version more or less", StringComparison.Ordinal), seen: () => node.TryCli("status").ToString());
+                && status.Contains("version older or newer", StringComparison.Ordinal), seen: () => node.TryCli("status").ToString());
             // Its names and VIPs are those of its last snapshot.
             Assert.Equal(30, web.Clients[2].Ask("http://web/", 30).Count);
             // Two versions apart, the command line and the daemon do not talk either.

@@ -34,24 +34,24 @@ internal sealed class RefusedRequests : IDisposable
 
     private IEnumerable<(string, CommandResult)> CommandsAndApi()
     {
-        const string NoPublishing = "nothing outside reaches it, not by a published port either";
+        const string NoPublishing = "is internal, so its services cannot publish ports";
         yield return (NoPublishing, Manager.TryCli("service", "create", "--network", "inner", "--port", "8080:80", "published"));
         yield return (NoPublishing, Manager.TryCli("service", "update", "--port", "8081:80", "db"));
-        yield return ("is internal: nothing outside reaches it", Manager.TryCli(
+        yield return ("is internal and accepts no traffic from outside", Manager.TryCli(
             "vip", "create", "--address", "192.0.2.100/24", "--vrid", "51", "--interface", "eth0", "--service", "db", "--port", "80",
             "front"));
 
-        const string Numeric = "programs take a number for an IPv4 address";
+        const string Numeric = "clients parse a numeric name as an IPv4 address";
         yield return (Numeric, Manager.TryCli("service", "create", "--network", "app", "8080"));
         yield return (Numeric, Manager.TryCli("service", "create", "--network", "app", "--alias", "0x1f", "aliased"));
 
-        yield return ("which this endpoint is no member of", Attach("impostor", "--alias", "web"));
-        yield return ("answers to it", Manager.TryCli("service", "create", "--network", "app", "client"));
-        yield return ("service VIPs use it", Attach("fixed-mac", "--mac", "0e:76:69:70:00:00"));
+        yield return ("this endpoint is not a backend of that service", Attach("impostor", "--alias", "web"));
+        yield return ("already has this name or alias", Manager.TryCli("service", "create", "--network", "app", "client"));
+        yield return ("reserved for service VIPs", Attach("fixed-mac", "--mac", "0e:76:69:70:00:00"));
 
-        yield return ("it is over the limit of", Manager.TryCli(
+        yield return ("the request is over the limit of", Manager.TryCli(
             ["network", "create", .. Enumerable.Range(0, 1025).SelectMany(number => new[] { "--label", $"key{number}=x" }), "labelled"]));
-        yield return ("it is given twice", Curl(
+        yield return ("the field is given twice", Curl(
             "--unix-socket", Manager.Socket, "-d", """{"name":"one","name":"two"}""", "http://localhost/v1/networks"));
 
         CommandResult Collect(string query) =>
@@ -67,23 +67,23 @@ internal sealed class RefusedRequests : IDisposable
     {
         CommandResult Put(string path, string body) => Curl("-X", "PUT", "-d", body, $"http://127.0.0.1:8500/v1/agent/{path}");
         CommandResult With(string fields) => Put(Register, $$"""{"Name":"api","Address":"{{address}}","Port":80,{{fields}} }""");
-        const string Unsupported = "it is not supported here; leave it out";
+        const string Unsupported = "this field is not supported";
 
         With(""" "Check":{"CheckID":"first","TTL":"60s"} """).Succeeded();
-        yield return ("already, and an instance has one here", Put("check/register", """{"ID":"second","ServiceID":"api","TTL":"30s"}"""));
-        yield return ("are given, and an instance has one here", With(""" "Checks":[{"TTL":"60s"},{"TTL":"30s"}] """));
-        yield return ("are two checks", With($$""" "Check":{"TTL":"60s","TCP":"{{address}}:80"} """));
+        yield return ("already has check", Put("check/register", """{"ID":"second","ServiceID":"api","TTL":"30s"}"""));
+        yield return ("were given, but OverlayNet supports one", With(""" "Checks":[{"TTL":"60s"},{"TTL":"30s"}] """));
+        yield return ("are separate checks", With($$""" "Check":{"TTL":"60s","TCP":"{{address}}:80"} """));
         yield return (Unsupported, With(""" "Connect":{"Native":true} """));
         yield return (Unsupported, With($$""" "Check":{"HTTP":"http://{{address}}/","Interval":"5s","Body":"ping"} """));
-        yield return ("is no key", With(""" "Meta":{"app.version":"1"} """));
-        yield return ("is not a text", With(""" "Tags":[1] """));
-        yield return ("it is not a query parameter of Consul's API", Put("service/deregister/api?dry-run=true", ""));
+        yield return ("is not a valid key", With(""" "Meta":{"app.version":"1"} """));
+        yield return ("is not a string", With(""" "Tags":[1] """));
+        yield return ("Consul's API has no such query parameter", Put("service/deregister/api?dry-run=true", ""));
     }
 
     private IEnumerable<(string, CommandResult)> Settings()
     {
-        yield return ("already; keep one of them", StartWith("log.level: debug"));
-        yield return ("a second document begins here", StartWith("---", "log.json: true"));
+        yield return ("is already set in line", StartWith("log.level: debug"));
+        yield return ("a second YAML document begins here", StartWith("---", "log.json: true"));
         yield return ("give seconds from", StartWith("agent.resync: 1e1"));
     }
 
@@ -91,10 +91,10 @@ internal sealed class RefusedRequests : IDisposable
     {
         Spare.Start();
         var token = Manager.Cli("token", "show", "--quiet", "worker").Text;
-        yield return ("no interface of this machine has it",
+        yield return ("no interface of this host has this address",
             Spare.TryCli("join", "--token", token, "--address", "192.0.2.77", Manager.Address));
         // Last, as it changes the routes of the node's namespace where it is accepted.
-        yield return ("is the host's own", Manager.TryCli(
+        yield return ("is the host's network namespace", Manager.TryCli(
             "attach", "--network", "app", "--name", "host", "--interface", "eth9", "--netns", $"/run/netns/{Manager.Netns}"));
     }
 

@@ -84,15 +84,15 @@ public sealed class ClsactGateTests : IDisposable
     }
 
     [Theory]
-    [InlineData("qdisc add dev eth0 ingress", "qdisc del dev eth0 ingress", "eth0: its ingress qdisc")]
+    [InlineData("qdisc add dev eth0 ingress", "qdisc del dev eth0 ingress", "eth0: the interface has an ingress qdisc")]
     [InlineData("qdisc add dev eth0 clsact; tc filter add dev eth0 egress prio 1 u32 match ip dst 192.0.2.1",
-        "filter del dev eth0 egress prio 1", "eth0: a tc filter of another kind")]
+        "filter del dev eth0 egress prio 1", "eth0: a non-BPF tc filter")]
     public void Nftables_helps_for_as_long_as_the_gate_cannot_be_first_at_both_hooks(string obstacle, string remedy, string reason)
     {
         Tc(obstacle);
         using var gate = _world.Gate(tcx: false);
         Assert.Equal("nft meta time + bpf boot time", gate.Name);
-        Assert.StartsWith($"no BPF gate ({reason}", gate.Fallback, StringComparison.Ordinal);
+        Assert.StartsWith($"no BPF fencing filter ({reason}", gate.Fallback, StringComparison.Ordinal);
         Assert.Contains("overlaynet-vip-", _world.SaveAndBoot(), StringComparison.Ordinal);
         // What could be attached still stops every client when the tables are gone.
         _world.Reload("");

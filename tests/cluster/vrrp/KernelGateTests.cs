@@ -147,7 +147,7 @@ public sealed class KernelGateTests : IDisposable
         // The BPF file system refuses names with a dot.
         using var gate = _world.Gate(config: _world.Config with { Name = "no.bpf" });
         Assert.Equal("nft meta time", gate.Name);
-        Assert.StartsWith("no BPF gate (", gate.Fallback, StringComparison.Ordinal);
+        Assert.StartsWith("no BPF fencing filter (", gate.Fallback, StringComparison.Ordinal);
 
         _world.Reload("");
         _world.Repair(gate);

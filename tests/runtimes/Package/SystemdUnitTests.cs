@@ -38,7 +38,7 @@ public sealed class SystemdUnitTests
 
         machine.Run("sh", "-c", "echo 'metrics.listen: 192.0.2.9:7376' >>/etc/overlaynet/overlaynetd.yaml; systemctl restart overlaynetd")
             .Succeeded();
-        Wait.Until("the error is in the journal", () => Journal(machine, "err").Contains("192.0.2.9:7376 is not served"));
+        Wait.Until("the error is in the journal", () => Journal(machine, "err").Contains("cannot listen on 192.0.2.9:7376"));
         Assert.DoesNotContain("ready on", Journal(machine, "warning"), StringComparison.Ordinal);
         Assert.Matches(@"(?m)^20\S+Z info: .*ready on", Journal(machine, "info"));
     }

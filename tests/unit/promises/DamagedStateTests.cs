@@ -71,7 +71,7 @@ public abstract class DamagedStateTests(string release) : IDisposable
 
         var refused = Assert.Throws<InvalidDataException>(() => NodeIdentity.Load(_data.File("worker")));
 
-        Assert.Contains(damage.Contains("format", StringComparison.Ordinal) ? "node.json has format 2" : "node.json cannot be read",
+        Assert.Contains(damage.Contains("format", StringComparison.Ordinal) ? "node.json has format version 2" : "node.json cannot be read",
             refused.Message, StringComparison.Ordinal);
         Assert.Contains("join again", refused.Message, StringComparison.Ordinal);
     }
@@ -88,7 +88,7 @@ public abstract class DamagedStateTests(string release) : IDisposable
 
         var refused = await Assert.ThrowsAsync<RegistryStoreException>(f.AnotherAsync);
 
-        Assert.Contains("format 2", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("format version 2", refused.Message, StringComparison.Ordinal);
         Assert.Contains("upgrade", refused.Message, StringComparison.Ordinal);
     }
 

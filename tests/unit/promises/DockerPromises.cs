@@ -8,7 +8,7 @@ namespace OverlayNet.UnitTests.Promises;
 /// <summary>Calls of Docker's plugin protocol that are answered, asked of the server itself.</summary>
 internal static class DockerPromises
 {
-    private const string Unknown = "this driver does not have it", NoMember = "not a member";
+    private const string Unknown = "does not implement this method", NoMember = "not a member";
 
     // All that libnetwork 20.10 to 28 may ask.
     private static readonly string[] Calls =

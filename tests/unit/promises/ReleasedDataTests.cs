@@ -63,7 +63,7 @@ public abstract class ReleasedDataTests(string release) : IDisposable
 
         var refused = Assert.Throws<InvalidDataException>(() => BackupFile.Load(Data.File("sqlite.backup")));
 
-        Assert.Contains("digest", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("checksum", refused.Message, StringComparison.Ordinal);
     }
 
     [Theory]

@@ -12,15 +12,19 @@ internal static class SaidPromises
 {
     public static void List(PromiseList list)
     {
+        foreach (var word in Strings().Where(text => text.Length > 0 && !text.Any(char.IsWhiteSpace)))
+            list.Add($"says {word}");
+    }
+
+    /// <summary>Every string literal of the programs.</summary>
+    public static IEnumerable<string> Strings()
+    {
         foreach (var file in Directory.GetFiles(AppContext.BaseDirectory, "*.dll").Where(IsOurs))
         {
             using var image = new PEReader(File.OpenRead(file));
             var metadata = image.GetMetadataReader();
             for (var text = MetadataTokens.UserStringHandle(1); !text.IsNil; text = metadata.GetNextHandle(text))
-            {
-                if (metadata.GetUserString(text) is { Length: > 0 } word && !word.Any(char.IsWhiteSpace))
-                    list.Add($"says {word}");
-            }
+                yield return metadata.GetUserString(text);
         }
     }
 

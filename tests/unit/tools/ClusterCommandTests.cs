@@ -12,7 +12,7 @@ public sealed class ClusterCommandTests
         var (code, output, _) = await daemon.Run("cluster", "downgrade", "--check");
 
         Assert.Equal(0, code);
-        Assert.Contains("the release before 0.2.0 can take over", output, StringComparison.Ordinal);
+        Assert.Contains("you can install the release before 0.2.0", output, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -59,16 +59,16 @@ public sealed class ManagerApiTests
     [InlineData("{\"subnet\":\"10.1.0.0/24\"}", "missing-field", "name")]
     [InlineData("{\"name\":\"net\",\"mtu\":\"big\"}", "invalid-field", "mtu 'big'")]
     [InlineData("{\"name\":\"net\",\"internal\":1}", "invalid-field", "internal '1'")]
-    [InlineData("{\"name\":\"net\"} x", "malformed-json", "line 1, position 16: something follows")]
-    [InlineData("{\"name\":\"net\",}", "malformed-json", "a comma stands before '}'")]
+    [InlineData("{\"name\":\"net\"} x", "malformed-json", "line 1, position 16: unexpected data after")]
+    [InlineData("{\"name\":\"net\",}", "malformed-json", "trailing comma before '}'")]
     [InlineData("{\"name\":\"net\" \"mtu\":1400}", "malformed-json", "a comma is missing")]
-    [InlineData("{\"name\":\"net\"", "malformed-json", "it ends in the middle")]
+    [InlineData("{\"name\":\"net\"", "malformed-json", "the JSON ends unexpectedly")]
     [InlineData("{'name':'net'}", "malformed-json", "single quotation marks")]
     [InlineData("{“name”:“net”}", "malformed-json", "typographic quotation marks")]
     [InlineData("{name:\"net\"}", "malformed-json", "'name' is not in quotation marks")]
     [InlineData("{\"name\":\"net\",\"internal\":True}", "malformed-json", "'True' is not lower-case")]
-    [InlineData("{\"name\":\"net\" // mine\n}", "malformed-json", "JSON has no comments")]
-    [InlineData("{\"name\":\"a\",\n\"name\":\"b\"}", "doubled-field", "name: line 2, position 1: it is given twice")]
+    [InlineData("{\"name\":\"net\" // mine\n}", "malformed-json", "JSON does not allow comments")]
+    [InlineData("{\"name\":\"a\",\n\"name\":\"b\"}", "doubled-field", "name: line 2, position 1: the field is given twice")]
     public async Task BadJsonIsToldWhereItIs(string body, string code, string message)
     {
         await using var f = await ApiFixture.StartAsync();

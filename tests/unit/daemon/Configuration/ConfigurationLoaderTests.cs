@@ -77,8 +77,8 @@ public sealed class ConfigurationLoaderTests : IDisposable
     }
 
     [Theory]
-    [InlineData("node.name: a\nnode: {name: b}", "line 2: node.name is set in line 1 already")]
-    [InlineData("node.name: a\n---\nnode.name: b", "line 3: a second document")]
+    [InlineData("node.name: a\nnode: {name: b}", "line 2: node.name is already set in line 1")]
+    [InlineData("node.name: a\n---\nnode.name: b", "line 3: a second YAML document")]
     [InlineData("node.name: a\nnode.adress: 192.0.2.1", "did you mean node.address?")]
     [InlineData("agent.heartbeat: 2 weeks", "such as 500ms")]
     [InlineData("node: {nmae: x}", "node.nmae")]

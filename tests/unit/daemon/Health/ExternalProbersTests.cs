@@ -27,7 +27,7 @@ public sealed class ExternalProbersTests
         // One that cannot reach it while another can is not its death.
         Assert.True(ExternalProbers.Agree([Passes, Fails])!.Passing);
         Assert.False(ExternalProbers.Agree([Fails])!.Passing);
-        Assert.Equal("no answer, as 2 of 3 nodes find", ExternalProbers.Agree([Fails, null, Fails])!.Reason);
+        Assert.Equal("no answer, reported by 2 of 3 nodes", ExternalProbers.Agree([Fails, null, Fails])!.Reason);
     }
 
     [Fact]

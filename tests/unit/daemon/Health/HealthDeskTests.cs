@@ -161,7 +161,7 @@ public sealed class HealthDeskTests : IAsyncLifetime
                 Say("web2", peer, true, CheckOutcome.Pass);
         }
         Assert.Equal(EndpointState.Healthy, State("web2"));
-        Assert.Contains("its node is silent", _desk.Held("id-web2-net"), StringComparison.Ordinal);
+        Assert.Contains("its node sends no heartbeat", _desk.Held("id-web2-net"), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -176,7 +176,7 @@ public sealed class HealthDeskTests : IAsyncLifetime
         for (var i = 0; i < 10; i++)
             await Pass(TimeSpan.FromSeconds(1), distrusted: 1);
         Assert.All(["web1", "web4", "web5"], name => Assert.Equal(EndpointState.Healthy, State(name)));
-        Assert.Contains("set aside", _desk.Held("id-web4-net"), StringComparison.Ordinal);
+        Assert.Contains("is ignored", _desk.Held("id-web4-net"), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -187,7 +187,7 @@ public sealed class HealthDeskTests : IAsyncLifetime
         Say("web2", 2, false, CheckOutcome.BadAnswer);
         await Round();
         Assert.All(["web1", "web2"], name => Assert.Equal(EndpointState.Healthy, State(name)));
-        Assert.Contains("too much would go at once", _desk.Held("id-web1-net"), StringComparison.Ordinal);
+        Assert.Contains("would be removed at once", _desk.Held("id-web1-net"), StringComparison.Ordinal);
         Say("web1", 2, false, CheckOutcome.BadAnswer);
         Say("web1", 3, false, CheckOutcome.BadAnswer);
         Say("web2", 1, true, CheckOutcome.Pass);
@@ -227,7 +227,7 @@ public sealed class HealthDeskTests : IAsyncLifetime
             i => new PassiveSign { EndpointId = $"id-web{i}-net", Flows = 20, Troubled = i switch { 4 => 15, 5 => 12, _ => 0 } })];
         await Round();
         Assert.Equal(EndpointState.Healthy, State("web4"));
-        Assert.Contains("15 of 20 connections", _desk.Held("id-web4-net"), StringComparison.Ordinal);
+        Assert.Contains("15 of 20 client connections", _desk.Held("id-web4-net"), StringComparison.Ordinal);
         Assert.Contains("web4-net", Asked(2));
 
         // One failure each, which alone would be the first of three.
@@ -235,9 +235,9 @@ public sealed class HealthDeskTests : IAsyncLifetime
         Say("web5", 1, null, CheckOutcome.NoAnswer);
         await Round();
         Assert.Equal((EndpointState.Unhealthy, EndpointState.Healthy), (State("web4"), State("web5")));
-        Assert.Contains("no more of the service", _desk.Held("id-web5-net"), StringComparison.Ordinal);
+        Assert.Contains("eject limit is reached", _desk.Held("id-web5-net"), StringComparison.Ordinal);
         Assert.Contains(_fixture.Events.Since(0), e => e is { Action: "health", Message: { } message } && message.Contains("ejected: " +
-            "clients have trouble", StringComparison.Ordinal));
+            "15 of 20 client connections", StringComparison.Ordinal));
 
         // It is over after the hold time, by passing.
         _signs = [];

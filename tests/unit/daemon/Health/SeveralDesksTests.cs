@@ -70,7 +70,7 @@ public sealed class SeveralDesksTests : IAsyncLifetime
         (_found[(1, "web1")], _found[(2, "web2")]) = (CheckOutcome.BadAnswer, CheckOutcome.BadAnswer);
         await Pass(1, _first, _second);
         Assert.All([_first, _second],
-            desk => Assert.Contains("too much would go at once", desk.Held("id-web1-net"), StringComparison.Ordinal));
+            desk => Assert.Contains("would be removed at once", desk.Held("id-web1-net"), StringComparison.Ordinal));
         Assert.Single(_fixture.Events.Since(0), e => e is { Action: "held", Object: "web1" });
 
         // The manager that heard both is gone; what it knew, and the answers that come now, are with the other.

@@ -53,7 +53,7 @@ public sealed class ExternalBackendTests : IAsyncLifetime
     [InlineData("192.0.2.31:0", "port number")]
     [InlineData("192.0.2.31:70000", "port number")]
     [InlineData("192.0.2.300:5432", "neither an address")]
-    [InlineData("localhost:5432", "one label")]
+    [InlineData("localhost:5432", "short host name")]
     [InlineData("192.0.2.31:5432,weight=many", "weight")]
     [InlineData("", "neither an address")]
     public async Task What_is_no_machine_outside_is_refused(string spec, string why)
@@ -72,11 +72,11 @@ public sealed class ExternalBackendTests : IAsyncLifetime
         await Refused("internal", new ServiceCreateRequest { Name = "db", Network = "closed", Backends = ["192.0.2.31:5432"] });
         await Refused("several ports",
             new ServiceCreateRequest { Name = "db", Network = "net", Ports = ["80", "443"], Backends = ["192.0.2.31:5432"] });
-        await Refused("every port",
+        await Refused("defines no port",
             new ServiceCreateRequest { Name = "db", Network = "net", Backends = ["192.0.2.31:5432", "192.0.2.32:5433"] });
-        await Refused("inside a container",
+        await Refused("needs a container",
             new ServiceCreateRequest { Name = "db", Network = "net", Backends = ["192.0.2.31:5432"], Health = ["ttl:30s"] });
-        await Refused("on no node", new ServiceCreateRequest
+        await Refused("not on any node", new ServiceCreateRequest
         {
             Name = "db",
             Network = "net",
@@ -162,7 +162,7 @@ public sealed class ExternalBackendTests : IAsyncLifetime
     {
         await _fixture.Registry.RegisterNodeAsync(RegistryFixture.Node(2) with { Version = "1.0" });
         var refusal = await Assert.ThrowsAsync<RegistryException>(() => Create("db", ["192.0.2.31:5432"]));
-        Assert.Contains("'n2' is of an earlier release", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("'n2' runs an earlier release", refusal.Message, StringComparison.Ordinal);
     }
 
     private async Task<Service> Create(string name, List<string> backends, string? port = null, string? health = null) =>

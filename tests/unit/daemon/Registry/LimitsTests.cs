@@ -13,7 +13,7 @@ public sealed class LimitsTests
         ["names"] = count => Names.Labels("aliases", Many(count, "a")),
         ["labels"] = count => Names.UserLabels(Many(count, "k").ToDictionary(key => key)),
         ["characters"] = count => HealthSpecs.Parse(["exec:".PadRight(count, 'x')], null),
-        ["bytes in a text"] = count => Parse($"\"scheduler\":\"{new string('x', count)}\"", strict: true),
+        ["bytes in a string"] = count => Parse($"\"scheduler\":\"{new string('x', count)}\"", strict: true),
         ["entries in a list"] = count => Parse($"\"ports\":[\"{string.Join("\",\"", Many(count, ""))}\"]", strict: true),
         ["fields"] = count => Parse(string.Join(',', Many(count - 2, "f").Select(field => $"\"{field}\":0")), strict: false),
     };
@@ -23,7 +23,7 @@ public sealed class LimitsTests
     [InlineData("names", 1024)]
     [InlineData("labels", 1024)]
     [InlineData("characters", 16384)]
-    [InlineData("bytes in a text", 65536)]
+    [InlineData("bytes in a string", 65536)]
     [InlineData("entries in a list", 16384)]
     [InlineData("fields", 256)]
     public void The_limit_is_accepted_and_one_more_is_refused_by_its_name(string unit, int most)

@@ -186,7 +186,7 @@ public sealed class JoinTests
         handler.SslOptions.LocalCertificateSelectionCallback = (_, _, _, _, _) => stranger.Certificate;
         using var http = new HttpClient(handler) { BaseAddress = mine.Tls };
         await Assert.ThrowsAnyAsync<HttpRequestException>(() => http.GetAsync("/v1/networks"));
-        Assert.All(mine.RefusedCertificates, why => Assert.Equal("it is not of this cluster's CA", why));
+        Assert.All(mine.RefusedCertificates, why => Assert.Equal("the certificate was not issued by this cluster's CA", why));
         Assert.NotEmpty(mine.RefusedCertificates);
     }
 

@@ -29,7 +29,7 @@ public sealed class SupervisorTests : IDisposable
         await Eventually.True(() => Volatile.Read(ref begun) == 3);
 
         Assert.Equal((1, 2L), (Status.Running, Status.Failures));
-        Assert.Equal(fails ? "no space left on device" : "it ended although nobody told it to", Status.LastError);
+        Assert.Equal(fails ? "no space left on device" : "the background task ended unexpectedly", Status.LastError);
         Assert.Equal([false, true], Told().Select(failure => failure.Repeated));
         await stop.CancelAsync();
         await loop;

@@ -110,13 +110,13 @@ public sealed class ClusterFileTests
     [InlineData("services:\n  web:\n    network: [app, db]", "3:14", "takes one value", "network:")]
     [InlineData("networks:\n  app:\n    internal: maybe", "3:15", "neither true nor false", "true")]
     [InlineData("networks:\n  app:\n    subnet: 10.1.0.7/24", "3:13", "bits set beyond", "10.1.0.0/24")]
-    [InlineData("networks:\n  app:\n  app:", "3:3", "stands in line 2 already", "keep one")]
-    [InlineData("networks:\n  app:\n\tmtu: 1400", "3:1", "indented by a tab", "blanks")]
-    [InlineData("networks:\n  app: {mtu: 1400", "3:", "no YAML", "mend")]
-    [InlineData("services:\n  web:\n    image: nginx", "3:5", "compose's", "import compose")]
+    [InlineData("networks:\n  app:\n  app:", "3:3", "already defined in line 2", "remove one")]
+    [InlineData("networks:\n  app:\n\tmtu: 1400", "3:1", "indented with a tab", "with spaces")]
+    [InlineData("networks:\n  app: {mtu: 1400", "3:", "invalid YAML", "check the indentation")]
+    [InlineData("services:\n  web:\n    image: nginx", "3:5", "Docker Compose key", "import compose")]
     [InlineData("services:\n  - network: app", "2:5", "has no name", "- name:")]
-    [InlineData("services: *x", "1:11", "no anchor", "further up")]
-    [InlineData("just text", "1:1", "describes no cluster", "section")]
+    [InlineData("services: *x", "1:11", "no anchor", "earlier in the file")]
+    [InlineData("just text", "1:1", "not a cluster description", "section")]
     public void A_mistake_is_named_with_its_place_and_the_way_out(string text, string place, string message, string remedy)
     {
         var problem = Read(text).Problems[0].ToString();
@@ -196,7 +196,7 @@ public sealed class ClusterFileTests
         var output = new StringWriter();
         Difference.Write(output, new ObjectChange { Kind = "service", Name = "web", Network = "app", Before = before, After = after });
 
-        Assert.Equal("~ service web on app\n    ports: [80] -> [80, 443]\n    drain: 60\n    scheduler: lc -> (as initially)\n",
+        Assert.Equal("~ service web on app\n    ports: [80] -> [80, 443]\n    drain: 60\n    scheduler: lc -> (default)\n",
             output.ToString());
     }
 

@@ -115,7 +115,7 @@ public sealed class SubfolderTests : IAsyncLifetime
         var (code, _, error) = await ApplyAsync("--prune");
 
         Assert.Equal((2, true), (code, HasWeb));
-        Assert.Contains("loop.yaml: it cannot be read", error, StringComparison.Ordinal);
+        Assert.Contains("loop.yaml: this file cannot be read", error, StringComparison.Ordinal);
         Write("web.yaml", Web);
         Assert.Equal(0, (await ApplyAsync("--prune")).Code);
     }

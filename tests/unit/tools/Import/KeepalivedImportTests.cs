@@ -169,7 +169,7 @@ public sealed class KeepalivedImportTests
 
     [Theory]
     [InlineData("vrrp_instance A {\n interface eth0\n", "never closed")]
-    [InlineData("}\n", "closes nothing")]
+    [InlineData("}\n", "has no matching")]
     public void Braces_that_do_not_match_are_refused(string text, string why)
     {
         var problems = new List<Problem>();

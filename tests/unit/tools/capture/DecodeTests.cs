@@ -27,7 +27,7 @@ public sealed class DecodeTests
         Assert.Null(packet.Malformed ?? packet.Inner.Malformed);
         var line = new PacketText(NoNames.Instance).Line(packet);
         Assert.Contains($"VXLAN 4096 {from} > {to} | TCP ", line, StringComparison.Ordinal);
-        Assert.EndsWith(" [P.] 29 octets \"GET / HTTP/1.1\"", line, StringComparison.Ordinal);
+        Assert.EndsWith(" [P.] 29 bytes \"GET / HTTP/1.1\"", line, StringComparison.Ordinal);
     }
 
     [Fact]

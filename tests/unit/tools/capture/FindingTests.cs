@@ -180,7 +180,7 @@ public sealed class FindingTests
     {
         _rules.See(_decoder.Decode((LinkType)105, new byte[40], 40, 0, "wlan0"));
         var found = Found("warning", "capture.link-type", "link type 105");
-        Assert.Contains("this program", found.Message, StringComparison.Ordinal);
+        Assert.Contains("overlaynet cannot decode", found.Message, StringComparison.Ordinal);
     }
 
     [Fact]

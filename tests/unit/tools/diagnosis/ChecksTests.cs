@@ -15,17 +15,17 @@ public sealed class ChecksTests
     private static readonly DateTimeOffset Now = new(2026, 1, 1, 0, 0, 0, TimeSpan.Zero);
 
     [Theory]
-    [InlineData(0, 5, "what goes from node1 to node2 is lost", "from node1 to node2")]
-    [InlineData(5, 0, "what goes from node2 to node1 is lost", "from node2 to node1")]
-    [InlineData(0, 0, "lost both ways", "both ways")]
-    [InlineData(5, 4, "echo is stopped", "echo too")]
+    [InlineData(0, 5, "packets from node1 to node2 are lost", "from node1 to node2")]
+    [InlineData(5, 0, "packets from node2 to node1 are lost", "from node2 to node1")]
+    [InlineData(0, 0, "lost in both directions", "in both directions")]
+    [InlineData(5, 4, "ping is blocked", "and ICMP echo")]
     public void The_way_that_is_lost_is_the_one_whose_datagrams_did_not_arrive(int there, int back, string lost, string open)
     {
         var said = PathChecks.Lost(new PathReport { Node = "node2", Network = "app", Family = 4, Sent = 5, There = there, Back = back },
             "node1", "node2");
         Assert.Contains(lost, said.Lost, StringComparison.Ordinal);
         Assert.Contains(open, said.Open, StringComparison.Ordinal);
-        Assert.Contains($"of 5 datagrams from node1 {there} arrived at node2", said.Counted, StringComparison.Ordinal);
+        Assert.Contains($"arrived: {there} of 5 from node1 to node2", said.Counted, StringComparison.Ordinal);
         Assert.Equal(("", ""), (PathChecks.Lost(null, "node1", "node2").Lost, PathChecks.Lost(null, "node1", "node2").Counted));
     }
 
@@ -40,10 +40,10 @@ public sealed class ChecksTests
     [Fact]
     public void A_vip_that_nftables_fences_is_a_warning_with_the_cause()
     {
-        const string alarm = "no BPF gate (eth0: its ingress qdisc has no egress hook)";
+        const string alarm = "no BPF fencing filter (eth0: the interface has an ingress qdisc, which has no egress hook)";
         var vip = new VipExplanation { Name = "front", Id = "1", Addresses = [], Interface = "eth0", Node = "node1", State = "holder" };
 
-        Assert.Empty(VipChecks.Fallbacks([vip with { Alarms = ["one manager is a single point of failure"] }]));
+        Assert.Empty(VipChecks.Fallbacks([vip with { Alarms = ["the only manager is a single point of failure"] }]));
         var finding = Assert.Single(VipChecks.Fallbacks([vip with { Alarms = [alarm] }])).Finding;
         Assert.Equal(("vip.nft-fence", "warning", alarm), (finding.Check, finding.Severity, finding.Message));
     }
@@ -151,10 +151,10 @@ public sealed class ChecksTests
     [InlineData("nameserver 10.10.0.1\nnameserver 198.51.100.2", true, "")]
     [InlineData("nameserver 198.51.100.7\nnameserver 198.51.100.2", true, "")]
     [InlineData("nameserver 198.51.100.8\nnameserver 10.10.0.1\noptions rotate", true, "")]
-    [InlineData("nameserver 198.51.100.8", false, "names no resolver")]
-    [InlineData("nameserver 198.51.100.2", false, "names no resolver")]
-    [InlineData("nameserver 198.51.100.2\nnameserver 10.10.0.1", false, "asks 198.51.100.2 first")]
-    [InlineData("nameserver 10.10.0.1\nnameserver 198.51.100.2\noptions ndots:0 rotate", false, "takes turns")]
+    [InlineData("nameserver 198.51.100.8", false, "does not list this network's DNS resolver")]
+    [InlineData("nameserver 198.51.100.2", false, "does not list this network's DNS resolver")]
+    [InlineData("nameserver 198.51.100.2\nnameserver 10.10.0.1", false, "first name server, 198.51.100.2,")]
+    [InlineData("nameserver 10.10.0.1\nnameserver 198.51.100.2\noptions ndots:0 rotate", false, "rotates between")]
     public void Name_servers_of_a_container(string resolvConf, bool fine, string message)
     {
         // One that passes questions on to ours knows the names as well; of one that declines, the next is asked.
@@ -236,7 +236,7 @@ public sealed class ChecksTests
             (_, _) => [IPAddress.Loopback]).Single().Finding;
         Assert.Equal(("backend.refused", "web2"), (found.Check, found.Object));
         Assert.Contains("listens on 127.0.0.1 only", found.Evidence, StringComparison.Ordinal);
-        Assert.Contains("a part of the connections", found.Message, StringComparison.Ordinal);
+        Assert.Contains("some connections", found.Message, StringComparison.Ordinal);
     }
 
     [Fact]

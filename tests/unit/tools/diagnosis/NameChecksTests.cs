@@ -18,7 +18,7 @@ public sealed class NameChecksTests
         var found = Assert.Single(NameChecks.Clashes(Cluster(Container(name, null, alias)), [App])).Finding;
         Assert.Equal(("dns.name-clash", name, "error"), (found.Check, found.Object, found.Severity));
         Assert.Contains(name == "web" ? "'web'" : $"'{alias}'", found.Message, StringComparison.Ordinal);
-        Assert.StartsWith($"overlaynet detach {name}, and attach it again: ", found.Remedy, StringComparison.Ordinal);
+        Assert.StartsWith($"overlaynet detach {name}, then attach it again with ", found.Remedy, StringComparison.Ordinal);
         Assert.Contains("--service web", found.Remedy, StringComparison.Ordinal);
     }
 
@@ -39,7 +39,7 @@ public sealed class NameChecksTests
             Labels = new Dictionary<string, string> { ["overlaynet.docker.container"] = "0123456789abcdef" }
         };
         Assert.Equal(
-            "create the container anew: under another name, or labelled overlaynet.service=web if it is to be a member",
+            "re-create the container with another name, or with the label overlaynet.service=web to make it a backend",
             Assert.Single(NameChecks.Clashes(Cluster(endpoint), [App])).Finding.Remedy);
     }
 
@@ -62,8 +62,9 @@ public sealed class NameChecksTests
 
         var found = Assert.Single(NameChecks.Hidden(cluster, [App], Outside)).Finding;
         Assert.Equal(("dns.hidden-name", "db-example-com", "warning"), (found.Check, found.Object, found.Severity));
-        Assert.Contains("'db.example.com': containers of network app reach it", found.Message, StringComparison.Ordinal);
-        Assert.Equal("outside db.example.com is 192.0.2.80", found.Evidence);
+        Assert.Contains("'db.example.com', which hides the external host of that name from containers in network app",
+            found.Message, StringComparison.Ordinal);
+        Assert.Equal("in external DNS, db.example.com is 192.0.2.80", found.Evidence);
         Assert.StartsWith("on node node1: docker rename 0123456789ab db;", found.Remedy, StringComparison.Ordinal);
         Assert.Equal(["cache.example.com", "db.example.com"], asked.Order());
         Assert.Empty(NameChecks.Hidden(cluster, [App with { Internal = true }], Outside));

@@ -120,7 +120,7 @@ public sealed class VrrpStateMachineTests
             At(t, Advert(Higher, 50));
         At(3.61, new VrrpInput.TimersDue());
         Assert.Equal(VrrpState.Active, _router.State);
-        Assert.Contains("preempts 192.0.2.3", _router.LastTransitionReason, StringComparison.Ordinal);
+        Assert.Contains("preempted 192.0.2.3", _router.LastTransitionReason, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -355,7 +355,7 @@ public sealed class VrrpStateMachineTests
     [InlineData(VrrpPacketError.Checksum, VrrpAlarm.Checksum, "checksum")]
     [InlineData(VrrpPacketError.HopLimitNot255, VrrpAlarm.HopLimit, "255")]
     [InlineData(VrrpPacketError.Carp, VrrpAlarm.Carp, "CARP")]
-    [InlineData(VrrpPacketError.TrailingData, VrrpAlarm.Malformed, "cannot be read")]
+    [InlineData(VrrpPacketError.TrailingData, VrrpAlarm.Malformed, "is malformed")]
     public void A_packet_that_does_not_count_is_explained_once_and_changes_nothing(VrrpPacketError refusal, VrrpAlarm kind, string says)
     {
         Given();

@@ -160,7 +160,7 @@ public sealed class SqliteStoreTests : IDisposable
         File.WriteAllBytes(path, []);
         var failure = Assert.Throws<RegistryStoreException>(
             () => SqliteStore.Open(new SqliteStoreOptions { Path = path, Time = _time }, mustExist: true));
-        Assert.Contains("it is empty", failure.Message, StringComparison.Ordinal);
+        Assert.Contains("the database is empty", failure.Message, StringComparison.Ordinal);
         Assert.Contains("overlaynet restore", failure.Message, StringComparison.Ordinal);
     }
 
