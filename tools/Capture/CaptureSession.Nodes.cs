@@ -35,7 +35,7 @@ internal sealed partial class CaptureSession
             foreach (var (name, (received, dropped)) in gathering.Counts)
                 sink?.Count(name, received, dropped);
             if (gathering.Late > 0)
-                _error.WriteLine($"{Text.Number(gathering.Late)} packets arrived too late to be sorted by timestamp");
+                _error.WriteLine($"{Text.Number(gathering.Late)} packets arrived late and may be out of timestamp order");
             return Finish(Dropped([.. gathering.Counts.Select(entry => (entry.Key, entry.Value))]));
         }
         finally

@@ -12,7 +12,8 @@ internal static class UnderlayInterface
     public static string Of(RegistrySnapshot snapshot, string nodeId)
     {
         var address = snapshot.Nodes.FirstOrDefault(node => node.Id == nodeId)?.Address
-            ?? throw new CommandFailure(ExitCodes.Failed, "this node is not in the cluster's node list", "see 'overlaynet status'");
+            ?? throw new CommandFailure(ExitCodes.Failed, "this node is not in the cluster's node list",
+                "check with 'overlaynet status' that this node is a member of the cluster");
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
         var index = new RouteAddresses(socket).Dump().FirstOrDefault(entry => entry.Address.Equals(address))?.Interface;
         return new RouteLinks(socket).Dump().FirstOrDefault(link => link.Index == index)?.Name

@@ -33,7 +33,7 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
                 Read(map);
             else if (document is not TextNode { IsNothing: true })
                 Problems.Add(new Problem(document.Place, "this YAML document is not a cluster description",
-                    $"begin with a section: {Top}"));
+                    $"write a mapping with one or more of the top-level keys {Top}"));
         }
     }
 
@@ -113,7 +113,8 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
                             settings with { Entries = [.. settings.Entries.Where(entry => entry != named)] });
                     else
                         Problems.Add(
-                            new Problem(item.Place, $"this {section.Kind} has no name", "write '- name: web' and its settings below"));
+                            new Problem(item.Place, $"this {section.Kind} has no name",
+                                "begin the list item with a name, such as '- name: web'"));
                 }
                 break;
             default:
@@ -147,7 +148,8 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
                 words.AddRange(Words(option, setting));
         }
         foreach (var option in section.Options.Where(option => option.Value.Required && !given.ContainsKey(option.Value)))
-            Problems.Add(new Problem(entry.Place, $"{section.Kind} '{name}' has no '{option.Key}'", $"add it: {option.Value.Description}"));
+            Problems.Add(new Problem(entry.Place, $"{section.Kind} '{name}' has no '{option.Key}'",
+                $"add this required setting: {option.Value.Description}"));
         var parsed = section.Create.Parse([.. words, "--", name]);
         foreach (var error in parsed.Errors)
             Add(error, entry, given);
@@ -241,7 +243,8 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
             : Leaves(setting.Value).FirstOrDefault(
                 leaf => leaf.Text.Length > 0 && message.Contains($"{leaf.Text}'", StringComparison.Ordinal))?.Place ?? setting.Value.Place;
         Problems.Add(
-            new Problem(place, message, halves.Length == 2 ? halves[1].Replace("--", "", StringComparison.Ordinal) : "give one value"));
+            new Problem(place, message, halves.Length == 2 ? halves[1].Replace("--", "", StringComparison.Ordinal) :
+                "specify exactly one value for this setting"));
     }
 
     private static Problem Unknown(FileSection section, MapEntry setting)

@@ -14,7 +14,8 @@ internal static class FileSchema
             ["name"] = new JsonObject
             {
                 ["type"] = "string",
-                ["description"] = "Name of this set of objects; 'apply --prune' removes objects of the set that are no longer in the files"
+                ["description"] = "Name for the networks, services and floating VIPs in these files, like a Compose project name; " +
+                    "'apply --prune' removes objects that were applied under this name and are no longer in the files"
             }
         };
         foreach (var section in sections)

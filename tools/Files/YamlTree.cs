@@ -89,7 +89,7 @@ internal sealed class YamlTree
             _parser.MoveNext();
             var value = Node(depth + 1);
             if (key is not TextNode { Text: var name })
-                _problems.Add(new Problem(key.Place, "a list or a section cannot be a key", "write 'key: value'"));
+                _problems.Add(new Problem(key.Place, "a list or a mapping cannot be a key", "write 'key: value'"));
             else if (name == "<<")
                 merged.AddRange((value is ListNode several ? several.Items : [value]).OfType<MapNode>().SelectMany(map => map.Entries));
             else if (entries.FirstOrDefault(entry => entry.Key == name) is { } first)

@@ -31,7 +31,8 @@ internal static class NetavarkPlugin
 
     /// <summary>The overlay network that a podman network stands for: its option, else its name.</summary>
     public static string NetworkOf(JsonObject network) =>
-        Option(network, NetworkOption) ?? Text(network, "name") ?? throw new CommandFailure(ExitCodes.BadInput, "the network has no name");
+        Option(network, NetworkOption) ?? Text(network, "name")
+            ?? throw new CommandFailure(ExitCodes.BadInput, "the network in the netavark request has no name");
 
     /// <summary>The podman network, completed by what the overlay network is. podman hands out no addresses itself.</summary>
     /// <exception cref="CommandFailure">An option that is unknown, or a subnet that is another than the overlay network's.</exception>
@@ -49,7 +50,7 @@ internal static class NetavarkPlugin
             var wanted = Text(entry, "subnet") ?? "";
             if (subnets.All(subnet => subnet?.ToString() != wanted))
                 throw new CommandFailure(ExitCodes.BadInput,
-                    $"subnet '{wanted}': overlay " +
+                    $"subnet '{wanted}' does not match: overlay " +
                         $"network {overlay.Name} has {string.Join(" and ", subnets.Where(subnet => subnet is not null))}; omit --subnet");
         }
         var result = (JsonObject)podman.DeepClone();

@@ -59,12 +59,12 @@ internal static class VrrpDecoder
         VrrpPacketError.HopLimitNot255 => "hop limit is not 255",
         VrrpPacketError.Checksum => "wrong checksum",
         VrrpPacketError.Authentication => "uses authentication, which RFC 3768 removed",
-        VrrpPacketError.ZeroInterval => "interval 0",
-        VrrpPacketError.ZeroVirtualRouterId => "VRID 0",
-        VrrpPacketError.NoAddresses => "no addresses",
+        VrrpPacketError.ZeroInterval => "the advertisement interval is 0",
+        VrrpPacketError.ZeroVirtualRouterId => "VRID 0 is not valid",
+        VrrpPacketError.NoAddresses => "the address list is empty",
         VrrpPacketError.TrailingData => "extra bytes after the address list",
-        VrrpPacketError.UnknownVersion => "unknown version",
-        VrrpPacketError.UnknownType => "unknown type",
+        VrrpPacketError.UnknownVersion => "unknown VRRP version",
+        VrrpPacketError.UnknownType => "unknown VRRP packet type",
         _ => "truncated",
     };
 }

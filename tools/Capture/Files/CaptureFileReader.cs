@@ -40,7 +40,7 @@ internal abstract class CaptureFileReader : IDisposable
             0xd4c3b2a1 => new PcapReader(input, name, bigEndian: true, nanoseconds: false),
             0x4d3cb2a1 => new PcapReader(input, name, bigEndian: true, nanoseconds: true),
             var other => throw new CaptureFileException(
-                string.Create(CultureInfo.InvariantCulture, $"{name}: starts with 0x{other:x8}, neither pcap nor pcapng")),
+                string.Create(CultureInfo.InvariantCulture, $"{name}: starts with 0x{other:x8}, so it is neither pcap nor pcapng")),
         };
     }
 

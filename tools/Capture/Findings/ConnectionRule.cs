@@ -36,7 +36,7 @@ internal sealed class ConnectionRule : FindingRule
         {
             if (count >= FewRetransmissions)
                 Report("warning", "tcp.retransmissions", server.ToString(),
-                    string.Create(CultureInfo.InvariantCulture, $"{count} TCP segments were retransmitted, seen at {point}"),
+                    string.Create(CultureInfo.InvariantCulture, $"{count} TCP segments were retransmitted, seen at capture point {point}"),
                     "compare with other backends ('overlaynet service backends'); " +
                         "look for packet loss or an MTU problem on the path to this address");
         }
@@ -117,7 +117,7 @@ internal sealed class ConnectionRule : FindingRule
                     "which retransmits its SYN",
                 "run 'overlaynet doctor' on the client's node to find where replies are dropped; the path to the server works",
                 detail: string.Create(CultureInfo.InvariantCulture,
-                    $"{opening.Count} SYNs from {flow.Client}, answered and never acknowledged"));
+                    $"{opening.Count} SYNs from {flow.Client}, answered by the server, but the client never sent the final ACK"));
             return;
         }
         if (opening.Answered || nowNs - opening.FirstNs <= AnswerNs)

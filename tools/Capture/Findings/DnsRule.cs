@@ -32,7 +32,7 @@ internal sealed class DnsRule : FindingRule
             }
             _open.Remove((destination, source, dns.Id, name, dns.Type));
             if (dns.Rcode == "SERVFAIL")
-                Report("warning", "dns.servfail", $"{name} {dns.Type}", $"{source.Address} answers SERVFAIL",
+                Report("warning", "dns.servfail", $"{name} {dns.Type}", $"DNS server {source.Address} answers SERVFAIL",
                     $"see 'overlaynet dns query --explain {name}' on the node that answered", packet);
             Compare(packet, source.Address, name, dns);
         }
@@ -55,7 +55,8 @@ internal sealed class DnsRule : FindingRule
             {
                 Report("error", "dns.views-differ", $"{name} {dns.Type}",
                     $"DNS answers for this name differ: {other.Answer} at {point}, {answer} at {Place(packet)}",
-                    "run 'overlaynet status' on both nodes and compare their revisions; one node is probably behind", packet);
+                    "run 'overlaynet status' on both nodes and compare the revisions; one node probably has outdated cluster state",
+                    packet);
             }
         }
         if (known.Count < byte.MaxValue)

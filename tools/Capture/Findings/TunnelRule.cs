@@ -43,7 +43,7 @@ internal sealed class TunnelRule(Expectations expected) : FindingRule
             Report("error", "vxlan.wrong-vtep", $"{ethernet.Destination} in {network}",
                 $"frames are sent to VTEP {ip.Destination}, but the endpoint is on {right}",
                 $"run 'overlaynet doctor' on node {_expected.Nodes.GetValueOrDefault(ip.Source, ip.Source.ToString())}: " +
-                    "its FDB entry is stale, which a running daemon repairs within seconds", packet);
+                    "that node's forwarding (FDB) entry is out of date; a running overlaynetd corrects it within seconds", packet);
         }
     }
 }

@@ -85,7 +85,7 @@ internal sealed class CapturePlan(RegistrySnapshot snapshot, string nodeId, stri
     {
         var local = _snapshot.Endpoints.Where(e => e.NetworkId == network.Id && e.NodeId == _nodeId).ToList();
         if (local.Count == 0)
-            throw new CommandFailure(ExitCodes.BadInput, $"network {network.Name} is not on this node",
+            throw new CommandFailure(ExitCodes.BadInput, $"network {network.Name} is not set up on this node",
                 "capture on a node that has endpoints in this network; 'overlaynet endpoint ls' lists them");
         var vteps = _snapshot.Endpoints.Where(e => e.NetworkId == network.Id && e.NodeId != _nodeId)
             .Select(e => _snapshot.Nodes.FirstOrDefault(n => n.Id == e.NodeId)?.Address).OfType<IPAddress>().Distinct().ToList();

@@ -52,8 +52,8 @@ internal sealed class NodeStream
     public static string Describe(string node, ClockOffset? clock) => clock is not { } known
         ? $"the clock offset of {node} could not be measured; its timestamps are not adjusted"
         : string.Create(CultureInfo.InvariantCulture,
-            $"the clock of {node} is {Math.Abs(known.OffsetNs) / 1e6:0.000} ms {(known.OffsetNs < 0 ? "behind" : "ahead")}, " +
-            $"to within {known.UncertaintyNs / 1e6:0.000} ms; its timestamps are ") +
+            $"the clock of {node} is {Math.Abs(known.OffsetNs) / 1e6:0.000} ms {(known.OffsetNs < 0 ? "behind" : "ahead of")} " +
+            $"this node's clock, to within {known.UncertaintyNs / 1e6:0.000} ms; its timestamps are ") +
             (Shift(clock) == 0
                 ? "not adjusted"
                 : string.Create(CultureInfo.InvariantCulture, $"adjusted by {Shift(clock) / 1e6:0.000} ms"));

@@ -70,14 +70,14 @@ internal sealed class ComposeImport(Imported into)
         var map = (MapNode)entry.Value;
         if (map.Text("network_mode") is { } mode && mode != "bridge")
         {
-            into.Note(map["network_mode"]!.Place, $"'{entry.Key}' sets network_mode ({mode})",
-                "the service is not imported; clients reach it through its host");
+            into.Note(map["network_mode"]!.Place, $"service '{entry.Key}' sets network_mode ({mode}), so it cannot join an overlay network",
+                "the service is not imported; to import it, remove network_mode");
             return;
         }
         foreach (var (key, instead) in NotCarried)
         {
             if (map[key] is { } value)
-                into.Note(value.Place, $"'{key}' of '{entry.Key}' is not imported", instead);
+                into.Note(value.Place, $"setting '{key}' of service '{entry.Key}' is not imported", instead);
         }
         var ports = ComposePorts.Of(map, into, out var isHost);
         var name = into.Name("services", entry.Key, underscores: true);

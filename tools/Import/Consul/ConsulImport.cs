@@ -96,12 +96,12 @@ internal sealed partial class ConsulImport(Imported into, string? network, strin
                      ("connect", "clients connect directly to backends, without a sidecar"), ("proxy",
                          "clients connect directly to backends, without a sidecar"), ("taggedaddresses",
                              "a service has one address per IP family"),
-                     ("token", "there are no ACL tokens: access to the daemon's socket controls changes"), ("ports",
+                     ("token", "OverlayNet has no ACL tokens; the daemon socket's permissions control who can make changes"), ("ports",
                          "create a service for each named port"),
                  })
         {
             if (Find(definition, key) is { } value)
-                into.Note(value.Place, $"'{key}' of '{name}' is not imported", instead);
+                into.Note(value.Place, $"setting '{key}' of service '{name}' is not imported", instead);
         }
         var checks = List(definition, "checks").Concat(List(definition, "check")).OfType<MapNode>().ToList();
         foreach (var check in checks.Skip(1))
@@ -159,7 +159,7 @@ internal sealed partial class ConsulImport(Imported into, string? network, strin
         if (Text(check, "ttl") is { } ttl && !isExternal)
             return $"ttl:{ttl}";
         into.Note(check.Place, Text(check, "ttl") is not null
-            ? "ttl checks are not supported for external backends"
+            ? "ttl checks are not supported for external backends (backends specified by IP address)"
             : $"this check ({string.Join(", ", check.Entries.Select(entry => entry.Key).Take(3))}) runs on the Consul agent's host and " +
                 "is not imported",
             "add a network check, such as 'health: tcp' or 'health: http:/ready'");

@@ -18,7 +18,7 @@ internal static class BackendCheck
             return [];
         var (backend, check) = checks[0];
         foreach (var other in checks.Skip(1).Where(other => Text(other.Check) != Text(check)))
-            into.Note(other.Check.Place, "this health check differs from the first, and a service can have only one",
+            into.Note(other.Check.Place, "this health check differs from the virtual server's first, and a service can have only one check",
                 "verify that the first check suits all backends, or create a second service");
         var options = new List<string>();
         if (Kind(check, backend, server, isUdp, options, into) is not { } kind)
@@ -45,7 +45,8 @@ internal static class BackendCheck
     {
         var port = check.Last("connect_port")?.Value;
         foreach (var more in check.All("connect_ip", "bindto", "bind_if", "bind_port", "fwmark", "host", "http_protocol"))
-            into.Note(more.Place, $"'{more.Keyword}' is not imported", "three nodes check each backend at the backend's own address");
+            into.Note(more.Place, $"health check option '{more.Keyword}' is not imported",
+                "OverlayNet has no equivalent option; verify that each backend passes the check at its own address without this option");
         switch (check.Keyword)
         {
             case "HTTP_GET" or "SSL_GET":

@@ -94,8 +94,9 @@ internal sealed partial class KeepalivedText(string id, Imported notes)
     {
         if (depth > MostDepth || Lines.Count > MostLines)
         {
-            notes.Note(place, depth > MostDepth ? "this parameter refers to itself" : "the configuration expands to too many lines",
-                "replace the parameter or sequence with literal lines");
+            notes.Note(place,
+                depth > MostDepth ? "this parameter refers to itself" : $"the configuration expands to more than {MostLines} lines",
+                "replace the $parameter or the ~SEQ or ~LST sequence with literal lines");
             return;
         }
         if (Conditional(line) is not { } text || text.Length == 0)

@@ -95,7 +95,8 @@ internal static class Tracking
             // A track's arguments end at a space or a comma, so only a command without them can be handed to the shell.
             if (words is [var command] && !command.Contains(',', StringComparison.Ordinal))
                 return $"script:/bin/sh -c {command}";
-            into.Note(line.Place, $"'{text}' needs a shell", "put the command in a script file, and add the script to 'tracks'");
+            into.Note(line.Place, $"the track script '{text}' needs a shell and is not imported",
+                "put the command in a script file, and add the script to 'tracks'");
             return null;
         }
         var program = words[0][0] == '/'

@@ -133,10 +133,12 @@ internal sealed class VirtualRouter
                 else
                     list.Add(line.Keyword);
                 if (line.After("dev") is { } device && device != Interface)
-                    into.Note(line.Place, $"{line.Keyword} is on {device}, but a floating VIP has only one interface ({Interface})",
+                    into.Note(line.Place,
+                        $"{line.Keyword} is on interface {device}, but a floating VIP has only one interface ({Interface})",
                         $"create a separate floating VIP with 'interface: {device}' and the same 'sync-group'");
                 foreach (var word in line.Words.Where(word => word is "label" or "peer" or "home" or "mngtmpaddr" or "autojoin"))
-                    into.Note(line.Place, $"'{word}' of {line.Keyword} is not imported", "the address is imported without this option");
+                    into.Note(line.Place, $"option '{word}' of address {line.Keyword} is not imported",
+                        "the address is imported without this option");
             }
         }
     }
@@ -147,7 +149,7 @@ internal sealed class VirtualRouter
         var priority = int.TryParse(text, out var number) ? number : 100;
         if (priority > Highest)
         {
-            into.Note(instance.Last("priority")!.Place, $"priority {text} is reserved for the VRRP address owner, which a node cannot be",
+            into.Note(instance.Last("priority")!.Place, $"priority {text} is reserved for the VRRP address owner and is not supported",
                 $"priority {Highest} is used instead");
             priority = Highest;
         }
@@ -199,7 +201,7 @@ internal sealed class VirtualRouter
             }
             _notify.Add(state + program);
             into.Note(statement.Place, $"{program} receives different arguments than under keepalived: NAME STATE PRIORITY EPOCH",
-                "adapt the program to these arguments; the states are 'initialize', 'backup' and 'active'");
+                "adapt the program to these arguments; STATE is 'initialize', 'backup' or 'active' (keepalived's MASTER)");
         }
         foreach (var statement in group?.All("notify_fault", "notify_stop", "smtp_alert") ?? [])
             into.Note(statement.Place, $"'{statement.Keyword}' is not imported", Instead(statement.Keyword));
@@ -216,7 +218,7 @@ internal sealed class VirtualRouter
         "lvs_sync_daemon_interface" => "connection state is not synchronized between nodes",
         "mcast_dst_ip" => "the multicast group is always 224.0.0.18 or ff02::12; use 'unicast: true' to avoid multicast",
         "down_timer_adverts" => "a backup always takes over after three missed advertisements, as in RFC 9568",
-        "old_unicast_checksum" => "use 'checksum: message' with VRRP version 3",
+        "old_unicast_checksum" => "set 'checksum: message' to compute the VRRPv3 checksum without the IP pseudo-header",
         _ => "OverlayNet has no equivalent setting",
     };
 }

@@ -84,7 +84,7 @@ internal sealed class VirtualServers(Imported into, string? network)
                 // Every node answers there at each of its addresses, those of floating VIPs among them.
                 port = $"{first.Port}:{port}";
                 if (router is null)
-                    into.Note(first.Place, $"no vrrp_instance has {first.Address}",
+                    into.Note(first.Place, $"no vrrp_instance has {first.Address}, the address of this virtual server",
                         $"port {first.Port} is published on the nodes' own addresses; to serve {first.Address}, " +
                             $"create a floating VIP with 'service: {first.Name}'");
             }
@@ -212,13 +212,14 @@ internal sealed class VirtualServers(Imported into, string? network)
     {
         "sorry_server" => "when all backends fail, traffic still goes to all of them; serve the error page from a backend, " +
             "or give clients a fallback service",
-        "quorum" or "hysteresis" => "use 'health-options: [panic=PERCENT]' to send traffic to all backends when too few are healthy",
+        "quorum" or "hysteresis" => "use 'health-options: [panic=PERCENT]' " +
+            "to send traffic to all backends when fewer than PERCENT of them are healthy",
         "quorum_up" or "quorum_down" or "notify_up" or "notify_down" => "use 'overlaynet events --follow' to watch backend state changes",
         "inhibit_on_failure" => "a failed backend gets no new connections, but its established connections are not closed at once",
-        "uthreshold" or "lthreshold" => "use 'scheduler: lc' to send new connections to the backend with the fewest",
+        "uthreshold" or "lthreshold" => "use 'scheduler: lc' to send new connections to the backend with the fewest connections",
         "smtp_alert" => "use the metrics and alerting rules in docs/metrics.md",
         "persistence_granularity" or "persistence_engine" => "session affinity ('affinity') always uses the client's full IP address",
-        "ops" => "all datagrams of a UDP flow go to the same backend",
+        "ops" => "OverlayNet has no one-packet scheduling: all datagrams of a UDP flow go to the same backend",
         _ => "OverlayNet has no equivalent setting",
     };
 }

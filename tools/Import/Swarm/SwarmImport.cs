@@ -91,8 +91,8 @@ internal sealed class SwarmImport(Imported into)
             isFirst = false;
         }
         if (spec.Map("Mode") is { } mode)
-            into.Note(mode.Place, $"the containers of '{name}' are started by Swarm",
-                "start the containers with Compose, Nomad or systemd with the label " +
+            into.Note(mode.Place, $"the containers of '{name}' are started by Swarm, and OverlayNet does not start containers",
+                "start the containers with Compose, Nomad or systemd, and give them the label " +
                     $"'overlaynet.service={into.Name("services", name, underscores: true)}'");
     }
 
