@@ -19,7 +19,8 @@ internal static class ClusterEvents
     {
         var since = call.Query("since");
         if (since is not null && long.TryParse(since, out _))
-            throw Refuse.Invalid("invalid-query", "since", since, "sequence numbers are per node and cannot select cluster-wide events",
+            throw Refuse.Invalid("invalid-query", "since", since,
+                "event sequence numbers are per node and cannot select cluster-wide events",
                 "give a duration, such as 10m");
         var agent = daemon.RequireAgent();
         var response = call.Context.Response;

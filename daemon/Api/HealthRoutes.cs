@@ -27,9 +27,9 @@ internal static class HealthRoutes
                 call.Desk.Report(report, direct: false);
             call.Context.Response.StatusCode = StatusCodes.Status204NoContent;
         }, Default.HealthReports, Success: StatusCodes.Status204NoContent, Quiet: true),
-        new(Get, "/v1/nodes/{id}/probes", Access.OwnNode, "Internal: wait for new health probes assigned to a node", ProbesAsync,
+        new(Get, "/v1/nodes/{id}/probes", Access.OwnNode, "Internal: wait for new health checks assigned to a node", ProbesAsync,
             null, Default.ProbeTasks,
-            Query: [new("after", "version of the probe list that the node already has")]),
+            Query: [new("after", "version of the list of health checks that the node already has")]),
         new(Get, "/v1/endpoints/{ref}/drain", Access.Read, "Show the progress of an endpoint's drain", DrainAsync, null,
             Default.DrainReport,
             Query: [new("network", "network name or id; required if the name exists on several networks"),

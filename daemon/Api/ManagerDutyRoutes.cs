@@ -50,8 +50,8 @@ internal static class ManagerDutyRoutes
             if (request.Incarnation != call.Current.Incarnation)
                 throw Refuse.Conflict("other-incarnation", "incarnation",
                     request.Incarnation.ToString(System.Globalization.CultureInfo.InvariantCulture),
-                    $"the registry was restored or recovered, and its incarnation is now {call.Current.Incarnation}",
-                    "fetch a new registry snapshot and retry");
+                    $"the cluster state was restored or recovered, and its generation number is now {call.Current.Incarnation}",
+                    "fetch the current cluster state (GET /v1/snapshot) and retry");
             await call.AnswerAsync(await call.Registry.AssertAsync(call.Route("id"), request, call.By, call.Aborted),
                 Default.AssertResponse);
         }, Default.AssertRequest, Default.AssertResponse),

@@ -27,9 +27,9 @@ internal static class ManagerRoutes
             UpdateNetworkAsync,
             Default.NetworkUpdateRequest, Default.Network),
         new(Delete, "/v1/networks/{ref}", Access.Manage, "Remove an unused network", RemoveNetworkAsync, null, Default.Network),
-        new(Get, "/v1/networks/{ref}/propagation", Access.Read, "Wait up to 5 s until a network's nodes have applied a revision",
+        new(Get, "/v1/networks/{ref}/propagation", Access.Read, "Wait up to 5 s for a network's nodes to apply a cluster change",
             PropagationAsync, null, Default.PropagationReport, Quiet: true,
-            Query: [new("revision", "the revision to wait for; default: the current revision")]),
+            Query: [new("revision", "cluster state revision to wait for; default: the current revision")]),
 
         new(Get, "/v1/services", Access.Read, "List services", ListServicesAsync, null, Default.ListService, Query: [InNetwork]),
         new(Post, "/v1/services", Access.Manage, "Create a service", CreateServiceAsync,
@@ -85,8 +85,9 @@ internal static class ManagerRoutes
             call => call.AnswerAsync(call.Current.ToContract(), Default.RegistrySnapshot), null, Default.RegistrySnapshot),
         new(Get, "/v1/watch", Access.Read, "Stream cluster state changes as JSON lines; see docs/api.md", WatchStream.AnswerAsync,
             null, Default.WatchMessage, ContentType: "application/x-ndjson",
-            Query: [new("from", "last revision that the client has; if omitted or negative, the stream starts with a snapshot"),
-                new("incarnation", "registry incarnation that the 'from' revision belongs to; default: the current incarnation")]),
+            Query: [new("from", "last cluster state revision that the client has; if omitted or negative, the full state is sent first"),
+                new("incarnation",
+                    "cluster state generation (changes at a restore or recovery) of the 'from' revision; default: current")]),
 
         new(Get, "/v1/tokens", Access.Manage, "Show the join tokens", ShowTokensAsync, null, Default.TokenBody),
         new(Post, "/v1/tokens/rotate", Access.Manage, "Replace the join tokens; the old tokens stop working", RotateTokensAsync, null,
@@ -107,7 +108,7 @@ internal static class ManagerRoutes
             await call.Secrets.RotateAuthorityAsync(call.Aborted);
             await AuthorityAsync(call);
         }, null, Default.AuthorityReport),
-        new(Get, "/v1/ca", Access.Anyone, "Return the cluster CA certificate (PEM); two during a CA rotation", ShowAuthorityAsync,
+        new(Get, "/v1/ca", Access.Anyone, "Return the cluster CA certificate (PEM); old and new during a CA rotation", ShowAuthorityAsync,
             ContentType: "application/x-pem-file"),
         new(Post, "/v1/join", Access.Anyone, "Add the calling node to the cluster, using a join token", JoinAsync, Default.JoinRequest,
             Default.JoinResponse),
@@ -149,7 +150,8 @@ internal static class ManagerRoutes
         var revision = call.Number("revision") ?? call.Current.Revision;
         // No node could reach a revision that does not exist, and all of them would count as stuck.
         if (revision < 0 || revision > call.Current.Revision)
-            throw Refuse.Invalid("invalid-query", "revision", Names.Text(revision), $"the registry is at revision {call.Current.Revision}",
+            throw Refuse.Invalid("invalid-query", "revision", Names.Text(revision),
+                $"no such revision; the latest cluster state revision is {call.Current.Revision}",
                 "give the revision returned by a completed write, or omit the parameter");
         var report = await call.Part.Propagation.WaitAsync(revision, () => registry.ProgressOn(network), call.Aborted);
         await call.AnswerAsync(report, Default.PropagationReport);
@@ -192,7 +194,8 @@ internal static class ManagerRoutes
     {
         var after = call.Number("after") ?? 3600;
         if (after < 0)
-            throw Refuse.Invalid("invalid-query", "after", Names.Text(after), "it is negative", "give seconds, such as 3600");
+            throw Refuse.Invalid("invalid-query", "after", Names.Text(after), "the time must not be negative",
+                "give seconds, such as 3600");
         var network = call.Query("network") is { } inNetwork ? Resolve.Network(call.Current, inNetwork) : null;
         var service = call.Query("service") is { } name ? Resolve.Service(call.Current, name, network?.Id) : null;
         var residual = ResidualEndpoints.Of(call.Current, network, service, TimeSpan.FromSeconds(after), call.Services.Time.GetUtcNow());
@@ -248,7 +251,7 @@ internal static class ManagerRoutes
         call.MayActFor(endpoint.NodeId);
         if (endpoint.Kind == EndpointKind.External)
             throw Refuse.Conflict("external-backend", "endpoint", endpoint.Name,
-                "an external backend can be removed only through its service",
+                "this backend is an external address, not a container, and can be removed only by updating its service",
                 "remove the backend with: overlaynet service update --backend-rm HOST:PORT SERVICE");
         await call.AnswerAsync(
             await call.Registry.RemoveEndpointAsync(endpoint.Id, null, call.By, call.Aborted),

@@ -43,11 +43,12 @@ internal static class NodeRoutes
                 call.Context.Response.StatusCode = StatusCodes.Status204NoContent;
         }, Success: StatusCodes.Status204NoContent, Query: [new("force", "true: leave even if this node has containers, is the only " +
             "manager or cannot reach a manager; a 200 response lists any remaining manual steps", IsFlag: true)]),
-        new(Post, "/v1/backup", Access.Local, "Back up the registry to a file on this host and verify the backup",
+        new(Post, "/v1/backup", Access.Local, "Back up the cluster state to a file on this host and verify the backup",
             async call => await call.AnswerAsync(await daemon.RequireManager().BackupAsync(call.Query("file"), call.Aborted),
                 ManagersJson.Default.StepsReport),
-            null, ManagersJson.Default.StepsReport, Query: [new("file", "absolute path; default: in the manager's backup directory")]),
-        new(Post, "/v1/restore", Access.Local, "Restore the registry from a backup", async call =>
+            null, ManagersJson.Default.StepsReport, Query: [new("file",
+                "absolute path of the backup file; default: a file in the manager's backup directory")]),
+        new(Post, "/v1/restore", Access.Local, "Restore the cluster state from a backup", async call =>
         {
             var request = await call.BodyAsync(ManagersJson.Default.RestoreRequest, strict: true);
             await call.AnswerAsync(await daemon.RestoreAsync(request, call.Aborted), ManagersJson.Default.StepsReport);
@@ -86,7 +87,7 @@ internal static class NodeRoutes
         new(Get, "/v1/downgrade", Access.Local, "List features in use that the previous release does not support", call =>
         {
             daemon.RequireAgent();
-            var known = daemon.Known ?? throw Refuse.Unavailable("this node has no copy of the registry yet");
+            var known = daemon.Known ?? throw Refuse.Unavailable("this node has not yet received the cluster state");
             return call.AnswerAsync(NewCapabilities.Obstacles(NewCapabilities.All, known), DowngradeJson.Default.DowngradeReport);
         }, null, DowngradeJson.Default.DowngradeReport),
         new(Get, "/v1/endpoints/{ref}/connections", Access.Local,

@@ -40,7 +40,7 @@ internal static partial class OpenApiDocument
                 ["version"] = Protocol.Release,
                 ["description"] = "Connect through the daemon's Unix socket, or over TLS 1.3 with a cluster client certificate. " +
                     $"The {Protocol.Header} header carries the protocol version ({Protocol.Version}). Responses carry the " +
-                    $"registry revision in {Protocol.RevisionHeader}.",
+                    $"cluster state revision in {Protocol.RevisionHeader}.",
             },
             ["paths"] = paths,
             ["components"] = new JsonObject

@@ -42,7 +42,7 @@ internal static class ReadableRoutes
         {
             context.Response.StatusCode = StatusCodes.Status500InternalServerError;
             context.Response.ContentType = "text/plain";
-            return context.Response.WriteAsync("this node has no copy of the registry yet\n", context.RequestAborted);
+            return context.Response.WriteAsync("this node has not yet received the cluster state\n", context.RequestAborted);
         }
         var groups = PrometheusTargets.Of(snapshot, query["service"].FirstOrDefault(), query["network"].FirstOrDefault(),
             query["port"].FirstOrDefault());

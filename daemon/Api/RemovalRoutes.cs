@@ -12,7 +12,7 @@ namespace OverlayNet.Daemon.Api;
 internal static class RemovalRoutes
 {
     private static readonly QueryParameter Network = new("network", "network name or id; required if the name exists on several networks"),
-        Force = new("force", "true: check a forced removal", IsFlag: true);
+        Force = new("force", "true: check whether removal with force=true would succeed", IsFlag: true);
 
     public static IReadOnlyList<ApiRoute> All { get; } =
     [

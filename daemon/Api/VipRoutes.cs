@@ -25,15 +25,15 @@ internal static class VipRoutes
         new("POST", "/v1/vips/{ref}/move", Access.Manage, "Move a floating VIP to another node", MoveAsync,
             Default.VipMoveRequest, Default.FloatingVip),
 
-        new("GET", "/v1/vip-holders", Access.Read, "List the node that holds each floating VIP, with the lease epoch",
+        new("GET", "/v1/vip-holders", Access.Read, "List the node that holds each floating VIP, with the lease number",
             call => call.AnswerAsync([.. call.Current.VipHolders.Values.OrderBy(holder => holder.Set, StringComparer.Ordinal)],
                 Default.ListVipHolder), null, Default.ListVipHolder),
 
         new("GET", "/v1/vip-leases", Access.OwnNode, "Stream the leases and takeover requests of a node's floating VIPs as JSON lines",
             WatchAsync,
             null, Default.VipLeaseEvent, ContentType: "application/x-ndjson",
-            Query: [new("node", "id of the node"), new("after", "last revision that the client has; default: none")]),
-        new("GET", "/v1/vip-leases/{set}", Access.Read, "Read a floating VIP's lease with quorum", async call => await call.AnswerAsync(
+            Query: [new("node", "id of the node"), new("after", "last cluster state revision that the client has; default: none")]),
+        new("GET", "/v1/vip-leases/{set}", Access.Read, "Show a floating VIP's lease (quorum read)", async call => await call.AnswerAsync(
             await call.Registry.ReadLeaseAsync(call.Route("set"), call.Aborted), Default.VipLeaseReading), null, Default.VipLeaseReading),
         new("PUT", "/v1/vip-leases/{set}", Access.OwnNode, "Internal: write a floating VIP's lease (compare-and-swap on its revision)",
             CommitAsync, Default.VipLeaseCommit, Default.VipLeaseCommitted, Quiet: true),
@@ -91,7 +91,8 @@ internal static class VipRoutes
 
     private static async Task WatchAsync(ApiCall call)
     {
-        var node = call.Query("node") ?? throw Refuse.Invalid("missing-field", "node", null, "it is missing", "add ?node=ID");
+        var node = call.Query("node") ?? throw Refuse.Invalid("missing-field", "node", null, "this query parameter is required",
+            "add ?node=ID");
         call.MayActFor(node);
         var response = call.Context.Response;
         response.ContentType = "application/x-ndjson";

@@ -58,7 +58,7 @@ internal sealed class ApiCall(HttpContext context, ApiServices services, CallerI
 
     /// <summary>The refusal of what only a manager can do.</summary>
     public RegistryException NotManager() => Services.Starting is { } starting
-        ? Refuse.Unavailable($"this manager's registry is not ready: {starting()}")
+        ? Refuse.Unavailable($"this manager's cluster database is not ready: {starting()}")
         : Refuse.Conflict("not-a-manager", "node", null, "this node is a worker", "run the command on a manager; see 'overlaynet node ls'");
 
     /// <summary>Refuses a worker that speaks for another node.</summary>
@@ -67,7 +67,7 @@ internal sealed class ApiCall(HttpContext context, ApiServices services, CallerI
     {
         if (Caller.Kind == CallerKind.Worker && Caller.NodeId != nodeId)
             throw Refuse.Forbidden(By, nodeId.Length == 0
-                ? "the object belongs to no node, and a worker can change only its own objects"
+                ? "the request changes a cluster-wide object, and a worker can change only objects on its own node"
                 : $"the object belongs to node {nodeId}, and a worker can change only its own objects",
                 nodeId.Length == 0 ? "run the command on a manager" : "run the command on a manager, or on the node that owns the object");
     }
@@ -98,7 +98,8 @@ internal sealed class ApiCall(HttpContext context, ApiServices services, CallerI
         if (request.Headers[Protocol.Header] is not [{ } text, ..])
             return;
         if (!int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var version))
-            throw Refuse.Invalid("protocol-version", Protocol.Header, text, "it is not a number", $"send {Protocol.Version}");
+            throw Refuse.Invalid("protocol-version", Protocol.Header, text, "the protocol version must be a number",
+                $"send {Protocol.Version}");
         if (!Protocol.Understands(version))
             throw ProtocolRefusal.Of(version);
     }

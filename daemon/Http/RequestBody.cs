@@ -42,7 +42,7 @@ public static class RequestBody
         return kept.Bytes;
 
         RegistryException TooLarge() => new(StatusCodes.Status413PayloadTooLarge,
-            Error("body-too-large", "body", $"it has more than {most} bytes", "send a smaller request"));
+            Error("body-too-large", "body", $"the request exceeds the limit of {most} bytes", "send a smaller request"));
     }
 
     /// <summary>For a change that takes no body: options sent in one, as by <c>curl -d dry-run=true</c>, must not be ignored.</summary>
@@ -70,12 +70,12 @@ public static class RequestBody
         foreach (var property in type.Properties)
         {
             if (property.IsRequired && fields.All(f => f.Name != property.Name))
-                throw Bad("missing-field", property.Name, "it is missing", $"add \"{property.Name}\": ... to the request");
+                throw Bad("missing-field", property.Name, "this field is required", $"add \"{property.Name}\": ... to the request");
         }
         try
         {
             return JsonSerializer.Deserialize(body, type)
-                ?? throw Bad("malformed-json", "body", "it is null", "send a JSON object");
+                ?? throw Bad("malformed-json", "body", "the request body is null", "send a JSON object");
         }
         catch (JsonException e)
         {
@@ -88,7 +88,7 @@ public static class RequestBody
     {
         var fields = new List<(string Name, long, long)>();
         if (body.Trim(" \t\r\n"u8).IsEmpty)
-            throw Bad("malformed-json", "body", "it is empty", "send an object: {\"field\": \"value\", ...}");
+            throw Bad("malformed-json", "body", "the request body is empty", "send an object: {\"field\": \"value\", ...}");
         if (JsonText.Foreign(body) is >= 0 and var foreign)
         {
             var (line, position) = Place(body, foreign);
@@ -159,7 +159,7 @@ public static class RequestBody
         return new RegistryException(StatusCodes.Status400BadRequest, new ErrorBody
         {
             Code = "invalid-field",
-            Message = $"{field} '{value}': line {error.LineNumber + 1}, position {error.BytePositionInLine + 1}: it is not {expected}",
+            Message = $"{field} '{value}': line {error.LineNumber + 1}, position {error.BytePositionInLine + 1}: expected {expected}",
             Field = field,
             Value = value,
             Remedy = Remedy(wanted, given, value) ?? $"give {expected}",

@@ -31,7 +31,7 @@ internal static partial class RequestHandler
             ApiCall.CheckProtocol(context.Request);
             // Who is a member cannot be said before the registry is up; the caller has other managers to ask.
             if (services is { Registry: null, Starting: { } starting } && context.Features.Get<LocalCallerFeature>() is null)
-                throw Refuse.Unavailable($"this manager's registry is not ready: {starting()}");
+                throw Refuse.Unavailable($"this manager's cluster database is not ready: {starting()}");
             var known = services.Registry?.KnownRevision ?? 0;
             try
             {
@@ -160,7 +160,8 @@ internal static partial class RequestHandler
             throw Refuse.Forbidden(call.From, "the caller is not a peer of this cluster, or the peering was removed",
                 "peer the clusters again, starting with 'overlaynet peer token create'");
         if (call.Caller.Peer is { } other)
-            throw Refuse.Forbidden(call.By, $"the remote data centre does not permit this request (--allow {other.Allow})",
+            throw Refuse.Forbidden(call.By,
+                $"the remote data centre refuses this request: it grants this cluster only '--allow {other.Allow}'",
                 "run the command on a node in that data centre");
         Log.Forbidden(call.Services.Logger, call.By, call.From, route.Method, route.Path);
         throw call.Caller.Kind == CallerKind.Anonymous

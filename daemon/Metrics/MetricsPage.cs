@@ -75,28 +75,28 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
         page.Gauge("overlaynet_node_info", "Name, id, role and cluster of this node; always 1", new Sample(
             1, ("node", agent.Membership.NodeName), ("node_id", agent.Membership.NodeId), ("role", Word(agent.Membership.Role)), ("cluster",
                 agent.Membership.ClusterId)));
-        page.Gauge("overlaynet_registry_synced", "1 if this node has a copy of the registry (the cluster state)", follower.Synced ? 1 : 0);
-        page.Gauge("overlaynet_registry_revision", "Latest registry revision that this node has received", snapshot.Revision);
-        page.Gauge("overlaynet_applied_revision", "Registry revision that this node has applied to its kernel and DNS",
+        page.Gauge("overlaynet_registry_synced", "1 if this node has a copy of the cluster state", follower.Synced ? 1 : 0);
+        page.Gauge("overlaynet_registry_revision", "Latest cluster state revision that this node has received", snapshot.Revision);
+        page.Gauge("overlaynet_applied_revision", "Cluster state revision that this node has applied to its kernel and DNS",
             reconciler.AppliedRevision);
-        page.Gauge("overlaynet_compared_revision", "Latest registry revision covered by a full resync with the kernel",
+        page.Gauge("overlaynet_compared_revision", "Latest cluster state revision that this node has fully checked against its kernel",
             reconciler.ComparedRevision);
-        page.Gauge("overlaynet_revision_lag", "Registry revisions that this node has received but not yet applied",
+        page.Gauge("overlaynet_revision_lag", "Cluster state revisions that this node has received but not yet applied",
             Math.Max(0, snapshot.Revision - reconciler.AppliedRevision));
         page.Gauge("overlaynet_registry_contact_age_seconds",
             "Seconds since this node last had contact with a manager; absent before the first contact",
             since is { } age ? [new Sample(age.TotalSeconds)] : []);
         page.Gauge("overlaynet_registry_stale", "1 if the manager that this node is connected to has lost quorum", follower.Stale ? 1 : 0);
         page.Gauge("overlaynet_registry_held_endpoints",
-            "Endpoints that this node keeps using although they are missing from a restored registry",
+            "Endpoints that this node keeps using although they are missing from the cluster state after a restore",
             follower.Held.Count);
-        page.Gauge("overlaynet_apply_failing_objects", "Objects that could not be configured in the kernel at the last attempt",
+        page.Gauge("overlaynet_apply_failing_objects", "Network objects that this node failed to configure in the kernel last time",
             reconciler.Last.Errors.Count);
         page.Gauge("overlaynet_withdrawals_pending",
-            "Endpoints whose containers have stopped but that are not yet removed from the registry", agent.Withdrawals.Pending);
-        page.Gauge("overlaynet_part_ok", "1 if the subsystem applied its last update without errors",
+            "Endpoints of stopped containers that are not yet removed from the cluster state", agent.Withdrawals.Pending);
+        page.Gauge("overlaynet_part_ok", "1 if the daemon subsystem in the 'part' label applied its last update without errors",
             agent.Plane.Parts.Select(part => new Sample(part.Ok ? 1 : 0, ("part", part.Name))));
-        page.Gauge("overlaynet_part_revision", "Registry revision that the subsystem has applied",
+        page.Gauge("overlaynet_part_revision", "Cluster state revision that the daemon subsystem in the 'part' label has applied",
             agent.Plane.Parts.Select(part => new Sample(part.Revision, ("part", part.Name))));
         page.Gauge("overlaynet_kernel_feature_present", "1 if the kernel supports the feature",
             agent.Features.Select(feature => new Sample(feature.Present ? 1 : 0, ("feature", feature.Name))));
@@ -209,7 +209,7 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
         page.Gauge("overlaynet_dns_cache_entries", "Entries in the DNS cache", dns.CacheEntries);
         page.Gauge("overlaynet_dns_cache_size_bytes", "Memory used by the DNS cache, in bytes", dns.CacheBytes);
         page.Gauge("overlaynet_dns_names", "Cluster DNS names that this node serves", dns.Names);
-        page.Gauge("overlaynet_dns_revision", "Registry revision of the DNS records that this node serves", dns.Revision);
+        page.Gauge("overlaynet_dns_revision", "Cluster state revision of the DNS records that this node serves", dns.Revision);
         page.Gauge("overlaynet_dns_upstream_up", "1 if the upstream DNS server responds",
             dns.Upstreams.Select(upstream => new Sample(upstream.State == "up" ? 1 : 0, ("upstream", upstream.Endpoint))));
         page.Counter("overlaynet_dns_upstream_queries_total", "Queries sent to an upstream DNS server, including retries",
@@ -221,7 +221,7 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
     private static void OfHealth(Exposition page, NodeAgent agent)
     {
         var (targets, silent, distrusted) = agent.Health.Trust();
-        page.Gauge("overlaynet_health_targets", "In-service backends on this node that it health-checks", targets);
+        page.Gauge("overlaynet_health_targets", "Number of in-service backends on this node that have a health check", targets);
         page.Gauge("overlaynet_health_silent_targets", "In-service backends on this node whose last health check timed out", silent);
         page.Gauge("overlaynet_health_prober_distrusted",
             "1 if this node's health check results are ignored because most of its checks time out",
@@ -239,7 +239,7 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
         page.Gauge("overlaynet_vip_priority",
             "This node's priority for a floating VIP, after tracking adjustments; 0 means that the node cannot hold it",
             vips.Select(vip => new Sample(vip.Priority, ("vip", vip.Name))));
-        page.Gauge("overlaynet_vip_epoch", "Epoch of a floating VIP's lease, as last seen by this node",
+        page.Gauge("overlaynet_vip_epoch", "Lease number of a floating VIP, as last seen by this node; increases with each new holder",
             vips.Select(vip => new Sample(vip.Epoch, ("vip", vip.Name))));
         page.Gauge("overlaynet_vip_lease_margin_seconds", "Seconds until a floating VIP's lease expires; absent if no node holds the lease",
             vips.Where(vip => vip.LeaseLeftMs is not null)
@@ -249,7 +249,7 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
             vips.Where(vip => vip.GateLeftMs is not null)
                 .Select(vip => new Sample(vip.GateLeftMs!.Value / 1000, ("vip", vip.Name))));
         page.Gauge("overlaynet_vip_standing_alarms",
-            "Alarms and configuration remarks that 'overlaynet vip explain' lists for a floating VIP",
+            "Number of active alarms and configuration warnings for a floating VIP; 'overlaynet vip explain' lists them",
             vips.Select(vip => new Sample(vip.Alarms.Count, ("vip", vip.Name))));
     }
 
@@ -271,15 +271,16 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
 
     private static void OfManager(Exposition page, ClusterRegistry? registry)
     {
-        page.Gauge("overlaynet_manager", "1 if this node is a manager and its registry is running", registry is null ? 0 : 1);
+        page.Gauge("overlaynet_manager", "1 if this node is a manager and its cluster database is running", registry is null ? 0 : 1);
         var lags = registry?.NodeLags() ?? [];
-        page.Gauge("overlaynet_store_majority", "1 if this manager's registry store has quorum",
+        page.Gauge("overlaynet_store_majority", "1 if the cluster database has quorum, as seen by this manager",
             registry is null ? [] : [new Sample(registry.IsStale ? 0 : 1)]);
-        page.Gauge("overlaynet_store_confirmed_age_seconds", "Seconds since this manager last confirmed that the registry store has quorum",
+        page.Gauge("overlaynet_store_confirmed_age_seconds",
+            "Seconds since this manager last confirmed that the cluster database has quorum",
             registry is null || registry.Store.SinceConfirmed == TimeSpan.MaxValue
                 ? []
                 : [new Sample(registry.Store.SinceConfirmed.TotalSeconds)]);
-        page.Gauge("overlaynet_node_revision_lag", "Registry revisions that a node has not yet applied, as seen by this manager",
+        page.Gauge("overlaynet_node_revision_lag", "Cluster state revisions that a node has not yet applied, as seen by this manager",
             lags.Select(lag => new Sample(lag.Lag, ("node", lag.Name))));
         page.Gauge("overlaynet_node_heartbeat_age_seconds", "Seconds since a node's last heartbeat",
             lags.Where(lag => lag.SecondsSinceHeartbeat is not null)

@@ -13,7 +13,7 @@ internal static class DaemonInstruments
 
     /// <summary>By scope: whole (everything compared with the kernel) or change.</summary>
     public static Histogram<double> Apply { get; } = Seconds("overlaynet.apply.duration",
-        "Time taken to apply a registry revision to the kernel", 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5,
+        "Time taken to apply a cluster state change to the kernel", 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5,
         10);
 
     /// <summary>By part.</summary>
@@ -26,7 +26,7 @@ internal static class DaemonInstruments
 
     /// <summary>By part.</summary>
     public static Counter<long> Errors { get; } = Meter.CreateCounter<long>("overlaynet.apply.errors", "{error}",
-        "Errors while applying a registry revision to the kernel");
+        "Errors while applying a cluster state change to the kernel");
 
     public static Histogram<double> HeartbeatLateness { get; } = Seconds("overlaynet.heartbeat.lateness",
         "Delay between the scheduled and the actual start of a heartbeat", 0.0001, 0.0005, 0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5);
@@ -39,7 +39,7 @@ internal static class DaemonInstruments
 
     /// <summary>By event.</summary>
     public static Counter<long> StreamEvents { get; } = Meter.CreateCounter<long>("overlaynet.registry.stream.events", "{event}",
-        "Times the update stream from a manager was lost (event=lost) or sent a full snapshot (event=relisted)");
+        "Times this node lost the update stream from a manager (event=lost) or reloaded the whole cluster state (event=relisted)");
 
     /// <summary>By VIP and state.</summary>
     public static Counter<long> VipTransitions { get; } = Meter.CreateCounter<long>("overlaynet.vip.transitions", "{transition}",
@@ -51,7 +51,7 @@ internal static class DaemonInstruments
 
     /// <summary>By result: committed, guard_failed, unknown, other_incarnation, error.</summary>
     public static Histogram<double> StoreCommit { get; } = Seconds("overlaynet.store.commit.duration",
-        "Time taken to commit a transaction to the registry store", 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5,
+        "Time taken to commit a transaction to the cluster database", 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5,
         1, 5, 15);
 
     /// <summary>Makes the instruments known, and those with known labels begin at 0: an increase from nothing is not seen by

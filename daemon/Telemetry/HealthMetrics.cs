@@ -29,7 +29,7 @@ internal static class HealthMetrics
 
     /// <summary>By reason.</summary>
     public static Counter<long> Held { get; } = Meter.CreateCounter<long>("overlaynet.health.held", "{endpoint}",
-        "Times that a failing backend was kept in service by a health check safeguard");
+        "Times that a backend was kept in service despite failed health checks, to guard against false mass failures");
 
     /// <summary>Endpoints taken out because clients fared badly with them.</summary>
     public static Counter<long> Ejections { get; } = Meter.CreateCounter<long>("overlaynet.health.ejections", "{endpoint}",

@@ -28,7 +28,7 @@ internal sealed class UiGate(IReadOnlyList<string> names, Action<string> invite)
         (response.Headers.XContentTypeOptions, response.Headers.CacheControl) = ("nosniff", "no-store");
         response.Headers["Referrer-Policy"] = "same-origin";
         if (!IsOwnHost(context) || !IsOwnOrigin(request))
-            return RefuseAsync(response, "Host or Origin not allowed: open the URL that 'overlaynet ui' printed");
+            return RefuseAsync(response, "the request's Host or Origin header is not allowed: open the URL that 'overlaynet ui' printed");
         if (request is { Method: "GET", Path.Value: "/" } && Redeem(request.Query["token"]))
         {
             response.Cookies.Append(Cookie, _session,

@@ -140,7 +140,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'Registry writes on manager {{ $labels.instance }} take {{ $value }} s (99th percentile).'
+          summary: 'Cluster database writes on manager {{ $labels.instance }} take {{ $value }} s (99th percentile).'
           runbook_url: docs/runbooks/store-slow.md
       - alert: OverlayNetWithdrawalsPending
         expr: 'overlaynet_withdrawals_pending > 0'

@@ -47,7 +47,7 @@ export function overview() {
     h('div', { 'aria-live': 'polite' }, wrong.length > 0 ? findings(wrong) : badge('No node or service reports a fault.', 'good')),
     h('h2', {}, 'Diagnostics (overlaynet doctor)'),
     h('div', { class: 'controls' }, h('button', { onclick: examine, disabled: !doctor }, 'Run checks again'),
-      !doctor ? 'Running checks…' : doctor.failure ?? `Findings at ${clock(doctor.at)}: ${doctor.findings.length}`),
+      !doctor ? 'Running checks…' : doctor.failure ?? `Checks finished at ${clock(doctor.at)}. Findings: ${doctor.findings.length}`),
     findings(doctor?.findings ?? []),
     h('h2', {}, 'Nodes'),
     table('Nodes', faultsFirst(snapshot.nodes, node => node.state !== 'ready'), {
@@ -123,7 +123,8 @@ export function vips() {
     cluster.snapshot.vips.filter(({ id }) => cluster.moves.has(id)).map(vip => [
       h('h2', {}, `Holder history of ${vip.name}`),
       h('ol', { class: 'way' }, cluster.moves.get(vip.id).map(({ nodeId, epoch, sinceUnixMs }) => h('li', {}, h('div', { class: 'hop' },
-        h('strong', {}, find(nodeId)?.name ?? nodeId), h('div', { class: 'quiet' }, `epoch ${epoch}, since ${clock(sinceUnixMs)}`))))),
+        h('strong', {}, find(nodeId)?.name ?? nodeId),
+        h('div', { class: 'quiet' }, `lease number ${epoch}, since ${clock(sinceUnixMs)}`))))),
     ]),
     cluster.snapshot.vips.length > 0
       && [h('h2', {}, 'Floating VIP events'), eventTable(cluster.events.filter(event => event.kind.startsWith('vip')))],
@@ -166,7 +167,7 @@ export function search(text) {
   ];
   return [
     h('h1', {}, 'Search'),
-    h('p', { class: 'quiet', role: 'status' }, `Found: ${found.length}`),
+    h('p', { class: 'quiet', role: 'status' }, `Search results: ${found.length}`),
     table('Results', found, {
       Name: ({ view, id, object }) => link(view, { id, name: object.name }), Kind: ({ kind }) => kind,
       Addresses: ({ object }) => addresses(object), ID: ({ object }) => object.id, Labels: ({ object }) => labels(object),
