@@ -25,7 +25,7 @@ public static class OptionKeys
             (o, v) => o.ClusterDomain = v.TrimEnd('.').ToLowerInvariant()),
         new("listen.port", "TCP port of the API for other nodes (mutual TLS); default: 7373", (o, v) => o.ApiPort = Port(v)),
         new("vxlan.port", "UDP port for VXLAN traffic, the same on every node; default: 4789", (o, v) => o.VxlanPort = Port(v)),
-        new("firewall.inheritedForwarding", "how to treat IP forwarding that was already on while an earlier release ran on this host: " +
+        new("firewall.inheritedForwarding", "what to do if IP forwarding was already on under an earlier OverlayNet release: " +
             "warn (leave it on, with a warning from 'overlaynet doctor'), keep (leave it on), " +
             "or restrict (forward only OverlayNet's traffic); default: warn",
             (o, v) => o.InheritedForwarding = Word<InheritedForwarding>(v)),
@@ -58,7 +58,8 @@ public static class OptionKeys
             (o, v) => o.HeartbeatInterval = Seconds(v, 0.1)),
         new("agent.resync", "seconds between resyncs, which compare the kernel with the desired state and repair differences; default: 3",
             (o, v) => o.ResyncInterval = Seconds(v, 0.1)),
-        new("manager.unmanagedAfter", "seconds without a heartbeat after which a node is shown as unmanaged; default: 30",
+        new("manager.unmanagedAfter", "seconds without a heartbeat after which a node is shown as unmanaged (its daemon is not " +
+            "responding); default: 30",
             (o, v) => o.UnmanagedAfter = Seconds(v, 1)),
         new("manager.etcdClientPort", "TCP client port of the managers' etcd, the same on every manager; default: 7379",
             (o, v) => o.EtcdClientPort = Port(v)),
@@ -67,8 +68,8 @@ public static class OptionKeys
         new("manager.deadAfter",
             "seconds after which an unreachable manager is removed from etcd, provided that a majority remains; default: 3600",
             (o, v) => o.ManagerDeadAfter = Seconds(v, 10)),
-        new("store", "external etcd for the registry (the cluster state), as etcd://HOST:PORT,HOST:PORT,..., the same on every manager; " +
-            "default: the managers run their own store", (o, v) => o.Store = Members(v)),
+        new("store", "external etcd that stores the cluster state, as etcd://HOST:PORT,HOST:PORT,..., the same on every manager; " +
+            "default: the managers run their own database", (o, v) => o.Store = Members(v)),
         new("etcd.ca", "PEM file with the CA certificates of the external etcd; default: none (connect without TLS)",
             (o, v) => o.StoreCa = Absolute(v)),
         new("etcd.cert", "PEM file with this manager's client certificate for the external etcd; default: none",
@@ -79,16 +80,18 @@ public static class OptionKeys
         new("manager.storeQuota", "size limit of the managers' etcd database including history, in bytes or with a unit such as 512M; a " +
             "full database is compacted; the same on every manager; default: 4G",
             (o, v) => o.StoreQuota = Values.Bytes(v, 16 << 20, 8L << 30)),
-        new("backup.interval", "seconds between a manager's automatic backups of the registry; 0 turns them off; default: 21600 (6 hours)",
+        new("backup.interval", "seconds between a manager's automatic backups of the cluster state; 0 turns them off; " +
+            "default: 21600 (6 hours)",
             (o, v) => o.BackupInterval = v == "0" ? TimeSpan.Zero : Seconds(v, 1)),
         new("backup.keep", "number of automatic backups to keep; default: 14",
             (o, v) => o.BackupKeep = int.TryParse(v, NumberStyles.None, CultureInfo.InvariantCulture, out var keep)
                 && keep is > 0 and < 10000 ? keep : throw new FormatException("give a number from 1 to 9999")),
         new("vip.balancer", "load balancer for services that do not select one: auto, ipvs, nft or ebpf; default: auto",
             (o, v) => o.Balancer = Word<BalancerKind>(v)),
-        new("vip.watchdog", "optional watchdog device, such as /dev/watchdog, that resets this host if it holds a fenced floating VIP " +
-            "and neither renews nor releases the lease; if the device is set but cannot be opened, " +
-            "this node holds no fenced floating VIP; default: off", (o, v) => o.WatchdogDevice = v == "off" ? null : Absolute(v)),
+        new("vip.watchdog", "optional watchdog device, such as /dev/watchdog, that resets this host if it holds a floating VIP in " +
+            "--mode fenced and neither renews nor releases its lease from the managers; if the device is set but cannot be opened, " +
+            "this node never holds such a floating VIP; default: off",
+            (o, v) => o.WatchdogDevice = v == "off" ? null : Absolute(v)),
         new("docker.plugin", "socket path of the Docker network and IPAM driver, or off; the file name sets the driver's name; " +
             "default: /run/docker/plugins/overlaynet.sock",
             (o, v) => o.DockerPluginSocket = v == "off" ? null : PluginPath(v)),
@@ -138,7 +141,7 @@ public static class OptionKeys
         return [.. List(value[Scheme.Length..]).Select(
             member => Uri.TryCreate($"http://{member}", UriKind.Absolute, out var uri) && uri.Port != 80 && uri.AbsolutePath == "/"
                 ? uri
-                : throw new FormatException($"'{member}' is not HOST:PORT"))];
+                : throw new FormatException($"etcd member '{member}' must have the form HOST:PORT"))];
     }
 
     private static TimeSpan Life(string value)
@@ -156,7 +159,7 @@ public static class OptionKeys
         var name = value.ToLowerInvariant();
         return name.Length is > 0 and <= 63 && name[0] != '-' && name[^1] != '-' && name.All(c => char.IsAsciiLetterOrDigit(c) || c == '-')
             ? name
-            : throw new FormatException("give one DNS label: letters, digits and hyphens, at most 63");
+            : throw new FormatException("give one DNS label: at most 63 letters, digits and hyphens");
     }
 
     private static T Word<T>(string value) where T : struct, Enum =>
@@ -170,7 +173,7 @@ public static class OptionKeys
             return new IPEndPoint(address, 53);
         return IPEndPoint.TryParse(value, out var endPoint) && endPoint.Port != 0
             ? endPoint
-            : throw new FormatException($"'{value}' is not an address or address:port");
+            : throw new FormatException($"'{value}' must be an IP address, or have the form ADDRESS:PORT");
     }
 
     private static Uri? Collector(string value) => value == "off" ? null
@@ -190,7 +193,7 @@ public static class OptionKeys
         {
             var parts = entry.Split('=', 2);
             if (parts.Length != 2)
-                throw new FormatException($"'{entry}' is not DOMAIN=SERVER");
+                throw new FormatException($"'{entry}' must have the form DOMAIN=SERVER, such as corp.example=10.0.0.53");
             var domain = parts[0].Trim().TrimEnd('.').ToLowerInvariant();
             if (!domains.TryGetValue(domain, out var servers))
                 domains[domain] = servers = [];

@@ -259,7 +259,7 @@ internal sealed class ConsulAgent(NodeAgent agent, bool scripts = false)
             : IPAddress.TryParse(address, out var parsed) ? parsed
             : throw Bad($"Address: '{address}' is not an IP address; give the container's address on its overlay network");
         return Containers().FirstOrDefault(endpoint => Equals(endpoint.Address4, wanted) || Equals(endpoint.Address6, wanted))
-            ?? throw Bad($"Address: no container of node {agent.Membership.NodeName} has {wanted} on an overlay network; " +
+            ?? throw Bad($"Address: no container on node {agent.Membership.NodeName} has address {wanted} on an overlay network; " +
                 "attach the container first (overlaynet attach), then register its overlay address on the node where it runs");
     }
 

@@ -214,7 +214,7 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
             Output = node.State switch
             {
                 NodeState.Ready => "Agent alive and reachable",
-                NodeState.Unmanaged => "the node's daemon sends no heartbeats; other nodes probe its endpoints",
+                NodeState.Unmanaged => "the node's daemon sends no heartbeats; other nodes run health checks on its containers",
                 _ => "the node is down",
             },
         };
@@ -234,7 +234,7 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
         var (status, output) = PanicMode.Seen(endpoint, panic).State switch
         {
             EndpointState.Healthy when endpoint.State != EndpointState.Healthy =>
-                (Passing, "panic mode: too few backends pass their health checks, so all backends get traffic"),
+                (Passing, "too few backends pass their health checks, so all backends get traffic (panic mode)"),
             EndpointState.Healthy => (Passing, "healthy"),
             EndpointState.Recovering => (Passing, "recovering: the backend's share of traffic is increasing (slow start)"),
             EndpointState.Draining => (Critical, "draining: the backend gets no new connections"),

@@ -103,5 +103,6 @@ internal static class ConsulChecks
     private static string Quoted(string argument) => $"'{argument.Replace("'", "'\\''", StringComparison.Ordinal)}'";
 
     private static string Port(string field, string target) =>
-        target.LastIndexOf(':') is >= 0 and var colon ? target[(colon + 1)..] : throw Bad($"{field}: '{target}' is not HOST:PORT");
+        target.LastIndexOf(':') is >= 0 and var colon ? target[(colon + 1)..]
+            : throw Bad($"{field}: '{target}' must have the form HOST:PORT");
 }

@@ -106,7 +106,8 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
     /// <summary>Of what is held, only a manager knows more than this.</summary>
     public string? Held(string endpointId) =>
         _follower.Held.ContainsKey(endpointId)
-            ? "missing from the restored cluster state; stays in use until its node registers it again or it stops responding"
+            ? "the backend is missing from the restored cluster state, but stays in use until its node registers it again " +
+                "or it stops responding"
             : null;
 
     /// <inheritdoc cref="HealthProber.Trust"/>
@@ -217,8 +218,8 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
         var node = _follower.Current.Nodes.GetValueOrDefault(_nodeId)?.Name ?? _nodeId;
         _events("health", distrusted ? "distrust" : "trust", node,
             distrusted
-                ? $"{silent} of {targets} checked backends do not respond; this node's health check results are ignored"
-                : $"{silent} of {targets} checked backends do not respond; this node's health check results are used again",
+                ? $"{silent} of {targets} checked backends do not respond; this node's health check results are ignored as unreliable"
+                : $"this node's health check results are used again: only {silent} of {targets} checked backends do not respond",
             _follower.Current.Revision);
     }
 

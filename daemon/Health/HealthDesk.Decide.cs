@@ -246,7 +246,8 @@ internal sealed partial class HealthDesk
             return null;
         if (c is { Outlier: { } outlier, Ruling: not Ruling.Withdraw } && c.Own is not { Passing: false })
             return $"{Clients(outlier)}, but " +
-                $"{(c.Confirmed ? "the service's eject limit is reached" : "no health check confirms the failure")}, so it stays in use";
+                (c.Confirmed ? "the service's eject limit is reached (--health-option eject)" : "no health check confirms the failure") +
+                ", so the backend stays in use";
         var fails = c.Own is { Passing: false };
         if (fails && !c.OwnTrusted && c.Ruling != Ruling.Withdraw)
             return $"the health check from the backend's node fails ({c.Own!.Reason}), " +
@@ -254,13 +255,14 @@ internal sealed partial class HealthDesk
         return c.Ruling switch
         {
             Ruling.OneSided =>
-                $"one-sided: {(c.Silent ? "its node sends no heartbeat" : $"its own node cannot reach it ({c.Own?.Reason})")}, " +
+                "one-sided failure: the backend's node " +
+                    $"{(c.Silent ? "sends no heartbeat" : $"cannot reach the backend ({c.Own?.Reason})")}, " +
                     $"but {c.PeersPassing} of {c.PeersAsked} other nodes reach the backend",
             Ruling.Wait when subset is not null && fails =>
                 $"too many backends of {(subset.Length == 0 ? "the service" : subset)} would be removed at once; " +
                     "waiting for another node to confirm the failure",
             Ruling.Keep when c.Silent && c.PeersPassing > 0 =>
-                $"its node sends no heartbeat, but {c.PeersPassing} of {c.PeersAsked} other nodes reach the backend",
+                $"the backend's node sends no heartbeat, but {c.PeersPassing} of {c.PeersAsked} other nodes reach the backend",
             _ => null,
         };
     }
@@ -275,9 +277,11 @@ internal sealed partial class HealthDesk
             $"{c.Own?.Reason ?? "other nodes cannot reach the backend"}" +
                 $"{(c.PeersFailing > 0 ? $", confirmed by {c.PeersFailing} of {c.PeersAsked} other nodes" : "")}",
         HealthPhase.Unreachable =>
-            $"no heartbeat from its node for {c.Silence.TotalSeconds:0.0} s, " +
+            $"no heartbeat from the backend's node for {c.Silence.TotalSeconds:0.0} s, " +
                 $"and {c.PeersFailing} of {c.PeersAsked} other nodes cannot reach the backend",
-        HealthPhase.Recovering => next.Eighths > 2 ? $"slow start: at {next.Eighths}/8 of full weight" : "passes its health check again",
+        HealthPhase.Recovering => next.Eighths > 2
+            ? $"slow start: the backend has {next.Eighths}/8 of its full weight"
+            : "the backend passes its health check again",
         _ => "",
     };
 

@@ -53,7 +53,7 @@ internal sealed partial class HealthDesk
         await _registry.RemoveLostAsync(_stop.Token);
         foreach (var node in Confirmed(_registry.Current))
             await _registry.MarkDownAsync(node.Id, _options.WithdrawAfter,
-                "no heartbeat, and no other node can reach any endpoint on the node", _stop.Token);
+                "the node sends no heartbeat, and no other node can reach any of its endpoints", _stop.Token);
     }
 
     /// <summary>Silent nodes with endpoints, none of which anybody reaches.</summary>
@@ -89,7 +89,8 @@ internal sealed partial class HealthDesk
             _events?.Append("service", on ? "panic" : "panic-over", service.Name,
                 on
                     ? "too few backends pass their health checks, so traffic goes to all backends, healthy or not"
-                    : "enough backends pass their health checks again", snapshot.Revision);
+                    : "enough backends pass their health checks again, so traffic goes only to healthy backends",
+                        snapshot.Revision);
         }
     }
 

@@ -161,7 +161,7 @@ internal sealed unsafe partial class QueryProcessor
 
     private bool Apex(ref ParsedQuery query, ZoneInfo zone, int domainAt)
     {
-        Trace?.Because("the cluster domain itself");
+        Trace?.Because("query for the cluster domain itself, without a host name");
         switch ((RrType)query.Type)
         {
             case RrType.SOA or RrType.ANY:
@@ -187,7 +187,7 @@ internal sealed unsafe partial class QueryProcessor
     /// <summary><c>ns.domain</c>: the addresses the client asked.</summary>
     private bool NameServer(ref ParsedQuery query, ListenerView view, int domainAt)
     {
-        Trace?.Because("the name of the cluster's DNS server");
+        Trace?.Because("query for the name of the cluster's DNS server");
         foreach (var address in view.Addresses)
         {
             var v4 = address.AddressFamily == AddressFamily.InterNetwork;

@@ -29,7 +29,7 @@ internal sealed unsafe partial class QueryProcessor
                 return Localhost(ref query, zone);
             if (query.Labels > 1 || MayLeave(ref query, view))
                 return false;
-            return ServFail("not synced with a manager yet, and a single-label name may belong to the cluster");
+            return ServFail("this node has not received the cluster state yet, and a single-label name may belong to the cluster");
         }
 
         // web.network before name.service: networks are named by the administrator.
@@ -52,7 +52,7 @@ internal sealed unsafe partial class QueryProcessor
             var entry = table.Find(name, relativeLength, hash);
             if (entry == null || (scope.IsNode && query.Labels > 1 && !IsBelowOwnName(ref query, name, table)))
                 continue;
-            Found(network, entry, "name in the client's networks");
+            Found(network, entry, "name found in one of the client's networks");
             _unambiguous = query.Labels == 1;
             AnswerEntry(ref query, entry, zone, RootOwner);
             GC.KeepAlive(table);
@@ -150,7 +150,7 @@ internal sealed unsafe partial class QueryProcessor
     {
         var zone = view.Zone;
         if (!zone.Synced)
-            return ServFail("not synced with a manager yet");
+            return ServFail("this node has not received the cluster state from a manager yet");
         if (domainLabel == 0)
             return Apex(ref query, zone, domainAt);
 
@@ -160,7 +160,7 @@ internal sealed unsafe partial class QueryProcessor
         {
             if (last == 0)
             {
-                Trace?.Because("the data centre's domain itself, which has no records");
+                Trace?.Because("query for the data centre's domain itself (no host name), which has no records");
                 return Negative(Rcode.NoError, zone, domainAt);
             }
 
@@ -205,7 +205,7 @@ internal sealed unsafe partial class QueryProcessor
             return false;
         if (networkLabel == 0)
         {
-            Trace?.In(network, "the network's domain itself, which has no records");
+            Trace?.In(network, "query for the network's domain itself (no host name), which has no records");
             return Negative(Rcode.NoError, _zone!, domainAt);
         }
 
@@ -221,7 +221,7 @@ internal sealed unsafe partial class QueryProcessor
             // Above every tasks.service.network, so it is empty, not absent (RFC 8020).
             if (!new ReadOnlySpan<byte>(name, length).SequenceEqual("\u0005tasks"u8))
                 return false;
-            Trace?.In(network, "'tasks' without a service name, which has no records");
+            Trace?.In(network, "query for 'tasks' without a service name; use tasks.SERVICE to list a service's backends");
             return Negative(Rcode.NoError, _zone!, soaOwnerAt);
         }
 

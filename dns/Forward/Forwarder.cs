@@ -325,7 +325,7 @@ internal sealed partial class Forwarder : IDisposable
 
     private static partial class Log
     {
-        [LoggerMessage(Level = LogLevel.Information, Message = "DNS upstreams are now: {Servers}")]
+        [LoggerMessage(Level = LogLevel.Information, Message = "upstream DNS servers are now: {Servers}")]
         public static partial void UpstreamsChanged(ILogger logger, string servers);
 
         [LoggerMessage(Level = LogLevel.Warning,

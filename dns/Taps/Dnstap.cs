@@ -71,7 +71,7 @@ internal sealed partial class Dnstap : QueryTap
 
     private static partial class Log
     {
-        [LoggerMessage(Level = LogLevel.Warning, Message = "dnstap: {Path} cannot be written: {Message}")]
+        [LoggerMessage(Level = LogLevel.Warning, Message = "cannot write DNS responses to the dnstap file {Path}: {Message}")]
         public static partial void Failed(ILogger logger, string path, string message);
     }
 }

@@ -81,7 +81,7 @@ internal static class DnsName
         Span<byte> wire = stackalloc byte[Limits.NameLength + 1];
         var length = 0;
         if (text is not "." and not "" && !TryAppend(text, wire, ref length))
-            throw new FormatException($"'{text}' is not a domain name: labels have 1-63 bytes and a name at most 255.");
+            throw new FormatException($"'{text}' is not a domain name: each label must be 1-63 bytes, and the name at most 255.");
         wire[length++] = 0;
         return wire[..length].ToArray();
     }

@@ -60,7 +60,8 @@ internal static class ExecProber
                 var said = (await error + await output).Trim();
                 return process.ExitCode == 0 ? ProbeResult.Pass
                     : ProbeResult.Bad(
-                        $"exit code {process.ExitCode}{(said.Length > 0 ? $": {said[..Math.Min(said.Length, MostOutput)]}" : "")}");
+                        $"the check command failed with exit code {process.ExitCode}" +
+                            $"{(said.Length > 0 ? $": {said[..Math.Min(said.Length, MostOutput)]}" : "")}");
             }
             catch (OperationCanceledException)
             {

@@ -156,7 +156,7 @@ internal static class HttpAnswer
         if (answer.Length < 12)
             return ended ? ProbeResult.Bad(answer.IsEmpty ? "connection closed without a response" : "truncated HTTP response") : null;
         if (!answer.StartsWith("HTTP/1."u8) || answer[8] != ' ')
-            return ProbeResult.Bad("the response is not HTTP/1");
+            return ProbeResult.Bad("the response is not an HTTP/1.x response");
         if (!int.TryParse(answer.Slice(9, 3), NumberStyles.None, CultureInfo.InvariantCulture, out var status))
             return ProbeResult.Bad("the HTTP response has no status code");
         if (!HealthSpecs.Accepts(check.Status, status))

@@ -11,7 +11,7 @@ public static class CniArguments
         {
             var equals = entry.IndexOf('=');
             if (equals <= 0)
-                throw new CniException(CniErrorCode.InvalidEnvironment, $"CNI_ARGS '{text}': '{entry}' is not KEY=VALUE",
+                throw new CniException(CniErrorCode.InvalidEnvironment, $"CNI_ARGS '{text}': entry '{entry}' must have the form KEY=VALUE",
                     "write CNI_ARGS=\"KEY=VALUE;KEY=VALUE\"");
             arguments[entry[..equals]] = entry[(equals + 1)..];
         }

@@ -67,7 +67,7 @@ internal sealed class CniHandler(NodeAgent agent)
         {
             throw new CniException(CniErrorCode.Refused,
                 $"CNI_IFNAME '{attachment.IfName}': namespace {attachment.Netns} already has an interface with this name",
-                "give another name, or delete that interface first");
+                "set CNI_IFNAME to another name, or delete the existing interface first");
         }
         var name = CniNames.EndpointName(config.ContainerName, attachment.ContainerId);
         AttachResponse attached;
@@ -147,11 +147,11 @@ internal sealed class CniHandler(NodeAgent agent)
     private byte[] Check(CniConfig config, CniAttachment attachment)
     {
         if (config.PreviousResult is not { } previous)
-            throw new CniException(CniErrorCode.InvalidConfig, "prevResult: CHECK needs the result of ADD",
+            throw new CniException(CniErrorCode.InvalidConfig, "prevResult: CNI CHECK needs the result of the earlier ADD",
                 "give the result of ADD as \"prevResult\"");
         if (CniResult.Find(previous, attachment.IfName) is not { } expected)
             throw new CniException(CniErrorCode.InvalidConfig,
-                $"prevResult: the result lists no interface {attachment.IfName} with a sandbox",
+                $"prevResult: the result of CNI ADD lists no container interface {attachment.IfName} (with the sandbox field set)",
                 "give the result of ADD as \"prevResult\"");
         if (agent.Follower.Current.Endpoints.GetValueOrDefault(EndpointId(config, attachment)) is not { } endpoint)
             throw Changed($"container {attachment.ContainerId} no longer has an endpoint for {attachment.IfName} on this node");

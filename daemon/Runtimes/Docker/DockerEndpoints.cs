@@ -132,7 +132,7 @@ internal sealed partial class DockerEndpoints(NodeAgent agent, TimeProvider time
         [LoggerMessage(1, LogLevel.Information, "docker: endpoint {Id} ({Name}): ready on interface {Interface}")]
         public static partial void Serving(ILogger logger, string id, string name, string @interface);
 
-        [LoggerMessage(2, LogLevel.Warning, "docker: endpoint {Id} ({Name}): cannot leave the state 'starting': {Reason}")]
+        [LoggerMessage(2, LogLevel.Warning, "docker: endpoint {Id} ({Name}): could not be marked as ready, will retry: {Reason}")]
         public static partial void NotFinished(ILogger logger, string id, string name, string reason);
     }
 }

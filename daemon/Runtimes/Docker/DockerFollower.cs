@@ -49,7 +49,7 @@ internal sealed partial class DockerFollower(
             if (!docker.Exists)
                 return new DockerState("no Docker on this host", null);
             if (!_connected)
-                return new DockerState("Docker's API not reachable", _error ?? "not connected yet");
+                return new DockerState("Docker API not reachable", _error ?? "not connected yet");
             var at = Volatile.Read(ref _lastEvent);
             return new DockerState($"connected to Docker {_version}, last " +
                 $"event {(at == 0 ? "none yet" : $"{time.GetElapsedTime(at).TotalSeconds:0} s ago")}", _error);
@@ -330,7 +330,7 @@ internal sealed partial class DockerFollower(
         public static partial void NotLearned(ILogger logger, string container, string reason);
 
         [LoggerMessage(14, LogLevel.Warning,
-            "docker: endpoint {Id} of container {Container} was missing from the registry and has been registered again on " +
+            "docker: endpoint {Id} of container {Container} was missing from the cluster state and has been registered again on " +
                 "network {Network}")]
         public static partial void Adopted(ILogger logger, string id, string container, string network);
 

@@ -99,7 +99,7 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Error, "docker: the saved mapping of Docker networks is damaged: {Damage}")]
+        [LoggerMessage(1, LogLevel.Error, "docker: the saved mapping of Docker networks to overlay networks is damaged: {Damage}")]
         public static partial void Damaged(ILogger logger, string damage);
     }
 }

@@ -72,7 +72,8 @@ internal sealed class IpamDriver(DockerEndpoints endpoints, TimeProvider time)
             throw Refuse.Invalid("aux-address", "aux-address", request.Address, "reserving addresses with --aux-address is not supported",
                 "use --ip-range to keep the addresses out of the pool");
         if (wanted is not null && IsWithdrawn(network, wanted))
-            throw Refuse.Conflict("address-taken", "ip", request.Address, "the address is still being released", "try again");
+            throw Refuse.Conflict("address-taken", "ip", request.Address, "the address is still being released",
+                "wait a few seconds, then start the container again");
         var v6 = Prefixes.Bits(subnet.BaseAddress) == 128;
         if (network is not { Subnet4: not null, Subnet6: not null })
         {
@@ -169,7 +170,7 @@ internal sealed class IpamDriver(DockerEndpoints endpoints, TimeProvider time)
             if (!_offered.ContainsKey(subnet) && ClusterRegistry.IsFree(snapshot, subnet))
                 return subnet;
         }
-        throw Refuse.Conflict("subnet-exhausted", "subnet", null, $"every /24 of {NetworkSpec.AutomaticRange} is taken",
+        throw Refuse.Conflict("subnet-exhausted", "subnet", null, $"every /24 subnet of {NetworkSpec.AutomaticRange} is in use",
             "choose a subnet with --subnet");
     }
 

@@ -39,7 +39,7 @@ internal sealed class NetworkBindings
             // Docker and the registry say between them what was in it: see NetworkMirror.
             _networks = [];
             Damage = $"{e.Message}. The file is kept as {StateFile.SetAside(_path, time.GetUtcNow())} and is rebuilt from Docker and " +
-                "the registry";
+                "the cluster state";
         }
     }
 

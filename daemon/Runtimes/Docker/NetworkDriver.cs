@@ -32,7 +32,7 @@ internal sealed partial class NetworkDriver(
             return;
         var options = GenericOptions(request.Options);
         if (request.IPv4Data is not [var data4, ..])
-            throw Refuse.Invalid("subnet-missing", "subnet", null, "Docker gave no IPv4 subnet",
+            throw Refuse.Invalid("subnet-missing", "subnet", null, "Docker's request to create the network has no IPv4 subnet",
                 "create the network with '--ipam-driver overlaynet'");
         if (scope == PluginScope.Local && data4.AddressSpace != IpamDriver.AddressSpace)
             throw Refuse.Invalid("ipam-foreign", "ipam-driver", data4.AddressSpace,

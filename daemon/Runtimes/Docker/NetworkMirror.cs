@@ -35,7 +35,7 @@ internal sealed partial class NetworkMirror(NodeAgent agent, DockerApi docker, N
             if (bound.Contains(network.Id) || network.Labels.ContainsKey(SwarmDriver.NetworkLabel))
                 continue;
             if (IsUnnamed(network))
-                missing[network.Name] = "the Docker host that created the network has not reported its name yet";
+                missing[network.Name] = "the Docker host that created the network has not reported the network's name yet";
             else if (network.Subnet4 is null)
                 missing[network.Name] = "the network has no IPv4 subnet, which Docker needs";
             else if (all.FirstOrDefault(other => other.Name == network.Name) is { } namesake)

@@ -18,7 +18,8 @@ internal sealed class SwarmDriver(NodeAgent agent)
     {
         var snapshot = agent.Follower.Current;
         if (request.IPv4Data is not [var data4, ..] || Prefixes.Parse(data4.Pool) is not var (address, length))
-            throw Refuse.Invalid("subnet-missing", "subnet", null, "Swarm gave no IPv4 subnet", "create the network with --subnet");
+            throw Refuse.Invalid("subnet-missing", "subnet", null, "Docker Swarm's request to create the network has no IPv4 subnet",
+                "create the network with --subnet");
         var options = request.Options ?? [];
         var named = options.GetValueOrDefault(IpamDriver.NetworkOption);
         var network = snapshot.Networks.Values.FirstOrDefault(known => known.Labels.GetValueOrDefault(NetworkLabel) == request.NetworkID)
