@@ -75,7 +75,7 @@ internal static class Inputs
         option.Validators.Add(result => Each(result, value =>
         {
             if (value.IndexOf('=') < 1 && !(removable && value.Length == 0 && result.Tokens.Count == 1))
-                result.AddError(Complaint($"{name} '{value}' is not KEY=VALUE", $"write it as {name} tier=front"));
+                result.AddError(Complaint($"{name} '{value}' is not in the form KEY=VALUE", $"write, for example, {name} tier=front"));
         }));
         return option;
     }
@@ -116,7 +116,7 @@ internal static class Inputs
         option.Validators.Add(result => Each(result, value =>
         {
             if (!IsPort(value))
-                result.AddError(Complaint($"--port '{value}' is not [NAME=][PUB:]TARGET[/PROTO]",
+                result.AddError(Complaint($"--port '{value}' is not in the form [NAME=][PUB:]TARGET[/PROTO]",
                     "use ports in the range 1-65535 and the protocol tcp or udp, such as 80, 8080:80 or dns=53/udp"));
         }));
         return option;
@@ -153,7 +153,7 @@ internal static class Inputs
         {
             result.AddError(Complaint(
                 $"{name} '{value}' is not an {FamilyName(family)} prefix in CIDR form",
-                $"write it as {(family == AddressFamily.InterNetworkV6 ? "fd00:10::/64" : "10.10.0.0/24")}"));
+                $"give a prefix such as {(family == AddressFamily.InterNetworkV6 ? "fd00:10::/64" : "10.10.0.0/24")}"));
             return;
         }
         var network = NetworkAddress(address, length);

@@ -28,6 +28,6 @@ internal static class MissingPart
     {
         var package = Packages.FirstOrDefault(known => Path.GetFileName(name).StartsWith(known.Part, StringComparison.Ordinal)).Package;
         return ($"the {kind} {name} is not installed",
-            package is null ? $"install the package that has {name}" : $"install it: apt-get install {package}");
+            package is null ? $"install the package that provides {name}" : $"install it: apt-get install {package}");
     }
 }

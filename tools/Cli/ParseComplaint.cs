@@ -32,7 +32,7 @@ internal sealed record ParseComplaint(string Message, string Remedy)
         var cause = parsed.Errors[0];
         // The parser's own words for a missing argument do not say which one.
         var message = cause.SymbolResult is ArgumentResult { Tokens.Count: 0 } argument
-            ? $"{argument.Argument.Name} is missing"
+            ? $"the required argument {argument.Argument.Name} is missing"
             : cause.Message;
         var halves = message.Split('\n', 2);
         return new ParseComplaint(halves[0], halves.Length == 2 ? halves[1] : help);

@@ -43,7 +43,7 @@ internal sealed class Shell
 
     public ApiClient Connect(ParseResult parsed) => parsed.GetValue(Dc) is var dc && dc is not (DataCentres.All or "")
         ? new(parsed.GetValue(Socket)!, dc: dc)
-        : throw new CommandFailure(ExitCodes.BadInput, $"--dc '{dc}': this command runs in exactly one data centre",
+        : throw new CommandFailure(ExitCodes.BadInput, $"--dc '{dc}': this command can run in only one data centre at a time",
             "give one of the peer names that 'overlaynet peer ls' lists");
 
     public bool WantsJson(ParseResult parsed) => parsed.GetValue(Json);

@@ -118,7 +118,7 @@ internal static class ApplyCommand
         foreach (var change in isDry ? report.Changes : report.Changes.Where(change => change.Done))
             Difference.Write(output, change);
         foreach (var left in report.Left)
-            output.WriteLine($"  {left} is no longer in the files; --prune removes it");
+            output.WriteLine($"  {left} is no longer in the applied files; add --prune to remove it");
         if (report.Stopped is { } stopped)
         {
             var open = report.Changes.Where(change => !change.Done).Select(change => $"{change.Kind} {change.Name}");

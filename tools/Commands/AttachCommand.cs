@@ -46,8 +46,9 @@ internal static class AttachCommand
                 return;
             }
             var answer = ApiClient.Parse(body, OverlayNetJson.Default.AttachResponse);
-            output.WriteLine($"{answer.Endpoint.Name} ({Text.ShortId(answer.Endpoint.Id)}) is on " +
-                $"network {answer.Network.Name}: {Text.Join(answer.Endpoint.Address4, answer.Endpoint.Address6)}; resolver {Text.Join([.. answer.Dns])}; MTU {Text.Number(answer.Mtu)}");
+            output.WriteLine($"{answer.Endpoint.Name} ({Text.ShortId(answer.Endpoint.Id)}) is attached to " +
+                $"network {answer.Network.Name}: {Text.Join(answer.Endpoint.Address4, answer.Endpoint.Address6)}; " +
+                $"DNS server {Text.Join([.. answer.Dns])}; MTU {Text.Number(answer.Mtu)}");
         });
         return command;
     }

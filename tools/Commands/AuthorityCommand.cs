@@ -54,7 +54,7 @@ internal static class AuthorityCommand
         var report = ApiClient.Parse(body, OverlayNetJson.Default.AuthorityReport);
         output.WriteLine($"CA {report.Signer} signs node certificates and is valid until {report.SignerExpiresAt:u}");
         foreach (var trusted in report.Trusted.Where(ca => ca != report.Signer))
-            output.WriteLine($"CA {trusted} is also trusted");
+            output.WriteLine($"CA {trusted} is also trusted by the nodes, but does not sign new certificates");
         output.WriteLine(report.Phase switch
         {
             "trusting" => $"CA rotation, phase 1 of 2: nodes are adding the new CA to their trusted CAs; waiting for: {Names(report)}",

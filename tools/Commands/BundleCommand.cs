@@ -41,7 +41,8 @@ internal static class BundleCommand
                     "choose another file name, or remove the existing file");
             var entries = await WriteAsync(shell, parsed, path, parsed.GetValue(state)!, cancellation);
             parsed.InvocationConfiguration.Output.WriteLine(
-                $"{path}: {Text.Number(entries)} files; private keys and tokens are redacted, but host names and IP addresses are not");
+                $"{path}: {Text.Number(entries)} files archived; " +
+                    "private keys and tokens are redacted, but host names and IP addresses are not");
             return ExitCodes.Ok;
         });
         return command;

@@ -49,7 +49,7 @@ internal static class ClusterCommands
             output.WriteLine($"No feature blocks a downgrade: you can install the release before {report.Version}, one node at a time");
         foreach (var obstacle in report.Obstacles)
         {
-            output.WriteLine($"{obstacle.Capability}: used by {string.Join(", ", obstacle.UsedBy)}");
+            output.WriteLine($"{obstacle.Capability}: this feature blocks the downgrade; used by {string.Join(", ", obstacle.UsedBy)}");
             output.WriteLine($"  remedy: {obstacle.Remedy}");
         }
     }

@@ -29,7 +29,7 @@ internal static class DetachCommand
             if (byName == byPlace || (byName && partly))
                 result.AddError(
                     Inputs.Complaint(
-                        "the endpoint to detach must be given in exactly one way",
+                        "the endpoint to detach is missing, incomplete or given in two ways",
                         "give either --network and --netns, or the name or ID of the endpoint"));
         });
         shell.Action(command, async (parsed, api, cancellation) =>

@@ -42,7 +42,7 @@ internal static class DnsCommands
                         output.WriteLine($"{report.Name} {report.Type}: {report.Rcode}");
                         foreach (var answer in report.Answers)
                             output.WriteLine($"  {answer}");
-                        output.WriteLine($"why: {Text.Or(report.Why)} (revision {Text.Number(report.Revision)})");
+                        output.WriteLine($"why: {Text.Or(report.Why)} (cluster state revision {Text.Number(report.Revision)})");
                         if (parsed.GetValue(explain))
                             Explain(report, output);
                     });
@@ -112,7 +112,7 @@ internal static class DnsCommands
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             await api.PostAsync("/v1/dns/flush" + Text.Query(("domain", parsed.GetValue(domain))), cancellation);
-            parsed.InvocationConfiguration.Output.WriteLine("Cache flushed.");
+            parsed.InvocationConfiguration.Output.WriteLine("DNS cache flushed.");
         });
         return command;
     }

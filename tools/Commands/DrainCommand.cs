@@ -55,7 +55,7 @@ internal static class DrainCommand
             if (report.Flows.Count > 0)
                 parsed.InvocationConfiguration.Error.WriteLine(
                     $"{report.Endpoint}: the drain timeout expired with {Text.Number(report.Flows.Values.Sum())} connections still open " +
-                        $"({string.Join(", ", report.Flows.Select(flow => $"{flow.Key} {Text.Number(flow.Value)}"))})");
+                        $"({string.Join(", ", report.Flows.Select(flow => $"{flow.Key}: {Text.Number(flow.Value)}"))})");
             return;
         }
     }

@@ -105,7 +105,7 @@ internal static class NodeCommands
         if (managers is null)
         {
             if (nodes.Any(node => node.Role == NodeRole.Manager))
-                error.WriteLine("overlaynet: managers unreachable; serving DNS and service VIPs from cached state");
+                error.WriteLine("overlaynet: managers unreachable; this node is serving DNS and service VIPs from cached state");
             return;
         }
         if (!onlyManagers)
@@ -118,7 +118,7 @@ internal static class NodeCommands
                 manager.SecondsSinceHeard is { } seconds ? $"{Text.Seconds(seconds)} ago" : "never", Text.Or(manager.Trouble));
         }
         list.Write(output);
-        output.WriteLine($"Registry ({managers.Store}): {managers.Summary}.");
+        output.WriteLine($"Cluster database ({managers.Store}): {managers.Summary}.");
     }
 
     private static CliCommand Role(Shell shell, string verb, string description)

@@ -58,7 +58,8 @@ internal static class PeerCommands
         {
             var import = parsed.GetValue(source)!;
             if (import.Split(':', '/') is not [var peer, var theirs, var service])
-                throw new CommandFailure(ExitCodes.BadInput, $"'{import}' is not PEER:NETWORK/SERVICE", "write it as dc2:app/web");
+                throw new CommandFailure(ExitCodes.BadInput, $"'{import}' is not in the form PEER:NETWORK/SERVICE",
+                    "give the peer cluster, network and service, such as dc2:app/web");
             var request = new ServiceCreateRequest
             {
                 Name = parsed.GetValue(name) ?? $"{service}-{peer}",
@@ -92,7 +93,7 @@ internal static class PeerCommands
                 FederationJson.Default.PeerTokenRequest, cancellation),
             FederationJson.Default.PeerToken, token => parsed.GetValue(quiet) ? token.Token
                 : "Run this on a manager of the other cluster within ten minutes. " +
-                    "--name sets that cluster's name for this cluster:\n\n" +
+                    "--name is the name that the other cluster will use for this cluster:\n\n" +
                     $"    overlaynet peer add --name {(parsed.GetValue(name) == "dc2" ? "main" : "dc2")} {token.Token} {token.Host}"));
         return command;
     }

@@ -81,6 +81,7 @@ internal static class RecoveryCommands
         var report = ApiClient.Parse(body, ManagersJson.Default.StepsReport);
         foreach (var (step, number) in report.Steps.Select((step, index) => (step, index + 1)))
             output.WriteLine($"{Text.Number(number)}. {step}");
-        output.WriteLine($"Registry: incarnation {Text.Number(report.Incarnation)}, revision {Text.Number(report.Revision)}.");
+        output.WriteLine(
+            $"Done. The cluster state is at generation {Text.Number(report.Incarnation)}, revision {Text.Number(report.Revision)}.");
     }
 }

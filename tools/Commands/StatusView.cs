@@ -17,7 +17,8 @@ internal static class StatusView
         if (status.NodeId is not null)
         {
             Line(output, "Cluster", Text.Or(status.ClusterId));
-            Line(output, "Revision", $"{Text.Number(status.AppliedRevision)} applied, {Text.Number(status.RegistryRevision)} known " +
+            Line(output, "Revision", $"{Text.Number(status.AppliedRevision)} applied on this node, " +
+                $"{Text.Number(status.RegistryRevision)} is the latest known cluster state " +
                 $"(lag {Text.Number(Math.Max(0, status.RegistryRevision - status.AppliedRevision))})");
             Line(output, "Managers", (status.ManagersReachable ? "reachable" : "NOT reachable, serving from cached state")
                 + (status.SecondsSinceManager is { } since ? $", last contact {Text.Seconds(since)} ago" : "")

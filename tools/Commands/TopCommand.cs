@@ -85,7 +85,7 @@ internal static class TopCommand
     private static void Write(TextWriter output, TopReport report)
     {
         output.WriteLine(string.Create(CultureInfo.InvariantCulture,
-            $"node {report.Node}, revision {report.Revision}, lag {report.Lag}, over {report.Seconds:0.0} s"));
+            $"node {report.Node}, cluster state revision {report.Revision} ({report.Lag} behind), sampled for {report.Seconds:0.0} s"));
         var networks = new Table("NETWORK", "RECEIVED", "SENT", "PACKETS IN", "OUT", "DROPS", "EVER");
         foreach (var network in report.Networks)
             networks.Add(network.Name, Bits(network.ReceivedBitsPerSecond), Bits(network.SentBitsPerSecond),

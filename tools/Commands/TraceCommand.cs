@@ -81,7 +81,7 @@ internal static class TraceCommand
     {
         output.WriteLine($"{report.From} on {report.Node} to {report.To}" + (node.Condition == DaemonCondition.Running
             ? ""
-            : $" (from the kernel and cached state at revision {Text.Number(node.Snapshot.Revision)}: {node.Why})"));
+            : $" (using the kernel and the cached cluster state, revision {Text.Number(node.Snapshot.Revision)}: {node.Why})"));
         Hops(output, report.Hops, verbose);
         foreach (var path in report.Paths)
         {

@@ -78,7 +78,7 @@ internal static class TunnelCommands
             {
                 ids.Remove(node.Id);
                 output.WriteLine(IsDone(node)
-                    ? $"{node.Name}: key {Text.Number(node.Tunnel!.Active.Generation)} is in use"
+                    ? $"{node.Name}: key rotation finished; WireGuard key number {Text.Number(node.Tunnel!.Active.Generation)} is in use"
                     : $"{node.Name}: unreachable; the node will replace its WireGuard key when it reconnects");
             }
             if (nodes.Find(node => ids.Contains(node.Id)) is not { } slow)

@@ -235,7 +235,7 @@ internal static class VipCommands
                 if (holder?.NodeId == target.Id)
                 {
                     parsed.InvocationConfiguration.Output.WriteLine(
-                        $"{vip.Name} is on {target.Name}, epoch {Epoch(holder.Incarnation, holder.Epoch)}");
+                        $"{vip.Name} is now held by node {target.Name} (lease number {Epoch(holder.Incarnation, holder.Epoch)})");
                     return;
                 }
                 if (patience.IsCancellationRequested)
@@ -256,15 +256,15 @@ internal static class VipCommands
         Line("because", vip.Reason);
         Line("holder", vip.Holder is null
             ? "nobody"
-            : vip.Mode == FloatingVipMode.Vrrp ? vip.Holder : $"{vip.Holder}, epoch {Epoch(vip.Incarnation, vip.Epoch)}");
+            : vip.Mode == FloatingVipMode.Vrrp ? vip.Holder : $"{vip.Holder}, lease number {Epoch(vip.Incarnation, vip.Epoch)}");
         if (vip.Mode == FloatingVipMode.Fenced)
         {
-            Line("lease", vip.LeaseLeftMs is { } lease ? $"{Milliseconds(lease)} left" : "nobody's");
+            Line("lease", vip.LeaseLeftMs is { } lease ? $"{Milliseconds(lease)} left" : "not held by any node");
             Line("gate", vip.GateLeftMs is { } gate
-                ? $"open for {Milliseconds(gate)}, then the fencing filter blocks the address unless the lease is renewed ({vip.Gate})"
-                : $"closed: this node does not answer for the address{(vip.Gate.Length > 0 ? $" ({vip.Gate})" : "")}");
+                ? $"open for {Milliseconds(gate)} more; unless the lease is renewed, a packet filter ({vip.Gate}) then blocks the address"
+                : $"closed: this node does not answer for the address{(vip.Gate.Length > 0 ? $" (filter: {vip.Gate})" : "")}");
             Line("policy",
-                $"profile {Text.Word(vip.Profile)}; on loss of the managers: " +
+                $"profile {Text.Word(vip.Profile)}; action if the managers are unreachable (--store-loss): " +
                     $"{(vip.StoreLoss == StoreLoss.HoldAll ? "hold-all" : Text.Word(vip.StoreLoss))}");
         }
         Line("priority", $"{Text.Number(vip.Priority)}: {Text.Or(vip.PriorityReason)}");
@@ -274,7 +274,9 @@ internal static class VipCommands
             Line("service", service);
         foreach (var peer in vip.Peers)
             Line("heard",
-                $"{peer.Address}{(peer.Node is { } name ? $" ({name})" : "")}: priority {Text.Number(peer.Priority)}, every {Text.Number(peer.AdvertMs)} ms, {Text.Seconds(peer.SecondsAgo)} ago");
+                $"{peer.Address}{(peer.Node is { } name ? $" ({name})" : "")}: " +
+                    $"priority {Text.Number(peer.Priority)}, sends a VRRP advertisement every {Text.Number(peer.AdvertMs)} ms, " +
+                    $"last received {Text.Seconds(peer.SecondsAgo)} ago");
         if (vip.Failure is { } failure)
             Line("failure", failure);
         foreach (var alarm in vip.Alarms)

@@ -87,7 +87,7 @@ internal sealed class VipSettings(Shell shell, bool update = false)
     public Option<string[]> Notify { get; } =
         Inputs.Texts("--notify",
             "Program to run on every state change of the floating VIP, or with STATE= only on entering that state. The program receives " +
-                $"the arguments NAME STATE PRIORITY EPOCH. {HelpText.Default(update, "none")}", "[STATE=]PATH");
+                $"the arguments NAME STATE PRIORITY EPOCH (the lease number). {HelpText.Default(update, "none")}", "[STATE=]PATH");
 
     public Option<string?> ScriptUser { get; } = Inputs.Text(
         "--script-user", $"User that runs the --track scripts and --notify programs. {HelpText.Default(update, "root")}", "NAME");

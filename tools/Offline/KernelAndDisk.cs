@@ -126,7 +126,7 @@ internal sealed class KernelAndDisk
             if (local.Count > 0 && !here)
                 _differences.Add($"namespace {netns} of network {network.Name} is missing");
             foreach (var endpoint in local.Where(endpoint => endpoint.Kind == EndpointKind.Container && !File.Exists(endpoint.Netns)))
-                _differences.Add($"namespace {endpoint.Netns} of endpoint {endpoint.Name} is gone");
+                _differences.Add($"namespace {endpoint.Netns} of endpoint {endpoint.Name} no longer exists");
             _networks.Add(new NetworkStatus
             {
                 Name = network.Name,
