@@ -88,7 +88,7 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
                 Object = string.Join(", ", agent.Membership.Managers),
                 Message = "no manager has responded " +
                     $"{(agent.Follower.SinceContact is { } s ? $"for {s.TotalSeconds:0} s" : "since startup")}; " +
-                    $"this node is serving cached state (revision {snapshot.Revision})",
+                    $"this node is running on its cached cluster state (revision {snapshot.Revision})",
                 Remedy = "check that the managers are running and that their API port (TCP) is reachable from this node",
             };
         }
@@ -99,7 +99,7 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
                 Severity = "warning",
                 Check = "registry.lag",
                 Object = agent.Membership.NodeName,
-                Message = $"this node has received cluster revision {snapshot.Revision} " +
+                Message = $"this node has received revision {snapshot.Revision} of the cluster state " +
                     $"but has applied only revision {agent.Reconciler.AppliedRevision}",
                 Evidence = agent.Reconciler.Last.Errors.Count > 0 ? string.Join("; ", agent.Reconciler.Last.Errors.Values) : null,
             };
@@ -112,7 +112,7 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
                 Check = "registry.lag",
                 Object = snapshot.Networks.GetValueOrDefault(id)?.Name
                     ?? snapshot.Endpoints.GetValueOrDefault(id)?.Name ?? (id.Length > 0 ? id : agent.Membership.NodeName),
-                Message = "the configuration could not be applied on this node",
+                Message = "this part of the cluster's configuration could not be applied on this node",
                 Evidence = error,
                 Remedy = "fix the reported error; the daemon retries every few seconds, and 'overlaynet status' shows the latest errors",
             };
@@ -166,7 +166,7 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
             Check = "host.forwarding",
             Object = string.Join(", ", inherited),
             Message = "IP forwarding is on for all traffic, so this host may route between its interfaces for anyone",
-            Evidence = "it was on before the upgrade; either the earlier OverlayNet release or another program turned it on",
+            Evidence = "forwarding was on before OverlayNet was upgraded; the earlier release or another program turned it on",
             Remedy = "set firewall.inheritedForwarding in overlaynetd.yaml and restart overlaynetd: 'keep' if this host is a router or " +
                 "runs Docker, podman or libvirt; otherwise 'restrict'",
         };

@@ -29,7 +29,7 @@ internal static class IdentityFindings
                 Check = "identity.copied",
                 Object = membership.NodeName,
                 Message = $"another host, at {at}, uses a copy of this node's state directory and so has the same identity; " +
-                    "the copy is refused and this node is not affected",
+                    "the managers refuse that host, and this node is not affected",
                 Remedy = "on the cloned host, run 'overlaynet leave' and then 'overlaynet join' to give it its own identity",
             };
         }

@@ -71,7 +71,7 @@ internal static class PeerFindings
                 Check = "peer.path",
                 Object = peer.Name,
                 Message = $"cannot reach {string.Join(", ", nodes)} in peer cluster {peer.Name}, so backends there get no connections",
-                Remedy = "allow the two WireGuard UDP ports (tunnel.port and the next) between the clusters, " +
+                Remedy = "allow the two WireGuard UDP ports (tunnel.port and tunnel.port + 1) between the clusters, " +
                     $"or add the label {Peer.GatewayLabel}=true to a node that both sides can reach",
             };
     }

@@ -51,8 +51,8 @@ internal static class StatusBuilder
                     Revision = applied,
                     Ok = reachable && !agent.Follower.Stale && agent.Withdrawals.Pending == 0,
                     LastError = !reachable
-                        ? $"{agent.Heartbeat.Trouble ?? "managers unreachable"}; serving cached state"
-                        : agent.Follower.Stale ? "the managers have lost quorum; this node's state may be out of date" : null,
+                        ? $"{agent.Heartbeat.Trouble ?? "managers unreachable"}; using cached cluster state"
+                        : agent.Follower.Stale ? "the managers have lost quorum; this node's cluster state may be out of date" : null,
                     Detail = $"{agent.Withdrawals.Pending} endpoint removals pending, " +
                         $"heartbeat delay {agent.Heartbeat.LatenessMs:0.0} ms (max {agent.Heartbeat.WorstLatenessMs:0} ms)",
                 },

@@ -37,7 +37,7 @@ internal static class TunnelFindings
             Revision = revision,
             Ok = silent.Count == 0,
             LastError = silent.Count == 0 ? null : $"no WireGuard handshake with {string.Join(", ", silent)}",
-            Detail = $"{(report.Userspace ? "wireguard-go" : "WireGuard")}, key {report.Generation}, " +
+            Detail = $"{(report.Userspace ? "wireguard-go" : "WireGuard")}, key number {report.Generation}, " +
                 $"{report.Peers.Count(peer => peer.Connected)} of {report.Peers.Count} peers connected" +
                 (report.Rotation is null ? "" : $"; key rotation is waiting for {report.Rotation}"),
         };
@@ -57,7 +57,8 @@ internal static class TunnelFindings
                 "use a kernel with WireGuard support");
         foreach (var peer in Silent(agent, report))
             yield return Found("error", "tunnel.peer-silent", peer.Node,
-                $"no WireGuard handshake with {peer.Endpoint} (key {peer.PublicKey}), so encrypted networks cannot reach {peer.Node}",
+                $"no WireGuard handshake with {peer.Endpoint} (public key {peer.PublicKey}), " +
+                    $"so encrypted networks cannot reach {peer.Node}",
                 $"allow UDP to {peer.Endpoint}, and from {peer.Node} to port {agent.TunnelKeys!.Current.Active.Public.Port} on this node");
     }
 

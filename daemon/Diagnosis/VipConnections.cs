@@ -33,7 +33,7 @@ internal static class VipConnections
         catch (KernelException e)
         {
             throw Refuse.Conflict("namespace-unreadable", "endpoint", client.Name, $"cannot read the endpoint's connections: {e.Message}",
-                "see 'overlaynet doctor'");
+                "run 'overlaynet doctor' on this node to find the cause");
         }
     }
 

@@ -124,7 +124,7 @@ internal static class VipExplainer
             ? explanation.Node
             : explanation.Peers.FirstOrDefault(peer => peer.Address.Equals(router.ActiveRouter?.Source))?.Node
                 ?? router.ActiveRouter?.Source.ToString(),
-        Gate = "none: plain VRRP is not fenced",
+        Gate = "none: plain VRRP has no protection against split brain",
     };
 
     private static IEnumerable<VipPeer> Peers(Snapshot snapshot, FloatingVip vip, FloatingVipInstance instance, TimeSpan now)
@@ -153,17 +153,18 @@ internal static class VipExplainer
     {
         if (vip.Mode == FloatingVipMode.Vrrp)
         {
-            yield return "not fenced: a network partition or a frozen node can leave two nodes holding the floating VIP (split brain)";
+            yield return "plain VRRP mode: a network partition or a frozen node can leave two nodes holding the floating VIP (split brain)";
             yield break;
         }
         if (snapshot.Nodes.Values.Count(node => node.Role == NodeRole.Manager) == 1)
             yield return "the only manager is a single point of failure: while it is unreachable, " +
                 (vip.StoreLoss == StoreLoss.Release
                     ? "the floating VIP goes down when its lease expires"
-                    : $"the --store-loss policy {(vip.StoreLoss == StoreLoss.HoldAll ? "hold-all" : "vrrp")} applies");
+                    : $"the floating VIP follows its --store-loss policy, {(vip.StoreLoss == StoreLoss.HoldAll ? "hold-all" : "vrrp")}");
         if (vip.StoreLoss == StoreLoss.Vrrp)
             yield return "while the managers are unreachable, the floating VIP falls back to plain VRRP, and two nodes may hold it";
         if (vip is { Profile: FenceProfile.Fast, StoreLoss: StoreLoss.Release })
-            yield return "profile fast: if the managers' etcd leader fails, the floating VIP is down until a new leader is elected";
+            yield return "with --profile fast, if the managers' etcd leader fails, " +
+                "the floating VIP is down until a new leader is elected";
     }
 }

@@ -45,8 +45,8 @@ internal sealed class TraceRun(NodeView node, Func<string, string, string, Task<
             }
             if (paths.Count == 0 && hops.All(hop => hop.Ok))
                 hops.Add(TraceWalk.Fault("name", target.Name,
-                    "the destination has no address in an IP family (IPv4 or IPv6) that this trace can use",
-                    string.Join(", ", addresses), "see 'overlaynet dns query --explain'"));
+                    "the source and the destination do not both have an address of the IP version (IPv4 or IPv6) being traced",
+                    string.Join(", ", addresses), "check the destination's addresses with 'overlaynet dns query --explain'"));
         }
         return new TraceReport
         {
@@ -162,7 +162,7 @@ internal sealed class TraceRun(NodeView node, Func<string, string, string, Task<
                 continue;
             if (backend.Kind == EndpointKind.External && !unanswered.ContainsKey(backend.Id))
                 hops.Add(TraceWalk.Fine("endpoint", backend.Name,
-                    "external backend, reached by egress from the client's node; the backend sees that node's address as the source"));
+                    "the backend is outside the cluster; traffic leaves through the client's node, with that node's source address"));
             else if (backend.NodeId == node.NodeId)
                 hops.AddRange(backend.Kind == EndpointKind.Container
                     ? TraceWalk.Local(backend, netns, outside, NamespaceReading.Of(backend.Netns), at)

@@ -48,7 +48,7 @@ internal static class AddressChecks
                 entry => entry.Interface == attached.Index && !own.Contains(entry.Address) && owners.ContainsKey(entry.Address)))
             {
                 yield return Diagnosed.Error("address.duplicate", entry.Address.ToString(),
-                    $"{endpoint.Name} has {entry.Address} in network {network.Network.Name}, which belongs " +
+                    $"{endpoint.Name} uses {entry.Address} in network {network.Network.Name}, but that address belongs " +
                         $"to {owners[entry.Address]}, so two MAC addresses answer for one IP address",
                     $"{entry.Address}/{Text.Number(entry.PrefixLength)} on {attached.Name} ({attached.Mac}) in {endpoint.Netns}",
                     $"ip -n {Path.GetFileName(endpoint.Netns)} addr " +

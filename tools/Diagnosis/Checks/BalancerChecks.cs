@@ -11,7 +11,7 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 internal static class BalancerChecks
 {
     private const string Remedy =
-        "run 'overlaynet doctor --fix' to resync now; a running daemon also repairs the load balancer within seconds";
+        "run 'overlaynet doctor --fix' to repair the load balancer now; a running daemon also repairs it within seconds";
 
     public static IEnumerable<Diagnosed> Run(CheckupInput input)
     {
@@ -64,7 +64,7 @@ internal static class BalancerChecks
             return Diagnosed.Error("balancer.table", @object,
                 $"{client.Netns} has no nftables load-balancer table, " +
                     $"so it cannot reach {service.Name} at service VIP {destination.Address}",
-                "there is no table overlaynet-vip-*", Remedy);
+                "there is no nftables table overlaynet-vip-*", Remedy);
         if (!reading.Known)
             return Diagnosed.Error("balancer.element", @object,
                 $"nftables table {reading.Table} in {client.Netns} has no entry for service VIP {destination.Address}",

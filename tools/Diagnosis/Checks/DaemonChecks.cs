@@ -33,7 +33,8 @@ internal static class DaemonChecks
             case DaemonCondition.Frozen:
                 yield return Diagnosed.Error("daemon.frozen", "overlaynetd",
                     $"overlaynetd (pid {pid}) on node {node.Name} is stopped: it makes no repairs and answers no DNS queries, " +
-                        "and other nodes will mark this node as unmanaged", $"State: T (stopped) in /proc/{pid}/status",
+                        "and the managers will report this node as 'unmanaged' (no heartbeats)",
+                            $"State: T (stopped) in /proc/{pid}/status",
                         $"kill -CONT {pid}, and find out what stopped the process (a debugger, a frozen cgroup)");
                 break;
             case DaemonCondition.Hung:

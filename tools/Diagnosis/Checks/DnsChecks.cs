@@ -64,11 +64,12 @@ internal static class DnsChecks
         var finding = result.Message is null && !input.Remains(network) ? null
             : result.Message is null
             ? Diagnosed.Error("dns.silent", $"{gateway} of network {network.Network.Name}",
-                $"this node's DNS resolver does not answer over {(tcp ? "TCP" : "UDP")}: {result.Problem}", $"{name} NS from {source}",
-                "look for a firewall.dns finding (a rule in the network's namespace that blocks DNS); otherwise check the daemon's log")
+                $"this node's DNS resolver does not answer over {(tcp ? "TCP" : "UDP")}: {result.Problem}",
+                    $"NS query for {name} from {source}",
+                "if this report also lists a firewall.dns problem, fix that first; otherwise check the daemon's log")
             : result.Message.Rcode == "SERVFAIL" ? Diagnosed.Error("dns.servfail", $"{gateway} of network {network.Network.Name}",
                 "this node's DNS resolver answers SERVFAIL for the cluster domain, because it has not received the cluster's state yet",
-                $"{name} NS", "run 'overlaynet status' to check that the managers are reachable")
+                $"NS query for {name}", "run 'overlaynet status' to check that the managers are reachable")
             : null;
         return (stage, finding);
     }

@@ -43,11 +43,11 @@ internal static class ForwardingChecks
             var repair = $"bridge -n {network.Netns} fdb replace {mac} dev {ObjectNames.Tunnel} dst {wanted} self static";
             if (!vteps.TryGetValue(mac, out var vtep))
                 yield return Diagnosed.Error("fdb.missing", name,
-                    $"network {network.Network.Name} has no FDB entry for the endpoint's MAC address {mac}, " +
+                    $"network {network.Network.Name} has no forwarding (FDB) entry for the endpoint's MAC address {mac}, " +
                         "so this node drops packets to the endpoint", null, repair, Lead);
             else if (!vtep.Equals(wanted))
                 yield return Diagnosed.Error("fdb.wrong-vtep", name,
-                    $"packets for this endpoint go to VTEP {vtep}, but the endpoint is on {node.Name} at {wanted}",
+                    $"packets for this endpoint go to host {vtep}, but the endpoint is on {node.Name} at {wanted}",
                     $"{mac} dev {ObjectNames.Tunnel} dst {vtep} in {network.Netns}", repair, Lead);
             foreach (var address in new[] { endpoint.Address4, endpoint.Address6 }.OfType<IPAddress>())
             {
@@ -67,7 +67,7 @@ internal static class ForwardingChecks
             entry => !macs.Contains(entry.Key) && entry.Key != default && !ObjectNames.IsIngressNode(entry.Key.Value)))
         {
             yield return Diagnosed.Error("fdb.stale", mac.ToString(),
-                $"network {network.Network.Name} has a stale FDB entry: {mac} points to VTEP {vtep}, which has no such endpoint",
+                $"network {network.Network.Name} has a stale FDB entry: {mac} points to host {vtep}, which has no such endpoint",
                 $"in {network.Netns}", $"bridge -n {network.Netns} fdb del {mac} dev {ObjectNames.Tunnel} dst {vtep} self",
                 () => Write(network,
                     socket => new RouteFdb(socket).Delete(

@@ -102,7 +102,7 @@ internal static class HostChecks
                     var by = host.NameOf(route.Interface);
                     yield return Diagnosed.Error("host.route-overlap", network.Network.Name,
                         $"the network's subnet {subnet} overlaps the host's route {route.Destination} on {by}, " +
-                            "so this host can reach only one of them",
+                            "so this host can reach only one of the two address ranges",
                         null, $"ip route del {route.Destination} dev {by}, or re-create the network with another --subnet");
                 }
             }

@@ -93,7 +93,7 @@ internal static class LinkChecks
             .Select(network => ObjectNames.Netns(node.NodeId, network)).Append(ObjectNames.TunnelNetns(node.NodeId)).ToHashSet();
         var prefix = ObjectNames.NetnsPrefix(node.NodeId);
         return names.Where(name => name.StartsWith(prefix, StringComparison.Ordinal) && !wanted.Contains(name))
-            .Select(name => Diagnosed.Warning("namespace.unwanted", name, "this namespace does not belong to any network on this node",
+            .Select(name => Diagnosed.Warning("namespace.unwanted", name, "no network on this node uses this network namespace",
                 null, $"ip netns del {name} (a running daemon removes its own leftover namespaces)"));
     }
 

@@ -63,7 +63,7 @@ internal static class NameChecks
             var hidden = container.Select(item => item.Name).ToList();
             yield return Diagnosed.Warning("dns.hidden-name", endpoint.Name,
                 $"this endpoint has the alias {Quoted(hidden)}, " +
-                    $"which hides the external host of that name from containers in network {network.Name}",
+                    $"so containers in network {network.Name} reach this endpoint instead of the external host of that name",
                 $"in external DNS, {string.Join(", ", hidden.Select(name => $"{name} is {string.Join(", ", found[name])}"))}",
                 DockersId(endpoint) is { } id
                     ? $"on node {NodeOf(snapshot, endpoint)}: docker rename {id} {hidden[0].Split('.')[0]}; " +

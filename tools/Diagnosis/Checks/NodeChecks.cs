@@ -61,7 +61,7 @@ internal static class NodeChecks
             {
                 yield return Diagnosed.Warning("node.lag", node.Name,
                     string.Create(CultureInfo.InvariantCulture,
-                        $"the node is {node.Lag} revisions behind the managers, at revision {node.AppliedRevision}"), null,
+                        $"the node is {node.Lag} revisions behind the managers' cluster state, at revision {node.AppliedRevision}"), null,
                     $"run 'overlaynet status' on {node.Name} to see which changes it cannot apply");
             }
             if (node.ClockSkewMs is { } skew && Math.Abs(skew) > SkewMilliseconds)

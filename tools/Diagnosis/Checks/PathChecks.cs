@@ -87,13 +87,13 @@ internal static class PathChecks
             return Diagnosed.Error("vxlan.mtu", @object,
                 $"packets of {Text.Number(mtu)} bytes do not reach node {node}, but small packets do: the path MTU is too small",
                 $"a ping of {Text.Number(Small)} bytes was answered, a ping of {Text.Number(mtu)} bytes was not",
-                "re-create the network with a smaller --mtu, or raise the MTU of the path between the nodes to that of their interfaces");
+                "re-create the network with a smaller --mtu, or raise the MTU of the switches and routers between the nodes");
         var before = ChecksumErrors(netns);
         if (Attempt.IsAnswered(netns, from, to, Discard) || !input.Remains(network, other))
             return null;
         return Diagnosed.Error("vxlan.checksum", @object,
             $"ping reaches node {node} through VXLAN but TCP does not: TCP checksums are corrupted in transit, or a firewall drops TCP",
-            $"no reset for a SYN to port {Text.Number(Discard)} of {to}; TCP checksum errors " +
+            $"a test SYN to port {Text.Number(Discard)} of {to} got no reply (RST expected); TCP checksum errors " +
                 $"on this node: {Text.Number(before)} before, {Text.Number(ChecksumErrors(netns))} after",
                 $"ip netns exec {network.Netns} ethtool -K {ObjectNames.Tunnel} tx off (turns off checksum offload; " +
                     "do the same on the underlay interface, and on both nodes)");
@@ -140,7 +140,7 @@ internal static class PathChecks
         if (way is null)
             return ("", "", $"in both directions between {self} and {node}");
         var counted = string.Create(CultureInfo.InvariantCulture,
-            $"; datagrams that arrived: {way.There} of {way.Sent} from {self} to {node}, {way.Back} of {way.Sent} from {node} to {self}");
+            $"; test packets received: {way.There} of {way.Sent} from {self} to {node}, {way.Back} of {way.Sent} from {node} to {self}");
         return (way.There, way.Back) switch
         {
             (0, > 0) => ($": packets from {self} to {node} are lost, but the reverse direction works", counted, $"from {self} to {node}"),

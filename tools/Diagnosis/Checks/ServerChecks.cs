@@ -56,7 +56,7 @@ internal static class ServerChecks
         return Diagnosed.Error("backend.stuck", name,
             $"{name} listens on port {Text.Number(backend.Port)} but does not accept connections, " +
                 $"so some connections to service {backend.Service.Name} hang",
-            $"{Text.Number(socket.Queued)} in the accept queue" + (owner is { } known
+            $"{Text.Number(socket.Queued)} connection(s) waiting in the accept queue" + (owner is { } known
                 ? $" of {known.Name} (pid {Text.Number(known.Pid)}{(NodeView.IsStopped(known.Pid) ? ", stopped" : "")})"
                 : ""),
             $"{remedy}; until then, stop new connections with 'overlaynet endpoint drain {name}'");

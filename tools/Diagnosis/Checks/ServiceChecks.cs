@@ -138,7 +138,7 @@ internal static class ServiceChecks
                         $"until then, stop new connections with 'overlaynet endpoint drain {endpoint.Name}', or add a health check " +
                         $"that does so automatically: 'overlaynet service update --health tcp {service.Name}'"
                     : (rule is { } stop ? stop.Remedy
-                        : (node is null ? "" : $"if another finding reports {node} as unreachable, fix that first; otherwise ") +
+                        : (node is null ? "" : $"if this report also lists {node} as unreachable, fix that first; otherwise ") +
                             "check the server and the firewall rules inside the container") +
                         $"; until then, stop new connections with 'overlaynet endpoint drain {endpoint.Name}'");
         }

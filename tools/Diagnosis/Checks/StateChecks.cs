@@ -21,7 +21,7 @@ internal static class StateChecks
             yield break;
         if (SnapshotProblem(Path.Combine(state, "snapshot.json")) is { } problem)
             yield return Diagnosed.Error("state.snapshot", Path.Combine(state, "snapshot.json"),
-                "the cached cluster state cannot be read, so after a restart the daemon could serve nothing until it reaches a manager",
+                "the cached cluster state cannot be read, so a restarted daemon would not work until it reaches a manager",
                 problem, "restart overlaynetd while a manager is reachable, or wait for the next cluster change, which rewrites the file");
         foreach (var finding in Disk(state, new DriveInfo(state).AvailableFreeSpace))
             yield return finding;

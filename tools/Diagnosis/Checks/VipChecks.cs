@@ -49,7 +49,7 @@ internal static class VipChecks
             var link = input.Host.NameOf(entry.Interface);
             var path = input.Node.Host.Path;
             yield return Diagnosed.Error("vip.two-owners", vip.Name,
-                $"floating VIP address {address} is on {link} of this node, but the holder is " +
+                $"floating VIP address {address} is on {link} of this node, but the floating VIP is assigned to " +
                     $"{(holder?.NodeId is { } id ? input.Node.NodeNameOf(id) : "nobody")}, so two nodes may answer for it",
                 $"{entry.Address}/{Text.Number(entry.PrefixLength)} on {link}",
                 $"ip addr del {address}/{Text.Number(entry.PrefixLength)} dev {link}", () =>
@@ -69,7 +69,7 @@ internal static class VipChecks
     public static IEnumerable<Diagnosed> Fallbacks(IEnumerable<VipExplanation> vips) => vips.SelectMany(vip => vip.Alarms
         .Where(alarm => alarm.StartsWith(KernelGate.FallbackPrefix, StringComparison.Ordinal))
         .Select(alarm => Diagnosed.Warning("vip.nft-fence", vip.Name, alarm, vip.Gate,
-            "fix the cause given in this finding; until then, drain this node before reloading its firewall")));
+            "fix the reported cause; until then, drain this node before reloading its firewall")));
 
     /// <summary>Routers that are none of the cluster's and use a VRID of ours.</summary>
     public static IEnumerable<Diagnosed> Strangers(IReadOnlyList<FloatingVip> vips, RegistrySnapshot snapshot, NamespaceReading host,

@@ -56,7 +56,7 @@ internal static class NeededRules
             $"{permanent} --policy={Policy} --add-egress-zone=ANY",
             $"{permanent} --policy={Policy} --set-priority=30000",
             $"{permanent} --policy={Policy} --set-target=ACCEPT",
-            "# Ports for other nodes.",
+            "# Open the ports that other nodes connect to.",
             needs.ClusterInterface is { } link && IsPlain(link)
                 ? $"zone=$(firewall-cmd --get-zone-of-interface={link} 2>/dev/null) || zone=$(firewall-cmd --get-default-zone)"
                 : "zone=$(firewall-cmd --get-default-zone)",

@@ -32,13 +32,14 @@ internal sealed record Refusal(string Family, string Table, string Chain, long? 
     public string Remedy(string accept) => (Legacy, Handle) switch
     {
         _ when IsCatchAll && Frontend is not null => FrontendRemedy,
-        (true, not null) when IsCatchAll => $"accept {accept} before this rule ({Program} -t {Table} -I {Chain} ...), and save the rules",
+        (true, not null) when IsCatchAll => $"insert a rule that accepts '{accept}' before the blocking rule " +
+            $"({Program} -t {Table} -I {Chain} ...), and save the rules",
         (true, not null) => $"{Program} -t {Table} -D {Chain} {Text} (and remove the rule from the saved rules), " +
-            $"or accept {accept} before that rule",
-        (true, null) => $"{Program} -t {Table} -P {Chain} ACCEPT, or accept {accept} in that chain",
+            $"or insert a rule that accepts '{accept}' before that rule",
+        (true, null) => $"{Program} -t {Table} -P {Chain} ACCEPT, or add a rule that accepts '{accept}' to that chain",
         (_, { } handle) when !IsCatchAll =>
             $"nft delete rule {Family} {Table} {Chain} handle {Output.Text.Number(handle)} (and remove the rule from the firewall's " +
-                $"configuration), or accept {accept} before that rule",
+                $"configuration), or insert a rule that accepts '{accept}' before that rule",
         _ => $"nft insert rule {Family} {Table} {Chain} {Position}{accept} accept (and add the rule to the firewall's configuration)",
     };
 

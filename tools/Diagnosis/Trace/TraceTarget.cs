@@ -32,7 +32,7 @@ internal sealed record TraceTarget(string Name, IPAddress? Address, int Port)
         // 253 octets are what fits a message (RFC 1035 section 2.3.4).
         if (name.Length is 0 or > 253 || name.Split('.').Any(label => label.Length > 63)
             || name.Any(c => char.IsWhiteSpace(c) || c is ':' or '/' or '[' or ']'))
-            throw Wrong(text, $"'{name}' is neither a name nor an address");
+            throw Wrong(text, $"'{name}' is neither a DNS name nor an IP address");
         return new TraceTarget(name, null, port);
     }
 

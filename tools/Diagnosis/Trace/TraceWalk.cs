@@ -109,7 +109,7 @@ internal static class TraceWalk
         if (expected.Count > 0 && !result.Addresses.Any(expected.Contains))
             return Fault("name", name,
                 $"the DNS answer is {record} {(answers.Length > 0 ? answers : message.Rcode)}, but should be {string.Join(", ", expected)}",
-                why, "run 'overlaynet status' to check whether this node is behind the managers");
+                why, "run 'overlaynet status' to check whether this node has the latest cluster state");
         return Fine("name", name, $"{record} {(answers.Length > 0 ? answers : message.Rcode)} in {took}{(why is null ? "" : $": {why}")}");
     }
 
@@ -158,8 +158,8 @@ internal static class TraceWalk
                 ? $"IPVS in the network's namespace has no entry for service VIP {destination.Address}"
                 : $"the client's load balancer has no entry for service VIP {destination.Address}",
                 reading.Table.Length > 0
-                    ? $"{reading.Table} has no such {(isIpvs ? "service" : "element")}"
-                    : isIpvs ? "this kernel has no IPVS" : "there is no table overlaynet-vip-* in the client's namespace",
+                    ? $"the load balancer ({reading.Table}) has no {(isIpvs ? "service" : "element")} for this address"
+                    : isIpvs ? "this kernel has no IPVS" : "there is no nftables table overlaynet-vip-* in the client's namespace",
                 "check that the daemon is running ('overlaynet status'); it repairs the load balancer within seconds");
         }
         var wanted = destination.Backends.Select(destination.AddressOf).OfType<IPAddress>().ToHashSet();
@@ -167,12 +167,12 @@ internal static class TraceWalk
             .Select(server => $"{server.Key} ({Text.Number(server.Value)})"));
         if (reading.Servers.Keys.FirstOrDefault(server => !wanted.Contains(server)) is { } stale)
             return Fault("balancer", service.Name, $"the load balancer still sends traffic to {stale}, which is not an active backend",
-                servers, "run 'overlaynet status' to check whether this node is behind the managers");
+                servers, "run 'overlaynet status' to check whether this node has the latest cluster state");
         if (wanted.FirstOrDefault(address => !reading.Servers.ContainsKey(address)) is { } missing)
             return Fault("balancer", service.Name, $"backend {missing} is missing from the load balancer", servers,
-                "run 'overlaynet status' to check whether this node is behind the managers");
+                "run 'overlaynet status' to check whether this node has the latest cluster state");
         return Fine("balancer", service.Name,
-            $"{(path?.StartsWith("ebpf+", StringComparison.Ordinal) == true ? "ebpf for sockets, otherwise " : "")}" +
+            $"{(path?.StartsWith("ebpf+", StringComparison.Ordinal) == true ? "eBPF for sockets; other traffic uses " : "")}" +
                 $"{reading.Table}: {servers}");
     }
 
@@ -208,7 +208,7 @@ internal static class TraceWalk
         }
         var neighbour = outside.Neighbours.FirstOrDefault(entry => entry.Interface == bridge.Index && entry.Address.Equals(address));
         yield return neighbour is { Mac: { } mac } && mac.ToString() == backend.Mac
-            ? Fine("neighbour", backend.Name, $"{address} is at {mac}")
+            ? Fine("neighbour", backend.Name, $"{address} has MAC address {mac}")
             : Fault("neighbour", backend.Name, neighbour?.Mac is { } other
                 ? $"the neighbour entry for {address} has MAC address {other}, but should have {backend.Mac}"
                 : $"this node has no neighbour (ARP or ND) entry for {address}", null,
@@ -222,8 +222,9 @@ internal static class TraceWalk
         yield return vtep is null ? Fault("fdb", backend.Name, $"there is no FDB entry for {backend.Mac} on {ObjectNames.Tunnel}", null,
             repair)
             : !vtep.Equals(wanted)
-                ? Fault("fdb", backend.Name, $"{backend.Mac} goes to VTEP {vtep}, but should go to {wanted} ({node.Name})", null, repair)
-            : Fine("fdb", backend.Name, $"{backend.Mac} goes to VTEP {vtep} ({node.Name})");
+                ? Fault("fdb", backend.Name, $"{backend.Mac} is forwarded to host {vtep}, but should go to {wanted} ({node.Name})",
+                    null, repair)
+            : Fine("fdb", backend.Name, $"{backend.Mac} is forwarded to host {vtep} ({node.Name})");
         yield return !tunnel.IsUp
             ? Fault("tunnel", network.Name, $"VXLAN device {ObjectNames.Tunnel} is down", null,
                 $"ip -n {netns} link set {ObjectNames.Tunnel} up")
@@ -292,7 +293,7 @@ internal static class TraceWalk
             refused
                 ? $"make the server listen on {address}, or on all addresses"
                 : "fix any other faults on the path to this backend, then check the firewall inside the container, " +
-                    "which trace does not inspect");
+                    "which 'overlaynet trace' does not inspect");
 
     public static TraceHop Stuck(Finding finding) =>
         Fault("endpoint", finding.Object, finding.Message, finding.Evidence, finding.Remedy ?? "");
