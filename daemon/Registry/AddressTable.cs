@@ -66,10 +66,10 @@ internal readonly struct AddressPool
     {
         var offset = Prefixes.Offset(_prefix, address);
         if (offset == 0)
-            return Prefixes.Bits(address) == 32 ? "it is the network address" : "it is the subnet-router anycast address";
+            return Prefixes.Bits(address) == 32 ? "this is the network address" : "this is the subnet-router anycast address";
         if (Prefixes.Bits(address) == 32 && offset == Prefixes.LastOffset(_prefix))
-            return "it is the broadcast address";
-        return address.Equals(_gateway) ? "it is the gateway" : null;
+            return "this is the broadcast address";
+        return address.Equals(_gateway) ? "this is the gateway address" : null;
     }
 
     public bool Contains(IPAddress address) =>

@@ -20,7 +20,7 @@ internal static class Applying
         if (request is { Prune: true, Set: null })
             throw Refuse.Invalid("missing-field", "set", null,
                 "--prune removes only objects that a file with the same name created, and this file has no name",
-                "write a name at the top of the file: 'name: shop'");
+                "add a name at the top of the file, such as 'name: shop'");
         var trial = registry.Trial();
         var revision = trial.Current.Revision;
         var steps = new ObjectSteps(request, by, checkPorts);
@@ -68,7 +68,7 @@ internal static class Applying
                     unchanged++;
                 else if (changedAt > asOf)
                     changed.Add((step, Refuse.Conflict("changed-meanwhile", step.Kind, step.Name,
-                        $"the object was changed by someone else after revision {Names.Text(asOf.Value)}",
+                        $"the object was changed by someone else after cluster state revision {Names.Text(asOf.Value)}",
                         "review the changes again with --dry-run").Error));
                 else
                     plan.Add(
@@ -110,8 +110,8 @@ internal static class Applying
                 cancel.ThrowIfCancellationRequested();
                 if ((step.Find(registry.Current) is null) != (change.Before is null))
                     throw Refuse.Conflict("changed-meanwhile", step.Kind, step.Name,
-                        $"the object was {(change.Before is null ? "created" : "removed")} by someone else after the changes were computed",
-                        "review the changes again, then repeat the command");
+                        $"the object was {(change.Before is null ? "created" : "removed")} by someone else while this command was running",
+                        "review the changes with --dry-run, then repeat the command");
                 // VIPs of one group are changed with each other: what we have written ourselves is no news.
                 var asOf = step.Group is { } name ? groups.GetValueOrDefault(name, report.Revision) : report.Revision;
                 var revision = await step.Change(registry, asOf, cancel);

@@ -25,7 +25,7 @@ internal static class BackendSpecs
             backends.Add(backend);
         }
         return backends.Count <= Most ? backends : throw Refuse.Invalid("too-many-backends", Field, specs![Most], $"a service has at " +
-            $"most {Names.Text(Most)} external backends", "use several services");
+            $"most {Names.Text(Most)} external backends", "split the backends over several services");
     }
 
     /// <exception cref="RegistryException">It is malformed.</exception>
@@ -89,14 +89,14 @@ internal static class ExternalAddresses
     // and their host.
     private static readonly (IPNetwork Range, string What)[] Never =
     [
-        (IPNetwork.Parse("0.0.0.0/8"), "it is not a valid host address"),
-        (IPNetwork.Parse("127.0.0.0/8"), "it is a loopback address, which means a different host on each node"),
-        (IPNetwork.Parse("169.254.0.0/16"), "it is a link-local address, which is valid only on one link"),
-        (IPNetwork.Parse("224.0.0.0/4"), "it is a multicast address"),
-        (IPNetwork.Parse("240.0.0.0/4"), "it is a reserved address, not a host address"),
-        (IPNetwork.Parse("::/127"), "it is a loopback address, which means a different host on each node"),
-        (IPNetwork.Parse("fe80::/10"), "it is a link-local address, which is valid only on one link"),
-        (IPNetwork.Parse("ff00::/8"), "it is a multicast address"),
+        (IPNetwork.Parse("0.0.0.0/8"), "the address is not a valid host address"),
+        (IPNetwork.Parse("127.0.0.0/8"), "a loopback address cannot be a backend, because each node would reach only itself"),
+        (IPNetwork.Parse("169.254.0.0/16"), "a link-local address cannot be a backend, because it is valid only on one link"),
+        (IPNetwork.Parse("224.0.0.0/4"), "a multicast address cannot be a backend"),
+        (IPNetwork.Parse("240.0.0.0/4"), "a reserved address (240.0.0.0/4) cannot be a backend"),
+        (IPNetwork.Parse("::/127"), "a loopback address cannot be a backend, because each node would reach only itself"),
+        (IPNetwork.Parse("fe80::/10"), "a link-local address cannot be a backend, because it is valid only on one link"),
+        (IPNetwork.Parse("ff00::/8"), "a multicast address cannot be a backend"),
         (ObjectNames.IngressNodes6, "the address is reserved for OverlayNet's internal use"),
         (IPNetwork.Parse("fd6f:7665:726c:6179::/64"), "the address is reserved for OverlayNet's internal use"),
     ];
@@ -105,7 +105,7 @@ internal static class ExternalAddresses
     public static string? Problem(Snapshot snapshot, IPAddress address)
     {
         if (address.IsIPv4MappedToIPv6)
-            return "it is an IPv4-mapped IPv6 address";
+            return "an IPv4-mapped IPv6 address cannot be a backend; use the plain IPv4 address";
         if (Never.FirstOrDefault(never => never.Range.Contains(address)).What is { } what)
             return what;
         if (snapshot.Networks.Values.FirstOrDefault(

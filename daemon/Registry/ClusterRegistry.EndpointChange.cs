@@ -16,7 +16,7 @@ public sealed partial class ClusterRegistry
     {
         var network = draft.Snapshot.Networks[before.NetworkId];
         if (request.Netns is { Length: > 0 } netns && netns[0] != '/')
-            throw Refuse.Invalid("invalid-netns", "netns", netns, "it is not an absolute path", "write it as /run/netns/NAME");
+            throw Refuse.Invalid("invalid-netns", "netns", netns, "expected an absolute path", "write it as /run/netns/NAME");
         var after = before with
         {
             State = NextState(draft.Snapshot, before, request.State ?? before.State),

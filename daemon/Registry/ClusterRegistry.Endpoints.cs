@@ -14,10 +14,10 @@ public sealed partial class ClusterRegistry
     {
         if (request.Kind != EndpointKind.Container)
             throw Refuse.Invalid("invalid-kind", "kind", "node",
-                "endpoints of kind node are created automatically with a node's first container on the network",
-                "create endpoints of kind container");
+                "an endpoint of kind 'node' cannot be created by request; each node creates its own automatically",
+                "use kind 'container'");
         if (request.Netns.Length > 0 && request.Netns[0] != '/')
-            throw Refuse.Invalid("invalid-netns", "netns", request.Netns, "it is not an absolute path", "write it as /run/netns/NAME");
+            throw Refuse.Invalid("invalid-netns", "netns", request.Netns, "expected an absolute path", "write it as /run/netns/NAME");
         var template = new Endpoint
         {
             Id = Names.Id("id", request.Id),
@@ -175,7 +175,7 @@ public sealed partial class ClusterRegistry
             throw Refuse.Conflict("node-too-old", "service",
                 string.Join(',', endpoint.Served().Select(id => snapshot.Services.GetValueOrDefault(id)?.Name ?? id)),
                 $"node '{older.Name}' runs an earlier release, which supports only one service per endpoint",
-                "upgrade that node first, or name one service");
+                "upgrade that node first, or give only one --service");
     }
 
     private static Service ServiceOn(Snapshot snapshot, Network network, string reference) =>

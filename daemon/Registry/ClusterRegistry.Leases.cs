@@ -77,8 +77,8 @@ public sealed partial class ClusterRegistry
             return new VipLeaseCommitted { Outcome = VipLeaseOutcome.Conflict };
         if (table.Leases.TryGetValue(set, out var known) && known.Revision == request.GuardRevision && !Follows(known.Value, lease))
             throw Refuse.Conflict("stale-epoch", "epoch", $"{lease.Incarnation}.{lease.Epoch}",
-                $"the floating VIP lease's epoch is not the successor of the stored epoch {known.Value.Incarnation}.{known.Value.Epoch}",
-                "read the lease again");
+                $"the floating VIP's new lease number must directly follow the current one, {known.Value.Incarnation}.{known.Value.Epoch}",
+                "read the floating VIP's current lease, then retry");
 
         var puts = new List<Put> { new(Keys.Lease(set), JsonSerializer.SerializeToUtf8Bytes(lease, OverlayNetJson.Default.VipLease)) };
         var moved = !snapshot.VipHolders.TryGetValue(set, out var before)
@@ -140,7 +140,7 @@ public sealed partial class ClusterRegistry
             }, cancel);
             if (result.Outcome != CommitOutcome.Committed)
                 throw Refuse.Unavailable("could not record the node's request for the floating VIP lease: the floating VIP changed, " +
-                    "or the registry did not confirm the write");
+                    "or the cluster database did not confirm the write");
         }
         catch (RegistryStoreException e)
         {
@@ -251,6 +251,6 @@ public sealed partial class ClusterRegistry
         var holder = lease.Holder is null ? null : Current.Nodes.GetValueOrDefault(lease.Holder)?.Name ?? lease.Holder;
         foreach (var vip in vips)
             Record(Kinds.Vip, holder is null ? "release" : "acquire", vip.Name, by, revision,
-                holder is null ? $"epoch {lease.Incarnation}.{lease.Epoch}" : $"{holder}, epoch {lease.Incarnation}.{lease.Epoch}");
+                $"{(holder is null ? "" : $"{holder}, ")}lease number {lease.Incarnation}.{lease.Epoch}");
     }
 }

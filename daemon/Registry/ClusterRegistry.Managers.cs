@@ -94,7 +94,7 @@ public sealed partial class ClusterRegistry
         if (!draft.Snapshot.Nodes.ContainsKey(endpoint.NodeId))
             throw Refuse.NodeUnknown(endpoint.NodeId);
         if (!draft.Snapshot.Networks.TryGetValue(endpoint.NetworkId, out var network))
-            return ("the endpoint's network no longer exists in the registry", false);
+            return ("the endpoint's network no longer exists in the cluster", false);
         if (endpoint.Kind == EndpointKind.Container && draft.State.Key(Keys.EndpointName(network.Id, endpoint.Name)).Mod != 0)
             return ("another endpoint now has the same name", false);
         endpoint = ServedServices.Keep(endpoint, draft.Snapshot.Services.ContainsKey);

@@ -163,7 +163,7 @@ public sealed partial class ClusterRegistry
                 return subnet;
         }
         throw Refuse.Conflict("subnet-exhausted", "subnet", null,
-            $"every /24 of {NetworkSpec.AutomaticRange} is taken by a network or a node's route", "name a subnet with --subnet");
+            $"every /24 of {NetworkSpec.AutomaticRange} overlaps a network or a node's route", "give a subnet with --subnet");
     }
 
     internal static void CheckOverlap(Snapshot snapshot, IPNetwork subnet, bool allowOverlap)
@@ -178,7 +178,7 @@ public sealed partial class ClusterRegistry
                 $"the subnet contains {backend.Name}, an external backend of service '{snapshot.Services[backend.ServiceId!].Name}'",
                 "choose another subnet, or leave it out to have one assigned automatically");
         if (!allowOverlap && FindOverlap(snapshot, subnet) is var (network, other))
-            throw Refuse.Conflict("subnet-overlap", field, subnet.ToString(), $"it overlaps {other} of network '{network.Name}'",
+            throw Refuse.Conflict("subnet-overlap", field, subnet.ToString(), $"the subnet overlaps {other} of network '{network.Name}'",
                 "choose another subnet, leave it out to have one assigned, or use --allow-overlap to keep both networks isolated");
     }
 

@@ -24,7 +24,8 @@ public sealed partial class ClusterRegistry
                         "run 'overlaynet peer rm' in both clusters first");
                 if (draft.Snapshot.Peers.Values.Any(other => other.Slot == peer.Slot)
                     || (tokenKey is not null && draft.State.Key(tokenKey).Mod == 0))
-                    throw Refuse.Conflict("peer-race", "name", peer.Name, "another peer was added at the same time", "use a new token");
+                    throw Refuse.Conflict("peer-race", "name", peer.Name, "another peer was added at the same time",
+                        "retry with a new peering token");
                 if (tokenKey is not null)
                     draft.Release(tokenKey);
                 draft.GuardUnchanged(Keys.Peers);

@@ -193,7 +193,7 @@ public sealed partial class ClusterRegistry : IAsyncDisposable
         }
         catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
         {
-            throw Refuse.Unavailable($"the registry did not confirm the write within {WriteTimeout.TotalSeconds:0} s; " +
+            throw Refuse.Unavailable($"the cluster database did not confirm the write within {WriteTimeout.TotalSeconds:0} s; " +
                 "the change may still be applied, so check before you retry");
         }
     }
@@ -269,11 +269,11 @@ public sealed partial class ClusterRegistry : IAsyncDisposable
                     draft.ReleasePending();
             }
         }
-        throw Refuse.Unavailable($"the request conflicted with concurrent registry changes {MaxAttempts} times");
+        throw Refuse.Unavailable($"the request failed {MaxAttempts} times because of other concurrent changes to the cluster");
     }
 
     private static RegistryException TooLarge(string problem) => Refuse.Invalid(
-        "too-large", "request", null, $"the object is too large for the registry: {problem}",
+        "too-large", "request", null, $"the object is too large for the cluster database: {problem}",
         "give fewer or shorter labels, or spread them over several objects");
 
     private async Task<CommitResult> CommitAsync(Transaction transaction)
@@ -512,13 +512,13 @@ public sealed partial class ClusterRegistry : IAsyncDisposable
     private static partial class Log
     {
         [LoggerMessage(Level = LogLevel.Warning,
-            Message = "The watch for registry changes was interrupted before revision {Next}: {Error}")]
+            Message = "The watch for cluster state changes was interrupted before revision {Next}: {Error}")]
         public static partial void WatchBroken(ILogger logger, long next, string error);
 
-        [LoggerMessage(Level = LogLevel.Error, Message = "The registry cannot be read: {Error}")]
+        [LoggerMessage(Level = LogLevel.Error, Message = "The cluster database cannot be read: {Error}")]
         public static partial void LoadFailed(ILogger logger, string error);
 
-        [LoggerMessage(Level = LogLevel.Warning, Message = "Could not release quarantined IP addresses for reuse yet: {Error}")]
+        [LoggerMessage(Level = LogLevel.Warning, Message = "Could not yet free the IP addresses of removed objects for reuse: {Error}")]
         public static partial void SweepPutOff(ILogger logger, string error);
 
         [LoggerMessage(Level = LogLevel.Warning, Message = "Node {Node} is {State}: no heartbeat for {Seconds:F0} s")]
@@ -527,7 +527,7 @@ public sealed partial class ClusterRegistry : IAsyncDisposable
         [LoggerMessage(Level = LogLevel.Information, Message = "Node {Node} is ready")]
         public static partial void NodeReady(ILogger logger, string node);
 
-        [LoggerMessage(Level = LogLevel.Warning, Message = "Could not write node states to the registry: {Error}")]
+        [LoggerMessage(Level = LogLevel.Warning, Message = "Could not write node states to the cluster database: {Error}")]
         public static partial void NodeStateNotWritten(ILogger logger, string error);
 
         [LoggerMessage(Level = LogLevel.Warning, Message = "Network {Network} ({Subnet}) overlaps the route {Route} of node {Node}")]

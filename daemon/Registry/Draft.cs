@@ -52,8 +52,8 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
     public void RequireAsOf(long? revision, string key, string kind, string name)
     {
         if (State.Key(key).Mod > revision)
-            throw Refuse.Conflict("changed-meanwhile", kind, name, "the object was changed by someone else after the changes were computed",
-                "review the changes again, then repeat the command");
+            throw Refuse.Conflict("changed-meanwhile", kind, name, "someone else changed the object while this command was running",
+                "review the changes with --dry-run, then repeat the command");
     }
 
     /// <summary>A guard on a key that is not among the objects in memory.</summary>
@@ -246,7 +246,8 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
                 "leave the address out");
         if (!pool.Value.Contains(wanted))
             throw Refuse.Invalid("address-outside-subnet", field, wanted.ToString(),
-                $"it is outside the subnet {subnet} of network '{network.Name}'", $"choose a free address of {subnet}, or leave it out");
+                $"the address is outside the subnet {subnet} of network '{network.Name}'",
+                $"choose a free address of {subnet}, or leave it out");
         if (pool.Value.Reserved(wanted) is { } why)
             throw Refuse.Invalid("address-reserved", field, wanted.ToString(), $"{why} of network '{network.Name}'",
                 "choose another address, or leave it out");
@@ -264,7 +265,7 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
         return new RegistryException(StatusCodes.Status503ServiceUnavailable, new ErrorBody
         {
             Code = "recovering",
-            Message = "registry: after a restore or recovery, no addresses are allocated until every node has reported its endpoints; " +
+            Message = "after a restore or recovery, no IP addresses are allocated until every node has reported its endpoints; " +
                 $"waiting for {string.Join(", ", names)}",
             Field = "registry",
             Remedy = "start the daemon on those nodes, or remove the nodes that will not return: " +

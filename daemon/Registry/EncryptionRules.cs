@@ -20,7 +20,7 @@ internal static class EncryptionRules
                 var (why, remedy) = node.Features.Count == 0 ? ("has not yet reported whether it supports WireGuard",
                     "try again once the node's daemon is running")
                     : !node.Features.Contains(NewCapabilities.VipSettingsFeature) ? ("runs an earlier release", "upgrade that node first")
-                    : ("has no WireGuard", $"on {node.Name}, {WireGuardRemedy}; then restart its daemon");
+                    : ("does not have WireGuard available", $"on {node.Name}, {WireGuardRemedy}; then restart its daemon");
                 throw Refuse.Invalid("encrypted-unsupported", field, value,
                     $"node '{node.Name}' {why}, and OverlayNet never falls back to unencrypted traffic", remedy);
             }

@@ -18,8 +18,8 @@ public static class HealthSpecs
             "tcp:5432";
 
     private const string Settings =
-        "settings are interval, timeout, failures, successes, hold, ramp, panic, shrink, eject, peers, and for http(s) method, host, " +
-            "header, status, body, verify, for udp send and expect";
+        "use one of these setting names: interval, timeout, failures, successes, hold, ramp, panic, shrink, eject, peers; " +
+            "for http(s) also method, host, header, status, body, verify; for udp also send, expect (see docs/health.md)";
 
     /// <summary>Reads a check, or changes one.</summary>
     /// <param name="words">A check followed by settings, settings alone, or <c>none</c>; null: no change.</param>
@@ -248,23 +248,23 @@ public static class HealthSpecs
     private static string GrpcService(string word, string name) =>
         name.Length < 128 && name.All(c => char.IsAsciiLetterOrDigit(c) || c is '.' or '_' or '-' or '/')
             ? name
-            : throw Wrong(word, "it is not a valid gRPC service name", "write grpc:50051/package.Service");
+            : throw Wrong(word, "expected a gRPC service name", "write grpc:50051/package.Service");
 
     private static string Token(string word, string value) =>
         value.Length > 0 && value.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_')
             ? value.ToUpperInvariant()
-            : throw Wrong(word, "it is not a valid HTTP method", "write method=GET, HEAD, POST ...");
+            : throw Wrong(word, "expected an HTTP method", "write method=GET, HEAD, POST ...");
 
     private static string Printable(string word, string value) => value.Length > 0 && value.AsSpan().IndexOfAnyExceptInRange('!', '~') < 0
         ? value
-        : throw Wrong(word, "it is not a valid HTTP host name", "write host=www.example.com");
+        : throw Wrong(word, "expected an HTTP host name", "write host=www.example.com");
 
     private static string Header(string word, string value)
     {
         var colon = value.IndexOf(':', StringComparison.Ordinal);
         return colon > 0 && value.AsSpan().IndexOfAnyExceptInRange(' ', '~') < 0 && value.AsSpan(0, colon).IndexOfAny(" \t") < 0
             ? value
-            : throw Wrong(word, "it is not a valid HTTP header", "write header='Name: value'");
+            : throw Wrong(word, "expected an HTTP header", "write header='Name: value'");
     }
 
     private static string Statuses(string word, string value)
@@ -274,7 +274,7 @@ public static class HealthSpecs
             var ends = part.Split('-');
             if (ends.Length > 2 || ends.Any(
                 end => !int.TryParse(end, NumberStyles.None, CultureInfo.InvariantCulture, out var code) || code is < 100 or > 999))
-                throw Wrong(word, "it is not a list of HTTP status codes", "write status=200-399 or status=200,204");
+                throw Wrong(word, "expected a list of HTTP status codes", "write status=200-399 or status=200,204");
         }
         return value;
     }

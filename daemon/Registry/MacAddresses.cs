@@ -42,15 +42,15 @@ internal static class MacAddresses
         Span<byte> mac = stackalloc byte[6];
         var parts = text.Split(':', '-');
         if (parts.Length != mac.Length)
-            throw Refuse.Invalid("invalid-mac", "mac", text, "it is not a MAC address", remedy);
+            throw Refuse.Invalid("invalid-mac", "mac", text, "expected a MAC address", remedy);
         for (var i = 0; i < mac.Length; i++)
         {
             if (parts[i].Length != 2 || !byte.TryParse(parts[i], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out mac[i]))
-                throw Refuse.Invalid("invalid-mac", "mac", text, "it is not a MAC address", remedy);
+                throw Refuse.Invalid("invalid-mac", "mac", text, "expected a MAC address", remedy);
         }
         var wanted = Format(mac);
         if ((mac[0] & 1) != 0 || !mac.ContainsAnyExcept((byte)0))
-            throw Refuse.Invalid("invalid-mac", "mac", text, "it is not a unicast address", remedy);
+            throw Refuse.Invalid("invalid-mac", "mac", text, "expected a unicast MAC address", remedy);
         if (wanted == network.GatewayMac)
             throw Refuse.Conflict("mac-taken", "mac", text, $"the gateway of network '{network.Name}' has this MAC address", remedy);
         if (wanted == ObjectNames.VipMac)

@@ -33,7 +33,7 @@ internal static class Names
     /// <inheritdoc cref="Served"/>
     public static string NewService(string field, string? value) => IsNumber(Served(field, value))
         ? throw Refuse.Invalid("invalid-name", field, value, "clients parse a numeric name as an IPv4 address",
-            "use a letter, too: web-" + value)
+            "include a letter in the name, such as web-" + value)
         : value!;
 
     /// <summary>What endpoints may also be called: several labels, as containers are in Docker (<c>db.example.com</c>).</summary>
@@ -45,7 +45,7 @@ internal static class Names
         {
             if (value.Length > MaxHostName)
                 throw Refuse.Invalid("invalid-name", field, value, $"the name is too long ({value.Length} characters)",
-                    $"use at most {MaxHostName}");
+                    $"use at most {MaxHostName} characters");
             foreach (var label in value.Split('.'))
                 Served(field, label);
         }
@@ -66,7 +66,7 @@ internal static class Names
         if (value.Length > MaxLabel)
             throw Refuse.Invalid("invalid-name", field, value, $"the name is too long ({value.Length} characters)", remedy);
         if (value.AsSpan().ContainsAnyExcept(letters) || !char.IsAsciiLetterOrDigit(value[0]) || !char.IsAsciiLetterOrDigit(value[^1]))
-            throw Refuse.Invalid("invalid-name", field, value, "it is not a DNS label", remedy);
+            throw Refuse.Invalid("invalid-name", field, value, "the name is not a valid DNS label", remedy);
         return value;
     }
 
@@ -83,17 +83,17 @@ internal static class Names
         const string remedy = "use 4-64 lower-case letters, digits, '-', '_' and '.', beginning with a letter or digit";
         if (value is null || value.Length is < 4 or > 64
             || value.AsSpan().ContainsAnyExcept("abcdefghijklmnopqrstuvwxyz0123456789-_.") || !char.IsAsciiLetterOrDigit(value[0]))
-            throw Refuse.Invalid("invalid-id", field, value, "it is not a valid id", remedy);
+            throw Refuse.Invalid("invalid-id", field, value, "the id has an invalid length or character", remedy);
         return value;
     }
 
     public static int Weight(int value) => value is >= 0 and <= MaxWeight
         ? value
-        : throw Refuse.Invalid("invalid-weight", "weight", Text(value), "it is out of range", "use 0 (drain) to 65535");
+        : throw Refuse.Invalid("invalid-weight", "weight", Text(value), "the value is out of range", "use 0 (drain) to 65535");
 
     public static int Seconds(string field, int value) => value is >= 0 and <= 86400
         ? value
-        : throw Refuse.Invalid("invalid-seconds", field, Text(value), "it is out of range", "use 0 to 86400 seconds");
+        : throw Refuse.Invalid("invalid-seconds", field, Text(value), "the value is out of range", "use 0 to 86400 seconds");
 
     /// <summary>Whole seconds of <c>90s</c>, <c>10m</c>, <c>2h</c>, <c>1d</c> or, as seconds, a plain number; 0 means never.</summary>
     public static int Duration(string field, string text, int least)
@@ -110,7 +110,7 @@ internal static class Names
         if (int.TryParse(number, NumberStyles.None, CultureInfo.InvariantCulture, out var count)
             && count * unit is var seconds && (seconds == 0 || (seconds >= least && seconds <= most)))
             return (int)seconds;
-        throw Refuse.Invalid("invalid-duration", field, text, $"it is not a duration from {Text(least)} s to 366 days",
+        throw Refuse.Invalid("invalid-duration", field, text, $"expected a duration from {Text(least)} s to 366 days",
             "write 90s, 10m, 2h or 1d, or 0 for never");
     }
 
@@ -126,7 +126,7 @@ internal static class Names
     public static string Interface(string value)
     {
         if (value.Length is 0 or > 15 || value is "." or ".." or "lo" || value.Any(c => c is '/' or ':' or <= ' ' or > '~'))
-            throw Refuse.Invalid("invalid-interface", "interface", value, "it is not a valid network interface name",
+            throw Refuse.Invalid("invalid-interface", "interface", value, "expected a network interface name",
                 "use up to 15 characters without '/', ':' or spaces; 'lo' is not allowed");
         return value;
     }
@@ -150,7 +150,7 @@ internal static class Names
     {
         if (Prefixes.ParseAddress(text) is { } address && Prefixes.Bits(address) == bits)
             return address;
-        throw Refuse.Invalid("invalid-address", field, text, $"it is not an IPv{(bits == 32 ? 4 : 6)} address",
+        throw Refuse.Invalid("invalid-address", field, text, $"expected an IPv{(bits == 32 ? 4 : 6)} address",
             bits == 32 ? "write it as 10.96.0.10" : "write it as fd00::10");
     }
 

@@ -48,7 +48,7 @@ internal sealed record NetworkSpec
         var subnet4 = request.Subnet is null ? (IPNetwork?)null : Subnet("subnet", request.Subnet, 32);
         var subnet6 = request.Subnet6 is null ? (IPNetwork?)null : Subnet("subnet6", request.Subnet6, 128);
         if (request.Vni is < 1 or > MaxVni)
-            throw Refuse.Invalid("invalid-vni", "vni", Names.Text(request.Vni.Value), "it is out of range", $"use 1 to {MaxVni}");
+            throw Refuse.Invalid("invalid-vni", "vni", Names.Text(request.Vni.Value), "the value is out of range", $"use 1 to {MaxVni}");
         var least = subnet6 is null ? MinMtu : MinMtu6;
         if (request.Mtu != 0 && (request.Mtu < least || request.Mtu > MaxMtu))
             throw Refuse.Invalid("invalid-mtu", "mtu", Names.Text(request.Mtu),
@@ -83,9 +83,9 @@ internal sealed record NetworkSpec
     {
         var example = bits == 32 ? "10.1.0.0/24" : "fd00:1::/64";
         if (Prefixes.Parse(text) is not var (address, length))
-            throw Refuse.Invalid("invalid-subnet", field, text, "it is not a prefix in CIDR form", $"write it as {example}");
+            throw Refuse.Invalid("invalid-subnet", field, text, "expected a subnet in CIDR form", $"write it as {example}");
         if (Prefixes.Bits(address) != bits)
-            throw Refuse.Invalid("invalid-subnet", field, text, $"it is not an IPv{(bits == 32 ? 4 : 6)} prefix",
+            throw Refuse.Invalid("invalid-subnet", field, text, $"expected an IPv{(bits == 32 ? 4 : 6)} prefix",
                 bits == 32 ? "give IPv6 subnets with --subnet6" : "give IPv4 subnets with --subnet");
         var longest = bits == 32 ? LongestPrefix4 : LongestPrefix6;
         if (length < ShortestPrefix || length > longest)
@@ -113,13 +113,14 @@ internal sealed record NetworkSpec
         if (subnet is null)
             throw Refuse.Invalid("invalid-ip-range", "ipRange", text, "an IP range requires a subnet", "give --subnet too");
         if (Prefixes.Parse(text) is not var (address, length) || Prefixes.Bits(address) != 32)
-            throw Refuse.Invalid("invalid-ip-range", "ipRange", text, "it is not an IPv4 prefix in CIDR form",
+            throw Refuse.Invalid("invalid-ip-range", "ipRange", text, "expected an IPv4 prefix in CIDR form",
                 $"write a part of {subnet}, such as 10.1.0.128/25");
         if (Prefixes.HasHostBits(address, length))
             throw Refuse.Invalid("invalid-ip-range", "ipRange", text, "the address has host bits set beyond the prefix length",
                 $"write {Prefixes.Of(address, length)}");
         if (length < subnet.Value.PrefixLength || !subnet.Value.Contains(address))
-            throw Refuse.Invalid("invalid-ip-range", "ipRange", text, $"it is outside the subnet {subnet}", $"choose a part of {subnet}");
+            throw Refuse.Invalid("invalid-ip-range", "ipRange", text, $"the range is outside subnet {subnet}",
+                $"choose a part of {subnet}");
         return Prefixes.Of(address, length);
     }
 
@@ -131,10 +132,10 @@ internal sealed record NetworkSpec
         if (subnet is null)
             throw Refuse.Invalid("invalid-gateway", field, text, "a gateway requires a subnet", $"give --{subnetField} too");
         if (!subnet.Value.Contains(address))
-            throw Refuse.Invalid("invalid-gateway", field, text, $"it is outside the subnet {subnet}", $"choose an address of {subnet}");
+            throw Refuse.Invalid("invalid-gateway", field, text, $"the gateway is outside {subnet}", $"choose an address in {subnet}");
         var offset = Prefixes.Offset(subnet.Value, address);
         if (offset == 0 || (bits == 32 && offset == Prefixes.LastOffset(subnet.Value)))
-            throw Refuse.Invalid("invalid-gateway", field, text, $"it is the first or last address of {subnet}",
+            throw Refuse.Invalid("invalid-gateway", field, text, $"the gateway cannot be the first or last address of {subnet}",
                 $"use {Prefixes.At(subnet.Value, 1)}");
         return address;
     }

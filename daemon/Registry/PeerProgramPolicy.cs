@@ -27,7 +27,7 @@ internal static class PeerProgramPolicy
             };
             if (problem is not null)
                 throw Refuse.Forbidden($"peer {peer}", $"a peer may not make this cluster's nodes run programs, and this request {problem}",
-                    "run the command on a manager of that cluster, without --dc; a peer may set other checks, such as http:/path or tcp");
+                    "run the command on a manager of the target cluster, without --dc, or use a check such as http:/path or tcp");
         }
     }
 

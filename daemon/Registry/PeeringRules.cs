@@ -87,7 +87,7 @@ internal static class PeeringRules
     {
         if (import.Length > 0 && failover.Length > 0)
             throw Refuse.Invalid("failover-of-import", "failover", failover,
-                "an imported service belongs to one peer cluster and cannot also have failover",
+                "a service imported from a peer cluster cannot also use --failover",
                 "create a service with the same name and --failover instead of importing it");
         var own = $"{network.Name}/{service.Name}";
         List<RemoteService> wanted = import.Split(':') switch
@@ -96,7 +96,8 @@ internal static class PeeringRules
                 .Where(remote => ExportOf(snapshot, remote) is not null).OrderBy(remote => remote.Peer, StringComparer.Ordinal)],
             [""] => [.. List(failover).Select(peer => new RemoteService(peer, own, []))],
             [var peer, var export] when export.Contains('/') => [new RemoteService(peer, export, [])],
-            _ => throw Refuse.Invalid("invalid-import", "import", import, "it is not PEER:NETWORK/SERVICE", "write it as dc2:app/web"),
+            _ => throw Refuse.Invalid("invalid-import", "import", import, "expected the form PEER:NETWORK/SERVICE",
+                "write it as dc2:app/web"),
         };
         if (failover == Nearest && wanted.Count == 0)
             throw NotExported("failover", failover, "no peer exports", own);

@@ -69,7 +69,7 @@ public static class PortSpecs
             {
                 "tcp" => PortProtocol.Tcp,
                 "udp" => PortProtocol.Udp,
-                var other => throw Malformed(spec, $"'{other}' is not a protocol"),
+                var other => throw Malformed(spec, $"'{other}' is not a supported protocol (tcp or udp)"),
             };
             rest = rest[..slash];
         }

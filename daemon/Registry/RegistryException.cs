@@ -63,7 +63,7 @@ internal static class Refuse
         Code = "no-store",
         Message = problem,
         Field = "registry",
-        Remedy = "check 'overlaynet status' and retry when the registry is writable; DNS and service VIPs keep working from cached state",
+        Remedy = "check 'overlaynet status' and retry when the cluster accepts changes again; DNS and service VIPs keep working",
     });
 
     private static RegistryException Make(int status, string code, string field, string? value, string problem, string remedy) =>

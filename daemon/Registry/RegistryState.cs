@@ -100,7 +100,7 @@ internal sealed class RegistryState
                 peers.Add(change.Peer);
         }
         if (cluster.Format > ClusterRecord.KnownFormat)
-            throw new RegistryStoreException($"the registry has format version {cluster.Format}, but this release supports only up to " +
+            throw new RegistryStoreException($"the cluster state has format {cluster.Format}, but this release supports only up to " +
                 $"{ClusterRecord.KnownFormat}: upgrade this manager to the release of the other managers");
         Dc = cluster.Dc;
         Snapshot = Snapshot.From(new RegistrySnapshot

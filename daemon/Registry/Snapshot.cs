@@ -149,7 +149,7 @@ public sealed partial class Snapshot
             return From(message.Snapshot);
         if (message.Incarnation != Incarnation)
             throw new InvalidOperationException(
-                $"cannot apply changes from registry incarnation {message.Incarnation} to cached state from incarnation {Incarnation}");
+                $"the cached cluster state is of generation {Incarnation}, but the update is for generation {message.Incarnation}");
         if (message.Revision <= Revision)
             return this;
         var builder = new Builder(this) { Revision = message.Revision };

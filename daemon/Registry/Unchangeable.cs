@@ -49,8 +49,8 @@ internal static class Unchangeable
 
     private static RegistryException Refused<T>(string field, T wants, T has, string kind, string remedy) =>
         Refuse.Conflict("unchangeable", field, Text(wants),
-            $"the {kind} has the value {Text(has)}, and this setting cannot be changed after creation",
-            $"write {Text(has)}, or {remedy}");
+            $"this setting is currently {Text(has)} and cannot be changed after the {kind} is created",
+            $"keep the value {Text(has)} in the file, or {remedy}");
 
     private static string Text<T>(T value) => value switch
     {

@@ -19,15 +19,16 @@ internal static class VipSpec
         var excluded = (request.Excluded ?? []).Select(text => Address("excluded", text)).ToList();
         if (addresses.Count == 0)
             throw Refuse.Invalid("missing-field", "addresses", null, "a floating VIP requires at least one address",
-                "give one with --address 192.0.2.100/24");
+                "give an address, such as --address 192.0.2.100/24");
         if (addresses.GroupBy(a => a.Address).FirstOrDefault(g => g.Count() > 1) is { } twice)
-            throw Refuse.Invalid("duplicate-address", "addresses", twice.Key.ToString(), "it is listed twice", "list it once");
+            throw Refuse.Invalid("duplicate-address", "addresses", twice.Key.ToString(), "the address is listed twice",
+                "list each address once");
         if (excluded.Concat(addresses).GroupBy(a => a.Address).FirstOrDefault(g => g.Count() > 1) is { } both)
-            throw Refuse.Invalid("duplicate-address", "excluded", both.Key.ToString(), "it is listed twice",
-                "list it once, with --address or with --excluded-address");
+            throw Refuse.Invalid("duplicate-address", "excluded", both.Key.ToString(), "the address is listed twice",
+                "list the address once, with --address or with --excluded-address");
         if (request.Vrid is < 1 or > 255)
             throw Refuse.Invalid("invalid-vrid", "vrid", Names.Text(request.Vrid),
-                request.Vrid == 0 ? "0 is reserved (RFC 9568 section 5.2.3)" : "it is out of range",
+                request.Vrid == 0 ? "0 is reserved (RFC 9568 section 5.2.3)" : "the value is out of range",
                 "choose a VRID from 1 to 255 that no other VRRP router on the network segment uses");
         if (request.Mode == FloatingVipMode.Vrrp && request.StoreLoss != StoreLoss.Release)
             throw Refuse.Invalid("invalid-field", "storeLoss", Word(request.StoreLoss),
@@ -85,7 +86,7 @@ internal static class VipSpec
         var text = spec[(equals + 1)..];
         if (!int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var priority)
             || priority > 254 || (equals < 0 && priority == 0))
-            throw Refuse.Invalid("invalid-priority", "priorities", spec, "it is not [NODE=]PRIORITY",
+            throw Refuse.Invalid("invalid-priority", "priorities", spec, "expected the form [NODE=]PRIORITY",
                 "use 1 to 254, such as 100 or node1=150; NODE=0 excludes a node");
         return (equals < 0 ? null : spec[..equals], priority);
     }
@@ -95,7 +96,7 @@ internal static class VipSpec
         const string remedy = "write it as 192.0.2.100/24 or 2001:db8::100/64";
         var slash = text.IndexOf('/', StringComparison.Ordinal);
         if (Prefixes.ParseAddress(slash < 0 ? text : text[..slash]) is not { } address)
-            throw Refuse.Invalid("invalid-address", field, text, "it is not an IP address", remedy);
+            throw Refuse.Invalid("invalid-address", field, text, "expected an IP address", remedy);
         if (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any)
             || IPAddress.IsLoopback(address) || address.IsIPv6Multicast || address.GetAddressBytes() is [>= 224, _, _, _])
             throw Refuse.Invalid("invalid-address", field, text, "this is not a unicast address that a node can hold",
@@ -129,12 +130,12 @@ internal static class VipSpec
     }
 
     private static int Delay(string field, int milliseconds) => milliseconds is >= 0 and <= 3_600_000 ? milliseconds : throw Refuse.Invalid(
-        "invalid-field", field, Names.Text(milliseconds), "it is out of range", "use 0 to 3600000 ms");
+        "invalid-field", field, Names.Text(milliseconds), "the value is out of range", "use 0 to 3600000 ms");
 
     private static IPAddress Partner(string text, IReadOnlyList<VirtualAddress> addresses)
     {
         if (Prefixes.ParseAddress(text) is not { } partner)
-            throw Refuse.Invalid("invalid-address", "partners", text, "it is not an IP address",
+            throw Refuse.Invalid("invalid-address", "partners", text, "expected an IP address",
                 "write the other router's own address, such as 192.0.2.7");
         if (addresses.All(a => a.Address.AddressFamily != partner.AddressFamily))
             throw Refuse.Invalid("invalid-address", "partners", text, "the floating VIP has no address in this address family",
@@ -198,7 +199,7 @@ internal static class VipSpec
             throw Refuse.Invalid("missing-field", "ports", null, "a floating VIP with a service requires at least one port",
                 "give the ports with --port, such as --port 80");
         if (vip.Ports.GroupBy(port => (port.Protocol, port.Port)).FirstOrDefault(group => group.Count() > 1) is { } twice)
-            throw Refuse.Invalid("duplicate-port", "ports", Names.Text(twice.Key.Port), "it is listed twice", "list it once");
+            throw Refuse.Invalid("duplicate-port", "ports", Names.Text(twice.Key.Port), "the port is listed twice", "list it once");
     }
 
     private static FloatingVipPort Port(string spec)
@@ -213,7 +214,7 @@ internal static class VipSpec
     }
 
     private static string? Program(string field, string? path) => path is null or ['/', ..] ? path : throw Refuse.Invalid(
-        "invalid-program", field, path, "it is not an absolute path",
+        "invalid-program", field, path, "expected an absolute path",
         "give an absolute path that exists on every node, such as /usr/local/sbin/moved");
 
     // What useradd takes.
@@ -221,7 +222,7 @@ internal static class VipSpec
         name is null || (name.Length <= 32 && (char.IsAsciiLetterLower(name.FirstOrDefault()) || name.FirstOrDefault() == '_')
             && name.All(c => char.IsAsciiLetterOrDigit(c) || c is '_' or '-' or '.'))
             ? name
-            : throw Refuse.Invalid("invalid-user", "scriptUser", name, "it is not a valid user name",
+            : throw Refuse.Invalid("invalid-user", "scriptUser", name, "expected a valid user name",
                 "name a user that exists on every node, such as keepalived_script");
 
     private static Dictionary<string, string> States(VipCreateRequest request)
@@ -231,7 +232,7 @@ internal static class VipSpec
         foreach (var (state, path) in request.NotifyStates ?? [])
         {
             if (!words.Contains(state))
-                throw Refuse.Invalid("invalid-field", "notifyStates", state, "it is not a floating VIP state",
+                throw Refuse.Invalid("invalid-field", "notifyStates", state, "unknown floating VIP state",
                     $"use one of {string.Join(", ", words)}");
             Program("notifyStates", path);
         }
@@ -244,7 +245,7 @@ internal static class VipSpec
             "process:haproxy,weight=-20, script:/usr/bin/check, route:0.0.0.0/0 or file:/run/drain";
         var colon = spec.IndexOf(':', StringComparison.Ordinal);
         if (colon < 1 || !Enum.TryParse<VipTrackKind>(spec[..colon], ignoreCase: true, out var kind) || !Enum.IsDefined(kind))
-            throw Refuse.Invalid("invalid-track", "tracks", spec, "it does not begin with interface:, process:, script:, route: or file:",
+            throw Refuse.Invalid("invalid-track", "tracks", spec, "expected the prefix interface:, process:, script:, route: or file:",
                 remedy);
         var parts = spec[(colon + 1)..].Split(',');
         var track = new VipTrack { Kind = kind, Target = parts[0] };
@@ -252,7 +253,7 @@ internal static class VipSpec
         {
             var pair = part.Split('=', 2);
             if (pair.Length != 2 || !int.TryParse(pair[1], NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number))
-                throw Refuse.Invalid("invalid-track", "tracks", spec, $"'{part}' is not NAME=NUMBER", remedy);
+                throw Refuse.Invalid("invalid-track", "tracks", spec, $"'{part}' must have the form NAME=NUMBER", remedy);
             track = (pair[0], number) switch
             {
                 ("weight", >= -253 and <= 253) => track with { Weight = number },
@@ -260,7 +261,8 @@ internal static class VipSpec
                 ("timeout", >= 10 and <= 3_600_000) when kind == VipTrackKind.Script => track with { TimeoutMs = number },
                 ("rise", >= 1 and <= 100) => track with { Rise = number },
                 ("fall", >= 1 and <= 100) => track with { Fall = number },
-                _ => throw Refuse.Invalid("invalid-track", "tracks", spec, $"'{part}' is unknown or out of range", remedy),
+                _ => throw Refuse.Invalid("invalid-track", "tracks", spec, $"'{part}' is unknown or out of range; allowed are " +
+                    "weight -253 to 253, interval 100 to 3600000, timeout 10 to 3600000 (scripts only), rise and fall 1 to 100", remedy),
             };
         }
         switch (kind)
@@ -272,9 +274,9 @@ internal static class VipSpec
                 Program("tracks", track.Target);
                 break;
             case VipTrackKind.Route when Prefixes.Parse(track.Target) is null:
-                throw Refuse.Invalid("invalid-track", "tracks", spec, $"'{track.Target}' is not a prefix", remedy);
+                throw Refuse.Invalid("invalid-track", "tracks", spec, $"'{track.Target}' is not a prefix in CIDR form", remedy);
             case VipTrackKind.Process when track.Target.Length is 0 or > 15:
-                throw Refuse.Invalid("invalid-track", "tracks", spec, "a process name (its comm) must have 1 to 15 characters", remedy);
+                throw Refuse.Invalid("invalid-track", "tracks", spec, "a process name must have 1 to 15 characters", remedy);
         }
         return track;
     }

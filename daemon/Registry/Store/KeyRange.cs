@@ -11,7 +11,7 @@ public static class KeyRange
     public static void Check(string key)
     {
         if (key.Length == 0)
-            throw new ArgumentException("a registry key cannot be empty", nameof(key));
+            throw new ArgumentException("a cluster database key cannot be empty", nameof(key));
         CheckPrefix(key);
     }
 

@@ -90,7 +90,7 @@ public sealed class TooLargeException(string message, Exception? inner = null) :
 
 /// <summary>History that was asked for has been compacted away.</summary>
 public sealed class CompactedException(long asked, long minimum)
-    : RegistryStoreException($"registry revision {asked} has been compacted; the oldest available revision is {minimum}")
+    : RegistryStoreException($"cluster state revision {asked} has been compacted; the oldest available revision is {minimum}")
 {
     /// <summary>The oldest revision that can still be watched from.</summary>
     public long Minimum { get; } = minimum;

@@ -23,7 +23,7 @@ internal sealed class SqliteReader(string path)
     public RangePage Range(string prefix, string? after, int limit, long? atRevision) => Read((connection, revision, compacted) =>
     {
         if (atRevision > revision)
-            throw new RegistryStoreException($"revision {atRevision} does not exist yet; the registry is at revision {revision}");
+            throw new RegistryStoreException($"revision {atRevision} does not exist yet; the cluster state is at revision {revision}");
         if (atRevision < compacted)
             throw new CompactedException(atRevision.Value, compacted);
         using var command = connection.CreateCommand();
@@ -114,7 +114,7 @@ internal sealed class SqliteReader(string path)
         }
         catch (SqliteException e)
         {
-            throw new RegistryStoreException($"cannot read the registry database {path}: {e.Message}", e);
+            throw new RegistryStoreException($"cannot read the cluster database {path}: {e.Message}", e);
         }
     }
 

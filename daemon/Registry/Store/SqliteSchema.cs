@@ -86,7 +86,7 @@ internal static class SqliteSchema
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new RegistryStoreException($"cannot open the registry database {path}: {e.Message}", e);
+            throw new RegistryStoreException($"cannot open the cluster database {path}: {e.Message}", e);
         }
     }
 
@@ -112,7 +112,7 @@ internal static class SqliteSchema
         var version = Convert.ToInt32(Scalar(connection, "PRAGMA user_version"), null);
         if (version > Version)
             throw new RegistryStoreException(
-                $"the registry database {path} has version {version}, but this release supports only up to {Version}: upgrade OverlayNet");
+                $"the cluster database {path} has version {version}, but this release supports only up to {Version}: upgrade OverlayNet");
         if (version == 1)
         {
             using var upgrade = connection.BeginTransaction();
@@ -144,7 +144,7 @@ internal static class SqliteSchema
     }
 
     private static RegistryStoreException Damaged(string path, string why, Exception? inner) => new(
-        $"the registry database {path} cannot be read: {why}; restore a backup with 'overlaynet restore FILE', " +
+        $"the cluster database {path} cannot be read: {why}; restore a backup with 'overlaynet restore FILE', " +
             "or move the file away to start an empty cluster",
         inner);
 }

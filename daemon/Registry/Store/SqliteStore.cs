@@ -93,7 +93,7 @@ public sealed partial class SqliteStore : IRegistryStore
         SqliteStoreOptions options, StoreIdentity identity, IEnumerable<Put> content, CancellationToken cancel = default)
     {
         if (File.Exists(options.Path))
-            throw new RegistryStoreException($"the registry database {options.Path} already exists; nothing was written");
+            throw new RegistryStoreException($"the cluster database {options.Path} already exists; nothing was written");
         using (var connection = SqliteSchema.Open(options.Path, identity))
         {
         }
@@ -147,7 +147,7 @@ public sealed partial class SqliteStore : IRegistryStore
         KeyRange.CheckPrefix(prefix);
         if (fromRevision > Volatile.Read(ref _revision) + 1)
             throw new RegistryStoreException(
-                $"cannot watch from revision {fromRevision}: the registry is only at revision {Volatile.Read(ref _revision)}");
+                $"cannot watch from revision {fromRevision}: the cluster state is only at revision {Volatile.Read(ref _revision)}");
         var next = Math.Max(fromRevision, 1);
         while (true)
         {
@@ -219,7 +219,7 @@ public sealed partial class SqliteStore : IRegistryStore
         }
         catch (SqliteException e)
         {
-            throw new RegistryStoreException($"cannot copy the registry database {_options.Path}: {e.Message}", e);
+            throw new RegistryStoreException($"cannot copy the cluster database {_options.Path}: {e.Message}", e);
         }
         finally
         {
@@ -283,7 +283,7 @@ public sealed partial class SqliteStore : IRegistryStore
     private Task<T> EnqueueAsync<T>(WriteRequest<T> request, CancellationToken cancel)
     {
         if (!_queue.TryAddUnlessCompleted(request))
-            throw new RegistryStoreException("the registry store is closed");
+            throw new RegistryStoreException("the cluster database is closed");
         return request.Done.WaitAsync(cancel);
     }
 
@@ -342,7 +342,7 @@ public sealed partial class SqliteStore : IRegistryStore
         catch (Exception e)
         {
             _writer.Rollback();
-            var error = new RegistryStoreException($"cannot write the registry database {_options.Path}: {Explain(e)}", e);
+            var error = new RegistryStoreException($"cannot write the cluster database {_options.Path}: {Explain(e)}", e);
             Volatile.Write(ref _failure, error.Message);
             Log.WriteFailed(_options.Logger, error.Message);
             foreach (var request in group)
@@ -417,7 +417,7 @@ public sealed partial class SqliteStore : IRegistryStore
         [LoggerMessage(Level = LogLevel.Error, Message = "{Error}")]
         public static partial void WriteFailed(ILogger logger, string error);
 
-        [LoggerMessage(Level = LogLevel.Warning, Message = "Compaction of the registry database failed and will be retried: {Error}")]
+        [LoggerMessage(Level = LogLevel.Warning, Message = "Compaction of the cluster database failed and will be retried: {Error}")]
         public static partial void CompactionFailed(ILogger logger, string error);
     }
 }

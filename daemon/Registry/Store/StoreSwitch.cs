@@ -48,7 +48,7 @@ public sealed class StoreSwitch(IRegistryStore first) : IRegistryStore
                 }
                 catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
                 {
-                    throw new RegistryStoreException("the registry store was replaced by a restore, a recovery or a migration to etcd");
+                    throw new RegistryStoreException("the cluster database was replaced by a restore, a recovery or a migration to etcd");
                 }
                 yield return batches.Current;
             }

@@ -76,7 +76,7 @@ internal sealed class EtcdImport(EtcdClient client, string prefix)
     private static RequestOp PutOp(string key, ByteString value) =>
         new() { RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = value } };
 
-    private static RegistryStoreException HoldsOne() => new("etcd already contains an OverlayNet registry");
+    private static RegistryStoreException HoldsOne() => new("etcd already contains the state of an OverlayNet cluster");
 
     private async Task SendAsync(IEnumerable<RequestOp> operations, CancellationToken cancel)
     {
@@ -120,6 +120,6 @@ internal sealed class EtcdImport(EtcdClient client, string prefix)
             if (await client.WriteAsync(EtcdMethods.Txn, request, TxnResponse.Parser, cancel, LongCall) is { } answer)
                 return answer.Succeeded;
         }
-        throw new RegistryStoreException("importing the registry into etcd failed");
+        throw new RegistryStoreException("importing the cluster state into etcd failed");
     }
 }

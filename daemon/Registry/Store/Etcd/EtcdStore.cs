@@ -110,7 +110,7 @@ public sealed partial class EtcdStore : IRegistryStore
             }
         }
         return await OpenAsync(options, prefix, cancel: cancel)
-            ?? throw new RegistryStoreException("the registry is missing from etcd right after it was imported");
+            ?? throw new RegistryStoreException("the cluster state is missing from etcd right after it was imported");
     }
 
     public async ValueTask<RangePage> RangeAsync(
@@ -223,7 +223,7 @@ public sealed partial class EtcdStore : IRegistryStore
         // etcd takes a watch from the future silently, and it would say nothing for long.
         var now = await RevisionAsync(cancel);
         if (next > now + 1)
-            throw new RegistryStoreException($"cannot watch from revision {next}: the registry is only at revision {now}");
+            throw new RegistryStoreException($"cannot watch from revision {next}: the cluster state is only at revision {now}");
         var all = prefix.Length == 0;
         var (key, end) = !all ? (Key(prefix), End(prefix))
             : await SeesAllAsync(cancel) ? (Everything, Everything)
