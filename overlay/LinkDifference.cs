@@ -36,7 +36,7 @@ internal static class LinkDifference
     {
         Verb = "set link",
         Subject = actual.Name + Say("up", change.Up) + Say("mtu", change.Mtu) + Say("address", change.Mac) + Say("alias",
-            change.Alias) + Say("master #", change.Master) + Say("bridge options", change.Bridge is null ? null : ""),
+            change.Alias) + Say("master index", change.Master) + Say("bridge options", change.Bridge is null ? null : ""),
     };
 
     private static string Say(string field, object? value) => value is null ? "" : $" {field} {value}";

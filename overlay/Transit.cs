@@ -48,7 +48,7 @@ internal static class TransitAddresses
                 return place;
         }
         throw new InvalidDataException(
-            $"all {Count} address pairs in {Range4} for links between this host and its networks are in use; remove unused networks");
+            $"no address is free in {Range4} to link another network to this host (limit: {Count} networks); remove unused networks");
     }
 
     private static (IPAddress Inside, IPAddress Outside) Pair(IPNetwork range, int place) =>

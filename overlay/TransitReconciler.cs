@@ -30,7 +30,8 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
         if (network.Internal)
         {
             if (inside is not null)
-                account.Mend(network.Name, $"delete link {InsideName} of an internal network", () => links.Delete(inside.Index));
+                account.Mend(network.Name, $"delete link {InsideName}, because an --internal network has no link to the host",
+                    () => links.Delete(inside.Index));
             return null;
         }
         using var hostSocket = NetlinkSocket.Open(NetlinkProtocol.Route, host);
@@ -44,7 +45,7 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
         }
         if (inside is null)
         {
-            if (!account.Mend(network.Name, $"add transit link {name} between the network and the host",
+            if (!account.Mend(network.Name, $"add veth link {name} between the network and the host",
                 () => Add(hostLinks, name)))
                 return null;
             inside = links.Get(InsideName);

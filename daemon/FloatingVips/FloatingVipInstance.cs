@@ -58,7 +58,7 @@ internal sealed class FloatingVipInstance : IDisposable
         FenceWatchdog? watchdog = null)
     {
         (Plan, _notifier, _record, _time) = (plan, notifier, record, time);
-        _priority = (0, "tracked objects have not been checked yet");
+        _priority = (0, "the tracked interfaces, processes and checks have no result yet");
         _tracker = new VipTracker(plan.Vips, time);
         _interfaces = [.. plan.Gate.Interfaces.Select(
             name => host.Link(name)?.Index ?? throw new KernelException($"interface {name}", 19, "there is no such interface"))];
@@ -262,7 +262,7 @@ internal sealed class FloatingVipInstance : IDisposable
                 continue;
             Alarm($"VRID {Plan.Members[index].Config.VirtualRouterId} is in use " +
                 $"on {Plan.Members[index].Interface} by {source} (priority {priority}), "
-                + "which is not the holder: stop that router, or give this floating VIP another --vrid");
+                + "which does not hold this floating VIP's lease: stop that router, or give this floating VIP another --vrid");
         }
         Volatile.Write(ref _rivals,
             [.. _strangers.Where(stranger => BootClock.Now >= stranger.Value + StrangerAfter).Select(stranger => stranger.Key)]);

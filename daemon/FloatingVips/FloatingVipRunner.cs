@@ -471,27 +471,28 @@ internal sealed partial class FloatingVipRunner : IDisposable
 
     private static partial class Log
     {
-        [LoggerMessage(2, LogLevel.Error, "floating VIP {Set}: cannot start on this node at revision {Revision}: {Reason}")]
+        [LoggerMessage(2, LogLevel.Error, "floating VIP {Set}: cannot start on this node (cluster state revision {Revision}): {Reason}")]
         public static partial void Refused(ILogger logger, string set, long revision, string reason);
 
-        [LoggerMessage(3, LogLevel.Warning, "floating VIP {Set}: restarted at revision {Revision}: {Reason}")]
+        [LoggerMessage(3, LogLevel.Warning, "floating VIP {Set}: restarted on this node (cluster state revision {Revision}): {Reason}")]
         public static partial void Restarted(ILogger logger, string set, string reason, long revision);
 
         [LoggerMessage(4, LogLevel.Warning,
-            "floating VIP {Set}: ignoring stale lease epoch {Epoch} at revision {Revision}; this node has already seen epoch {Seen}")]
+            "floating VIP {Set}: ignoring outdated lease number {Epoch} in cluster state revision {Revision}; " +
+            "this node has already seen the newer lease number {Seen}")]
         public static partial void StaleEpoch(ILogger logger, string set, string epoch, string seen, long revision);
 
         [LoggerMessage(5, LogLevel.Error,
             "floating VIP {Set}: cannot remove leftover addresses, routes or filters from the kernel: {Reason}")]
         public static partial void NotCleaned(ILogger logger, string set, string reason);
 
-        [LoggerMessage(8, LogLevel.Information, "removed the stale {Table}")]
+        [LoggerMessage(8, LogLevel.Information, "removed {Table}, which no floating VIP uses any more")]
         public static partial void StaleTable(ILogger logger, NfTable table);
 
         [LoggerMessage(7, LogLevel.Critical, "floating VIP watchdog: {Text}")]
         public static partial void Watchdog(ILogger logger, string text);
 
-        [LoggerMessage(EventId = 6, Message = "floating VIP {Name} ({Id}): {Action}: {Message} (revision {Revision})")]
+        [LoggerMessage(EventId = 6, Message = "floating VIP {Name} ({Id}): {Action}: {Message} (cluster state revision {Revision})")]
         public static partial void Happened(ILogger logger, LogLevel level, string name, string id, string action, string message,
             long revision);
     }

@@ -83,7 +83,7 @@ internal sealed partial class PromisePeers : IPromisePeers, IAsyncDisposable
         // Who answers is said by its certificate's node, which the address led to; a promise in another's name counts for nobody.
         return answer.Peer == peer
             ? new FenceInput.PromiseAnswered(peer, answer.Round, answer.Granted, new LeaseVersion(answer.Incarnation, answer.Epoch))
-            : throw new InvalidDataException($"node {answer.Peer} answers at the address of node {peer}");
+            : throw new InvalidDataException($"expected node {peer} at this address, but node {answer.Peer} answered");
     }
 
     public async ValueTask DisposeAsync()

@@ -70,7 +70,7 @@ public sealed class BpfLink : BpfObject
     {
         const uint before = 1 << 3, after = 1 << 4; // BPF_F_BEFORE, BPF_F_AFTER without a relative program: at either end
         return Create(program, (uint)interfaceIndex, type, first ? before : after,
-            $"attach BPF program {program.Name} to interface {interfaceIndex} ({type})");
+            $"attach BPF program {program.Name} to interface index {interfaceIndex} ({type})");
     }
 
     /// <summary>Attaches to a netfilter hook of the calling thread's network namespace (Linux 6.4).</summary>

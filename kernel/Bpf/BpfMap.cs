@@ -72,7 +72,7 @@ public sealed unsafe class BpfMap : BpfObject
         var result = BpfSystemCall.TryCall(BpfSystemCall.Command.MapLookup, ref request);
         value = found;
         if (result < 0 && Marshal.GetLastPInvokeError() != Libc.ENOENT)
-            throw Libc.Failure($"look up in BPF map {Name}");
+            throw Libc.Failure($"look up a key in BPF map {Name}");
         return result >= 0;
     }
 
@@ -93,7 +93,7 @@ public sealed unsafe class BpfMap : BpfObject
         var request = Element(&key, null, 0);
         if (BpfSystemCall.TryCall(BpfSystemCall.Command.MapDelete, ref request) >= 0)
             return true;
-        return Marshal.GetLastPInvokeError() == Libc.ENOENT ? false : throw Libc.Failure($"delete from BPF map {Name}");
+        return Marshal.GetLastPInvokeError() == Libc.ENOENT ? false : throw Libc.Failure($"delete an entry from BPF map {Name}");
     }
 
     /// <summary>Writes many entries with one system call for many (BPF_MAP_UPDATE_BATCH, Linux 5.6).</summary>
@@ -238,6 +238,7 @@ public sealed unsafe class BpfMap : BpfObject
     private void Check(int key, int value)
     {
         if (key != _keySize || value != _valueSize)
-            throw new ArgumentException($"BPF map {Name} has keys of {_keySize} and values of {_valueSize} bytes, not {key} and {value}");
+            throw new ArgumentException(
+                $"BPF map {Name} has {_keySize}-byte keys and {_valueSize}-byte values, but the daemon used {key} and {value} bytes");
     }
 }

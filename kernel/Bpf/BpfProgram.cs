@@ -26,7 +26,8 @@ public sealed unsafe class BpfProgram : BpfObject
     public static BpfProgram Open(uint id)
     {
         var request = new BpfSystemCall.ById { Id = id };
-        return new BpfProgram(BpfSystemCall.Call(BpfSystemCall.Command.ProgramFdById, ref request, $"open BPF program {id}"), $"#{id}");
+        return new BpfProgram(BpfSystemCall.Call(BpfSystemCall.Command.ProgramFdById, ref request, $"open BPF program ID {id}"),
+            $"#{id}");
     }
 
     /// <summary>Hands a program to the verifier.</summary>

@@ -278,7 +278,7 @@ internal static class IpvsMessages
             if (attribute.Type == type)
                 return attribute.Nested;
         }
-        throw new InvalidDataException($"IPVS answered without attribute {type}");
+        throw new InvalidDataException($"the kernel's IPVS reply lacks the required netlink attribute {type}");
     }
 
     private static ushort Family(AddressFamily family) =>

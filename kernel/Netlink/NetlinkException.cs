@@ -16,7 +16,7 @@ public sealed class NetlinkException(string what, int errno, string? detail = nu
 
 /// <summary>The kernel dropped multicast messages because this socket was read too slowly (ENOBUFS): the reader must look at everything
 /// again.</summary>
-public sealed class NetlinkOverrunException() : IOException("netlink messages were lost (ENOBUFS); a full resync is needed");
+public sealed class NetlinkOverrunException() : IOException("netlink messages were lost (ENOBUFS); kernel state must be read again");
 
 /// <summary>An answer of one request in a batch.</summary>
 /// <param name="Errno">0 for success, else a positive error number.</param>

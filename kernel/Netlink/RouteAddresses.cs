@@ -46,7 +46,7 @@ public sealed record LinkAddress
     /// <summary>How long it is preferred as a source; null: for ever.</summary>
     public TimeSpan? PreferredLifetime { get; init; }
 
-    public override string ToString() => $"{Address}/{PrefixLength} on link #{Interface}";
+    public override string ToString() => $"{Address}/{PrefixLength} on interface index {Interface}";
 }
 
 /// <summary>Addresses of links by rtnetlink (linux/if_addr.h), both families.</summary>
@@ -159,7 +159,7 @@ public sealed class RouteAddresses(NetlinkSocket socket)
         {
             Interface = header.Index,
             // IPv6 sends IFA_LOCAL only for point-to-point addresses; IPv4 always.
-            Address = local ?? address ?? throw new InvalidDataException("an address message of the kernel carries no address"),
+            Address = local ?? address ?? throw new InvalidDataException("the kernel sent an address entry without an IP address"),
             PrefixLength = header.PrefixLength,
             Peer = local is not null && address is not null && !local.Equals(address) ? address : null,
             Flags = flags,

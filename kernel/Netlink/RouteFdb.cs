@@ -32,7 +32,7 @@ public sealed record FdbEntry
     /// <summary>In dumps: index of the bridge; 0: none.</summary>
     public int Bridge { get; init; }
 
-    public override string ToString() => $"{Mac}{(Vtep is null ? "" : $" at {Vtep}")} on link #{Interface}";
+    public override string ToString() => $"{Mac}{(Vtep is null ? "" : $" at {Vtep}")} on interface index {Interface}";
 }
 
 /// <summary>Forwarding databases by rtnetlink (AF_BRIDGE neighbours).</summary>

@@ -45,7 +45,7 @@ public enum NeighbourFlags : byte
 public sealed record Neighbour(int Interface, IPAddress Address, MacAddress? Mac, NeighbourState State = NeighbourState.Permanent,
     NeighbourFlags Flags = NeighbourFlags.None)
 {
-    public override string ToString() => $"{Address} at {Mac} on link #{Interface}";
+    public override string ToString() => $"{Address} at {Mac} on interface index {Interface}";
 }
 
 /// <summary>ARP and ND entries by rtnetlink (linux/neighbour.h), both families.</summary>
@@ -113,7 +113,7 @@ public sealed class RouteNeighbours(NetlinkSocket socket)
         }
         return new Neighbour(
             header.Index,
-            address ?? throw new InvalidDataException("a neighbour message of the kernel carries no address"),
+            address ?? throw new InvalidDataException("the kernel sent a neighbour (ARP/NDP) entry without an IP address"),
             mac, (NeighbourState)header.State, (NeighbourFlags)header.Flags);
     }
 }

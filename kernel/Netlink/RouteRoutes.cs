@@ -50,7 +50,8 @@ public sealed record Route
     public bool OnLink { get; init; }
 
     public override string ToString() =>
-        $"{Destination}{(Gateway is null ? "" : $" via {Gateway}")}{(Interface == 0 ? "" : $" on link #{Interface}")}{(Table == 254 ? "" : $" table {Table}")}";
+        $"{Destination}{(Gateway is null ? "" : $" via {Gateway}")}{(Interface == 0 ? "" : $" on interface index {Interface}")}" +
+        $"{(Table == 254 ? "" : $" table {Table}")}";
 }
 
 /// <summary>Routes by rtnetlink (linux/rtnetlink.h), both families.</summary>

@@ -9,7 +9,7 @@ namespace OverlayNet.Kernel.Netlink;
 /// <param name="ProgramId">BPF filters only.</param>
 public sealed record TcFilter(int Link, bool Egress, ushort Priority, uint Handle, string? Name = null, uint ProgramId = 0)
 {
-    public override string ToString() => $"{Name} at the {(Egress ? "egress" : "ingress")} of interface {Link}";
+    public override string ToString() => $"{Name} at the {(Egress ? "egress" : "ingress")} of interface index {Link}";
 }
 
 /// <summary>The clsact qdisc and its BPF filters, by rtnetlink (linux/pkt_sched.h, linux/pkt_cls.h).</summary>
@@ -60,7 +60,7 @@ public sealed class RouteTrafficControl(NetlinkSocket socket)
         writer.Struct(new TcHeader { Link = link, Parent = egress ? EgressParent : IngressParent });
         if (!everyChain)
             writer.U32(AttrChain, 0);
-        return [.. socket.Dump(ref writer, ParseFilter, $"list tc filters of interface {link}")
+        return [.. socket.Dump(ref writer, ParseFilter, $"list tc filters of interface index {link}")
             .Select(filter => filter with { Link = link, Egress = egress })];
     }
 
@@ -79,7 +79,7 @@ public sealed class RouteTrafficControl(NetlinkSocket socket)
         (ref NetlinkMessageWriter writer) => BeginFilter(ref writer, filter, DelFilter, NetlinkFlags.None)).Send(socket);
 
     private void ChangeClsact(string verb, int link, ushort type, NetlinkFlags flags) =>
-        new RouteRequest($"{verb} the clsact qdisc of interface", link, (ref NetlinkMessageWriter writer) =>
+        new RouteRequest($"{verb} the clsact qdisc of interface index", link, (ref NetlinkMessageWriter writer) =>
         {
             writer.Begin(type, NetlinkFlags.Request | flags);
             writer.Struct(new TcHeader { Link = link, Handle = ClsactHandle, Parent = ClsactParent });

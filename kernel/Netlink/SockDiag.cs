@@ -59,7 +59,7 @@ public static class SockDiag
             writer.U32(RequestMapFd, (uint)storageMapFd);
             writer.EndNest(nested);
         }
-        return socket.Dump(ref writer, (in NetlinkMessage message) => Parse(message, protocol), $"list sockets of protocol {protocol}");
+        return socket.Dump(ref writer, (in NetlinkMessage message) => Parse(message, protocol), $"list sockets of IP protocol {protocol}");
     }
 
     /// <summary>The same of both families; the second is asked for when the first has been gone through.</summary>
@@ -79,7 +79,8 @@ public static class SockDiag
         // Compared by the kernel itself when it is not 0 (inet_diag_dump_icsk).
         var id = new InetDiagSocketId { SourcePort = (ushort)IPAddress.HostToNetworkOrder((short)port) };
         writer.Struct(new InetDiagRequest { Family = family, Protocol = ProtocolTcp, States = 1u << Listen, Id = id });
-        return socket.Dump(ref writer, static (in NetlinkMessage message) => Parse(message, ProtocolTcp), $"list listeners of port {port}");
+        return socket.Dump(ref writer, static (in NetlinkMessage message) => Parse(message, ProtocolTcp),
+            $"list the sockets listening on TCP port {port}");
     }
 
     /// <summary>Ends a socket as if its peer had reset it: its owner's next call fails with ECONNABORTED (Linux 4.5,

@@ -15,7 +15,7 @@ public sealed unsafe class PacketSender : IDisposable
         _interface = interfaceIndex;
         _fd = Libc.Socket(Libc.AF_PACKET, Libc.SOCK_RAW | Libc.SOCK_CLOEXEC | Libc.SOCK_NONBLOCK, 0);
         if (_fd < 0)
-            throw Libc.Failure($"open a packet socket on interface {interfaceIndex}");
+            throw Libc.Failure($"open a packet socket on interface index {interfaceIndex}");
     }
 
     /// <returns>False when the frame could not be sent now (interface down, no buffer).</returns>

@@ -32,7 +32,7 @@ public sealed unsafe class RawSocket : IDisposable
         _interface = interfaceIndex;
         _fd = Libc.Socket(Ip6 ? Libc.AF_INET6 : Libc.AF_INET, Libc.SOCK_RAW | Libc.SOCK_CLOEXEC | Libc.SOCK_NONBLOCK, protocol);
         if (_fd < 0)
-            throw Libc.Failure($"open a raw socket for protocol {protocol}");
+            throw Libc.Failure($"open a raw socket for IP protocol {protocol}");
         try
         {
             Bytes(Libc.SOL_SOCKET, Libc.SO_BINDTODEVICE, Encoding.ASCII.GetBytes(interfaceName + '\0'),
@@ -225,7 +225,7 @@ public sealed unsafe class RawSocket : IDisposable
     private void Option(int level, int name, int value)
     {
         if (Libc.SetSockOpt(_fd, level, name, &value, sizeof(int)) != 0)
-            throw Libc.Failure($"set raw socket option {level}.{name}");
+            throw Libc.Failure($"set raw socket option {name} at level {level} (setsockopt)");
     }
 
     private void Bytes(int level, int name, ReadOnlySpan<byte> value, string what)

@@ -152,9 +152,9 @@ public static partial class FenceMachine
                 return;
             if (answered.Known > Node.Version)
             {
-                Alarm($"node {answered.Peer} has seen epoch {answered.Known} of the lease for {Config.VipSet}, " +
-                    $"newer than this node's epoch {Node.Version}");
-                Drop(graceful: false, $"node {answered.Peer} has seen a newer lease epoch");
+                Alarm($"node {answered.Peer} has seen lease number {answered.Known} for floating VIP {Config.VipSet}, " +
+                    $"newer than this node's lease number {Node.Version}; this node releases the address");
+                Drop(graceful: false, $"node {answered.Peer} has seen a newer lease for this floating VIP");
                 return;
             }
 

@@ -112,8 +112,8 @@ public static partial class FenceMachine
                 return;
             }
 
-            Alarm($"the lease of {Config.VipSet} was taken by {observed.Record?.Holder ?? "nobody"} at " +
-                $"epoch {observed.Record?.Version} while this node held it at epoch {Node.Version}");
+            Alarm($"the lease of {Config.VipSet} was taken by {observed.Record?.Holder ?? "nobody"} " +
+                $"(lease number {observed.Record?.Version}) while this node still held lease number {Node.Version}");
             Drop(graceful: false, "the lease is no longer assigned to this node");
         }
 
@@ -127,7 +127,7 @@ public static partial class FenceMachine
             if (first)
                 return;
             Node = Node with { Pending = null, RenewAt = now };
-            Alarm($"the cluster state was restored or recovered (new incarnation {observed.Incarnation})");
+            Alarm($"the cluster state was restored or recovered (now cluster state generation {observed.Incarnation})");
         }
 
         private void TakeLease(FenceInput.LeaseObserved observed)
@@ -207,7 +207,7 @@ public static partial class FenceMachine
                 RenewAt = pending.SentAt + Timing.RenewInterval,
                 OutranksSince = null,
             };
-            Transition(FenceState.Holder, $"acquired the lease at epoch {Node.Version}");
+            Transition(FenceState.Holder, $"acquired the lease (lease number {Node.Version})");
             Outputs.Add(new FenceOutput.SetGate(deadline));
             Outputs.Add(new FenceOutput.Permit(Node.Version, deadline));
         }

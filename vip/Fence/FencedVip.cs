@@ -145,7 +145,7 @@ public sealed partial class FencedVip : IDisposable, IVrrpCompanion
                 break;
             case FenceOutput.Permit permit:
                 _runner.AddressLifetime = permit.Deadline - BootClock.Now;
-                _runner.StepNow(null, new VrrpInput.Permit($"holds the lease at epoch {permit.Version}"));
+                _runner.StepNow(null, new VrrpInput.Permit($"this node holds the lease (lease number {permit.Version})"));
                 break;
             case FenceOutput.Prolong prolong:
                 _runner.RefreshAddresses(prolong.Deadline - BootClock.Now);
@@ -250,13 +250,13 @@ public sealed partial class FencedVip : IDisposable, IVrrpCompanion
         [LoggerMessage(1, LogLevel.Information, "floating VIP {VipSet}: state changed, {From} -> {To}: {Reason}")]
         public static partial void Transition(ILogger logger, string vipSet, FenceState from, FenceState to, string reason);
 
-        [LoggerMessage(2, LogLevel.Error, "floating VIP {VipSet}: fencing alarm: {Text}")]
+        [LoggerMessage(2, LogLevel.Error, "floating VIP {VipSet}: split-brain protection (fencing) alarm: {Text}")]
         public static partial void Alarm(ILogger logger, string vipSet, string text);
 
         [LoggerMessage(3, LogLevel.Warning, "floating VIP {VipSet}: lease request to the managers failed: {Error}")]
         public static partial void NoAnswer(ILogger logger, string vipSet, string error);
 
-        [LoggerMessage(5, LogLevel.Debug, "floating VIP {VipSet}: hold-all lease extension request to another node failed: {Error}")]
+        [LoggerMessage(5, LogLevel.Debug, "floating VIP {VipSet}: lease extension request to another node failed: {Error}")]
         public static partial void NoPromise(ILogger logger, string vipSet, string error);
 
         [LoggerMessage(4, LogLevel.Information,

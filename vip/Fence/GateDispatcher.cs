@@ -95,7 +95,7 @@ public sealed class GateDispatcher(string node, bool tcx = true) : IDisposable
             while (taken.Contains(number))
                 number++;
             if (number >= MaxGates)
-                throw new KernelException($"add the fencing filter {config.Name}", NoSpace);
+                throw new KernelException($"add the fencing filter {config.Name} (at most {MaxGates} filters per node)", NoSpace);
             maps.Numbers.Set(KeyOf(config.Name), number);
         }
         foreach (var (hook, entry) in gate.Entries)

@@ -57,8 +57,9 @@ public sealed class KernelGate : IFenceGate
 
     /// <summary>Why nftables is part of the gate, and what that means, for an operator; null: it is not.</summary>
     public string? Fallback => Gap is { } gap
-        ? $"{FallbackPrefix} ({gap}): this floating VIP is fenced with nftables instead. A firewall reload interrupts its "
-            + "traffic, or weakens fencing if the daemon is frozen, and lease expiry depends on the wall clock"
+        ? $"{FallbackPrefix} ({gap}): this floating VIP uses nftables rules instead to block its traffic when its lease expires. "
+            + "A firewall reload can interrupt the traffic, or remove this protection while the daemon is frozen. "
+            + "Lease expiry also depends on the system clock"
         : null;
 
     private string? Gap => _noBpf ?? _bpf?.Gap ?? _dispatcher.Gap;

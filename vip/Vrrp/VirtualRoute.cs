@@ -87,7 +87,7 @@ file static class RoutingText
         var parts = text.Split(',');
         return (parts[0], parts.Skip(1).Select(part => part.Split('=', 2) is [var name, { Length: > 0 } value]
             ? (name, value)
-            : throw new FormatException($"'{part}' is not NAME=VALUE; {form}")));
+            : throw new FormatException($"option '{part}' must have the form NAME=VALUE; {form}")));
     }
 
     public static IPNetwork Prefix(string text, string form)
@@ -95,7 +95,7 @@ file static class RoutingText
         var slash = text.IndexOf('/', StringComparison.Ordinal);
         return slash > 0 && IPNetwork.TryParse(text, out var prefix) && prefix.BaseAddress.Equals(Strict(text[..slash]))
             ? prefix
-            : throw new FormatException($"'{text}' is not a prefix without host bits; {form}");
+            : throw new FormatException($"'{text}' is not a network prefix such as 192.0.2.0/24 (host bits must be 0); {form}");
     }
 
     public static IPAddress Address(string text, IPNetwork of, string form) =>

@@ -106,7 +106,7 @@ public sealed record VrrpConfig
             throw new ArgumentException(
                 "priority: 0 is reserved in VRRP for releasing the address; choose 1 to 254, or 255 for the address owner");
         if (Addresses.Count is 0 or > VrrpPacket.MaxAddresses)
-            throw new ArgumentException($"addresses: {Addresses.Count} given; a virtual router has 1 to {VrrpPacket.MaxAddresses}");
+            throw new ArgumentException($"addresses: {Addresses.Count} given; specify 1 to {VrrpPacket.MaxAddresses} addresses");
         if (Addresses.FirstOrDefault(a => a.Address.AddressFamily != Family) is { Address: not null } other)
             throw new ArgumentException(
                 $"addresses: {other} is not in the same IP family as {Addresses[0]}; create one virtual router per family, " +

@@ -252,7 +252,8 @@ public static class VrrpStateMachine
                         $"node {string.Join(", ", Config.Addresses.Select(a => a.Address))}; configure the same addresses on both");
             if (Config.Fenced && Router.State == VrrpState.Active && advertisement.Priority != VrrpPacket.ReleasePriority)
                 Raise(VrrpAlarm.UnfencedPeer, source,
-                    $"a VRRP router advertises priority {advertisement.Priority} without the lease; stop that router, or change its VRID");
+                    $"a VRRP router advertises priority {advertisement.Priority} but does not hold this floating VIP's lease; " +
+                    "stop that router, or change its VRID");
             return true;
         }
 

@@ -72,6 +72,8 @@ public static class VrrpTracking
         var delta = tracks.Sum(t => t.Change);
         var down = tracks.Where(t => !t.Up || (t.Kind == VrrpTrackKind.File && t.Change < 0)).Select(t => t.Name).ToArray();
         return (Math.Clamp(configured + delta, 1, 254),
-            down.Length == 0 ? "all tracked objects are up" : $"tracked objects down: {string.Join(", ", down)}");
+            down.Length == 0
+                ? "all tracked interfaces, processes and checks are up"
+                : $"tracked interfaces, processes or checks are down: {string.Join(", ", down)}");
     }
 }

@@ -63,7 +63,7 @@ public sealed class EbpfBalancer : IBalancer
 
     /// <inheritdoc/>
     public string? Refuses(VipService service) => PathSelection.CountsConnections(service.Scheduler)
-        ? $"scheduler {service.Scheduler} needs per-backend connection counts, which only ipvs has"
+        ? $"scheduler {service.Scheduler} needs per-backend connection counts, which only the ipvs balancer has"
         : null;
 
     /// <inheritdoc/>
@@ -213,11 +213,12 @@ public sealed class EbpfBalancer : IBalancer
             changes.Add(Change("all", $"BPF programs reattached at {string.Join(", ", lost)}", mended: true));
         var pins = BpfFileSystem.List(_directory).Count;
         if (pins < SocketMaps.Count + SocketHooks.Count)
-            changes.Add(Change("all", $"{SocketMaps.Count + SocketHooks.Count - pins} BPF pins recreated", mended: true));
+            changes.Add(Change("all", $"{SocketMaps.Count + SocketHooks.Count - pins} missing pinned BPF objects recreated",
+                mended: true));
         if (write && (lost.Count > 0 || pins < SocketMaps.Count + SocketHooks.Count))
             Install(_tables!.Maps);
         if (_tables!.Audit(write) is var entries and > 0)
-            changes.Add(Change("all", $"{entries} service frontends rewritten in the BPF maps", mended: true));
+            changes.Add(Change("all", $"{entries} service VIP and port entries rewritten in the BPF maps", mended: true));
         var found = _tables.Maps.Netns.Entries<ulong, NetnsNetworks>().ToDictionary();
         var containers = _netns.Count(entry => !found.TryGetValue(entry.Key, out var value) || !value.Equals(entry.Value)) +
             found.Keys.Count(cookie => !_netns.ContainsKey(cookie));
@@ -294,7 +295,7 @@ public sealed class EbpfBalancer : IBalancer
             var reaper = Reaper([.. overdue]);
             var (some, destroyed, _) = reaper.MoveDatagrams();
             Say(some, "moved to other backends");
-            Say(destroyed + reaper.Destroy(), "connected to drained backends closed");
+            Say(destroyed + reaper.Destroy(), "closed because their backends finished draining");
             Fail(reaper);
             if (reaper.Errors.Count == 0)
                 overdue.ForEach(_tables.Cut);
@@ -309,7 +310,7 @@ public sealed class EbpfBalancer : IBalancer
             var (some, destroyed, left) = reaper.MoveDatagrams();
             (left > 0 ? _waiting : _moved).UnionWith(bound.Select(Binding));
             Say(some, "moved to other backends");
-            Say(destroyed, "connected to removed backends closed");
+            Say(destroyed, "closed because their backends were removed");
             Fail(reaper);
         }
         var due = _tables.Due();
@@ -317,7 +318,7 @@ public sealed class EbpfBalancer : IBalancer
         if (doomed.Length > 0)
         {
             var reaper = Reaper(doomed);
-            Say(reaper.Destroy(), "connected to removed backends closed");
+            Say(reaper.Destroy(), "closed because their backends were removed");
             Fail(reaper);
         }
         foreach (var real in due)

@@ -386,7 +386,8 @@ internal sealed class SocketServices
         var wanted = _services.Values.SelectMany(served => served.Frontends).ToHashSet();
         var stale = _frontends.Keys.Where(key => !wanted.Contains(key)).ToArray();
         foreach (var service in _unclaimedServices)
-            changes.Add(Change("(no longer known)", $"stale service number {service} removed from the BPF maps"));
+            changes.Add(Change("(no longer known)", $"leftover entries of a deleted service (internal ID {service}) " +
+                "removed from the BPF maps"));
         if (!write)
             return;
         _remove.AddRange(stale);

@@ -102,13 +102,13 @@ internal sealed class Director
         {
             if (OwnedTable.Exists(nft, DirectorTable.Layout.Table))
                 Change(findings, network,
-                    "nftables mark and reject rules for IPVS removed", () => OwnedTable.Remove(nft, DirectorTable.Layout.Table));
+                    "nftables rules for IPVS removed", () => OwnedTable.Remove(nft, DirectorTable.Layout.Table));
             return;
         }
         var (added, deleted, _) = DirectorTable.Layout.Reconcile(nft, _ => elements, findings.Write);
         if (added.Count + deleted.Count > 0)
             findings.Changed(network, network.Netns,
-                $"nftables mark and reject entries for IPVS: {added.Count} added, {deleted.Count} removed");
+                $"nftables set elements for IPVS services: {added.Count} added, {deleted.Count} removed");
     }
 
     /// <summary>Only the node's own traffic needs these: a failure is reported and stops nothing.</summary>

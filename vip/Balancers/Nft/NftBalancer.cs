@@ -42,7 +42,7 @@ public sealed class NftBalancer : IBalancer
 
     public string? Refuses(VipService service) =>
         PathSelection.CountsConnections(service.Scheduler)
-            ? $"scheduler {service.Scheduler} needs per-backend connection counts, which only ipvs has"
+            ? $"scheduler {service.Scheduler} needs per-backend connection counts, which only the ipvs balancer has"
             : null;
 
     public BalancerReport Apply(VipConfig config) => OnThread(() => Run(config, observe: false));

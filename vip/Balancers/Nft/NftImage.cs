@@ -210,7 +210,7 @@ internal sealed class NftImage(NfFamily family, int vni, byte? published = null)
         if (before is null)
         {
             said.Add($"service {after!.Source.Name}: {after.Vip} added with {after.Servers.Length} backends " +
-                $"in {after.BucketServers.Length} buckets");
+                $"(traffic is split into {after.BucketServers.Length} equal shares)");
             return;
         }
         if (after is null)

@@ -72,13 +72,13 @@ internal static class NftTableWriter
         {
             batch.DeleteTable(table);
             Load(ref batch, image, networkNamespace);
-            return "table had an unexpected layout and was replaced";
+            return "the nftables table had an unexpected layout and was replaced";
         }
         var said = new List<string>();
         foreach (var set in wantedSets.Where(set => !sets.ContainsKey(set.Name)))
         {
             batch.AddSet(table, set);
-            said.Add($"set {set.Name} added");
+            said.Add($"nftables set {set.Name} added");
         }
         CompareChains(ref batch, nft, schema, wantedChains, chains, said);
         CompareClasses(ref batch, nft, image, sets, said);
@@ -88,13 +88,13 @@ internal static class NftTableWriter
             if (wantedChains.Any(wanted => wanted.Chain.Name == name))
                 continue;
             batch.DeleteChain(table, name);
-            said.Add($"chain {name} deleted");
+            said.Add($"nftables chain {name} deleted");
         }
         foreach (var name in sets.Keys.Where(
             name => !wantedSets.Any(set => set.Name == name) && !name.StartsWith("__", StringComparison.Ordinal)))
         {
             batch.DeleteSet(table, name);
-            said.Add($"set {name} deleted");
+            said.Add($"nftables set {name} deleted");
         }
         return string.Join(", ", said);
     }
@@ -108,14 +108,14 @@ internal static class NftTableWriter
             if (!there.ContainsKey(chain.Chain.Name))
             {
                 AddChain(ref batch, schema, chain);
-                said.Add($"chain {chain.Chain.Name} added");
+                said.Add($"nftables chain {chain.Chain.Name} added");
             }
             else if (!rules[chain.Chain.Name].SequenceEqual(chain.Rules.Select(rule => rule.Comment)))
             {
                 batch.FlushChain(schema.Table, chain.Chain.Name);
                 foreach (var rule in chain.Rules)
                     batch.AddRule(schema.Table, chain.Chain.Name, rule.Expressions, rule.Comment);
-                said.Add($"rules of chain {chain.Chain.Name} rewritten");
+                said.Add($"rules of nftables chain {chain.Chain.Name} rewritten");
             }
         }
     }
@@ -144,7 +144,7 @@ internal static class NftTableWriter
             changed++;
         }
         if (changed > 0)
-            said.Add($"{changed} service dispatch entries changed");
+            said.Add($"{changed} nftables map entries for service VIPs changed");
     }
 
     private static void CompareElements(ref NfTablesBatch batch, NfTables nft, NftImage image, Dictionary<string, NfSet> sets,
@@ -186,7 +186,7 @@ internal static class NftTableWriter
             added++;
         }
         if (added + deleted > 0)
-            said.Add($"set elements: {added - changed} added, {deleted} deleted, {changed} changed");
+            said.Add($"nftables set elements: {added - changed} added, {deleted} deleted, {changed} changed");
     }
 
     private static bool SameKind(NfSet a, NfSet b) =>
