@@ -164,9 +164,9 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         _running.Add(Follower.RunAsync(_stop.Token));
         _running.Add(PeerProber.RunAsync(_stop.Token));
         _running.Add(Withdrawals.RunAsync(_stop.Token));
-        _running.Add(Supervisor.JobAsync("endpoints left starting", "", FinishStartedAsync, _stop.Token, _time));
+        _running.Add(Supervisor.JobAsync("finishing interrupted endpoint starts", "", FinishStartedAsync, _stop.Token, _time));
         _running.AddRange(Health.Start(_stop.Token));
-        _running.Add(Supervisor.JobAsync("reconciler's start", "", StartReconcilerAsync, _stop.Token, _time));
+        _running.Add(Supervisor.JobAsync("initial kernel configuration", "", StartReconcilerAsync, _stop.Token, _time));
         if (KeyRotation is not null)
         {
             Heartbeat.Answered += KeyRotation.Heard;
@@ -186,7 +186,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         await StopAsync();
         if (_promises is not null)
             await _promises.DisposeAsync();
-        End(("names", Dns.Dispose), ("kernel's answers", () => _kernelAnswers?.Dispose()), ("balancers", _balancers.Dispose),
+        End(("names", Dns.Dispose), ("in-kernel DNS answers", () => _kernelAnswers?.Dispose()), ("balancers", _balancers.Dispose),
             ("overlay", _overlay.Dispose), ("keeper", _keeper.Dispose));
         _stop.Dispose();
     }
@@ -345,7 +345,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         {
             return (null,
                 [new KernelFeature(feature, false, false,
-                    $"the daemon answers all DNS queries ({e.Message}); in-kernel answers need Linux 6.6 or newer")]);
+                    "the daemon answers all DNS queries itself, because in-kernel answers (Linux 6.6 or newer) are " +
+                        $"unavailable: {e.Message}")]);
         }
     }
 
@@ -377,7 +378,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         [LoggerMessage(3, LogLevel.Warning, "encryption uses wireguard-go, which needs about 60 times the CPU of an unencrypted network")]
         public static partial void Userspace(ILogger logger);
 
-        [LoggerMessage(2, LogLevel.Warning, "endpoint {Id} ({Name}): cannot leave the state 'starting': {Reason}")]
+        [LoggerMessage(2, LogLevel.Warning,
+            "endpoint {Id} ({Name}): could not be marked as started, so its state remains 'starting': {Reason}")]
         public static partial void NotFinished(ILogger logger, string id, string name, string reason);
     }
 }

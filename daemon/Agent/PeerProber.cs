@@ -24,7 +24,7 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, Actio
     /// <summary>A new object only when something is different.</summary>
     public PeerWays Ways { get; private set; } = PeerWays.Untried;
 
-    public Task RunAsync(CancellationToken cancellation) => Supervisor.LoopAsync("ways to data centres", async stop =>
+    public Task RunAsync(CancellationToken cancellation) => Supervisor.LoopAsync("route checks to peers", async stop =>
     {
         while (true)
         {
@@ -120,7 +120,7 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, Actio
         changed();
         foreach (var (key, target) in different)
             events(Kinds.Peer, "way", target.Peer.Name,
-                $"route to peer node {target.Node.Name} is now: {PeerWays.Word(chosen[key])}", revision);
+                $"route to peer node {target.Node.Name} changed; the route type is now {PeerWays.Word(chosen[key])}", revision);
     }
 
     private sealed record Target(Peer Peer, PeerNode Node, ushort Way)

@@ -36,11 +36,12 @@ public sealed partial class RemoteReadiness(RegistryClient registry, SnapshotFol
     private static partial class Log
     {
         [LoggerMessage(1, LogLevel.Warning,
-            "endpoint {Name}: containers on {Nodes} cannot reach it yet, because those nodes have not applied the new address; " +
-                "run 'overlaynet status' there")]
+            "endpoint {Name}: containers on {Nodes} cannot reach this endpoint yet, because those nodes have not " +
+                "applied the new address; run 'overlaynet status' on those nodes")]
         public static partial void Behind(ILogger logger, string name, string nodes);
 
-        [LoggerMessage(2, LogLevel.Information, "endpoint {Name}: starting without waiting for other nodes: {Reason}")]
+        [LoggerMessage(2, LogLevel.Information,
+            "endpoint {Name}: starting without confirmation that other nodes can reach the endpoint: {Reason}")]
         public static partial void Unknown(ILogger logger, string name, string reason);
     }
 }

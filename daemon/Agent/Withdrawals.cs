@@ -76,10 +76,10 @@ public sealed partial class Withdrawals(RegistryClient registry, SnapshotFollowe
         [LoggerMessage(1, LogLevel.Warning, "endpoint {Id} ({Name}): removed from its network: {Reason}")]
         public static partial void Gone(ILogger logger, string id, string name, string reason);
 
-        [LoggerMessage(2, LogLevel.Information, "endpoint {Id}: deleted from the registry, revision {Revision}")]
+        [LoggerMessage(2, LogLevel.Information, "endpoint {Id}: deleted from the cluster state, revision {Revision}")]
         public static partial void Withdrawn(ILogger logger, string id, long revision);
 
-        [LoggerMessage(3, LogLevel.Warning, "endpoint {Id}: could not be deleted from the registry, will retry: {Reason}")]
+        [LoggerMessage(3, LogLevel.Warning, "endpoint {Id}: could not be deleted from the cluster state, will retry: {Reason}")]
         public static partial void Postponed(ILogger logger, string id, string reason);
     }
 }

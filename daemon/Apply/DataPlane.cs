@@ -378,7 +378,7 @@ internal sealed partial class DataPlane(
         public static partial void Failed(ILogger logger, string part, string @object, string what, string message);
 
         [LoggerMessage(4, LogLevel.Debug,
-            "revision {Revision} applied, {Compared} networks resynced with the kernel, in {Milliseconds:0.0} ms")]
+            "applied revision {Revision} of the cluster state and compared {Compared} networks with the kernel in {Milliseconds:0.0} ms")]
         public static partial void Applied(ILogger logger, long revision, int compared, double milliseconds);
     }
 }

@@ -40,7 +40,7 @@ internal sealed class PeerInvitations(ClusterRegistry registry, ClusterSecrets s
             throw Refuse.Invalid("invalid-token", "token", null, "the value is not a peer token, or is incomplete",
                 "copy the whole token that 'overlaynet peer token create' prints in the other cluster");
         var host = HostPort.Parse(request.Host)?.ToString()
-            ?? throw Refuse.Invalid("invalid-host", "host", request.Host, "it is not HOST or HOST:PORT",
+            ?? throw Refuse.Invalid("invalid-host", "host", request.Host, "expected the form HOST or HOST:PORT",
                 "give the address of a manager of the other cluster");
         var snapshot = registry.Current;
         PeeringRules.CheckNew(snapshot, request.Name, request.Allow);
@@ -77,10 +77,10 @@ internal sealed class PeerInvitations(ClusterRegistry registry, ClusterSecrets s
     private static Peer Checked(PeerAcceptResponse other, string name, string allow, string secret)
     {
         Offers.Check(new PeerOffer(other.Site, []));
-        Limits.Check("peers", (uint)other.Slot + 1L, PeeringRules.Slots, "peers of both clusters together");
+        Limits.Check("peers", (uint)other.Slot + 1L, PeeringRules.Slots, "peer clusters, counting the peers of both clusters");
         if (!PeerSecrets.IsOne(secret))
             throw Refuse.Invalid("invalid-secret", "secret", null, "the peering secret is not 32 bytes in hexadecimal",
-                "use 'overlaynet peer add'");
+                "add the peer with 'overlaynet peer add', which generates a valid secret");
         return new Peer
         {
             Id = Names.Id("clusterId", other.ClusterId),

@@ -24,6 +24,7 @@ internal static class OwnAddress
             return;
         throw Refuse.Invalid("address-not-here", "address", address.ToString(),
             "no interface of this host has this address, so other nodes could not reach it",
-            $"give one of {string.Join(", ", own.Where(one => !IPAddress.IsLoopback(one) && !Local.Any(prefix => prefix.Contains(one))))}");
+            "give one of this host's addresses: " +
+                $"{string.Join(", ", own.Where(one => !IPAddress.IsLoopback(one) && !Local.Any(prefix => prefix.Contains(one))))}");
     }
 }

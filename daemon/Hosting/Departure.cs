@@ -19,7 +19,7 @@ internal static class Departure
             throw Refuse.Conflict("last-manager", "node", self.NodeName,
                 $"this node is the only manager, and other nodes depend on it: {string.Join(", ", others)}",
                 "promote another node first ('overlaynet node promote NODE'), make the other nodes leave first, " +
-                    "or use --force to destroy the cluster's registry");
+                    "or use --force to destroy the cluster state");
     }
 
     private static NodeRole RoleOf(Snapshot known, Membership self) =>

@@ -74,7 +74,8 @@ internal sealed partial class Member : IAsyncDisposable
             CopyIsStale = () => Agent.Follower.Stale || !(Agent.Follower.SinceContact < TimeSpan.FromSeconds(5)),
             Flows = Agent.Plane.ReadFlows,
             HealthViews = Agent.Health,
-            Starting = () => _manager?.Store.Trouble is { Length: > 0 } trouble ? trouble : "the manager's store is still opening",
+            Starting = () => _manager?.Store.Trouble is { Length: > 0 } trouble ? trouble
+                : "the manager is still opening the cluster database",
             Time = time,
             Logger = loggers.CreateLogger<ManagerApiServices>(),
         };
@@ -280,7 +281,7 @@ internal sealed partial class Member : IAsyncDisposable
         Agent.Membership = _identity.Current.Membership;
         Log.Role(_loggers.CreateLogger<Member>(), role);
         _events.Append("node", role == NodeRole.Manager ? "promote" : "demote", membership.NodeName,
-            "the node's daemon has switched to the new role");
+            "the node's daemon has switched to its new role (manager or worker)");
         await StopListenerAsync();
         if (role == NodeRole.Manager)
             await StartManagerAsync(null);
@@ -382,14 +383,15 @@ internal sealed partial class Member : IAsyncDisposable
         [LoggerMessage(8, LogLevel.Information, "listening for requests from other nodes again on {Address} port {Port}")]
         public static partial void Listening(ILogger logger, System.Net.IPAddress address, int port);
 
-        [LoggerMessage(6, LogLevel.Warning, "certificate {Subject} refused: {Why}")]
+        [LoggerMessage(6, LogLevel.Warning, "refused a TLS connection with certificate {Subject}: {Why}")]
         public static partial void CertificateRefused(ILogger logger, string subject, string why);
 
         [LoggerMessage(9, LogLevel.Error,
             "another host with this manager's identity is running at {Address}, so this host does not act as a manager")]
         public static partial void ManagerElsewhere(ILogger logger, System.Net.IPAddress address);
 
-        [LoggerMessage(10, LogLevel.Warning, "this node is now {Name} at {Address}; it was {FormerName} at {FormerAddress}")]
+        [LoggerMessage(10, LogLevel.Warning,
+            "this node's name or address changed to {Name} at {Address}; it was {FormerName} at {FormerAddress}")]
         public static partial void Moved(ILogger logger, string name, System.Net.IPAddress address, string formerName,
             System.Net.IPAddress formerAddress);
 

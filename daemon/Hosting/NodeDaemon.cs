@@ -178,7 +178,8 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         }
         catch (TimeoutException)
         {
-            throw Refuse.Unavailable($"the node has joined as a manager, but its store is not open yet: {_member?.Manager?.Store.Trouble}");
+            throw Refuse.Unavailable("the node has joined as a manager, but has not opened the cluster database yet: " +
+                $"{_member?.Manager?.Store.Trouble}");
         }
         finally
         {
@@ -187,7 +188,8 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     }
 
     public ManagerPart RequireManager() => _member is not { } member ? throw NotMember()
-        : member.Manager ?? throw Refuse.Conflict("not-a-manager", "node", member.Agent.Membership.NodeName, "this node is a worker",
+        : member.Manager ?? throw Refuse.Conflict("not-a-manager", "node", member.Agent.Membership.NodeName,
+            "this node is a worker, and this command must run on a manager",
             "run the command on a manager; see 'overlaynet node ls'");
 
     public async Task<StepsReport> RestoreAsync(RestoreRequest request, CancellationToken cancellation)
@@ -217,7 +219,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     public async ValueTask DisposeAsync()
     {
         foreach (var plugin in _dockerPlugins)
-            await EndAsync("docker's plugin", plugin.DisposeAsync);
+            await EndAsync("Docker network plugin", plugin.DisposeAsync);
         await EndAsync("metrics.listen", () => CloseAsync(_readable));
         await EndAsync("consul.listen", () => CloseAsync(_consul));
         // Before the sockets close: on a manager the agent reaches the registry by the local one.

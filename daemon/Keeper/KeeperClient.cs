@@ -113,7 +113,8 @@ internal sealed class KeeperClient : IDisposable
                 continue;
             var count = Replace();
             Supervisor.Report(Name, "",
-                new IOException($"the keeper (file-descriptor store) exited; a new keeper process now holds its {count} descriptors"));
+                new IOException("the helper process that keeps sockets open across daemon restarts exited; a new helper now holds " +
+                    $"the {count} file descriptors"));
         }
     }
 
@@ -155,7 +156,8 @@ internal sealed class KeeperClient : IDisposable
             }
             if (_stopping || waited > patience + StartTimeout)
                 throw new IOException(
-                    $"the keeper (file-descriptor store) did not answer on {_socketPath} within {StartTimeout.TotalSeconds:0} s");
+                    $"the helper process that keeps sockets open across daemon restarts did not answer on {_socketPath} within " +
+                        $"{StartTimeout.TotalSeconds:0} s");
             Thread.Sleep(5);
         }
     }

@@ -74,7 +74,7 @@ public sealed record BackupFile(BackupHeader Header, IReadOnlyList<Put> Content)
             }
             var trailer = last is null ? null : JsonSerializer.Deserialize(last, BackupJson.Default.BackupTrailer);
             if (header?.Format != FormatName || trailer is null)
-                throw new InvalidDataException($"{path} is not a registry backup, or is truncated");
+                throw new InvalidDataException($"{path} is not an OverlayNet backup, or is truncated");
             if (trailer.Keys != content.Count || trailer.Sha256 != Convert.ToHexStringLower(digest.GetHashAndReset()))
                 throw new InvalidDataException($"{path} is corrupt: its checksum does not match");
             return new BackupFile(header, content);

@@ -35,7 +35,7 @@ internal static class ExternalStore
             if ((await there.RangeAsync(Keys.Node(""), limit: 1, cancel: cancel)).Items.Count == 0)
                 return there;
             await there.DisposeAsync();
-            throw new RegistryStoreException($"etcd at {client.Members[0].Authority} already holds the registry of cluster " +
+            throw new RegistryStoreException($"etcd at {client.Members[0].Authority} already holds the state of cluster " +
                 $"{there.Identity.ClusterId}; join that cluster, or delete the etcd keys under {EtcdStore.DefaultPrefix}");
         }
         return await EtcdStore.CreateAsync(client,

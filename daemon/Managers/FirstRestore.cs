@@ -64,10 +64,10 @@ internal static class FirstRestore
         return new Result(saved, restored, node,
         [
             $"read backup {request.File}: {backup.Content.Count} keys, revision {backup.Header.Revision}, " +
-                $"incarnation {backup.Header.Incarnation}, taken {backup.Header.TakenAt:u} on {backup.Header.Node}",
+                $"cluster state generation {backup.Header.Incarnation}, taken {backup.Header.TakenAt:u} on {backup.Header.Node}",
             $"this host is now the manager of cluster {identity.ClusterId}, as node {name} ({node.Id}), " +
                 $"{(known is null ? "a new node" : "as in the backup")}",
-            $"restored the registry into SQLite (incarnation {identity.Incarnation}); " +
+            $"restored the cluster state into SQLite (generation {identity.Incarnation}); " +
                 $"nodes that can reach {address} reconnect automatically",
             "no addresses are allocated until every node has reported its endpoints, and floating VIP leases are granted only after the " +
                 "old leases have expired; remove nodes that will not return: overlaynet node rm --force NAME",

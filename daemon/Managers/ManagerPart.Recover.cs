@@ -27,7 +27,7 @@ internal sealed partial class ManagerPart
             backup.Save(path);
             var tried = BackupFile.Load(path).Try();
             _events.Append("registry", "backup", path,
-                $"wrote a backup of {backup.Content.Count} keys, incarnation {backup.Header.Incarnation}",
+                $"wrote a backup of {backup.Content.Count} keys (cluster state generation {backup.Header.Incarnation})",
                 backup.Header.Revision);
             return new StepsReport
             {
@@ -35,7 +35,8 @@ internal sealed partial class ManagerPart
                 Revision = backup.Header.Revision,
                 Steps =
                 [
-                    $"read {backup.Content.Count} keys at revision {backup.Header.Revision} of incarnation {backup.Header.Incarnation}, " +
+                    $"read {backup.Content.Count} keys at revision {backup.Header.Revision} of cluster state generation " +
+                        $"{backup.Header.Incarnation}, " +
                         $"{(backup.Header.Confirmed ? "confirmed by a majority" : "possibly stale: the managers have no majority")}",
                     $"wrote {path} ({new FileInfo(path).Length} bytes, mode 0600 because it contains the cluster's CA key)",
                     $"verified the backup with a test restore: {tried.Nodes.Count} nodes, {tried.Networks.Count} networks, " +
@@ -60,7 +61,7 @@ internal sealed partial class ManagerPart
         if (Store.Record is null)
             throw Refuse.Conflict("embedded", "registry", null,
                 "this cluster has a single manager (SQLite), so there is no majority to recover",
-                "if the registry database is damaged, run 'overlaynet restore FILE'");
+                "if the cluster database is damaged, run 'overlaynet restore FILE'");
         var steps = new List<string>();
         void Step(string text)
         {
@@ -78,10 +79,10 @@ internal sealed partial class ManagerPart
             $"{string.Join(", ", request.Destroyed)}");
 
         var backup = await ExportAsync(cancel);
-        Step($"read {backup.Content.Count} keys at revision {backup.Header.Revision}, incarnation {backup.Header.Incarnation}, " +
-            "from the local etcd member");
+        Step($"read {backup.Content.Count} keys at revision {backup.Header.Revision}, cluster state generation " +
+            $"{backup.Header.Incarnation}, from the local etcd member");
         var kept = Keep("before-recover", backup);
-        Step($"saved a backup of the current registry to {kept}");
+        Step($"saved a backup of the current cluster state to {kept}");
         var lost = others.Where(n => request.Destroyed.Contains(n.Name)).Select(n => n.Id).ToHashSet();
         var waiting = snapshot.Nodes.Keys.Where(id => !lost.Contains(id)).ToList();
         var identity = new StoreIdentity(backup.Header.ClusterId,
@@ -113,19 +114,19 @@ internal sealed partial class ManagerPart
                 "restore the backup on a manager of that cluster, or on a host that is not in a cluster");
         if (!request.Force && IsWorking)
             throw Refuse.Conflict("registry-works", "registry", null,
-                "the registry is healthy, and a restore would discard all changes made since the backup",
+                "the cluster database is healthy, and a restore would discard all changes made since the backup",
                 "add --force to restore anyway; run 'overlaynet backup' first to save the current state");
         Step($"read backup {request.File}: {backup.Content.Count} keys, revision {backup.Header.Revision}, " +
-            $"incarnation {backup.Header.Incarnation}, taken {backup.Header.TakenAt:u} on {backup.Header.Node}");
+            $"cluster state generation {backup.Header.Incarnation}, taken {backup.Header.TakenAt:u} on {backup.Header.Node}");
         string? kept = null;
         try
         {
             kept = Keep("before-restore", await ExportAsync(cancel));
-            Step($"saved a backup of the current registry to {kept}");
+            Step($"saved a backup of the current cluster state to {kept}");
         }
         catch (RegistryException e) when (!IsWorking)
         {
-            Step($"could not back up the current registry before the restore: {e.Message}");
+            Step($"could not back up the current cluster state before the restore: {e.Message}");
         }
         var nodes = restored.Nodes;
         var known = Math.Max(backup.Header.Incarnation, Math.Max(Snapshot.Incarnation, Store.Switch?.Identity.Incarnation ?? 0));
@@ -169,7 +170,7 @@ internal sealed partial class ManagerPart
             // The registry that was kept is still in its place, and the disk may lack the room.
             if (kept is not null)
                 File.Delete(kept);
-            throw Refuse.Unavailable($"{e.Reason()}; the registry is unchanged");
+            throw Refuse.Unavailable($"{e.Reason()}; the cluster state is unchanged");
         }
         await Ready.WaitAsync(cancel);
         // The new registry may be at the revision that the old one had, so a change of that tells nothing.
@@ -202,7 +203,7 @@ internal sealed partial class ManagerPart
         if (unsaid.Count > 0)
             throw Refuse.Conflict("say-destroyed", "destroyed", string.Join(", ", unsaid),
                 "these managers are unreachable, but may only be cut off by a network partition; if they are still running, " +
-                    "a recovery would create two separate registries (split brain)",
+                    "a recovery would create two separate clusters (split brain)",
                 "make sure that these managers are permanently off, then run: " +
                     $"overlaynet recover {string.Join(' ', unsaid.Select(n => $"--destroyed {n}"))}");
     }
@@ -257,7 +258,7 @@ internal sealed partial class ManagerPart
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw Refuse.Unavailable($"cannot back up the current registry before replacing it: {e.Message}");
+            throw Refuse.Unavailable($"cannot back up the current cluster state before replacing it: {e.Message}");
         }
     }
 
@@ -315,7 +316,7 @@ internal sealed partial class ManagerPart
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Error, "backup: the scheduled registry backup failed: {Reason}")]
+        [LoggerMessage(1, LogLevel.Error, "backup: the scheduled backup of the cluster state failed: {Reason}")]
         public static partial void BackupFailed(ILogger logger, string reason);
     }
 
@@ -323,7 +324,7 @@ internal sealed partial class ManagerPart
     {
         if (Store.IsExternal)
             throw Refuse.Conflict("external-store", "registry", null,
-                "the registry is in an external etcd, which OverlayNet does not restore",
-                "restore that etcd with its own tools, set its address as 'store', then start the managers");
+                "the cluster state is in an external etcd, which OverlayNet does not restore",
+                "restore that etcd with its own tools, put its address in the 'store' setting, then start the managers");
     }
 }

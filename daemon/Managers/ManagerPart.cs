@@ -87,7 +87,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         }
         else
         {
-            _running.Add(Supervisor.JobAsync("store", "opening it", async stop =>
+            _running.Add(Supervisor.JobAsync("store", "opening the cluster database", async stop =>
             {
                 if (Store.Switch is null)
                     await Store.OpenAsync(stop);
@@ -95,8 +95,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             }, _stop.Token, _time));
         }
         _running.Add(Supervisor.LoopAsync("managers", stop => Peers.RunAsync(NodeId, stop), _stop.Token, _time));
-        _running.Add(Supervisor.LoopAsync("store supervision", _ => SuperviseAsync(), _stop.Token, _time));
-        _running.Add(Supervisor.LoopAsync("names of backends", async stop =>
+        _running.Add(Supervisor.LoopAsync("cluster database supervision", _ => SuperviseAsync(), _stop.Token, _time));
+        _running.Add(Supervisor.LoopAsync("DNS lookups of external backends", async stop =>
         {
             await Ready.WaitAsync(stop);
             await new BackendNames(Registry!, NodeId,
@@ -104,7 +104,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
                 (kind, action, name, message, revision) => _events.Append(kind, action, name, message, revision), _time)
                 .RunAsync(stop);
         }, _stop.Token, _time));
-        _running.Add(Supervisor.LoopAsync("data centres", async stop =>
+        _running.Add(Supervisor.LoopAsync("peer cluster updates", async stop =>
         {
             await Ready.WaitAsync(stop);
             await _services!.Federation!.RunAsync(stop);
@@ -215,7 +215,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         var all = await sqlite.RangeAsync("", cancel: cancel);
         if (ObjectSize.Problem(all.Items.Select(item => new Put(item.Key, item.Value))) is { } problem)
             throw Refuse.Conflict("too-large", "registry", null,
-                $"a second manager moves the registry into etcd, and an object is too large for etcd: {problem}",
+                $"a second manager moves the cluster state into etcd, and an object is too large for etcd: {problem}",
                 "make that object smaller, or remove it");
     }
 
@@ -223,11 +223,11 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     {
         var of = $"{reachable} of {voters} managers reachable, {quorum} needed";
         return !writable
-            ? $"{of}: writes are refused; DNS and service VIPs keep working, but fenced floating VIPs go down by default. " +
+            ? $"{of}: writes are refused; DNS and service VIPs keep working, but floating VIPs that need a lease go down by default. " +
                 "If the other managers are destroyed, see 'overlaynet recover'"
             : reachable == quorum ? $"{of}: the loss of {(voters == 1 ? "this manager" : "one more")} stops " +
                 $"writes{(voters == 2 ? "; two managers tolerate no loss, add a third" : "")}"
-            : $"{of}: the cluster tolerates the loss of {reachable - quorum} more";
+            : $"{of}: the cluster tolerates the loss of {reachable - quorum} more of its managers";
     }
 
     private async Task StopAsync()

@@ -18,7 +18,7 @@ internal sealed partial class ManagerStore
         var content = await sqlite.RangeAsync("", cancel: cancel);
         ThrowIfTooLarge(Puts(content.Items));
         var record = NewCluster(StoreIdentity.Next(sqlite.Identity.Incarnation, _time.GetUtcNow()));
-        Log.Step(_logger, "migrating the registry from SQLite to etcd: starting a single-member etcd cluster");
+        Log.Step(_logger, "migrating the cluster state from SQLite to etcd: starting a single-member etcd cluster");
         await Process.StopAsync();
         RemoveData(except: null);
         try
@@ -29,7 +29,7 @@ internal sealed partial class ManagerStore
             {
                 var last = await sqlite.SealAsync(true, cancel);
                 Log.Step(_logger,
-                    $"migrating the registry to etcd: copied {content.Items.Count} keys; SQLite is read-only from revision {last}");
+                    $"migrating the cluster state to etcd: copied {content.Items.Count} keys; SQLite is read-only from revision {last}");
                 var now = await sqlite.RangeAsync("", cancel: cancel);
                 await import.PutAsync(Puts(now.Items.Where(item => item.ModRevision > content.Revision)), cancel);
                 await import.DeleteAsync(content.Items.Select(item => item.Key).Except(now.Items.Select(item => item.Key)), cancel);
@@ -37,7 +37,7 @@ internal sealed partial class ManagerStore
             record.Save(_options.State);
             Record = record;
             Switch.Replace(etcd);
-            Log.Step(_logger, $"migrated the registry to etcd, incarnation {record.Incarnation}");
+            Log.Step(_logger, $"finished migrating the cluster state from SQLite to etcd (generation {record.Incarnation})");
         }
         catch
         {
@@ -66,7 +66,7 @@ internal sealed partial class ManagerStore
             await ServesAsync(record, cancel);
             step($"started a new single-member etcd cluster (cluster token {record.Token}), separate from the old one");
             etcd = await FillAsync(identity, content, null, cancel);
-            step($"wrote {content.Count} keys to the new etcd, incarnation {identity.Incarnation}");
+            step($"wrote {content.Count} keys to the new etcd (cluster state generation {identity.Incarnation})");
             record.Save(_options.State);
         }
         catch
@@ -81,7 +81,7 @@ internal sealed partial class ManagerStore
         else
             await Switch.Replace(etcd).DisposeAsync();
         RemoveData(except: record.DataDirectory);
-        step("switched to the new etcd; all nodes reload the registry");
+        step("switched to the new etcd; all nodes reload the cluster state");
     }
 
     /// <summary>Whatever of it fails is done by the supervision, which starts the etcd of the record that counts.</summary>
@@ -115,11 +115,11 @@ internal sealed partial class ManagerStore
                 await import.FinishAsync(identity, cancel);
             }
             return await EtcdStore.OpenAsync(ClientOptions(), cancel: cancel)
-                ?? throw new RegistryStoreException("the registry is missing from etcd right after it was imported");
+                ?? throw new RegistryStoreException("the cluster state is missing from etcd right after it was imported");
         }
         catch (GrpcException e) when (e.IsOutOfSpace)
         {
-            throw new RegistryStoreException("the registry exceeds this manager's etcd quota of " +
+            throw new RegistryStoreException("the cluster state exceeds this manager's etcd quota of " +
                 $"{_options.StoreQuota >> 20} MiB (manager.storeQuota)",
                 e);
         }

@@ -66,7 +66,7 @@ internal sealed partial class ManagerStore
             ThrowIfWithoutPlace(request);
             // A large registry takes longer than the other's patience, who asks again.
             await ConvertAsync(_stop.Token);
-            var store = Etcd ?? throw new RegistryStoreException("this manager has not opened its registry store yet");
+            var store = Etcd ?? throw new RegistryStoreException("this manager has not opened the cluster database yet");
             var started = _time.GetTimestamp();
             while (true)
             {

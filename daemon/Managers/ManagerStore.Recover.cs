@@ -44,7 +44,7 @@ internal sealed partial class ManagerStore
             }
         }
         if (Record is not { } record || !Directory.Exists(Process.DataPath(record)))
-            throw new RegistryStoreException("this manager has no local copy of the registry");
+            throw new RegistryStoreException("this manager has no local copy of the cluster state");
         return await ExportFromDiskAsync(record, node, cancel);
     }
 
@@ -79,7 +79,7 @@ internal sealed partial class ManagerStore
         SqliteStore.Remove(next);
         var made = await SqliteStore.CreateAsync(SqliteOptions(next), identity, content, cancel);
         await made.DisposeAsync();
-        step($"created a new registry database with {content.Count} keys, incarnation {identity.Incarnation}");
+        step($"created a new cluster database with {content.Count} keys (cluster state generation {identity.Incarnation})");
         if (Switch?.Current is SqliteStore old)
         {
             try
@@ -112,7 +112,7 @@ internal sealed partial class ManagerStore
             else
                 Switch.Replace(store);
         }
-        step("switched to the new database; all nodes reload the registry");
+        step("switched to the new database; all nodes reload the cluster state");
     }
 
     private async Task WithGateAsync(Func<Task> action, CancellationToken cancel)
@@ -180,7 +180,7 @@ internal sealed partial class ManagerStore
             {
                 await using var store = await EtcdStore.OpenAsync(new EtcdClientOptions { Members = [client], Time = _time },
                     cancel: cancel)
-                    ?? throw new RegistryStoreException("this manager's etcd data contains no registry");
+                    ?? throw new RegistryStoreException("this manager's etcd data contains no cluster state");
                 return BackupFile.Of(store.Identity, await store.RangeAsync("", cancel: cancel), node, confirmed: false, _time.GetUtcNow());
             }
             catch (GrpcException) when (_time.GetElapsedTime(started) < StartPatience)

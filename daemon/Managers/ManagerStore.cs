@@ -106,7 +106,7 @@ internal sealed partial class ManagerStore : IAsyncDisposable
                     var external = await EtcdStore.OpenAsync(
                         ExternalStore.ClientOptions(_options, Place.Name, _loggers.CreateLogger<EtcdStore>(), _time),
                         cancel: _attempt.Token)
-                        ?? throw new RegistryStoreException("the external etcd (setting 'store') contains no OverlayNet registry");
+                        ?? throw new RegistryStoreException("the external etcd (setting 'store') contains no OverlayNet cluster state");
                     Switch = new StoreSwitch(external);
                     Trouble = "";
                     Log.Open(_logger, external.Identity.ClusterId, external.Identity.Incarnation);
@@ -233,7 +233,8 @@ internal sealed partial class ManagerStore : IAsyncDisposable
             if (await EtcdStore.OpenAsync(ClientOptions(), stale: true, cancel: cancel) is { } store)
                 return store;
         }
-        throw new RegistryStoreException("etcd contains no registry: an import was interrupted, or this etcd belongs to another program");
+        throw new RegistryStoreException("etcd contains no cluster state: an import was interrupted, or this etcd " +
+            "belongs to another program");
     }
 
     private async Task ServesAsync(StoreRecord record, CancellationToken cancel)
@@ -334,31 +335,33 @@ internal sealed partial class ManagerStore : IAsyncDisposable
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Information, "store: connected to etcd, cluster {ClusterId}, incarnation {Incarnation}")]
+        [LoggerMessage(1, LogLevel.Information,
+            "cluster database: connected to etcd, cluster {ClusterId}, cluster state generation {Incarnation}")]
         public static partial void Open(ILogger logger, string clusterId, long incarnation);
 
-        [LoggerMessage(2, LogLevel.Warning, "store: cannot open the registry yet, retrying: {Reason}")]
+        [LoggerMessage(2, LogLevel.Warning, "cluster database: cannot be opened yet, retrying: {Reason}")]
         public static partial void NotOpen(ILogger logger, string reason);
 
-        [LoggerMessage(3, LogLevel.Warning, "store: etcd has no majority; reading possibly stale data from the local member: {Reason}")]
+        [LoggerMessage(3, LogLevel.Warning,
+            "cluster database: etcd has no majority; reading possibly stale data from the local member: {Reason}")]
         public static partial void Stale(ILogger logger, string reason);
 
-        [LoggerMessage(4, LogLevel.Information, "store: etcd learner promoted to voter")]
+        [LoggerMessage(4, LogLevel.Information, "cluster database: this manager's etcd member was promoted from learner to voting member")]
         public static partial void Promoted(ILogger logger);
 
-        [LoggerMessage(5, LogLevel.Warning, "store: the local etcd member was removed from the etcd cluster; deleting its data")]
+        [LoggerMessage(5, LogLevel.Warning, "cluster database: the local etcd member was removed from the etcd cluster; deleting its data")]
         public static partial void Removed(ILogger logger);
 
-        [LoggerMessage(6, LogLevel.Information, "store: {Step}")]
+        [LoggerMessage(6, LogLevel.Information, "cluster database: {Step}")]
         public static partial void Step(ILogger logger, string step);
 
-        [LoggerMessage(7, LogLevel.Warning, "store: etcd exited ({Words}); restarting it")]
+        [LoggerMessage(7, LogLevel.Warning, "cluster database: etcd exited ({Words}); restarting it")]
         public static partial void Restarting(ILogger logger, string words);
 
-        [LoggerMessage(8, LogLevel.Warning, "store: {Duty} failed or was postponed: {Reason}")]
+        [LoggerMessage(8, LogLevel.Warning, "cluster database: {Duty} failed or was postponed: {Reason}")]
         public static partial void PutOff(ILogger logger, string duty, string reason);
 
-        [LoggerMessage(9, LogLevel.Warning, "store: removed etcd member {Name} at {Peer}: {Why}")]
+        [LoggerMessage(9, LogLevel.Warning, "cluster database: removed etcd member {Name} at {Peer}: {Why}")]
         public static partial void MemberRemoved(ILogger logger, string name, string peer, string why);
     }
 }

@@ -31,7 +31,8 @@ internal sealed class CaptureStream(string socket, string state)
     [
         .. Objects.Select(name =>
             new QueryParameter(name,
-                $"the object to capture; give only one of {string.Join(", ", Objects)} (default: all VXLAN and VRRP packets)")),
+                $"the object whose packets are captured; give only one of {string.Join(", ", Objects)} (default: all " +
+                    "VXLAN and VRRP packets)")),
         new("filter", "capture filter in pcap-filter syntax"), new("seconds",
             "maximum duration in seconds (default: 3600)"), new("megabytes", "maximum size in megabytes (default: 256)"),
         new("snap", "bytes to keep of each packet (snapshot length)"),
@@ -99,7 +100,7 @@ internal sealed class CaptureStream(string socket, string state)
     private static int Limit(string name, string? text, int least, int most, int otherwise) => text is null ? otherwise
         : int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number >= least && number <= most ? number
         : throw Refuse.Invalid("invalid-query", name, text, "the value is out of range",
-            string.Create(CultureInfo.InvariantCulture, $"give {least} to {most}"));
+            string.Create(CultureInfo.InvariantCulture, $"give a number from {least} to {most}"));
 
     private Process Start(List<string> arguments)
     {

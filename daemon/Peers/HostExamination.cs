@@ -48,7 +48,7 @@ internal sealed class HostExamination(string socket, string state, TimeProvider 
         }
         catch (Exception e) when (e is IOException or JsonException)
         {
-            throw Refuse.Conflict("no-report", "node", null, $"{program} did not report: {e.Reason()}",
+            throw Refuse.Conflict("no-report", "node", null, $"'{program} doctor' did not produce a report: {e.Reason()}",
                 "run 'overlaynet doctor' on that node");
         }
     }

@@ -26,10 +26,10 @@ internal sealed class PathAnswers
         if (request.Port is < 1 or > ushort.MaxValue)
             throw Refuse.Invalid("invalid-probe", "port", request.Port.ToString(CultureInfo.InvariantCulture),
                 "the value is not a port number",
-                "send 1 to 65535");
+                "send a port number from 1 to 65535");
         if (request.Token.Length is 0 or > LongestToken || request.Token.Length % 2 != 0 || !request.Token.All(char.IsAsciiHexDigit))
             throw Refuse.Invalid("invalid-probe", "token", null, "the probe token is not a hexadecimal number",
-                $"send up to {LongestToken} digits");
+                $"send a token of up to {LongestToken} hexadecimal digits");
         if (_running.Count >= Most)
             throw Refuse.Conflict("too-many-probes", "node", null, $"{Most} path probes are already running on this node",
                 "try again in a second");

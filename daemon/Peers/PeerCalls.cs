@@ -33,11 +33,11 @@ internal static class PeerCalls
                 var node = Other(daemon, call);
                 var family = call.Number("family") ?? 4;
                 if (family is not (4 or 6))
-                    throw Refuse.Invalid("invalid-query", "family", Names.Text(family), "it is not an IP version", "give 4 or 6");
+                    throw Refuse.Invalid("invalid-query", "family", Names.Text(family), "the IP version is not 4 or 6", "give 4 or 6");
                 var agent = daemon.RequireAgent();
                 var network = Resolve.Network(agent.Follower.Current,
                     call.Query("network") ?? throw Refuse.Invalid("invalid-query", "network", null, "the parameter is required",
-                        "name the network to probe"));
+                        "give the name of the network to test"));
                 using var limit = Limit(call);
                 var report = await AskAsync(node, () => ProbeAsync(daemon, node, network, (int)family, limit.Token), call.Aborted);
                 await call.AnswerAsync(report, Default.PathReport);

@@ -90,7 +90,7 @@ public static class ClusterInit
                 ],
             }, cancel);
             if (result.Outcome == CommitOutcome.Unknown)
-                throw Refuse.Unavailable("the registry store did not confirm that the cluster was created; try again");
+                throw Refuse.Unavailable("the cluster database did not confirm that the cluster was created; try again");
             if (result.Outcome != CommitOutcome.GuardFailed)
                 return;
             var page = await store.RangeAsync(Keys.Cluster, limit: 1, cancel: cancel);
@@ -105,7 +105,7 @@ public static class ClusterInit
     }
 
     private static RegistryException AlreadyInitialised(IRegistryStore store) => Refuse.Conflict(
-        "already-initialised", "registry", store.Identity.ClusterId, "a cluster is already initialised in this registry",
+        "already-initialised", "registry", store.Identity.ClusterId, "a cluster is already initialised in this database",
         "keep using the existing cluster, or run 'overlaynet leave --force' and start again");
 
     private static string Domain(string domain)
@@ -113,7 +113,7 @@ public static class ClusterInit
         foreach (var label in domain.Split('.'))
         {
             if (label.Length == 0 || label == "tasks")
-                throw Refuse.Invalid("invalid-domain", "clusterDomain", domain, "it is not a DNS name",
+                throw Refuse.Invalid("invalid-domain", "clusterDomain", domain, "the cluster domain is not a valid DNS name",
                     "use labels of lower-case letters, digits and hyphens, such as overlay.internal");
             Names.Label("clusterDomain", label);
         }

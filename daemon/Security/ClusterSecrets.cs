@@ -273,7 +273,7 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
             if (result.Outcome == CommitOutcome.Committed)
                 return;
             if (result.Outcome == CommitOutcome.Unknown)
-                throw Refuse.Unavailable("the registry did not confirm the change to the join tokens; " +
+                throw Refuse.Unavailable("the cluster database did not confirm the change to the join tokens; " +
                     "check 'overlaynet token ls' before you retry");
             if (result.Outcome == CommitOutcome.OtherIncarnation)
                 await Task.Delay(TimeSpan.FromMilliseconds(200), time, cancel);
@@ -339,7 +339,7 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
             var page = await store.RangeAsync(key, limit: 1, cancel: cancel);
             return page.Items.Count == 1 && page.Items[0].Key == key
                 ? page.Items[0]
-                : throw Refuse.Unavailable($"the registry has no {key}: the cluster is not initialised");
+                : throw Refuse.Unavailable($"the cluster database has no key {key}: the cluster is not initialised");
         }
         catch (RegistryStoreException e)
         {

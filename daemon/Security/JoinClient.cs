@@ -42,8 +42,8 @@ public static class JoinClient
             throw Refuse.Invalid("token-invalid", "token", null, "the value is not a join token, or is incomplete",
                 "copy the whole token that 'overlaynet token show worker' prints on a manager");
         if (HostPort.Parse(host) is not { } manager)
-            throw Refuse.Invalid("invalid-host", "host", host, "it is not a host, host:port or [IPv6]:port",
-                "write it as 192.0.2.1 or 192.0.2.1:7373");
+            throw Refuse.Invalid("invalid-host", "host", host, "expected the form HOST, HOST:PORT or [IPv6]:PORT",
+                "give the manager's address, such as 192.0.2.1 or 192.0.2.1:7373");
         Names.Label("nodeName", details.NodeName);
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancel);
         timeout.CancelAfter(Patience);

@@ -98,7 +98,7 @@ public sealed partial class JoinService(
         return new RegistryException(StatusCodes.Status403Forbidden, new ErrorBody
         {
             Code = "token-invalid",
-            Message = $"token: this cluster does not accept the join token; {why}",
+            Message = $"token: this cluster does not accept the join token: {why}",
             Field = "token",
             Remedy = "on a manager, get the current token with 'overlaynet token show worker', " +
                 "or create a new token with 'overlaynet token create worker'",

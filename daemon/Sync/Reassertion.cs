@@ -22,7 +22,8 @@ internal sealed class Reassertion(string nodeId, RegistryClient client, EventLog
         if (known.Incarnation == 0)
             return;
         events.Append("registry", "reassert", nodeId,
-            $"reported {living.Count} running endpoints to the replaced registry (incarnation {next.Incarnation}); " +
+            $"reported {living.Count} running endpoints to the managers after the cluster state was replaced " +
+                $"(generation {next.Incarnation}); " +
                 $"{answer.Restored.Count} of them were registered " +
                 $"again{(answer.Refused.Count > 0 ? $", refused: {string.Join("; ", answer.Refused)}" : "")}",
             next.Revision);

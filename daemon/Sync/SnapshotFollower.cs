@@ -17,7 +17,7 @@ public sealed partial class SnapshotFollower(
     RegistryClient client, SnapshotFile file, TimeProvider time, ILogger<SnapshotFollower> logger,
     Func<Snapshot, WatchMessage, CancellationToken, Task>? reassert = null)
 {
-    private const string Name = "registry follower";
+    private const string Name = "cluster state updates";
     private const long FirstIncarnation = 1;
 
     // Signs of life come each second; a stream silent for longer is dead although its connection may not know it.
@@ -122,7 +122,7 @@ public sealed partial class SnapshotFollower(
     /// <summary>Follows until cancelled.</summary>
     public Task RunAsync(CancellationToken cancellation) =>
         Task.WhenAll(Supervisor.LoopAsync(Name, FollowAsync, cancellation, time),
-            Supervisor.LoopAsync("snapshot file", SaveChangesAsync, cancellation, time));
+            Supervisor.LoopAsync("saving the cached cluster state", SaveChangesAsync, cancellation, time));
 
     private async Task FollowAsync(CancellationToken cancellation)
     {
@@ -264,27 +264,28 @@ public sealed partial class SnapshotFollower(
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Information, "registry: loaded cached state from disk, revision {Revision}, {Endpoints} endpoints")]
+        [LoggerMessage(1, LogLevel.Information,
+            "cluster state: loaded the cached copy from disk, revision {Revision}, {Endpoints} endpoints")]
         public static partial void Loaded(ILogger logger, long revision, int endpoints);
 
         [LoggerMessage(2, LogLevel.Warning,
-            "registry: lost the connection to the managers; serving cached state at revision {Revision}: {Reason}")]
+            "cluster state: lost the connection to the managers; serving cached state at revision {Revision}: {Reason}")]
         public static partial void Lost(ILogger logger, long revision, string reason);
 
         [LoggerMessage(3, LogLevel.Information,
-            "registry: received a full snapshot from a manager, incarnation {Incarnation}, revision {Revision}")]
+            "cluster state: received a full copy from a manager, generation {Incarnation}, revision {Revision}")]
         public static partial void Relisted(ILogger logger, long incarnation, long revision);
 
         [LoggerMessage(5, LogLevel.Warning,
-            "registry: {Count} known service backends are missing from the replaced registry (incarnation {Incarnation}, " +
+            "cluster state: {Count} service backends are missing after the state was restored or replaced (generation {Incarnation}, " +
                 "revision {Revision}); they stay in use until they are registered again or stop responding")]
         public static partial void Holding(ILogger logger, int count, long incarnation, long revision);
 
         [LoggerMessage(6, LogLevel.Error,
-            "registry: the cached cluster state is unusable: {Damage}. Kernel state is left unchanged until a manager is reachable")]
+            "cluster state: the cached copy is unusable: {Damage}. Kernel state is left unchanged until a manager is reachable")]
         public static partial void Damaged(ILogger logger, string damage);
 
-        [LoggerMessage(4, LogLevel.Error, "registry: could not save the cached state of revision {Revision} to disk: {Reason}")]
+        [LoggerMessage(4, LogLevel.Error, "cluster state: could not save the cached state of revision {Revision} to disk: {Reason}")]
         public static partial void SaveFailed(ILogger logger, long revision, string reason);
     }
 }
