@@ -40,7 +40,7 @@ def measure(node):
             session = "/session/" + drive("/session", {"capabilities": {"alwaysMatch": {
                 "goog:chromeOptions": {"args": ["--headless", "--no-sandbox", "--disable-dev-shm-usage"]}}}})["sessionId"]
             drive(f"{session}/url", {"url": address})
-            until("doctor has answered", lambda: "Findings at" in script("return document.body.textContent"))
+            until("doctor has answered", lambda: "Checks finished at" in script("return document.body.textContent"))
             server = int(subprocess.check_output(["pgrep", "-P", str(ui.pid)]))
             figures = {"idle daemon, % of a core": idle, "an open page adds, % of a core (aim: 1)": share([node.pid, ui.pid, server]) - idle,
                        "a search that finds everything, ms": script(SEARCH)}

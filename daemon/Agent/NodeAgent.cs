@@ -164,9 +164,9 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         _running.Add(Follower.RunAsync(_stop.Token));
         _running.Add(PeerProber.RunAsync(_stop.Token));
         _running.Add(Withdrawals.RunAsync(_stop.Token));
-        _running.Add(Supervisor.JobAsync("finishing interrupted endpoint starts", "", FinishStartedAsync, _stop.Token, _time));
+        _running.Add(Supervisor.JobAsync("endpoints left starting", "", FinishStartedAsync, _stop.Token, _time));
         _running.AddRange(Health.Start(_stop.Token));
-        _running.Add(Supervisor.JobAsync("initial kernel configuration", "", StartReconcilerAsync, _stop.Token, _time));
+        _running.Add(Supervisor.JobAsync("reconciler's start", "", StartReconcilerAsync, _stop.Token, _time));
         if (KeyRotation is not null)
         {
             Heartbeat.Answered += KeyRotation.Heard;

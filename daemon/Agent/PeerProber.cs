@@ -24,7 +24,7 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, Actio
     /// <summary>A new object only when something is different.</summary>
     public PeerWays Ways { get; private set; } = PeerWays.Untried;
 
-    public Task RunAsync(CancellationToken cancellation) => Supervisor.LoopAsync("route checks to peers", async stop =>
+    public Task RunAsync(CancellationToken cancellation) => Supervisor.LoopAsync("ways to data centres", async stop =>
     {
         while (true)
         {

@@ -62,7 +62,7 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
     {
         _thread = Supervisor.Thread(Name, Loop, () => _stopping);
         _thread.Start();
-        _ = Supervisor.LoopAsync("watching for changes to apply", WakeAtChangesAsync, cancellation, time);
+        _ = Supervisor.LoopAsync("reconciler's changes", WakeAtChangesAsync, cancellation, time);
     }
 
     /// <summary>Asks for an application soon, without a comparison: what it counts is wanted.</summary>

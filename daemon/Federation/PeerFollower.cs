@@ -19,7 +19,7 @@ namespace OverlayNet.Daemon.Federation;
 internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secrets, string nodeId, TimeProvider time)
 {
     public const string ExchangePath = "/v1/peering/exchange";
-    private const string Name = "peer cluster updates";
+    private const string Name = "data centres";
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(500), Silent = TimeSpan.FromSeconds(5),
         AfterFailure = TimeSpan.FromSeconds(2), ManagerSilent = TimeSpan.FromSeconds(3);
 

@@ -95,8 +95,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             }, _stop.Token, _time));
         }
         _running.Add(Supervisor.LoopAsync("managers", stop => Peers.RunAsync(NodeId, stop), _stop.Token, _time));
-        _running.Add(Supervisor.LoopAsync("cluster database supervision", _ => SuperviseAsync(), _stop.Token, _time));
-        _running.Add(Supervisor.LoopAsync("DNS lookups of external backends", async stop =>
+        _running.Add(Supervisor.LoopAsync("store supervision", _ => SuperviseAsync(), _stop.Token, _time));
+        _running.Add(Supervisor.LoopAsync("names of backends", async stop =>
         {
             await Ready.WaitAsync(stop);
             await new BackendNames(Registry!, NodeId,
@@ -104,7 +104,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
                 (kind, action, name, message, revision) => _events.Append(kind, action, name, message, revision), _time)
                 .RunAsync(stop);
         }, _stop.Token, _time));
-        _running.Add(Supervisor.LoopAsync("peer cluster updates", async stop =>
+        _running.Add(Supervisor.LoopAsync("data centres", async stop =>
         {
             await Ready.WaitAsync(stop);
             await _services!.Federation!.RunAsync(stop);

@@ -17,7 +17,7 @@ public sealed partial class SnapshotFollower(
     RegistryClient client, SnapshotFile file, TimeProvider time, ILogger<SnapshotFollower> logger,
     Func<Snapshot, WatchMessage, CancellationToken, Task>? reassert = null)
 {
-    private const string Name = "cluster state updates";
+    private const string Name = "registry follower";
     private const long FirstIncarnation = 1;
 
     // Signs of life come each second; a stream silent for longer is dead although its connection may not know it.
@@ -122,7 +122,7 @@ public sealed partial class SnapshotFollower(
     /// <summary>Follows until cancelled.</summary>
     public Task RunAsync(CancellationToken cancellation) =>
         Task.WhenAll(Supervisor.LoopAsync(Name, FollowAsync, cancellation, time),
-            Supervisor.LoopAsync("saving the cached cluster state", SaveChangesAsync, cancellation, time));
+            Supervisor.LoopAsync("snapshot file", SaveChangesAsync, cancellation, time));
 
     private async Task FollowAsync(CancellationToken cancellation)
     {

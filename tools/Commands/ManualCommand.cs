@@ -12,7 +12,8 @@ internal static class ManualCommand
     public static Command Create()
     {
         var command = new CliCommand("manual",
-            "Print the overlaynet(1) manual page in roff format.", "manual | man -l -") { Hidden = true };
+            "Print the overlaynet(1) manual page in roff format.", "manual | man -l -")
+        { Hidden = true };
         command.SetAction(parsed => Write(parsed.InvocationConfiguration.Output, parsed.RootCommandResult.Command));
         return command;
     }

@@ -136,7 +136,8 @@ internal static class PeerCommands
     private static CliCommand List(Shell shell)
     {
         var command = new CliCommand("ls",
-            "List peer clusters, their reachability and the services they export.", "peer ls") { Aliases = { "list" } };
+            "List peer clusters, their reachability and the services they export.", "peer ls")
+        { Aliases = { "list" } };
         shell.Read(command, _ => Path, (parsed, body) =>
         {
             var table = new Table("NAME", "MANAGERS", "WAYS", "ALLOWED", "OFFERS", "TROUBLE");

@@ -132,7 +132,7 @@ public sealed class LifeTests : IDisposable
         _world.Balancer = new EbpfBalancer(_world.Node);
         Assert.NotNull(_world.Balancer.Apply(config).NextDue);
         Assert.True(SpinWait.SpinUntil(() => _world.Balancer.Apply(config).Changes.Any(change => change.What == "1 sockets " +
-            "connected to drained backends closed"), 10_000));
+            "closed because their backends finished draining"), 10_000));
         Assert.Throws<SocketException>(() => drained.Receive(new byte[1]));
         Assert.StartsWith("0.3 ", SocketWorld.Ask(other));
         Assert.Null(_world.Balancer.Apply(config).NextDue);

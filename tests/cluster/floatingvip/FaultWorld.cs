@@ -291,9 +291,9 @@ public sealed partial class FaultWorld : IDisposable
         string.Join('\n', _cluster.Nodes.Select(
             node => $"{node.Name}: {node.TryCli("vip", "explain").Output}\n{string.Join('\n', node.Log.Split('\n').TakeLast(6))}"));
 
-    [GeneratedRegex(@"^node(\d+), epoch \d+\.(\d+)")]
+    [GeneratedRegex(@"^node(\d+), lease number \d+\.(\d+)")]
     private static partial Regex EpochInEvent();
 
-    [GeneratedRegex(@"-> Holder: acquired the lease at epoch \d+\.(\d+)")]
+    [GeneratedRegex(@"-> Holder: acquired the lease \(lease number \d+\.(\d+)")]
     private static partial Regex EpochInLog();
 }

@@ -36,7 +36,7 @@ public sealed class FloatingVipTests : IClassFixture<FloatingVipTests.Nodes>
 
         // Where both began at once, node3 may have held it for a moment before node2 came.
         var before = TimesHolder(vip, Third);
-        Assert.Contains("epoch 1.", Manager.Cli("vip", "move", vip.Name, "node3").Output, StringComparison.Ordinal);
+        Assert.Contains("lease number 1.", Manager.Cli("vip", "move", vip.Name, "node3").Output, StringComparison.Ordinal);
         Assert.Equal(0, Ping(vip.Address).Code);
         var explained = Explain(vip, Third);
         Assert.Equal(("holder", "node3"), ((string)explained["state"]!, (string)explained["holder"]!));

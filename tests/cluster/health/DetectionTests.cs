@@ -111,7 +111,7 @@ public sealed class DetectionTests(HealthCluster health, ITestOutputHelper outpu
             Assert.Equal("unreachable", health.Apis[0].State(service.Name, backend.Name));
             // By what its peers found, not by the timeout of 30 s for its heartbeats.
             Wait.Until("the event of the node's loss", () => health.Manager.Cli("events", "--since", "2m").Output
-                .Contains("no other node can reach any endpoint on the node", StringComparison.Ordinal));
+                .Contains("no other node can reach any of its endpoints", StringComparison.Ordinal));
         }
         finally
         {

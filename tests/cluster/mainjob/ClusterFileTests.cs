@@ -84,7 +84,7 @@ public sealed class ClusterFileTests : IDisposable
         using var first = Apply(two);
         var second = Manager.TryCli("apply", "-f", one);
         Wait.Until("the other's end", () => first.Ended);
-        Assert.True(second.Code == 0 || second.Error.Contains("changes were computed", StringComparison.Ordinal), second.ToString());
+        Assert.True(second.Code == 0 || second.Error.Contains("command was running", StringComparison.Ordinal), second.ToString());
         Manager.Cli("apply", "-f", one);
         Assert.Equal(0, Manager.TryCli("apply", "--dry-run", "-f", one).Code);
     }

@@ -83,7 +83,7 @@ public sealed class SlowNodeTests
 
         cluster.Nodes[1].Kill();
         cluster.Nodes[2].Cli("run", "--network", network.Name, "--", "true");
-        Assert.Contains("containers on node2 cannot reach it yet", cluster.Nodes[2].Log, StringComparison.Ordinal);
+        Assert.Contains("containers on node2 cannot reach this endpoint yet", cluster.Nodes[2].Log, StringComparison.Ordinal);
         using var api = new NodeApi(cluster.Nodes[0]);
         var route = $"/v1/networks/{network.Name}/propagation";
         Assert.Equal(["node2"], (await api.SendAsync(HttpMethod.Get, route)).Body!["behind"]!.AsArray().GetValues<string>());

@@ -21,7 +21,7 @@ public sealed class PageTests
         using var browser = new Browser(node.Netns);
         web.Clients[0].AskSteadily("http://web/");
         browser.Open(address);
-        browser.Until("main", "Findings at.*node3.*ready");
+        browser.Until("main", "Checks finished at.*node3.*ready");
         Picture(browser, "overview");
 
         browser.Click("a[href='#networks']");
@@ -77,7 +77,7 @@ public sealed class PageTests
             Assert.Equal("true", browser.Evaluate("document.documentElement.scrollWidth <= 400 && !document.querySelector('main img, b')"));
         }
         browser.Type("#search", web.Backends[0].EndpointId);
-        browser.Until("main", "Found: 1.*web1");
+        browser.Until("main", "Search results: 1.*web1");
         Assert.Empty(browser.Errors);
         Assert.InRange(new DirectoryInfo($"{Tree.Root}/daemon/Ui/page").GetFiles().Sum(file => file.Length), 1, 300_000);
     }

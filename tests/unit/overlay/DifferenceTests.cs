@@ -45,7 +45,7 @@ public sealed class DifferenceTests
     {
         var requests = LinkDifference.Requests(Actual with { Master = 0, Port = null }, new LinkChange { Master = 2, Port = Actual.Port })
             .ToList();
-        Assert.Equal(["set link vx0 master # 2", "set bridge port vx0"], requests.Select(request => request.What));
+        Assert.Equal(["set link vx0 master index 2", "set bridge port vx0"], requests.Select(request => request.What));
         // Another bridge forgets the settings.
         Assert.Equal(2, LinkDifference.Requests(Actual, new LinkChange { Master = 3, Port = Actual.Port }).Count());
         Assert.Equal("set link vx0 up False mtu 1400",
@@ -76,7 +76,7 @@ public sealed class DifferenceTests
             Address(8, "10.0.0.1", 24),
         ];
         Assert.Equal(
-            ["delete address 10.96.0.2/24 on link #7", "replace address 10.96.0.1/32 on link #7"],
+            ["delete address 10.96.0.2/24 on interface index 7", "replace address 10.96.0.1/32 on interface index 7"],
             table.Difference(actual, [7]).Select(request => request.What));
         Assert.Empty(table.Difference([Address(7, "10.96.0.1", 32)], [7]));
         // Another prefix length is another address.
@@ -95,7 +95,7 @@ public sealed class DifferenceTests
             wanted with { Destination = IPNetwork.Parse("10.4.0.0/24"), Table = 1000 },
         ];
         Assert.Equal(
-            ["replace route 10.96.0.0/24 on link #7", "delete route 10.1.0.0/24 on link #7"],
+            ["replace route 10.96.0.0/24 on interface index 7", "delete route 10.1.0.0/24 on interface index 7"],
             RouteTable.Difference([wanted], actual, [7]).Select(request => request.What));
         Assert.Empty(RouteTable.Difference([wanted], [wanted with { Scope = 253, Metric = 1024 }], [7]));
         Assert.Single(RouteTable.Difference([wanted], [wanted with { Source = null }], [7]));

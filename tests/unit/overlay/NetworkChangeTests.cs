@@ -34,7 +34,7 @@ public sealed class NetworkChangeTests
     {
         var change = NetworkChange.Between(Network, Network with { Remotes = [Far, Farther] })!;
         Assert.Equal(
-            [$"replace FDB entry {Farther.Mac} at {Farther.Vtep} on link #{Vxlan}", $"replace neighbour {Describe(Farther, 0)}",
+            [$"replace FDB entry {Farther.Mac} at {Farther.Vtep} on interface index {Vxlan}", $"replace neighbour {Describe(Farther, 0)}",
                 $"replace neighbour {Describe(Farther, 1)}"],
             change.Additions(Bridge, Vxlan).Select(request => request.What));
         Assert.Empty(change.Removals(Bridge, Vxlan));

@@ -24,7 +24,7 @@ public sealed class ClusterCommandTests
         var (code, output, _) = await daemon.Run("cluster", "downgrade", "--check");
 
         Assert.Equal(1, code);
-        Assert.Equal("passwords: used by vip front, vip back\n  remedy: remove the VIP\n", output);
+        Assert.Equal("passwords: this feature blocks the downgrade; used by vip front, vip back\n  remedy: remove the VIP\n", output);
     }
 
     [Fact]

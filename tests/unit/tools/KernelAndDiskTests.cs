@@ -20,9 +20,9 @@ public sealed class KernelAndDiskTests : IDisposable
         Assert.Equal(1, code);
         Assert.StartsWith("Daemon:   dead\n", output, StringComparison.Ordinal);
         Assert.Contains("node1 (zz9999aaaa)", output, StringComparison.Ordinal);
-        Assert.Contains("42 known", output, StringComparison.Ordinal);
+        Assert.Contains("42 is the latest known", output, StringComparison.Ordinal);
         Assert.Contains("namespace on-zz9999-app of network app is missing", output, StringComparison.Ordinal);
-        Assert.Contains("namespace /run/netns/gone-for-good of endpoint web1 is gone", output, StringComparison.Ordinal);
+        Assert.Contains("namespace /run/netns/gone-for-good of endpoint web1 no longer exists", output, StringComparison.Ordinal);
         Assert.Contains("1/1", output, StringComparison.Ordinal);
     }
 

@@ -161,7 +161,7 @@ public sealed class HealthDeskTests : IAsyncLifetime
                 Say("web2", peer, true, CheckOutcome.Pass);
         }
         Assert.Equal(EndpointState.Healthy, State("web2"));
-        Assert.Contains("its node sends no heartbeat", _desk.Held("id-web2-net"), StringComparison.Ordinal);
+        Assert.Contains("the backend's node sends no heartbeat", _desk.Held("id-web2-net"), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -47,7 +47,7 @@ public sealed class BackendNamesTests : IAsyncLifetime
         Assert.Equal(["192.0.2.31"], await Follow("127.0.0.1", "10.1.0.9", "192.0.2.31"));
         Assert.Empty(await Follow("127.0.0.1"));
         Assert.Equal(2, _events.Count);
-        Assert.Contains("127.0.0.1: it is a loopback address", _events[0].Message, StringComparison.Ordinal);
+        Assert.Contains("127.0.0.1: a loopback address cannot", _events[0].Message, StringComparison.Ordinal);
         Assert.Contains("10.1.0.9: the address is inside overlay network 'net'", _events[0].Message, StringComparison.Ordinal);
     }
 

@@ -110,7 +110,8 @@ public sealed class TimeMergeTests
         stream.Join();
         Assert.Equal(["described node2:web1 a port tcp", "captured node2:web1 600000 3", "counted node2:web1 1600000 7 1", "ended "],
             heard.Words);
-        Assert.Equal("the clock of node2 is 0.400 ms ahead, to within 0.100 ms; its timestamps are adjusted by -0.400 ms", stream.Comment);
+        Assert.Equal("the clock of node2 is 0.400 ms ahead of this node's clock, " +
+            "to within 0.100 ms; its timestamps are adjusted by -0.400 ms", stream.Comment);
     }
 
     private static CaptureRecord At(long timeNs) => new("", LinkType.Ethernet, timeNs, 0, default);

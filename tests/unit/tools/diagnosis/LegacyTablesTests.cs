@@ -57,7 +57,7 @@ public sealed class LegacyTablesTests
             ":GUARD - [0:0]\n-A INPUT -j GUARD\n-A GUARD -s fe80::/10 -p tcp -j RETURN\n-A GUARD -p vrrp -j DROP");
         var refusal = RulesetWalk.Stops(rules, vrrp, "input");
         Assert.Equal("ip6tables-legacy -t filter -D GUARD -p vrrp -j DROP (and remove the rule from the saved rules), " +
-            "or accept meta l4proto 112 before that rule",
+            "or insert a rule that accepts 'meta l4proto 112' before that rule",
             refusal?.Remedy("meta l4proto 112"));
         Assert.Null(RulesetWalk.Stops(rules, Vxlan, "input"));
         Assert.Null(RulesetWalk.Stops(Rules("ip6", "ACCEPT", ":GUARD - [0:0]\n-A INPUT -j GUARD\n-A GUARD -s fe80::/10 -j RETURN\n-A " +

@@ -62,7 +62,7 @@ public sealed class NameChecksTests
 
         var found = Assert.Single(NameChecks.Hidden(cluster, [App], Outside)).Finding;
         Assert.Equal(("dns.hidden-name", "db-example-com", "warning"), (found.Check, found.Object, found.Severity));
-        Assert.Contains("'db.example.com', which hides the external host of that name from containers in network app",
+        Assert.Contains("'db.example.com', so containers in network app reach this endpoint instead of the external host",
             found.Message, StringComparison.Ordinal);
         Assert.Equal("in external DNS, db.example.com is 192.0.2.80", found.Evidence);
         Assert.StartsWith("on node node1: docker rename 0123456789ab db;", found.Remedy, StringComparison.Ordinal);
