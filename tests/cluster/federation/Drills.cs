@@ -22,7 +22,7 @@ public static class Drills
         Assert.Contains("NXDOMAIN", home.Client.Exec("dig", "db.app.dc2.overlay.internal").Output, StringComparison.Ordinal);
         Assert.NotEqual(0, judge.Encrypted);
         Assert.Equal(0, judge.Readable);
-        Assert.All(sites.Cluster.Nodes, node => Assert.DoesNotMatch("failures.*route checks to peers", node.TryCli("status").Output));
+        Assert.All(sites.Cluster.Nodes, node => Assert.DoesNotMatch("failures.*ways to data centres", node.TryCli("status").Output));
     }
 
     /// <summary>dc3 is cut off, loses its managers, dies and comes back; nobody's own traffic or writes notice.</summary>
