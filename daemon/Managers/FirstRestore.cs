@@ -63,10 +63,10 @@ internal static class FirstRestore
         }, certificate, key, await secrets.TrustPemAsync(cancel));
         return new Result(saved, restored, node,
         [
-            $"read backup {request.File}: {backup.Content.Count} keys, revision {backup.Header.Revision}, " +
-                $"cluster state generation {backup.Header.Incarnation}, taken {backup.Header.TakenAt:u} on {backup.Header.Node}",
+            $"read backup {request.File}, taken {backup.Header.TakenAt:u} on {backup.Header.Node}: " +
+                $"{backup.Content.Count} records, cluster state revision {backup.Header.Revision}",
             $"this host is now the manager of cluster {identity.ClusterId}, as node {name} ({node.Id}), " +
-                $"{(known is null ? "a new node" : "as in the backup")}",
+                $"{(known is null ? "which is not in the backup" : "which it replaces")}",
             $"restored the cluster state into SQLite (generation {identity.Incarnation}); " +
                 $"nodes that can reach {address} reconnect automatically",
             "no addresses are allocated until every node has reported its endpoints, and floating VIP leases are granted only after the " +

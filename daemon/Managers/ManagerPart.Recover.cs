@@ -116,8 +116,8 @@ internal sealed partial class ManagerPart
             throw Refuse.Conflict("registry-works", "registry", null,
                 "the cluster database is healthy, and a restore would discard all changes made since the backup",
                 "add --force to restore anyway; run 'overlaynet backup' first to save the current state");
-        Step($"read backup {request.File}: {backup.Content.Count} keys, revision {backup.Header.Revision}, " +
-            $"cluster state generation {backup.Header.Incarnation}, taken {backup.Header.TakenAt:u} on {backup.Header.Node}");
+        Step($"read backup {request.File}, taken {backup.Header.TakenAt:u} on {backup.Header.Node}: " +
+            $"{backup.Content.Count} records, cluster state revision {backup.Header.Revision}");
         string? kept = null;
         try
         {

@@ -109,8 +109,9 @@ internal sealed partial class ManagerStore
                 continue;
             if (!IsSafeWithout(members, member.Member.ID))
                 throw Refuse.Conflict("no-quorum", "member", member.Peer,
-                    "this etcd member must be removed first, but the remaining members would have no majority",
-                    "bring that member's manager back, or see 'overlaynet recover'");
+                    "cannot add a manager: this dead etcd member has to be removed first, but too few managers would remain for a majority",
+                    "start the managers that 'overlaynet node ls --managers' lists as unreachable; if they are lost for good, " +
+                        "see 'overlaynet recover --help'");
             await RemoveMemberAsync(store, member,
                 isItself ? "its manager is rejoining with an empty disk" : "the member is unreachable and a new manager is joining",
                     cancel);

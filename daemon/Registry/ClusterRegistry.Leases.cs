@@ -77,7 +77,8 @@ public sealed partial class ClusterRegistry
             return new VipLeaseCommitted { Outcome = VipLeaseOutcome.Conflict };
         if (table.Leases.TryGetValue(set, out var known) && known.Revision == request.GuardRevision && !Follows(known.Value, lease))
             throw Refuse.Conflict("stale-epoch", "epoch", $"{lease.Incarnation}.{lease.Epoch}",
-                $"the floating VIP's new lease number must directly follow the current one, {known.Value.Incarnation}.{known.Value.Epoch}",
+                "the managers refused a node's request to hold a floating VIP, because the request is not based on the current lease " +
+                    $"(number {known.Value.Incarnation}.{known.Value.Epoch})",
                 "read the floating VIP's current lease, then retry");
 
         var puts = new List<Put> { new(Keys.Lease(set), JsonSerializer.SerializeToUtf8Bytes(lease, OverlayNetJson.Default.VipLease)) };

@@ -152,7 +152,7 @@ internal sealed class CniHandler(NodeAgent agent)
         if (CniResult.Find(previous, attachment.IfName) is not { } expected)
             throw new CniException(CniErrorCode.InvalidConfig,
                 $"prevResult: the result of CNI ADD lists no container interface {attachment.IfName} (with the sandbox field set)",
-                "give the result of ADD as \"prevResult\"");
+                "give the unchanged result of this interface's ADD as \"prevResult\"");
         if (agent.Follower.Current.Endpoints.GetValueOrDefault(EndpointId(config, attachment)) is not { } endpoint)
             throw Changed($"container {attachment.ContainerId} no longer has an endpoint for {attachment.IfName} on this node");
         if (ContainerLink.Read(attachment.Netns, endpoint.Mac) is not { } link || link.Name != attachment.IfName)
