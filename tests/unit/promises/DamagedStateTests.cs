@@ -88,7 +88,7 @@ public abstract class DamagedStateTests(string release) : IDisposable
 
         var refused = await Assert.ThrowsAsync<RegistryStoreException>(f.AnotherAsync);
 
-        Assert.Contains("format version 2", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("has format 2", refused.Message, StringComparison.Ordinal);
         Assert.Contains("upgrade", refused.Message, StringComparison.Ordinal);
     }
 

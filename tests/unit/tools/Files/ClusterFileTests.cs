@@ -103,7 +103,7 @@ public sealed class ClusterFileTests
     [Theory]
     [InlineData("service:\n  web: {network: app}", "1:1", "no section 'service'", "'services'")]
     [InlineData("services:\n  web:\n    netwrk: app", "3:5", "no setting 'netwrk'", "'network'")]
-    [InlineData("services:\n  web:\n    port: 80", "2:3", "has no 'network'", "add it")]
+    [InlineData("services:\n  web:\n    port: 80", "2:3", "has no 'network'", "add this required setting")]
     [InlineData("services:\n  web:\n    network: app\n    ports: [80, http]", "4:17", "port 'http'", "1-65535")]
     [InlineData("services:\n  web:\n    network: app\n    scheduler: fast", "4:16", "scheduler 'fast' is unknown", "wrr")]
     [InlineData("services:\n  web:\n    network: app\n    affinity: 1 h", "4:15", "affinity '1 h'", "whole number")]
@@ -116,7 +116,7 @@ public sealed class ClusterFileTests
     [InlineData("services:\n  web:\n    image: nginx", "3:5", "Docker Compose key", "import compose")]
     [InlineData("services:\n  - network: app", "2:5", "has no name", "- name:")]
     [InlineData("services: *x", "1:11", "no anchor", "earlier in the file")]
-    [InlineData("just text", "1:1", "not a cluster description", "section")]
+    [InlineData("just text", "1:1", "not a cluster description", "top-level keys")]
     public void A_mistake_is_named_with_its_place_and_the_way_out(string text, string place, string message, string remedy)
     {
         var problem = Read(text).Problems[0].ToString();

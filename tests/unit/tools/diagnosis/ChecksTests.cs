@@ -25,7 +25,7 @@ public sealed class ChecksTests
             "node1", "node2");
         Assert.Contains(lost, said.Lost, StringComparison.Ordinal);
         Assert.Contains(open, said.Open, StringComparison.Ordinal);
-        Assert.Contains($"arrived: {there} of 5 from node1 to node2", said.Counted, StringComparison.Ordinal);
+        Assert.Contains($"received: {there} of 5 from node1 to node2", said.Counted, StringComparison.Ordinal);
         Assert.Equal(("", ""), (PathChecks.Lost(null, "node1", "node2").Lost, PathChecks.Lost(null, "node1", "node2").Counted));
     }
 
