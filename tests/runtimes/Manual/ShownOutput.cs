@@ -16,7 +16,7 @@ internal sealed partial class ShownOutput
 
     public void Compare(string page, TypedLine command, string printed)
     {
-        var output = printed.TrimEnd().Split('\n');
+        var output = printed.TrimEnd().Split('\n').Select(line => line.TrimEnd()).ToArray();
         if (command.Shown is [var only] && Placeholder().Match(only) is { Success: true } placeholder)
         {
             if (Environment.GetEnvironmentVariable(Variable) != "1")

@@ -13,12 +13,13 @@ internal sealed class TypedHosts : IDisposable
     public const string Typist = """
         cd /root
         # Who is asked whether to go on says yes.
-        exec >>said 2>&1 < <(yes)
+        exec >>said 2>&1 < <(yes 2>/dev/null)
         trap 'jobs -p >>jobs' EXIT
         while read -r wanted line <&9; do
             for ((try = 0; try < 100; try++)); do
                 echo "$HOSTNAME\$ $line" >said
-                eval "$line" 9<&-
+                # What a background job prints is not the output of a later command.
+                if [[ $line =~ \&(\ +#.*)?$ ]]; then eval "$line" 9<&- &>>background; else eval "$line" 9<&-; fi
                 code=$?
                 # A server that has just been started, and a floating address that rests or has no holder yet, are tried again.
                 [[ $code != 0 && $wanted = done && $line =~ curl|nslookup|overlaynet\ vip ]] || break
