@@ -53,7 +53,7 @@ internal static class FederationRoutes
         }
         catch (RegistryStoreException e)
         {
-            throw Refuse.Unavailable(e.Message);
+            throw Refuse.Unavailable(e);
         }
     };
 }

@@ -155,7 +155,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         }
         catch (RegistryStoreException e)
         {
-            throw Refuse.Unavailable(e.Message);
+            throw Refuse.Unavailable(e);
         }
     }
 

@@ -239,7 +239,7 @@ internal sealed partial class ManagerPart
         }
         catch (RegistryStoreException e)
         {
-            throw Refuse.Unavailable(e.Message);
+            throw Refuse.Unavailable(e);
         }
     }
 

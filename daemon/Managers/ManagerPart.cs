@@ -200,7 +200,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         }
         catch (RegistryStoreException e)
         {
-            throw Refuse.Unavailable(e.Message);
+            throw Refuse.Unavailable(e);
         }
         if (members.FirstOrDefault(m => m.Member.Name == node.Id) is { } member && !ManagerStore.IsSafeWithout(members, member.Member.ID))
             throw Refuse.Conflict("no-quorum", "node", node.Name, "without this manager, the remaining managers would have no majority",

@@ -84,7 +84,7 @@ internal sealed partial class ManagerStore
         }
         catch (RegistryStoreException e)
         {
-            throw Refuse.Unavailable(e.Message);
+            throw Refuse.Unavailable(e);
         }
         finally
         {

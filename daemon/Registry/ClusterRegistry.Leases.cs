@@ -39,7 +39,7 @@ public sealed partial class ClusterRegistry
         }
         catch (RegistryStoreException e)
         {
-            throw Refuse.Unavailable(e.Message);
+            throw Refuse.Unavailable(e);
         }
     }
 
@@ -116,7 +116,7 @@ public sealed partial class ClusterRegistry
         }
         catch (RegistryStoreException e)
         {
-            throw Refuse.Unavailable(e.Message);
+            throw Refuse.Unavailable(e);
         }
     }
 
@@ -145,7 +145,7 @@ public sealed partial class ClusterRegistry
         }
         catch (RegistryStoreException e)
         {
-            throw Refuse.Unavailable(e.Message);
+            throw Refuse.Unavailable(e);
         }
     }
 

@@ -261,7 +261,7 @@ public sealed partial class ClusterRegistry : IAsyncDisposable
             }
             catch (RegistryStoreException e)
             {
-                throw Refuse.Unavailable(e.Message);
+                throw Refuse.Unavailable(e);
             }
             finally
             {

@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Registry.Store;
 
 namespace OverlayNet.Daemon.Registry;
 
@@ -58,12 +59,16 @@ internal static class Refuse
     /// <summary>Where a daemon keeps what it knows of its node's session.</summary>
     public const string OwnSessionFile = "identity/session.json";
 
+    public static RegistryException Unavailable(RegistryStoreException storeError) =>
+        Unavailable($"the cluster database is unavailable: {storeError.Message}");
+
     public static RegistryException Unavailable(string problem) => new(StatusCodes.Status503ServiceUnavailable, new ErrorBody
     {
         Code = "no-store",
         Message = problem,
         Field = "registry",
-        Remedy = "check 'overlaynet status' and retry when the cluster accepts changes again; DNS and service VIPs keep working",
+        Remedy = "check with 'overlaynet node ls --managers' that a majority of the managers is reachable, then retry; " +
+            "DNS and service VIPs keep working",
     });
 
     private static RegistryException Make(int status, string code, string field, string? value, string problem, string remedy) =>

@@ -100,7 +100,7 @@ public static class ClusterInit
         }
         catch (RegistryStoreException e)
         {
-            throw Refuse.Unavailable(e.Message);
+            throw Refuse.Unavailable(e);
         }
     }
 

@@ -343,7 +343,7 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
         }
         catch (RegistryStoreException e)
         {
-            throw Refuse.Unavailable(e.Message);
+            throw Refuse.Unavailable(e);
         }
     }
 
@@ -355,7 +355,7 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
         }
         catch (RegistryStoreException e)
         {
-            throw Refuse.Unavailable(e.Message);
+            throw Refuse.Unavailable(e);
         }
     }
 }

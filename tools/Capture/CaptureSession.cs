@@ -195,7 +195,7 @@ internal sealed partial class CaptureSession : IDisposable
         }
         _error.WriteLine(
             string.Create(CultureInfo.InvariantCulture,
-                $"{_packets} packets{dropped}, {findings.Count(f => f.Severity == "error")} errors, {findings.Count(f => f.Severity == "warning")} warnings"));
+                $"{_packets} packets{dropped}, {FindingsView.Totals(findings)}"));
         _output.Flush();
         return findings.Any(finding => finding.Severity == "error") ? ExitCodes.Failed : ExitCodes.Ok;
     }

@@ -126,9 +126,9 @@ internal static class ApplyCommand
                 $"{stopped.Remedy}; then run the same command again to apply the remaining changes");
         }
         var same = report.Unchanged == 0 ? "" : $"; {Text.Number(report.Unchanged)} unchanged";
-        output.WriteLine(!isDry ? $"{Difference.Count(report.Changes, "made", "changed", "removed")}{same}"
+        output.WriteLine(!isDry ? $"{Difference.Count(report.Changes, "created", "changed", "removed")}{same}"
             : report.Changes.Count == 0 ? $"nothing to do{same}"
-            : $"{Difference.Count(report.Changes, "to make", "to change", "to remove")}{same}. To apply exactly this plan, use " +
+            : $"{Difference.Count(report.Changes, "to create", "to change", "to remove")}{same}. To apply exactly this plan, use " +
                 $"--revision {Text.Number(report.Revision)}");
         return ExitCode(report, isDry);
     }

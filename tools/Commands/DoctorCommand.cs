@@ -201,6 +201,6 @@ internal static class DoctorCommand
             table.Write(output);
         }
         output.WriteLine(
-            $"node {report.Node}: {Text.Number(report.Checked.Count)} checks, {Text.Number(report.Findings.Count(f => f.Severity == "error"))} errors, {Text.Number(report.Findings.Count(f => f.Severity == "warning"))} warnings");
+            $"node {report.Node}: {Text.Count(report.Checked.Count, "check")}, {FindingsView.Totals(report.Findings)}");
     }
 }

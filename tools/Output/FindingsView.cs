@@ -16,4 +16,8 @@ internal static class FindingsView
                 output.WriteLine($"  remedy: {remedy}");
         }
     }
+
+    public static string Totals(IReadOnlyCollection<Finding> findings) =>
+        $"{Text.Count(findings.Count(finding => finding.Severity == "error"), "error")}, " +
+        Text.Count(findings.Count(finding => finding.Severity == "warning"), "warning");
 }

@@ -105,7 +105,7 @@ public sealed class TraceTests(ReadableCluster readable)
                 ("tracked1", "node3", server.Address, 80, readable.Reader.Address, true),
                 ((string?)connection["endpoint"], (string?)connection["node"], (string?)connection["server"],
                     (int)connection["serverPort"]!, (string?)connection["source"], (bool)connection["live"]!));
-            Assert.Contains("is not on this node", readable.Manager.TryCli("endpoint", "connections", "reader").Error,
+            Assert.Contains("is on another node", readable.Manager.TryCli("endpoint", "connections", "reader").Error,
                 StringComparison.Ordinal);
         }
         finally

@@ -180,7 +180,7 @@ public sealed class OutputTests
         var (code, output, _) = await daemon.Run("doctor", "--quick");
 
         Assert.Equal(1, code);
-        Assert.Equal("error: a o: m\n  remedy: r\nnode node1: 1 checks, 1 errors, 0 warnings\n", output);
+        Assert.Equal("error: a o: m\n  remedy: r\nnode node1: 1 check, 1 error, 0 warnings\n", output);
     }
 
     [Fact]
