@@ -80,6 +80,11 @@ internal sealed partial class NodeDaemon
             // Another machine is the node, and keeps its place in the cluster.
             return null;
         }
+        catch (RegistryException e) when (e.Status == StatusCodes.Status410Gone)
+        {
+            // The node was removed while its daemon was down, so the managers refuse even to start a session with it.
+            return null;
+        }
         catch (RegistryException e) when (e.Error.Code == "no-manager")
         {
             refusal = e.Error with { Remedy = $"restore a manager, or run 'overlaynet leave --force' on this node and {later}" };

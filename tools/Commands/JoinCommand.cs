@@ -63,10 +63,13 @@ internal static class LeaveCommand
     {
         var force = new Option<bool>("--force", "-f")
         {
-            Description = "Leave even if containers are still attached or this node is the last manager.",
+            Description = "Leave even if no manager answers, or if the cluster loses its last manager or its majority as a result.",
         };
         var command = new CliCommand("leave",
-            "Leave the cluster and remove the cluster's networks from this host.", "leave", "leave --force") { force };
+            "Leave the cluster. Containers on this host lose their overlay networks, so drain the node first.", "leave", "leave --force")
+        {
+            force,
+        };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var left = await api.PostAsync(parsed.GetValue(force) ? "/v1/leave?force=true" : "/v1/leave", cancellation);
