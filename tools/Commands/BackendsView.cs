@@ -32,7 +32,7 @@ internal static class BackendsView
             foreach (var prober in backend.Probers.Where(prober => prober.Reason.Length > 0))
                 output.WriteLine($"{backend.Endpoint}: health check from {prober.Node} returned {prober.Outcome}: {prober.Reason}");
             if (backend.Held is { } held)
-                output.WriteLine($"{backend.Endpoint}: state change from health checks is delayed: {held}");
+                output.WriteLine($"{backend.Endpoint}: still in use: {held}");
         }
     }
 }

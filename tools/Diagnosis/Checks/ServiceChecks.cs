@@ -80,11 +80,12 @@ internal static class ServiceChecks
                     $"backend {backend.Place()} of service {service.Name} gets no connections: " +
                         "its host name does not resolve to a usable address",
                     null, $"see 'overlaynet events' for the DNS error, and try 'dig {backend.Host}' on a manager");
-            var members = TraceDestination.ServersOf(snapshot, service).Where(endpoint => IsMeantToServe(snapshot, endpoint, service))
+            var members = TraceDestination.ServersOf(snapshot, service)
+                .Where(endpoint => TraceDestination.IsMeantToServe(snapshot, endpoint, service))
                 .ToList();
-            var failed = members.Where(endpoint => HasFailed(endpoint, service)
+            var failed = members.Where(endpoint => TraceDestination.HasFailed(endpoint, service)
                 && (before is null || (earlier is not null && TraceDestination.ServersOf(before, earlier)
-                    .FirstOrDefault(known => known.Id == endpoint.Id) is { } then && HasFailed(then, service)))).ToList();
+                    .FirstOrDefault(known => known.Id == endpoint.Id) is { } then && TraceDestination.HasFailed(then, service)))).ToList();
             if (failed.Count == 0)
                 continue;
             var since = failed.Max(endpoint => endpoint.StateSinceUnixMs) is > 0 and var moment ? $" (for {Text.Age(moment, now)})" : "";
@@ -143,16 +144,6 @@ internal static class ServiceChecks
                         $"; until then, stop new connections with 'overlaynet endpoint drain {endpoint.Name}'");
         }
     }
-
-    private static bool HasFailed(Endpoint endpoint, Service service) =>
-        endpoint.StateFor(service.Id) is EndpointState.Unhealthy or EndpointState.Unreachable;
-
-    /// <summary>Whether the operator wants it to get connections.</summary>
-    private static bool IsMeantToServe(RegistrySnapshot snapshot, Endpoint endpoint, Service service) =>
-        endpoint is { Kind: EndpointKind.Container or EndpointKind.External, Weight: > 0 }
-            && endpoint.StateFor(service.Id) is not (EndpointState.Starting or EndpointState.Draining or EndpointState.Maintenance)
-        && (endpoint.Kind == EndpointKind.External
-            || snapshot.Nodes.FirstOrDefault(node => node.Id == endpoint.NodeId) is { Availability: not NodeAvailability.Drain });
 
     private static IEnumerable<BackendAttempt> Backends(NodeView node, RegistrySnapshot snapshot, IReadOnlyCollection<string> networks) =>
         from service in snapshot.Services

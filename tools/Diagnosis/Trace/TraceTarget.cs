@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Cli;
 using OverlayNet.Tools.Output;
+using OverlayNet.Vip.Health;
 
 namespace OverlayNet.Tools.Diagnosis.Trace;
 
@@ -44,14 +45,24 @@ internal sealed record TraceTarget(string Name, IPAddress? Address, int Port)
 /// <summary>What is at an address: the VIP of a service, an endpoint, or nothing of ours.</summary>
 internal sealed record TraceDestination(IPAddress Address, Service? Service, IReadOnlyList<Endpoint> Backends)
 {
+    /// <summary>Too few backends are healthy, so <see cref="Backends"/> includes the unhealthy ones, as the load balancer does.</summary>
+    public bool InPanic { get; init; }
+
     public static TraceDestination Of(RegistrySnapshot snapshot, string networkId, IPAddress address)
     {
         if (snapshot.Services.FirstOrDefault(
             service => service.NetworkId == networkId && (address.Equals(service.Vip4) || address.Equals(service.Vip6))) is { } service)
         {
-            return new TraceDestination(address, service,
-                [.. ServersOf(snapshot, service).Where(endpoint => IsUsed(snapshot, endpoint)).OrderBy(endpoint => endpoint.Name,
-                    StringComparer.Ordinal)]);
+            var servers = ServersOf(snapshot, service).OrderBy(endpoint => endpoint.Name, StringComparer.Ordinal).ToList();
+            var members = servers.FindAll(endpoint => IsMeantToServe(snapshot, endpoint, service));
+            var failing = members.Count(endpoint => HasFailed(endpoint, service));
+            // A service with failover turns to its peers instead.
+            var inPanic = service.Peering is not { Remotes.Count: > 0 }
+                && Panic.On(members.Count - failing, failing, service.Health?.PanicPercent ?? 0);
+            return new TraceDestination(address, service, inPanic ? members : servers.FindAll(endpoint => IsUsed(snapshot, endpoint)))
+            {
+                InPanic = inPanic,
+            };
         }
         return new TraceDestination(address, null,
             [.. snapshot.Endpoints.Where(
@@ -70,6 +81,16 @@ internal sealed record TraceDestination(IPAddress Address, Service? Service, IRe
             or EndpointState.Recovering
         }
         && snapshot.Nodes.FirstOrDefault(node => node.Id == endpoint.NodeId)?.Availability != NodeAvailability.Drain;
+
+    public static bool HasFailed(Endpoint endpoint, Service service) =>
+        endpoint.StateFor(service.Id) is EndpointState.Unhealthy or EndpointState.Unreachable;
+
+    /// <summary>Whether the operator wants it to get connections.</summary>
+    public static bool IsMeantToServe(RegistrySnapshot snapshot, Endpoint endpoint, Service service) =>
+        endpoint is { Kind: EndpointKind.Container or EndpointKind.External, Weight: > 0 }
+            && endpoint.StateFor(service.Id) is not (EndpointState.Starting or EndpointState.Draining or EndpointState.Maintenance)
+        && (endpoint.Kind == EndpointKind.External
+            || snapshot.Nodes.FirstOrDefault(node => node.Id == endpoint.NodeId) is { Availability: not NodeAvailability.Drain });
 
     public IPAddress? AddressOf(Endpoint endpoint) =>
         Address.AddressFamily == AddressFamily.InterNetwork ? endpoint.Address4 : endpoint.Address6;

@@ -136,6 +136,10 @@ internal static class TraceWalk
                     $"overlaynet service update --port {Text.Number(port)} {service.Name}, or use one of the service's ports");
             if (IsServedElsewhere(destination))
                 return Fine("target", service.Name, $"{destination.Address} is the service VIP; the backends are in a peer cluster");
+            if (destination.InPanic)
+                return Fault("target", service.Name,
+                    "too few backends pass their health check, so traffic also goes to the unhealthy ones (panic mode)", null,
+                    $"run 'overlaynet service backends {service.Name}' to see the health check results");
             return destination.Backends.Count > 0
                 ? Fine("target", service.Name,
                     $"{destination.Address} is the service VIP; available backends: {Text.Number(destination.Backends.Count)}")

@@ -215,6 +215,18 @@ public sealed class ChecksTests
     }
 
     [Fact]
+    public void A_trace_names_panic_mode_instead_of_blaming_the_balancer()
+    {
+        var cluster = Cluster(EndpointState.Unhealthy, EndpointState.Unhealthy);
+        var service = cluster.Services[0] with { Vip4 = IPAddress.Parse("10.0.0.100") };
+
+        var destination = TraceDestination.Of(cluster with { Services = [service] }, service.NetworkId, service.Vip4);
+
+        Assert.Equal(2, destination.Backends.Count);
+        Assert.Contains("panic mode", TraceWalk.Target(destination, 0).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void Backends_on_a_drained_node_are_planned()
     {
         var cluster = Cluster(EndpointState.Unreachable, EndpointState.Unreachable);
