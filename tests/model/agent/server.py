@@ -7,6 +7,8 @@ from functools import partial
 
 from . import dnswire
 
+UDP_QUEUE_BYTES = 4 << 20
+
 
 def outside_address(name):
     """The upstream's zone: hostN.example.com exists for every number N, and nothing else does."""
@@ -36,6 +38,9 @@ class Server:
 
     def _bind(self, address, port, protocol, handler):
         listener = open_socket(address, protocol)
+        if protocol == 'udp':
+            # Running senders must not fill the queue, and cost another client its datagram, while this process waits for a processor.
+            listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, UDP_QUEUE_BYTES)
         listener.bind((address, port))
         self._watch(listener, handler)
         return listener
@@ -65,8 +70,10 @@ class Server:
         connection.close()
 
     def _answer_datagram(self, identity, listener):
-        _, peer = listener.recvfrom(65536)
-        listener.sendto(_answer(identity, peer), peer)
+        # Ends with BlockingIOError when the queue is empty.
+        for _ in range(100):
+            peer = listener.recvfrom(65536)[1]
+            listener.sendto(_answer(identity, peer), peer)
 
     def _answer_query(self, listener):
         query, peer = listener.recvfrom(4096)
