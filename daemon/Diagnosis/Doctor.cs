@@ -92,6 +92,21 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
                 Remedy = "check that the managers are running and that their API port (TCP) is reachable from this node",
             };
         }
+        else if (agent.Follower.Stale)
+        {
+            var released = snapshot.Vips.Values.Where(vip => vip is { Mode: FloatingVipMode.Fenced, StoreLoss: StoreLoss.Release })
+                .Select(vip => vip.Name).Order(StringComparer.Ordinal).ToList();
+            yield return new Finding
+            {
+                Severity = "error",
+                Check = "registry.majority",
+                Object = string.Join(", ", agent.Membership.Managers),
+                Message = "the managers have lost their majority, so changes are refused and new containers cannot attach",
+                Evidence = released.Count > 0 ? $"these floating VIPs go down without a majority: {string.Join(", ", released)}" : null,
+                Remedy = "start the managers that 'overlaynet node ls --managers' lists as unreachable; if they are lost for good, " +
+                    "see 'overlaynet recover --help'",
+            };
+        }
         if (snapshot.Revision - agent.Reconciler.AppliedRevision > 0)
         {
             yield return new Finding

@@ -12,6 +12,8 @@ namespace OverlayNet.Daemon.Diagnosis;
 /// <summary>Composes what <c>overlaynet vip explain</c> shows: this node's view, which is the only one that counts for its gate.</summary>
 internal static class VipExplainer
 {
+    private const string JustStarted = "started";
+
     // Longer than any hand-over takes.
     private const double NobodyAfterSeconds = 6;
 
@@ -50,6 +52,9 @@ internal static class VipExplainer
         var node = snapshot.Nodes.GetValueOrDefault(agent.Membership.NodeId);
         var holder = snapshot.VipHolders.GetValueOrDefault(set);
         var seen = runner.Seen(set);
+        List<string> remarks = [.. Standing(snapshot, vip)];
+        if (agent.Follower.Stale && vip.Mode == FloatingVipMode.Fenced)
+            remarks.Add("the managers have no majority, so the holder shown is the last known one; its lease cannot be renewed");
         var explanation = new VipExplanation
         {
             Name = vip.Name,
@@ -70,8 +75,8 @@ internal static class VipExplainer
             StoreLoss = vip.StoreLoss,
             SyncGroup = vip.SyncGroup,
             Service = vip.ServiceId is { } service ? snapshot.Services.GetValueOrDefault(service)?.Name ?? service : null,
-            Alarms = [.. Standing(snapshot, vip)],
-            Remarks = [.. Standing(snapshot, vip)],
+            Alarms = [.. remarks],
+            Remarks = [.. remarks],
             Revision = snapshot.Revision,
         };
         if (runner.Refusal(set) is { } refusal)
@@ -96,7 +101,9 @@ internal static class VipExplainer
             ? $"{rival} also advertises this floating VIP, so two hosts may answer for it: see 'overlaynet vip explain {explanation.Name}'"
         : explanation.Holder is null && explanation.SecondsInState > NobodyAfterSeconds
             ? "no node holds this floating VIP; this node does not take it because: " +
-                (explanation.Priority == 0 ? explanation.PriorityReason : explanation.Reason)
+                (explanation.Priority == 0 ? explanation.PriorityReason
+                    : explanation.Reason == JustStarted ? "the node has not yet received a lease from the managers"
+                    : explanation.Reason)
         : null;
 
     private static VipExplanation OfFence(VipExplanation explanation, FencedVip fenced, TimeSpan now)
@@ -108,7 +115,7 @@ internal static class VipExplainer
             : FenceRules.EligibleAt(fence) - now;
         return explanation with
         {
-            Reason = fence.LastTransitionReason.Length > 0 ? fence.LastTransitionReason : "started",
+            Reason = fence.LastTransitionReason.Length > 0 ? fence.LastTransitionReason : JustStarted,
             SecondsInState = (now - (fence.LastTransitionAt == TimeSpan.Zero ? fence.StartedAt : fence.LastTransitionAt)).TotalSeconds,
             LeaseLeftMs = left is { } lease ? Math.Max(0, lease.TotalMilliseconds) : null,
             GateLeftMs = holds && fence.Deadline > now ? (fence.Deadline - now).TotalMilliseconds : null,

@@ -13,6 +13,8 @@ internal static class DaemonLogging
     public static ILoggerFactory Create(DaemonOptions options) => LoggerFactory.Create(logging =>
     {
         logging.SetMinimumLevel(options.LogLevel).AddFilter("Microsoft", LogLevel.Warning)
+            // The daemon reports a listener that cannot start itself, with a remedy.
+            .AddFilter("Microsoft.Extensions.Hosting", LogLevel.None)
             // Kestrel logs a failed TLS handshake at debug level, and nowhere else.
             .AddFilter("Microsoft.AspNetCore.Server.Kestrel.Https", options.LogLevel);
         var formatter = options.LogJson

@@ -79,9 +79,14 @@ public sealed record BackupFile(BackupHeader Header, IReadOnlyList<Put> Content)
                 throw new InvalidDataException($"{path} is corrupt: its checksum does not match");
             return new BackupFile(header, content);
         }
-        catch (Exception e) when (e is JsonException or IOException or UnauthorizedAccessException or FormatException)
+        catch (Exception e) when (e is JsonException or FormatException)
         {
-            throw new InvalidDataException($"{path} cannot be read as a backup: {e.Reason()}", e);
+            throw new InvalidDataException($"{path} cannot be read as a backup: the file is truncated, damaged or of another kind", e);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            var reason = Directory.Exists(path) ? "the path is a directory" : e.Reason();
+            throw new InvalidDataException($"{path} cannot be read as a backup: {reason}", e);
         }
     }
 

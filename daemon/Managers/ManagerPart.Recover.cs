@@ -49,7 +49,8 @@ internal sealed partial class ManagerPart
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
         {
-            throw Refuse.Unavailable($"the backup failed: {e.Reason()}");
+            throw Refuse.Unavailable($"the backup failed: {e.Reason()}",
+                "give --output the path of a file, on a writable file system with free space");
         }
     }
 
@@ -178,8 +179,8 @@ internal sealed partial class ManagerPart
             await Task.Delay(LookForRegistry, _time, cancel);
         step("no addresses are allocated until every remaining node has reported its endpoints, " +
             "and floating VIP leases are granted only after the old leases have expired");
-        step("next, remove any destroyed nodes with 'overlaynet node rm --force NAME', " +
-            "and add managers with 'overlaynet join' and the manager token");
+        step("managers that are still running rejoin automatically; remove destroyed nodes with 'overlaynet node rm --force NAME', " +
+            "and replace lost managers");
         return new StepsReport { Steps = steps, Incarnation = identity.Incarnation, Revision = Registry.Current.Revision };
     }
 
@@ -205,7 +206,7 @@ internal sealed partial class ManagerPart
                 "these managers are unreachable, but may only be cut off by a network partition; if they are still running, " +
                     "a recovery would create two separate clusters (split brain)",
                 "make sure that these managers are permanently off, then run: " +
-                    $"overlaynet recover {string.Join(' ', unsaid.Select(n => $"--destroyed {n}"))}");
+                    $"overlaynet recover {string.Join(' ', others.Except(reachable).Select(n => $"--destroyed {n.Name}"))}");
     }
 
     private async Task<bool> AnswersAsync(Node node, CancellationToken cancel)

@@ -62,14 +62,15 @@ internal static class Refuse
     public static RegistryException Unavailable(RegistryStoreException storeError) =>
         Unavailable($"the cluster database is unavailable: {storeError.Message}");
 
-    public static RegistryException Unavailable(string problem) => new(StatusCodes.Status503ServiceUnavailable, new ErrorBody
-    {
-        Code = "no-store",
-        Message = problem,
-        Field = "registry",
-        Remedy = "check with 'overlaynet node ls --managers' that a majority of the managers is reachable, then retry; " +
-            "DNS and service VIPs keep working",
-    });
+    public static RegistryException Unavailable(string problem, string? remedy = null) =>
+        new(StatusCodes.Status503ServiceUnavailable, new ErrorBody
+        {
+            Code = "no-store",
+            Message = problem,
+            Field = "registry",
+            Remedy = remedy ?? "check with 'overlaynet node ls --managers' that a majority of the managers is reachable, then retry; " +
+                "DNS and service VIPs keep working",
+        });
 
     private static RegistryException Make(int status, string code, string field, string? value, string problem, string remedy) =>
         new(status, new ErrorBody

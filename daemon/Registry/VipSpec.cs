@@ -86,7 +86,7 @@ internal static class VipSpec
         var text = spec[(equals + 1)..];
         if (!int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var priority)
             || priority > 254 || (equals < 0 && priority == 0))
-            throw Refuse.Invalid("invalid-priority", "priorities", spec, "expected the form [NODE=]PRIORITY",
+            throw Refuse.Invalid("invalid-priority", "priorities", spec, "expected [NODE=]PRIORITY, with a priority from 1 to 254",
                 "use 1 to 254, such as 100 or node1=150; NODE=0 excludes a node");
         return (equals < 0 ? null : spec[..equals], priority);
     }

@@ -259,7 +259,9 @@ internal static class VipCommands
             : vip.Mode == FloatingVipMode.Vrrp ? vip.Holder : $"{vip.Holder}, lease number {Epoch(vip.Incarnation, vip.Epoch)}");
         if (vip.Mode == FloatingVipMode.Fenced)
         {
-            Line("lease", vip.LeaseLeftMs is { } lease ? $"{Milliseconds(lease)} left" : "not held by any node");
+            Line("lease", vip.LeaseLeftMs is { } lease ? $"{Milliseconds(lease)} left"
+                : vip.Holder is null ? "not held by any node"
+                : "remaining time not known on this node");
             Line("gate", vip.GateLeftMs is { } gate
                 ? $"open for {Milliseconds(gate)} more; unless the lease is renewed, a packet filter ({vip.Gate}) then blocks the address"
                 : $"closed: this node does not answer for the address{(vip.Gate.Length > 0 ? $" (filter: {vip.Gate})" : "")}");

@@ -97,6 +97,12 @@ public sealed class ManagerTests(ITestOutputHelper output)
         Assert.Contains("remedy:", refused.Error, StringComparison.Ordinal);
         Assert.Contains("stale", nodes[0].TryCli("network", "ls").Succeeded().Error, StringComparison.Ordinal);
         Assert.Contains("writes are refused", nodes[0].Cli("node", "ls").Output, StringComparison.Ordinal);
+        foreach (var node in new[] { nodes[0], nodes[3] })
+            Wait.Until($"doctor on {node.Name} names the lost majority",
+                () => node.TryCli("doctor", "--quick").Output.Contains("error: registry.majority", StringComparison.Ordinal),
+                seen: () => node.TryCli("doctor", "--quick").Output);
+        var switches = nodes[0].Log.Split('\n').Where(line => line.Contains("switching from member", StringComparison.Ordinal));
+        Assert.All(switches.GroupBy(line => line[.."2000-01-01T00:00:00".Length]), second => Assert.InRange(second.Count(), 1, 2));
 
         // On the survivor itself everything went on; its own daemon is taken down next, for longer than a resolver waits.
         var survivor = steady[0].Finish();
@@ -115,6 +121,8 @@ public sealed class ManagerTests(ITestOutputHelper output)
         var unsaid = nodes[0].TryCli("recover");
         Assert.Equal(2, unsaid.Code);
         Assert.Contains("--destroyed node2 --destroyed node3", unsaid.Error, StringComparison.Ordinal);
+        Assert.Contains("--destroyed node2 --destroyed node3", nodes[0].TryCli("recover", "--destroyed", "node2").Error,
+            StringComparison.Ordinal);
         var watch = System.Diagnostics.Stopwatch.StartNew();
         nodes[0].Cli("recover", "--destroyed", "node2", "node3");
         Latency.Report(output, "recovery from the last manager", watch.Elapsed, 15);
@@ -176,6 +184,9 @@ public sealed class ManagerTests(ITestOutputHelper output)
         File.AppendAllText(file, "x");
         var damaged = node.TryCli("restore", "--force", file);
         Assert.Equal(2, damaged.Code);
+        Assert.Contains("truncated, damaged", damaged.Error, StringComparison.Ordinal);
+        Assert.Contains("is a directory", node.TryCli("restore", "--force", node.State).Error, StringComparison.Ordinal);
+        Assert.Contains("the path of a file", node.TryCli("backup", "--output", node.State).Error, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -217,6 +228,11 @@ public sealed class ManagerTests(ITestOutputHelper output)
         nodes[0].Cli("node", "rm", "--force", "node3");
         ManagersCluster.UntilVoters(nodes[0], 2);
         Assert.Equal(2, nodes[0].CliJson("node", "ls").AsArray().Count);
+
+        // If it does come back, it can leave, as every refusal tells it to.
+        nodes[2].Start();
+        nodes[2].Cli("leave", "--force");
+        Assert.False(Directory.Exists($"{nodes[2].State}/identity"));
     }
 
     private static List<string> Networks(ClusterNode node) =>

@@ -23,7 +23,7 @@ public sealed class EncryptedNetworkTests(ITestOutputHelper output)
             () => Commands.In(world.Cluster.Outside, "curl", "-s", "-m", "2", $"http://{world.Manager.Address}:8080/").Code == 0);
         world.Rotate("--all");
 
-        Assert.Contains("key 2, 1 of 1 peers", world.Manager.Cli("status").Output, StringComparison.Ordinal);
+        Assert.Contains("key number 2, 1 of 1 peers", world.Manager.Cli("status").Output, StringComparison.Ordinal);
         Assert.Contains("old WireGuard key removed", world.Manager.Cli("events").Output, StringComparison.Ordinal);
         // This cluster has no upstream name server.
         Wait.Until("doctor finds no fault", () => Findings(world.Manager).All(check => check is "tunnel.userspace" or "dns.upstream"),

@@ -36,7 +36,7 @@ public sealed class PageTests
         browser.Until("dialog code", "^overlaynet vip move front node2$");
         browser.Click("dialog [type=submit]");
         browser.Until("td .good", "node2");
-        browser.Until(".way", "node2epoch");
+        browser.Until(".way", "node2lease number");
         Picture(browser, "vips");
 
         browser.Click("a[href='#capture']");

@@ -54,7 +54,7 @@ internal static class NodeChecks
                     $"no heartbeat from {node.Name}" +
                         $"{(silence is { } s ? string.Create(CultureInfo.InvariantCulture, $" for {s:0} s") : "")}: " +
                         "the node or its daemon is down, frozen or unreachable; its containers may still be serving traffic",
-                    $"state {Output.Text.Word(node.State)}",
+                    $"the node's last recorded state is {Output.Text.Word(node.State)}",
                     $"run 'overlaynet doctor' on {node.Name}; the command works even if the daemon is down");
             }
             if (node.Lag > 0 && silence is not null)

@@ -36,6 +36,7 @@ internal sealed partial class EtcdClient : IAsyncDisposable
     /// <summary>How long a call goes on trying: longer than an election (etcd.md: 1.2-2.2 s).</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(40);
+    private static readonly TimeSpan MoveLogInterval = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan ProbePeriod = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan FirstReturn = TimeSpan.FromSeconds(3), LastReturn = TimeSpan.FromSeconds(60);
     private readonly EtcdClientOptions _options;
@@ -43,6 +44,7 @@ internal sealed partial class EtcdClient : IAsyncDisposable
     private readonly Dictionary<Uri, EtcdChannel> _channels = [];
     private readonly CancellationTokenSource _stop = new();
     private Task _probing = Task.CompletedTask;
+    private long? _loggedMoveAt;
     private List<Uri> _members;
     private Uri _home;
     private CancellationTokenSource _homeChanges = new();
@@ -202,7 +204,12 @@ internal sealed partial class EtcdClient : IAsyncDisposable
                 _returnAfter = TimeSpan.FromTicks(Math.Min(_returnAfter.Ticks * 2, LastReturn.Ticks));
             }
             _home = _members[(_members.IndexOf(member) + 1) % _members.Count];
-            Log.Moved(_options.Logger, member.Authority, _home.Authority, why.Text);
+            // Without a majority every member fails in turn, many times a second.
+            if (_loggedMoveAt is not { } logged || _options.Time.GetElapsedTime(logged) >= MoveLogInterval)
+            {
+                _loggedMoveAt = _options.Time.GetTimestamp();
+                Log.Moved(_options.Logger, member.Authority, _home.Authority, why.Text);
+            }
             changed = Exchange();
         }
         Cancel(changed);
