@@ -3,7 +3,7 @@ namespace OverlayNet.UnitTests;
 /// <summary>A directory of a test's own, removed at its end; what a killed run left behind is swept by the next.</summary>
 public sealed class TempDirectory : IDisposable
 {
-    private const string Prefix = "overlaynet-test-";
+    private const string Prefix = "overlaynet-unit-";
 
     static TempDirectory()
     {
