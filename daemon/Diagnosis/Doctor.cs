@@ -79,7 +79,7 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
     private IEnumerable<Finding> Lag()
     {
         var snapshot = agent.Follower.Current;
-        if (agent.Follower.Silent > PatienceWithManagers)
+        if (agent.Follower.Silent > PatienceWithManagers && !agent.Heartbeat.IsNodeRemoved)
         {
             yield return new Finding
             {

@@ -21,6 +21,17 @@ internal static class IdentityFindings
                 Message = refusal.Message,
                 Remedy = refusal.Remedy,
             };
+        if (agent.Heartbeat.IsNodeRemoved)
+        {
+            yield return new Finding
+            {
+                Severity = "error",
+                Check = "identity.removed",
+                Object = membership.NodeName,
+                Message = "this node was removed from the cluster, so the managers refuse it",
+                Remedy = "run 'overlaynet leave --force' on this host, then 'overlaynet join' to add it again",
+            };
+        }
         if (session?.CopyAt is { } at)
         {
             yield return new Finding

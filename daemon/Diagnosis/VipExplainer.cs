@@ -98,7 +98,7 @@ internal static class VipExplainer
 
     private static string? FailureOf(VipExplanation explanation, FloatingVipInstance instance) =>
         instance.CurrentRivals is [var rival, ..]
-            ? $"{rival} also advertises this floating VIP, so two hosts may answer for it: see 'overlaynet vip explain {explanation.Name}'"
+            ? $"{rival} also advertises this floating VIP, so two hosts may answer for it: find that host, and stop it or change its VRID"
         : explanation.Holder is null && explanation.SecondsInState > NobodyAfterSeconds
             ? "no node holds this floating VIP; this node does not take it because: " +
                 (explanation.Priority == 0 ? explanation.PriorityReason

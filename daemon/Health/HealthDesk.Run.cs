@@ -46,7 +46,7 @@ internal sealed partial class HealthDesk
                     HealthMetrics.Ejections.Add(1);
                 if (change.To != change.From)
                     Log.Changed(_logger, change.EndpointId, _registry.Current.Server(change.EndpointId)?.Name ?? "", change.From, change.To,
-                        change.Reason);
+                        change.Reason.Length > 0 ? change.Reason : "no fault reported");
             }
         }
         SayPanics(_registry.Current);

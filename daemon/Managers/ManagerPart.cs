@@ -149,6 +149,9 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         var leader = members.FirstOrDefault(
             m => m.Status is { } s && s.Leader == s.Header.MemberId
                 && members.Count(o => o.Reachable && o.Status!.Leader == s.Leader) * 2 > members.Count(o => o.Votes))?.Member.ID ?? 0;
+        // In a minority no member knows a leader, and the operator needs to see which ones still answer.
+        var isMinority = members.Count(m => m is { Votes: true, Status: not null }) * 2 <= members.Count(m => m.Votes);
+        bool Answers(MemberState member) => isMinority ? member.Status is not null : member.Reachable;
         var managers = nodes.Select(node =>
         {
             var heard = node.Id == NodeId ? (self, TimeSpan.Zero) : Peers.Last(node.Id);
@@ -159,7 +162,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
                 NodeId = node.Id,
                 Name = node.Name,
                 Address = node.Address,
-                Reachable = embedded || member is { Reachable: true }
+                Reachable = embedded || (member is not null && Answers(member))
                     || (member is null && heard is { Item2: var age } && age < ManagerPeers.Fresh),
                 Leader = embedded || (member is not null && member.Member.ID == leader),
                 Member = embedded || member is { Votes: true } ? "voter" : member is not null ? "learner" : "none",
@@ -171,7 +174,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             };
         }).ToList();
         var voters = Store.Etcd is null ? 1 : members.Count(m => m.Votes);
-        var reachable = Store.Etcd is null ? 1 : members.Count(m => m.Votes && m.Reachable);
+        var reachable = Store.Etcd is null ? 1 : members.Count(m => m.Votes && Answers(m));
         var quorum = (voters / 2) + 1;
         var writable = Store.Etcd is null || (leader != 0 && reachable >= quorum);
         return new ManagersReport

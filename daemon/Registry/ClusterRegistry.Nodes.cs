@@ -245,7 +245,7 @@ public sealed partial class ClusterRegistry
         }
         var endpoints = draft.Snapshot.EndpointsOf(node).OrderBy(e => e.Kind).ToList();
         if (!force && node.State == NodeState.Ready)
-            throw Refuse.Conflict("node-ready", "node", node.Name, "the node's daemon is still running",
+            throw Refuse.Conflict("node-ready", "node", node.Name, "the node's state is still 'ready', so its daemon may be running",
                 "run 'overlaynet leave' on that node first, or use --force");
         if (!force && endpoints.Count > 0)
             throw Refuse.Conflict("node-in-use", "node", node.Name,

@@ -90,7 +90,8 @@ public static class JoinClient
                 Message = $"host '{manager}': no manager answers at this address: {(e.InnerException ?? e).Reason()}",
                 Field = "host",
                 Value = manager.ToString(),
-                Remedy = $"check that a manager is running on that host and that TCP port {manager.Port} is reachable from this host",
+                Remedy = $"check that a manager is running on that host and that TCP port {manager.Port} is reachable from this host; " +
+                    "managers listen on port 7373 by default",
             });
         }
     }

@@ -40,6 +40,9 @@ public sealed partial class Heartbeat(
     /// <summary>Why the last beat was not heard; null: it was.</summary>
     public string? Trouble => _trouble;
 
+    /// <summary>The managers answered the last heartbeat by saying that this node is not a member.</summary>
+    public bool IsNodeRemoved { get; private set; }
+
     public void Start()
     {
         _thread = Supervisor.Thread(Name, Loop, () => _stopping, ThreadPriority.Highest);
@@ -86,7 +89,7 @@ public sealed partial class Heartbeat(
             Supervisor.Raise(Name, Answered, answer);
             if (_trouble is not null)
                 Log.Restored(logger);
-            _trouble = null;
+            (_trouble, IsNodeRemoved) = (null, false);
         }
         catch (Exception e) when (e is RegistryException or HttpRequestException or IOException or OperationCanceledException)
         {
@@ -94,7 +97,7 @@ public sealed partial class Heartbeat(
             // Once per change of reason: managers may be gone for hours.
             if (_trouble != e.Reason())
                 Log.Failed(logger, e.Reason());
-            _trouble = e.Reason();
+            (_trouble, IsNodeRemoved) = (e.Reason(), e is RegistryException { Status: StatusCodes.Status410Gone });
         }
     }
 

@@ -96,7 +96,8 @@ public sealed class ManagerTests(ITestOutputHelper output)
         Assert.Equal(1, refused.Code);
         Assert.Contains("remedy:", refused.Error, StringComparison.Ordinal);
         Assert.Contains("stale", nodes[0].TryCli("network", "ls").Succeeded().Error, StringComparison.Ordinal);
-        Assert.Contains("writes are refused", nodes[0].Cli("node", "ls").Output, StringComparison.Ordinal);
+        Assert.Contains("1 of 3 managers reachable, 2 needed: writes are refused", nodes[0].Cli("node", "ls").Output,
+            StringComparison.Ordinal);
         foreach (var node in new[] { nodes[0], nodes[3] })
             Wait.Until($"doctor on {node.Name} names the lost majority",
                 () => node.TryCli("doctor", "--quick").Output.Contains("error: registry.majority", StringComparison.Ordinal),
@@ -231,6 +232,8 @@ public sealed class ManagerTests(ITestOutputHelper output)
 
         // If it does come back, it can leave, as every refusal tells it to.
         nodes[2].Start();
+        Wait.Until("doctor says so",
+            () => nodes[2].TryCli("doctor", "--quick").Output.Contains("identity.removed", StringComparison.Ordinal));
         nodes[2].Cli("leave", "--force");
         Assert.False(Directory.Exists($"{nodes[2].State}/identity"));
     }

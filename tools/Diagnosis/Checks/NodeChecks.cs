@@ -62,7 +62,7 @@ internal static class NodeChecks
                 yield return Diagnosed.Warning("node.lag", node.Name,
                     string.Create(CultureInfo.InvariantCulture,
                         $"the node is {node.Lag} revisions behind the managers' cluster state, at revision {node.AppliedRevision}"), null,
-                    $"run 'overlaynet status' on {node.Name} to see which changes it cannot apply");
+                    $"run 'overlaynet status' on {node.Name} to see whether it reaches the managers and can apply changes");
             }
             if (node.ClockSkewMs is { } skew && Math.Abs(skew) > SkewMilliseconds)
                 yield return Skewed(node.Name, skew);
