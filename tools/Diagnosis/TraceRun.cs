@@ -44,9 +44,11 @@ internal sealed class TraceRun(NodeView node, Func<string, string, string, Task<
                         Path(endpoint, network, netns, source, address, target.Port, udp, probe, client, inside, outside, host, rules));
             }
             if (paths.Count == 0 && hops.All(hop => hop.Ok))
-                hops.Add(TraceWalk.Fault("name", target.Name,
-                    "the source and the destination do not both have an address of the IP version (IPv4 or IPv6) being traced",
-                    string.Join(", ", addresses), "check the destination's addresses with 'overlaynet dns query --explain'"));
+                hops.Add(TraceWalk.Fault("name", target.Name, addresses.Count == 0
+                    ? $"the name does not resolve to an address in network {network.Name}"
+                    : "the source and the destination do not both have an address of the IP version (IPv4 or IPv6) being traced",
+                    addresses.Count == 0 ? null : string.Join(", ", addresses),
+                    $"check the name and its addresses with 'overlaynet dns query --explain --from {endpoint.Name} {target.Name}'"));
         }
         return new TraceReport
         {

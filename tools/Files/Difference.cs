@@ -30,7 +30,7 @@ internal static class Difference
     {
         var counts = changes.GroupBy(change => change.Before is null ? made : change.After is null ? removed : changed)
             .Select(group => $"{Text.Number(group.Count())} {group.Key}").ToList();
-        return counts.Count == 0 ? "nothing" : string.Join(", ", counts);
+        return counts.Count == 0 ? "nothing to do" : string.Join(", ", counts);
     }
 
     private static Dictionary<string, string> Settings(WantedObject? item) =>

@@ -127,7 +127,7 @@ public static partial class FenceMachine
             if (first)
                 return;
             Node = Node with { Pending = null, RenewAt = now };
-            Alarm($"the cluster state was restored or recovered (now cluster state generation {observed.Incarnation})");
+            Alarm($"the cluster state was restored, recovered or moved to etcd (now generation {observed.Incarnation})");
         }
 
         private void TakeLease(FenceInput.LeaseObserved observed)

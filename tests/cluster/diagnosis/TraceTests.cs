@@ -26,6 +26,17 @@ public sealed class TraceTests(GalleryCluster world)
         }
     }
 
+    [Theory]
+    [InlineData("nothing.app.dc1.overlay.internal", "does not resolve to an address")]
+    [InlineData("web:81", "replaces the list")]
+    public void A_wrong_name_or_port_is_explained(string target, string says)
+    {
+        var result = Trace(1, "client1", target);
+
+        Assert.Equal(1, result.Code);
+        Assert.Contains(says, result.Output, StringComparison.Ordinal);
+    }
+
     /// <summary>To a container on another node: seen at its port too, as its namespace is on this machine.</summary>
     [Fact]
     public void A_datagram_is_followed_to_its_end()

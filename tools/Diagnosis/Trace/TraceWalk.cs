@@ -133,7 +133,8 @@ internal static class TraceWalk
             if (port > 0 && service.Ports.Count > 0 && service.Ports.All(known => known.Port != port))
                 return Fault("target", service.Name, $"the service has no port {Text.Number(port)}",
                     $"ports {string.Join(", ", service.Ports.Select(known => Text.Number(known.Port)))}",
-                    $"overlaynet service update --port {Text.Number(port)} {service.Name}, or use one of the service's ports");
+                    "use one of the service's ports; to add this one, run 'overlaynet service update' with a --port option for it and " +
+                        "for each current port, because --port replaces the list ('overlaynet service ls' shows the ports)");
             if (IsServedElsewhere(destination))
                 return Fine("target", service.Name, $"{destination.Address} is the service VIP; the backends are in a peer cluster");
             if (destination.InPanic)
