@@ -2,7 +2,7 @@ using System.Net;
 using System.Security.Cryptography;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Apply;
-using OverlayNet.Daemon.Host;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;

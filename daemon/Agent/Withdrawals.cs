@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using System.Threading.Channels;
 using OverlayNet.Daemon.Apply;
-using OverlayNet.Daemon.Host;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel.Loops;

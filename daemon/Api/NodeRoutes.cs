@@ -2,10 +2,10 @@ using System.Globalization;
 using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Diagnosis;
-using OverlayNet.Daemon.Host;
 using OverlayNet.Daemon.Http;
-using OverlayNet.Daemon.Peers;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.RemoteDiagnosis;
 using OverlayNet.Daemon.Runtimes.Cni;
 using static OverlayNet.Contracts.OverlayNetJson;
 
@@ -74,7 +74,7 @@ internal static class NodeRoutes
         CniRoute.For(daemon),
         .. HealthRoutes.Node(daemon),
         .. ReadableRoutes.For(daemon),
-        .. PeerCalls.For(daemon),
+        .. RemoteDiagnosisCalls.For(daemon),
         new(Get, "/v1/doctor", Access.Local, "Diagnose this node and list problems with evidence and remedies",
             call => call.AnswerAsync(daemon.Doctor(), Default.DoctorReport), null, Default.DoctorReport),
         new(Get, "/v1/firewall", Access.Local, "List the traffic that the host firewall must allow for this node",

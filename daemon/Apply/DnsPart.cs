@@ -1,4 +1,4 @@
-using OverlayNet.Daemon.Host;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Dns;
 using OverlayNet.Kernel;
 

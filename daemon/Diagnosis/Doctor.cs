@@ -2,7 +2,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Configuration;
-using OverlayNet.Daemon.Host;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Runtimes.Docker;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;

@@ -1,7 +1,7 @@
 using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Configuration;
-using OverlayNet.Daemon.Host;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel.Netlink;
 

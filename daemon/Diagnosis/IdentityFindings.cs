@@ -1,6 +1,6 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
-using OverlayNet.Daemon.Host;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Daemon.Diagnosis;

@@ -2,7 +2,7 @@ using System.Net;
 using System.Security.Cryptography.X509Certificates;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Apply;
-using OverlayNet.Daemon.Host;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;

@@ -5,9 +5,9 @@ using OverlayNet.Daemon.Api;
 using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Managers;
-using OverlayNet.Daemon.Peers;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
+using OverlayNet.Daemon.RemoteDiagnosis;
 using OverlayNet.Daemon.Runtimes.Docker;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.Sync;
@@ -213,7 +213,7 @@ internal sealed partial class Member : IAsyncDisposable
             _identity.Current.Membership.Address, _options.ApiPort,
             listen => new HandshakeQueue(_time).UseHttps(listen, ClusterTls.CreateServer(_identity, RefusedCertificate))));
         map(_remote);
-        PeerRoutes.Map(_remote, () => Services with { Starting = null }, Agent, _captures, _paths, _host);
+        RemoteDiagnosisRoutes.Map(_remote, () => Services with { Starting = null }, Agent, _captures, _paths, _host);
         await _remote.StartAsync();
     }
 

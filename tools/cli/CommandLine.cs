@@ -2,9 +2,9 @@ using System.CommandLine;
 using System.CommandLine.Help;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Api;
-using OverlayNet.Tools.Cli;
 using OverlayNet.Tools.Commands;
 using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools;
 

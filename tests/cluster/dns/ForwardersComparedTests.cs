@@ -6,7 +6,7 @@ using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.ClusterTests.Kernel;
-using OverlayNet.Daemon.Host;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Dns;
 using OverlayNet.Kernel;
 using Xunit.Abstractions;

@@ -2,7 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Help;
 using System.Text.RegularExpressions;
 using OverlayNet.Tools;
-using OverlayNet.Tools.Cli;
+using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.UnitTests.Tools;
 

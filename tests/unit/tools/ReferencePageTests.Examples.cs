@@ -1,7 +1,7 @@
 using System.Text.RegularExpressions;
 using OverlayNet.Tools;
-using OverlayNet.Tools.Cli;
 using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Parsing;
 using OverlayNet.UnitTests.Promises;
 
 namespace OverlayNet.UnitTests.Tools;

@@ -7,8 +7,8 @@ using System.Text;
 using System.Text.RegularExpressions;
 using OverlayNet.Daemon.Configuration;
 using OverlayNet.Tools;
-using OverlayNet.Tools.Cli;
 using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Parsing;
 using OverlayNet.UnitTests.Promises;
 
 namespace OverlayNet.UnitTests.Tools;

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using OverlayNet.Tools;
-using OverlayNet.Tools.Cli;
+using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.UnitTests.Tools;
 

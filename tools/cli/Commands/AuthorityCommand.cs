@@ -1,7 +1,7 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Api;
-using OverlayNet.Tools.Cli;
+using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Commands;
 

@@ -4,10 +4,10 @@ using OverlayNet.Contracts;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Bundle;
-using OverlayNet.Tools.Cli;
 using OverlayNet.Tools.Diagnosis.Readings;
 using OverlayNet.Tools.Offline;
 using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Commands;
 

@@ -7,8 +7,8 @@ using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Capture;
 using OverlayNet.Tools.Capture.Decode;
 using OverlayNet.Tools.Capture.Live;
-using OverlayNet.Tools.Cli;
 using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Commands;
 

@@ -1,8 +1,8 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
-using OverlayNet.Tools.Cli;
 using OverlayNet.Tools.Cni;
 using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Commands;
 

@@ -1,5 +1,5 @@
 using System.CommandLine;
-using OverlayNet.Tools.Cli;
+using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Commands;
 

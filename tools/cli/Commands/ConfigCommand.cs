@@ -1,7 +1,7 @@
 using System.CommandLine;
 using OverlayNet.Kernel;
-using OverlayNet.Tools.Cli;
 using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Commands;
 

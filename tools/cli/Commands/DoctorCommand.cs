@@ -4,12 +4,12 @@ using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Api;
-using OverlayNet.Tools.Cli;
 using OverlayNet.Tools.Diagnosis;
 using OverlayNet.Tools.Diagnosis.Checks;
 using OverlayNet.Tools.Diagnosis.Readings;
 using OverlayNet.Tools.Offline;
 using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Commands;
 

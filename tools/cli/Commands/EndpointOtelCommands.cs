@@ -3,8 +3,8 @@ using System.Text;
 using System.Text.Json.Nodes;
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Api;
-using OverlayNet.Tools.Cli;
 using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Commands;
 

@@ -3,8 +3,8 @@ using System.Globalization;
 using System.Text.Json;
 using System.Text.RegularExpressions;
 using OverlayNet.Contracts;
-using OverlayNet.Tools.Cli;
 using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Commands;
 

@@ -1,10 +1,10 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Api;
-using OverlayNet.Tools.Cli;
 using OverlayNet.Tools.Diagnosis.Firewall;
 using OverlayNet.Tools.Diagnosis.Readings;
 using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Commands;
 

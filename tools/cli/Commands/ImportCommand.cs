@@ -1,7 +1,6 @@
 using System.Collections;
 using System.CommandLine;
 using OverlayNet.Kernel;
-using OverlayNet.Tools.Cli;
 using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Import;
 using OverlayNet.Tools.Import.Compose;
@@ -9,6 +8,7 @@ using OverlayNet.Tools.Import.Consul;
 using OverlayNet.Tools.Import.Keepalived;
 using OverlayNet.Tools.Import.Swarm;
 using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Commands;
 

@@ -2,9 +2,9 @@ using System.CommandLine;
 using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Api;
-using OverlayNet.Tools.Cli;
 using OverlayNet.Tools.Offline;
 using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Commands;
 

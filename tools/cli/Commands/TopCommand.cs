@@ -3,9 +3,9 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json;
 using OverlayNet.Contracts;
-using OverlayNet.Tools.Cli;
 using OverlayNet.Tools.Diagnosis.Readings;
 using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Parsing;
 using OverlayNet.Tools.Top;
 
 namespace OverlayNet.Tools.Commands;

@@ -3,11 +3,11 @@ using System.Globalization;
 using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Api;
-using OverlayNet.Tools.Cli;
 using OverlayNet.Tools.Diagnosis;
 using OverlayNet.Tools.Diagnosis.Readings;
 using OverlayNet.Tools.Diagnosis.Trace;
 using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Commands;
 

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
-using OverlayNet.Tools.Cli;
+using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Commands;
 

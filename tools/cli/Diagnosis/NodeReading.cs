@@ -3,10 +3,10 @@ using System.Diagnostics;
 using System.Globalization;
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Api;
-using OverlayNet.Tools.Cli;
 using OverlayNet.Tools.Diagnosis.Checks;
 using OverlayNet.Tools.Diagnosis.Readings;
 using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Diagnosis;
 

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
-using OverlayNet.Tools.Cli;
+using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Files;
 

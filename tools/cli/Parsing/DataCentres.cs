@@ -5,7 +5,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 
-namespace OverlayNet.Tools.Cli;
+namespace OverlayNet.Tools.Parsing;
 
 /// <summary><c>--dc all</c>: one read in this cluster and in each peer. One that fails is named, and stops no other.</summary>
 internal static class DataCentres

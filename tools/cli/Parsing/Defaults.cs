@@ -1,6 +1,6 @@
 using OverlayNet.Contracts;
 
-namespace OverlayNet.Tools.Cli;
+namespace OverlayNet.Tools.Parsing;
 
 /// <summary>Objects with nothing but their initial values, from which help texts take the defaults that the daemon applies.</summary>
 internal static class Defaults

@@ -1,6 +1,6 @@
 using System.CommandLine;
 
-namespace OverlayNet.Tools.Cli;
+namespace OverlayNet.Tools.Parsing;
 
 /// <summary>What people type before they know the commands: <c>networks</c> for <c>network ls</c>, <c>help network</c> for <c>network
 /// --help</c>.</summary>

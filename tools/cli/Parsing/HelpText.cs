@@ -1,6 +1,6 @@
 using System.CommandLine;
 
-namespace OverlayNet.Tools.Cli;
+namespace OverlayNet.Tools.Parsing;
 
 /// <summary>Phrases that help texts share, and what the manual pages print for an option or a command.</summary>
 internal static class HelpText

@@ -5,7 +5,7 @@ using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Tools.Output;
 
-namespace OverlayNet.Tools.Cli;
+namespace OverlayNet.Tools.Parsing;
 
 /// <summary>
 /// Options and arguments that check what they can before the daemon is asked. A complaint is two lines: what is wrong

@@ -2,7 +2,7 @@ using System.CommandLine;
 using System.Text.Json;
 using OverlayNet.Tools.Output;
 
-namespace OverlayNet.Tools.Cli;
+namespace OverlayNet.Tools.Parsing;
 
 /// <summary><c>--quiet</c> and <c>--format</c> of commands that list, as Docker has them.</summary>
 internal sealed class ListOptions(Shell shell, params string[] headers)

@@ -1,6 +1,6 @@
 using System.ComponentModel;
 
-namespace OverlayNet.Tools.Cli;
+namespace OverlayNet.Tools.Parsing;
 
 /// <summary>A library or a program of the system that is not installed, and the package that has it.</summary>
 internal static class MissingPart

@@ -1,6 +1,6 @@
 using System.CommandLine;
 
-namespace OverlayNet.Tools.Cli;
+namespace OverlayNet.Tools.Parsing;
 
 /// <summary>Words that people bring from docker, kubectl and ip, and what they are here.</summary>
 internal static class OtherTools

@@ -2,7 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using OverlayNet.Contracts;
 
-namespace OverlayNet.Tools.Cli;
+namespace OverlayNet.Tools.Parsing;
 
 /// <summary>What is wrong with a command line as it was typed, and what to type instead.</summary>
 internal sealed record ParseComplaint(string Message, string Remedy)

@@ -4,7 +4,7 @@ using System.Text.Json.Serialization.Metadata;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 
-namespace OverlayNet.Tools.Cli;
+namespace OverlayNet.Tools.Parsing;
 
 /// <summary>What every command shares: the daemon's socket, the choice of JSON, and one way to run against the daemon.</summary>
 internal sealed class Shell

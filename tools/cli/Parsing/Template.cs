@@ -5,7 +5,7 @@ using System.Text.RegularExpressions;
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Output;
 
-namespace OverlayNet.Tools.Cli;
+namespace OverlayNet.Tools.Parsing;
 
 /// <summary>What <c>--format</c> takes: fields in double braces, as in docker's <c>'{{.ID}} {{.Name}}'</c>, and <c>{{json
 /// .}}</c>.</summary>

@@ -273,7 +273,7 @@ public sealed class ChecksTests
     /// <summary>A daemon runs these by name for other nodes.</summary>
     [Fact]
     public void What_a_daemon_asks_the_program_for_is_there() =>
-        Assert.Empty(OverlayNet.Daemon.Peers.HostExamination.Checks.Except(Checkup.All.Select(part => part.Name)));
+        Assert.Empty(OverlayNet.Daemon.RemoteDiagnosis.HostExamination.Checks.Except(Checkup.All.Select(part => part.Name)));
 
     [Fact]
     public void Who_waits_for_packets()

@@ -4,9 +4,9 @@ using System.Net.Sockets;
 using OverlayNet.Contracts;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Api;
-using OverlayNet.Tools.Cli;
 using OverlayNet.Tools.Offline;
 using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Diagnosis.Readings;
 

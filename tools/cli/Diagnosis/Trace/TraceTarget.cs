@@ -2,8 +2,8 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Contracts;
-using OverlayNet.Tools.Cli;
 using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Parsing;
 using OverlayNet.Vip.Health;
 
 namespace OverlayNet.Tools.Diagnosis.Trace;

@@ -4,7 +4,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
 
-namespace OverlayNet.Daemon.Peers;
+namespace OverlayNet.Daemon.RemoteDiagnosis;
 
 /// <summary>One node's end of a probe of the way: a UDP socket at the node's own address in a network, from which marked datagrams are
 /// sent, and at which they are counted.</summary>

@@ -5,7 +5,7 @@ using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
 using OverlayNet.Kernel.WireGuard;
 
-namespace OverlayNet.Daemon.Host;
+namespace OverlayNet.Daemon.Machine;
 
 /// <summary>One thing this node can do: what its daemon can use of the kernel, and what other nodes may rely on only when it says
 /// so.</summary>

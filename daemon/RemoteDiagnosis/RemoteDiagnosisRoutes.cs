@@ -4,12 +4,12 @@ using OverlayNet.Daemon.Http;
 using OverlayNet.Kernel;
 using static OverlayNet.Contracts.OverlayNetJson;
 
-namespace OverlayNet.Daemon.Peers;
+namespace OverlayNet.Daemon.RemoteDiagnosis;
 
 /// <summary>What any node answers another one about itself, by mutual TLS on the API's port: its clock, probes of the way between the two,
 /// and captures for a manager.</summary>
 /// <remarks>None of it needs a registry that lives: who asks is judged by the snapshot this node has.</remarks>
-internal static class PeerRoutes
+internal static class RemoteDiagnosisRoutes
 {
     public const string Clock = "/v1/peer/clock", Capture = "/v1/peer/capture", Path = "/v1/peer/path", Doctor = "/v1/peer/doctor";
 

@@ -1,4 +1,4 @@
-namespace OverlayNet.Daemon.Host;
+namespace OverlayNet.Daemon.Machine;
 
 /// <summary>
 /// The options in a container's resolv.conf, for whichever resolver library reads them.

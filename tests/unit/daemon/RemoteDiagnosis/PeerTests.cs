@@ -1,8 +1,8 @@
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Peers;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.RemoteDiagnosis;
 
-namespace OverlayNet.UnitTests.Daemon.Peers;
+namespace OverlayNet.UnitTests.Daemon.RemoteDiagnosis;
 
 /// <summary>What nodes ask each other: clocks, captures, probes of the way.</summary>
 public sealed class PeerTests

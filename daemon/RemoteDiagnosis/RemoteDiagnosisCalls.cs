@@ -9,10 +9,10 @@ using OverlayNet.Daemon.Security;
 using OverlayNet.Kernel;
 using static OverlayNet.Contracts.OverlayNetJson;
 
-namespace OverlayNet.Daemon.Peers;
+namespace OverlayNet.Daemon.RemoteDiagnosis;
 
-/// <summary>The local routes that ask another node: what <see cref="PeerRoutes"/> answers, to whoever may use this node's socket.</summary>
-internal static class PeerCalls
+/// <summary>The local routes that ask another node: what <see cref="RemoteDiagnosisRoutes"/> answers, to whoever may use this node's socket.</summary>
+internal static class RemoteDiagnosisCalls
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
 
@@ -23,7 +23,7 @@ internal static class PeerCalls
             var node = Other(daemon, call);
             using var limit = Limit(call);
             var offset = await AskAsync(
-                node, () => NodeClock.CompareAsync(daemon.NodeHttp, node.Name, HostPort.Of(node).ToUri(PeerRoutes.Clock), limit.Token),
+                node, () => NodeClock.CompareAsync(daemon.NodeHttp, node.Name, HostPort.Of(node).ToUri(RemoteDiagnosisRoutes.Clock), limit.Token),
                 call.Aborted);
             await call.AnswerAsync(offset, Default.ClockOffset);
         }, null, Default.ClockOffset),
@@ -49,7 +49,7 @@ internal static class PeerCalls
                 using var limit = Limit(call);
                 var report = await AskAsync(node, async () =>
                 {
-                    using var answer = await daemon.NodeHttp.GetAsync(HostPort.Of(node).ToUri(PeerRoutes.Doctor), limit.Token);
+                    using var answer = await daemon.NodeHttp.GetAsync(HostPort.Of(node).ToUri(RemoteDiagnosisRoutes.Doctor), limit.Token);
                     return await ReadAsync(node, answer, Default.DoctorReport, limit.Token);
                 }, call.Aborted);
                 await call.AnswerAsync(report, Default.DoctorReport);
@@ -67,10 +67,10 @@ internal static class PeerCalls
         using var content = JsonBody.Of(
             new PathProbeRequest { Network = network.Id, Family = family, Port = socket.Port, Token = Convert.ToHexString(token) },
             Default.PathProbeRequest);
-        using var begun = await daemon.NodeHttp.PostAsync(HostPort.Of(node).ToUri(PeerRoutes.Path), content, cancel);
+        using var begun = await daemon.NodeHttp.PostAsync(HostPort.Of(node).ToUri(RemoteDiagnosisRoutes.Path), content, cancel);
         var started = await ReadAsync(node, begun, Default.PathProbeStarted, cancel);
         var back = await socket.ExchangeAsync(started.Port, cancel);
-        using var ended = await daemon.NodeHttp.GetAsync(HostPort.Of(node).ToUri($"{PeerRoutes.Path}/{started.Id}"), cancel);
+        using var ended = await daemon.NodeHttp.GetAsync(HostPort.Of(node).ToUri($"{RemoteDiagnosisRoutes.Path}/{started.Id}"), cancel);
         var seen = await ReadAsync(node, ended, Default.PathProbeSeen, cancel);
         return new PathReport
         {
@@ -93,7 +93,7 @@ internal static class PeerCalls
                 "this node is a worker, and only managers can capture on other nodes",
                 "run the command on a manager; see 'overlaynet node ls'");
         using var request = new HttpRequestMessage(
-            HttpMethod.Get, HostPort.Of(node).ToUri(PeerRoutes.Capture + call.Context.Request.QueryString));
+            HttpMethod.Get, HostPort.Of(node).ToUri(RemoteDiagnosisRoutes.Capture + call.Context.Request.QueryString));
         using var response = await AskAsync(
             node, () => daemon.NodeHttp.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, call.Aborted), call.Aborted);
         if (!response.IsSuccessStatusCode)

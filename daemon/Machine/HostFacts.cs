@@ -2,7 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Kernel.Netlink;
 
-namespace OverlayNet.Daemon.Host;
+namespace OverlayNet.Daemon.Machine;
 
 /// <summary>What the agent reads of its host: the underlay's interface, and the prefixes that networks must not overlap.</summary>
 public static class HostFacts

@@ -2,7 +2,7 @@ using System.Net;
 using System.Net.NetworkInformation;
 using OverlayNet.Daemon.Registry;
 
-namespace OverlayNet.Daemon.Host;
+namespace OverlayNet.Daemon.Machine;
 
 /// <summary>The address that a new member gives itself: other nodes send to it, so this machine must have it.</summary>
 internal static class OwnAddress

@@ -4,7 +4,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel.Loops;
 
-namespace OverlayNet.Daemon.Peers;
+namespace OverlayNet.Daemon.RemoteDiagnosis;
 
 /// <summary>Probes of the way that other nodes have asked this one to take part in: it sends its half, and keeps for a moment what it has
 /// seen of theirs.</summary>

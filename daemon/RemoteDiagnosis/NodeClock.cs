@@ -3,7 +3,7 @@ using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Kernel;
 
-namespace OverlayNet.Daemon.Peers;
+namespace OverlayNet.Daemon.RemoteDiagnosis;
 
 /// <summary>Compares clocks as NTP does (RFC 5905 §8), by exchanges over the API: time stamps of packets of two nodes are to be put in one
 /// order.</summary>

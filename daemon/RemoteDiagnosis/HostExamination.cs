@@ -3,7 +3,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
 
-namespace OverlayNet.Daemon.Peers;
+namespace OverlayNet.Daemon.RemoteDiagnosis;
 
 /// <summary>
 /// What <c>overlaynet doctor</c> finds in this host's settings and packet filter, for another node that cannot reach this one:

@@ -1,6 +1,6 @@
-using OverlayNet.Daemon.Host;
+using OverlayNet.Daemon.Machine;
 
-namespace OverlayNet.UnitTests.Daemon.Host;
+namespace OverlayNet.UnitTests.Daemon.Machine;
 
 public sealed class ResolvConfTests : IDisposable
 {

@@ -7,7 +7,7 @@ using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
 
-namespace OverlayNet.Daemon.Peers;
+namespace OverlayNet.Daemon.RemoteDiagnosis;
 
 /// <summary>
 /// A capture on this node for a manager: <c>overlaynet capture</c> as a process of its own, whose pcapng goes to the caller as it comes. It

@@ -2,7 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Kernel.Netlink;
 
-namespace OverlayNet.Daemon.Host;
+namespace OverlayNet.Daemon.Machine;
 
 /// <summary>
 /// The resolver's fixed addresses on the host's loopback link. They carry a protocol number of our own (IFA_PROTO,

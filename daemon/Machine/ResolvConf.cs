@@ -3,7 +3,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
 
-namespace OverlayNet.Daemon.Host;
+namespace OverlayNet.Daemon.Machine;
 
 /// <summary><c>/etc/netns/NAME/resolv.conf</c>, which <c>ip netns exec NAME</c> shows as /etc/resolv.conf. Only for namespaces with a
 /// name.</summary>
