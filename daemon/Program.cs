@@ -6,6 +6,7 @@ using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Hosting;
 using OverlayNet.Daemon.Keeper;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Ui;
 using OverlayNet.Kernel;
 

@@ -4,6 +4,7 @@ using System.Text;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;

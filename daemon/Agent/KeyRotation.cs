@@ -1,6 +1,7 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel.Loops;
 using OverlayNet.Overlay;

@@ -10,6 +10,7 @@ using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Dns;
 using OverlayNet.Dns.InKernel;

@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;

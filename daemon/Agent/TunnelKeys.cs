@@ -5,6 +5,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.WireGuard;
 

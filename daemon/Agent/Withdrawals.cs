@@ -3,6 +3,7 @@ using System.Threading.Channels;
 using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel.Loops;
 

@@ -25,7 +25,7 @@ internal static class ApplyRoutes
     {
         var request = await call.BodyAsync(Default.ApplyRequest, strict: true, Most);
         await call.AnswerAsync(
-            await Applying.RunAsync(call.Registry, request, call.By, (ports, before) => PortCheck.RefuseHeld(call, ports, before),
+            await ClusterFileApplier.RunAsync(call.Registry, request, call.By, (ports, before) => PortCheck.RefuseHeld(call, ports, before),
                 call.Aborted),
             Default.ApplyReport);
     }

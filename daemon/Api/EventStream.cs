@@ -3,6 +3,7 @@ using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.StateFiles;
 using static OverlayNet.Contracts.OverlayNetJson;
 
 namespace OverlayNet.Daemon.Api;

@@ -28,7 +28,7 @@ internal static class FederationRoutes
                 await invitations.AddAsync(await call.BodyAsync(Default.PeerAddRequest, strict: true), call.By, call.Aborted),
                 OverlayNetJson.Default.Peer)), Default.PeerAddRequest, OverlayNetJson.Default.Peer),
         new(Delete, "/v1/peering/peers/{name}", Access.Manage, "Remove a peer cluster", async call => await call.AnswerAsync(
-            await call.Registry.RemovePeerAsync(call.Route("name"), call.By, call.Aborted), OverlayNetJson.Default.Peer),
+            await call.Registry.Peers.RemoveAsync(call.Route("name"), call.By, call.Aborted), OverlayNetJson.Default.Peer),
             null, OverlayNetJson.Default.Peer),
         new(Post, PeerInvitations.AcceptPath, Access.Anyone, "Internal: redeem a peer token (called by the other cluster)",
             Inviting(async (call, invitations) => await call.AnswerAsync(

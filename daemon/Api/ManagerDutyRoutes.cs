@@ -52,7 +52,7 @@ internal static class ManagerDutyRoutes
                     request.Incarnation.ToString(System.Globalization.CultureInfo.InvariantCulture),
                     $"the cluster state was restored or recovered, and its generation number is now {call.Current.Incarnation}",
                     "fetch the current cluster state (GET /v1/snapshot) and retry");
-            await call.AnswerAsync(await call.Registry.AssertAsync(call.Route("id"), request, call.By, call.Aborted),
+            await call.AnswerAsync(await call.Registry.Endpoints.RestoreAsync(call.Route("id"), request, call.By, call.Aborted),
                 Default.AssertResponse);
         }, Default.AssertRequest, Default.AssertResponse),
     ];
@@ -68,7 +68,7 @@ internal static class ManagerDutyRoutes
                 "install etcd on every manager: apt-get install etcd-server");
         else
             await call.Part.CheckPromotionAsync(call.Aborted);
-        await call.AnswerAsync(await call.Registry.SetRoleAsync(node.Id, role, call.By, call.Aborted), OverlayNetJson.Default.Node);
+        await call.AnswerAsync(await call.Registry.Nodes.SetRoleAsync(node.Id, role, call.By, call.Aborted), OverlayNetJson.Default.Node);
     }
 
     private static async Task CertificateAsync(ApiCall call)

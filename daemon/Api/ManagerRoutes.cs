@@ -70,7 +70,7 @@ internal static class ManagerRoutes
             Query: [new("force", "true: remove the node even if its daemon is running or it has endpoints", IsFlag: true)]),
         new(Post, "/v1/nodes/{ref}/tunnel/rotate", Access.Manage, "Ask a node to replace its WireGuard key",
             async call =>
-                await call.AnswerAsync(await call.Registry.RetireKeyAsync(call.Route("ref"), call.By, call.Aborted), Default.Node),
+                await call.AnswerAsync(await call.Registry.Nodes.RetireKeyAsync(call.Route("ref"), call.By, call.Aborted), Default.Node),
             null, Default.Node),
         new(Post, "/v1/nodes/{id}/heartbeat", Access.OwnNode, "Internal: send a node's heartbeat", HeartbeatAsync,
             Default.HeartbeatRequest, Default.HeartbeatResponse, Quiet: true),
@@ -122,13 +122,13 @@ internal static class ManagerRoutes
     private static async Task CreateNetworkAsync(ApiCall call)
     {
         var request = await call.BodyAsync(Default.NetworkCreateRequest, strict: true);
-        var written = await call.Registry.CreateNetworkAsync(request, call.By, call.Aborted);
+        var written = await call.Registry.Networks.CreateAsync(request, call.By, call.Aborted);
         await call.AnswerAsync(written, Default.Network, StatusCodes.Status201Created);
     }
 
     private static async Task PruneNetworksAsync(ApiCall call)
     {
-        var written = await call.Registry.PruneNetworksAsync(call.By, call.Aborted);
+        var written = await call.Registry.Networks.PruneAsync(call.By, call.Aborted);
         await call.AnswerAsync(new Written<List<Network>>([.. written.Value], written.Revision), Default.ListNetwork);
     }
 
@@ -136,12 +136,12 @@ internal static class ManagerRoutes
     {
         var request = await call.BodyAsync(Default.NetworkUpdateRequest, strict: true);
         await call.AnswerAsync(
-            await call.Registry.UpdateNetworkAsync(call.Route("ref"), request, call.By, call.Aborted),
+            await call.Registry.Networks.UpdateAsync(call.Route("ref"), request, call.By, call.Aborted),
             Default.Network);
     }
 
     private static async Task RemoveNetworkAsync(ApiCall call) => await call.AnswerAsync(
-        await call.Registry.RemoveNetworkAsync(call.Route("ref"), call.By, call.Aborted),
+        await call.Registry.Networks.RemoveAsync(call.Route("ref"), call.By, call.Aborted),
         Default.Network);
 
     private static async Task PropagationAsync(ApiCall call)
@@ -153,7 +153,7 @@ internal static class ManagerRoutes
             throw Refuse.Invalid("invalid-query", "revision", Names.Text(revision),
                 $"no such revision; the latest cluster state revision is {call.Current.Revision}",
                 "give the revision returned by a completed write, or omit the parameter");
-        var report = await call.Part.Propagation.WaitAsync(revision, () => registry.ProgressOn(network), call.Aborted);
+        var report = await call.Part.Propagation.WaitAsync(revision, () => registry.Heartbeats.ProgressOn(network), call.Aborted);
         await call.AnswerAsync(report, Default.PropagationReport);
     }
 
@@ -172,7 +172,7 @@ internal static class ManagerRoutes
         var request = await call.BodyAsync(Default.ServiceCreateRequest, strict: true);
         await FederationRoutes.RefreshAsync(call, request.Import, request.Failover);
         PortCheck.RefuseHeld(call, PortSpecs.Parse(request.Ports, request.PublishMode), []);
-        var written = await call.Registry.CreateServiceAsync(request, call.By, call.Aborted);
+        var written = await call.Registry.Services.CreateAsync(request, call.By, call.Aborted);
         await call.AnswerAsync(written, Default.Service, StatusCodes.Status201Created);
     }
 
@@ -186,7 +186,7 @@ internal static class ManagerRoutes
             PortCheck.RefuseHeld(call, PortSpecs.Parse(request.Ports, before.FirstOrDefault()?.Mode ?? PublishMode.Ingress), before);
         }
         await call.AnswerAsync(
-            await call.Registry.UpdateServiceAsync(call.Route("ref"), call.Query("network"), request, call.By, call.Aborted),
+            await call.Registry.Services.UpdateAsync(call.Route("ref"), call.Query("network"), request, call.By, call.Aborted),
             Default.Service);
     }
 
@@ -200,12 +200,12 @@ internal static class ManagerRoutes
         var service = call.Query("service") is { } name ? Resolve.Service(call.Current, name, network?.Id) : null;
         var residual = ResidualEndpoints.Of(call.Current, network, service, TimeSpan.FromSeconds(after), call.Services.Time.GetUtcNow());
         foreach (var endpoint in call.Flag("dry-run") ? [] : residual)
-            await call.Registry.RemoveEndpointAsync(endpoint.Id, null, call.By, call.Aborted);
+            await call.Registry.Endpoints.RemoveAsync(endpoint.Id, null, call.By, call.Aborted);
         await call.AnswerAsync([.. residual], Default.ListEndpoint);
     }
 
     private static async Task RemoveServiceAsync(ApiCall call) => await call.AnswerAsync(
-        await call.Registry.RemoveServiceAsync(call.Route("ref"), call.Query("network"), call.Flag("force"), call.By, call.Aborted),
+        await call.Registry.Services.RemoveAsync(call.Route("ref"), call.Query("network"), call.Flag("force"), call.By, call.Aborted),
         Default.Service);
 
     private static Endpoint FindEndpoint(ApiCall call) => Resolve.Server(call.Current, call.Route("ref"), call.Query("network"));
@@ -229,7 +229,7 @@ internal static class ManagerRoutes
     {
         var request = await call.BodyAsync(Default.EndpointCreateRequest, strict: false);
         call.MayActFor(request.NodeId);
-        var written = await call.Registry.CreateEndpointAsync(request, call.By, call.Aborted);
+        var written = await call.Registry.Endpoints.CreateAsync(request, call.By, call.Aborted);
         await call.AnswerAsync(written, Default.Endpoint, StatusCodes.Status201Created);
     }
 
@@ -240,8 +240,8 @@ internal static class ManagerRoutes
         var request = await call.BodyAsync(Default.EndpointUpdateRequest, strict: true);
         await call.AnswerAsync(
             endpoint.Kind == EndpointKind.External
-                ? await call.Registry.UpdateBackendAsync(endpoint.Id, null, request, call.By, call.Aborted)
-                : await call.Registry.UpdateEndpointAsync(endpoint.Id, null, request, call.By, call.Aborted),
+                ? await call.Registry.ExternalBackends.UpdateAsync(endpoint.Id, null, request, call.By, call.Aborted)
+                : await call.Registry.Endpoints.UpdateAsync(endpoint.Id, null, request, call.By, call.Aborted),
             Default.Endpoint);
     }
 
@@ -254,7 +254,7 @@ internal static class ManagerRoutes
                 "this backend is an external address, not a container, and can be removed only by updating its service",
                 "remove the backend with: overlaynet service update --backend-rm HOST:PORT SERVICE");
         await call.AnswerAsync(
-            await call.Registry.RemoveEndpointAsync(endpoint.Id, null, call.By, call.Aborted),
+            await call.Registry.Endpoints.RemoveAsync(endpoint.Id, null, call.By, call.Aborted),
             Default.Endpoint);
     }
 
@@ -265,12 +265,12 @@ internal static class ManagerRoutes
     {
         var request = await call.BodyAsync(Default.NodeUpdateRequest, strict: true);
         await call.AnswerAsync(
-            await call.Registry.UpdateNodeAsync(call.Route("ref"), request, call.By, call.Aborted),
+            await call.Registry.Nodes.UpdateAsync(call.Route("ref"), request, call.By, call.Aborted),
             Default.Node);
     }
 
     private static async Task RemoveNodeAsync(ApiCall call) => await call.AnswerAsync(
-        await call.Registry.RemoveNodeAsync(call.Route("ref"), call.Flag("force"), call.By, call.Aborted),
+        await call.Registry.Nodes.RemoveAsync(call.Route("ref"), call.Flag("force"), call.By, call.Aborted),
         Default.Node);
 
     private static async Task HeartbeatAsync(ApiCall call)
@@ -284,7 +284,7 @@ internal static class ManagerRoutes
     }
 
     private static async Task AuthorityAsync(ApiCall call) => await call.AnswerAsync(
-        await call.Secrets.ReportAsync(call.Registry.NodeTrusts(), call.Aborted), Default.AuthorityReport);
+        await call.Secrets.ReportAsync(call.Registry.Heartbeats.NodeTrusts(), call.Aborted), Default.AuthorityReport);
 
     private static async Task ShowTokensAsync(ApiCall call) => await call.AnswerAsync(
         await call.Secrets.TokensAsync(call.Aborted) with { Host = Host(call) }, Default.TokenBody);

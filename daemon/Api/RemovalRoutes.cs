@@ -19,15 +19,17 @@ internal static class RemovalRoutes
         new("POST", "/v1/nodes/{id}/leave", Access.OwnNode, "Internal: remove the calling node from the cluster", async call =>
         {
             call.MayActFor(call.Route("id"));
-            await call.AnswerAsync(await call.Registry.RemoveNodeAsync(call.Route("id"), force: true, call.By, call.Aborted), Default.Node);
+            await call.AnswerAsync(await call.Registry.Nodes.RemoveAsync(call.Route("id"), force: true, call.By, call.Aborted),
+                Default.Node);
         }, null, Default.Node),
         new("GET", "/v1/networks/{ref}/removal", Access.Manage, "Check whether a network can be removed, without removing it",
-            call => call.AnswerAsync(call.Registry.MayRemoveNetwork(call.Route("ref")), Default.Network), null, Default.Network),
+            call => call.AnswerAsync(call.Registry.Networks.CheckRemoval(call.Route("ref")), Default.Network), null, Default.Network),
         new("GET", "/v1/services/{ref}/removal", Access.Manage, "Check whether a service can be removed, without removing it",
-            call => call.AnswerAsync(call.Registry.MayRemoveService(call.Route("ref"), call.Query("network"), call.Flag("force")),
+            call => call.AnswerAsync(call.Registry.Services.CheckRemoval(call.Route("ref"), call.Query("network"), call.Flag("force")),
                 Default.Service), null, Default.Service, Query: [Network, Force]),
         new("GET", "/v1/nodes/{ref}/removal", Access.Manage, "Check whether a node can be removed, without removing it",
-            call => call.AnswerAsync(call.Registry.MayRemoveNode(call.Route("ref"), call.Flag("force")), Default.Node), null, Default.Node,
+            call => call.AnswerAsync(call.Registry.Nodes.CheckRemoval(call.Route("ref"), call.Flag("force")), Default.Node), null,
+                Default.Node,
             Query: [Force]),
         new("GET", "/v1/vips/{ref}/removal", Access.Manage, "Check whether a floating VIP can be removed, without removing it",
             call => call.AnswerAsync(Resolve.Vip(call.Registry.Current, call.Route("ref")), Default.FloatingVip), null,

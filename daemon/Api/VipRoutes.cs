@@ -34,7 +34,8 @@ internal static class VipRoutes
             null, Default.VipLeaseEvent, ContentType: "application/x-ndjson",
             Query: [new("node", "id of the node"), new("after", "last cluster state revision that the client has; default: none")]),
         new("GET", "/v1/vip-leases/{set}", Access.Read, "Show a floating VIP's lease (quorum read)", async call => await call.AnswerAsync(
-            await call.Registry.ReadLeaseAsync(call.Route("set"), call.Aborted), Default.VipLeaseReading), null, Default.VipLeaseReading),
+            await call.Registry.VipLeases.ReadAsync(call.Route("set"), call.Aborted), Default.VipLeaseReading), null,
+                Default.VipLeaseReading),
         new("PUT", "/v1/vip-leases/{set}", Access.OwnNode, "Internal: write a floating VIP's lease (compare-and-swap on its revision)",
             CommitAsync, Default.VipLeaseCommit, Default.VipLeaseCommitted, Quiet: true),
         new("POST", "/v1/vip-leases/{set}/bids", Access.OwnNode, "Internal: ask the node that holds a floating VIP to release it", BidAsync,
@@ -45,24 +46,24 @@ internal static class VipRoutes
     {
         var request = await call.BodyAsync(Default.VipCreateRequest, strict: true);
         await call.AnswerAsync(
-            await call.Registry.CreateVipAsync(request, call.By, call.Aborted), Default.FloatingVip, StatusCodes.Status201Created);
+            await call.Registry.Vips.CreateAsync(request, call.By, call.Aborted), Default.FloatingVip, StatusCodes.Status201Created);
     }
 
     private static async Task UpdateAsync(ApiCall call)
     {
         var request = await call.BodyAsync(Default.VipUpdateRequest, strict: true);
         await call.AnswerAsync(
-            await call.Registry.UpdateVipAsync(call.Route("ref"), request, call.By, call.Aborted), Default.FloatingVip);
+            await call.Registry.Vips.UpdateAsync(call.Route("ref"), request, call.By, call.Aborted), Default.FloatingVip);
     }
 
     private static async Task RemoveAsync(ApiCall call) => await call.AnswerAsync(
-        await call.Registry.RemoveVipAsync(call.Route("ref"), call.By, call.Aborted), Default.FloatingVip);
+        await call.Registry.Vips.RemoveAsync(call.Route("ref"), call.By, call.Aborted), Default.FloatingVip);
 
     private static async Task MoveAsync(ApiCall call)
     {
         var request = await call.BodyAsync(Default.VipMoveRequest, strict: true);
         await call.AnswerAsync(
-            await call.Registry.MoveVipAsync(call.Route("ref"), request.Node, call.By, call.Aborted), Default.FloatingVip);
+            await call.Registry.VipLeases.MoveAsync(call.Route("ref"), request.Node, call.By, call.Aborted), Default.FloatingVip);
     }
 
     private static async Task CommitAsync(ApiCall call)
@@ -72,10 +73,10 @@ internal static class VipRoutes
         // A release names no holder: it is about the one who held it.
         if (request.Lease.Holder is { } holder)
             call.MayActFor(holder);
-        else if (call.Registry.Leases.Leases.GetValueOrDefault(set).Value?.Holder is { } held)
+        else if (call.Registry.Replica.Leases.Leases.GetValueOrDefault(set).Value?.Holder is { } held)
             call.MayActFor(held);
         await call.AnswerAsync(
-            await call.Registry.CommitLeaseAsync(set, request, call.By, call.Aborted), Default.VipLeaseCommitted);
+            await call.Registry.VipLeases.CommitAsync(set, request, call.By, call.Aborted), Default.VipLeaseCommitted);
     }
 
     private static async Task BidAsync(ApiCall call)
@@ -85,7 +86,7 @@ internal static class VipRoutes
         if (bid.Forced)
             throw Refuse.Invalid("invalid-field", "forced", "true", "a takeover request for a floating VIP cannot be forced",
                 "use 'overlaynet vip move'");
-        await call.Registry.PlaceBidAsync(call.Route("set"), bid, call.Aborted);
+        await call.Registry.VipLeases.PlaceBidAsync(call.Route("set"), bid, call.Aborted);
         call.Context.Response.StatusCode = StatusCodes.Status204NoContent;
     }
 
@@ -102,7 +103,7 @@ internal static class VipRoutes
             call.Aborted, call.Context.RequestServices.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
         try
         {
-            await foreach (var item in call.Registry.WatchLeasesAsync(node, call.Number("after"), ends.Token))
+            await foreach (var item in call.Registry.VipLeases.WatchAsync(node, call.Number("after"), ends.Token))
                 await response.BodyWriter.WriteAsync(
                     new ReadOnlyMemory<byte>([.. JsonSerializer.SerializeToUtf8Bytes(item, Default.VipLeaseEvent), (byte)'\n']),
                     ends.Token);

@@ -21,7 +21,7 @@ internal static class WatchStream
         // An open watch must not hold up the daemon's stop.
         using var ends = CancellationTokenSource.CreateLinkedTokenSource(
             call.Aborted, context.RequestServices.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
-        var lines = call.Registry.Feed.ReadAsync(
+        var lines = call.Registry.Replica.Feed.ReadAsync(
             from is null or < 0 ? null : from, call.Number("incarnation") ?? call.Current.Incarnation, call.Services.Time, ends.Token);
         try
         {
@@ -52,7 +52,7 @@ internal static class WatchStream
     public static async Task<HeartbeatResponse> HearAsync(ApiCall call, HeartbeatRequest request)
     {
         call.MayActFor(request.NodeId);
-        var answer = await call.Registry.HeartbeatAsync(request, call.Aborted, call.From);
+        var answer = await call.Registry.Heartbeats.ReceiveAsync(request, call.Aborted, call.From);
         try
         {
             var trust = await call.Secrets.TrustAsync(call.Aborted);

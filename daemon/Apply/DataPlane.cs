@@ -3,6 +3,7 @@ using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Telemetry;
 using OverlayNet.Dns;
 using OverlayNet.Overlay;

@@ -76,7 +76,8 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
 
     /// <summary>The first manager that is heard does it. Two at once do no harm.</summary>
     private bool IsThisManagersTurn() => !registry.IsStale && !registry.Current.Nodes.Values.Any(node =>
-        node.Role == NodeRole.Manager && string.CompareOrdinal(node.Id, nodeId) < 0 && registry.SinceHeartbeat(node.Id) < ManagerSilent);
+        node.Role == NodeRole.Manager && string.CompareOrdinal(node.Id, nodeId) < 0
+            && registry.Heartbeats.SinceHeard(node.Id) < ManagerSilent);
 
     private async Task AskAsync(Peer peer, CancellationToken stop)
     {
@@ -85,7 +86,7 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
             return;
         var since = contact.FailingSince ??= began;
         if (peer.Silence is null && time.GetUtcNow() - since >= Silent && !registry.IsStale)
-            await registry.ChangePeerAsync(peer.Id,
+            await registry.Peers.ChangeAsync(peer.Id,
                 (_, known) => known with { Silence = new(since.ToUnixTimeMilliseconds(), reason) }, stop);
         await Task.Delay(AfterFailure, time, stop);
     }
@@ -116,7 +117,7 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
             || time.GetElapsedTime(ours.At) > Silent)
         {
             if (Offers.Numbered(registry.Current, peer) != peer)
-                await registry.ChangePeerAsync(peer.Id, Offers.Numbered, cancel);
+                await registry.Peers.ChangeAsync(peer.Id, Offers.Numbered, cancel);
             var snapshot = registry.Current;
             var offer = Offers.For(snapshot, PeeringRules.Named(snapshot, peer.Name), authorities, time.GetUtcNow(),
                 contact.Ours is { Source: { } source } last ? (source, last.Offer) : null);
@@ -139,8 +140,8 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
         var revision = registry.Current.Revision;
         if (contact.Theirs is not { } theirs || theirs.Digest != said.Digest || theirs.Revision == revision)
             return;
-        await registry.ChangePeerAsync(peer.Id, (_, known) => known with { Site = theirs.Offer.Site, Silence = null }, cancel);
-        await registry.FollowOfferAsync(peer.Name, theirs.Offer.Services, cancel);
+        await registry.Peers.ChangeAsync(peer.Id, (_, known) => known with { Site = theirs.Offer.Site, Silence = null }, cancel);
+        await registry.Peers.FollowOfferAsync(peer.Name, theirs.Offer.Services, cancel);
         contact.Theirs = theirs with { Revision = revision };
     }
 

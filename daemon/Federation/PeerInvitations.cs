@@ -56,7 +56,7 @@ internal sealed class PeerInvitations(ClusterRegistry registry, ClusterSecrets s
             [.. snapshot.Peers.Values.Select(peer => peer.Slot)], await SiteAsync(cancel));
         var answer = await client.PostAsync(AcceptPath, ask, FederationJson.Default.PeerAcceptRequest,
             FederationJson.Default.PeerAcceptResponse, cancel);
-        return await registry.AddPeerAsync(Checked(answer, request.Name, request.Allow, ask.Secret), ask.Secret, null, by, cancel);
+        return await registry.Peers.AddAsync(Checked(answer, request.Name, request.Allow, ask.Secret), ask.Secret, null, by, cancel);
     }
 
     /// <summary>On the side that made it.</summary>
@@ -65,12 +65,12 @@ internal sealed class PeerInvitations(ClusterRegistry registry, ClusterSecrets s
         if ((await TokensAsync(cancel)).Find(one => one.Key == KeyOf(request.TokenSecret)) is not { IsOver: false } token)
             throw Refuse.Forbidden(from, "the peer token was already used, was revoked or is older than ten minutes",
                 "create a new token with 'overlaynet peer token create'");
-        await registry.ConfirmAsync(cancel);
+        await registry.Replica.ConfirmAsync(cancel);
         var slot = Enumerable.Range(0, PeeringRules.Slots).Except(request.UsedSlots)
             .Except(registry.Current.Peers.Values.Select(peer => peer.Slot)).FirstOrDefault(PeeringRules.Slots);
         var peer = Checked(new PeerAcceptResponse(request.ClusterId, slot, request.Site), token.Name, token.Allow, request.Secret);
         var site = await SiteAsync(cancel);
-        await registry.AddPeerAsync(peer with { Invited = true }, request.Secret, token.Key, from, cancel);
+        await registry.Peers.AddAsync(peer with { Invited = true }, request.Secret, token.Key, from, cancel);
         return new PeerAcceptResponse(registry.Current.ClusterId, slot, site);
     }
 

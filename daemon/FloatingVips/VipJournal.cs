@@ -1,5 +1,6 @@
 using System.Text.Json.Serialization;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Vip.Fence;
 
 namespace OverlayNet.Daemon.FloatingVips;

@@ -39,11 +39,12 @@ internal sealed partial class HealthDesk
         var outliers = OutliersOf(snapshot, now);
         var suspects = snapshot.Ailing.Concat(outliers.Keys.Select(snapshot.Server).OfType<Endpoint>()).ToLookup(server => server.NodeId);
         var hearsMost =
-            snapshot.Nodes.Values.Count(node => _registry.SinceHeartbeat(node.Id) < _options.SilentAfter) * 2 >= snapshot.Nodes.Count;
+            snapshot.Nodes.Values.Count(node =>
+                _registry.Heartbeats.SinceHeard(node.Id) < _options.SilentAfter) * 2 >= snapshot.Nodes.Count;
         foreach (var node in snapshot.Nodes.Values)
         {
             var reports = _nodes.GetValueOrDefault(node.Id);
-            var silence = _registry.SinceHeartbeat(node.Id) ?? TimeSpan.Zero;
+            var silence = _registry.Heartbeats.SinceHeard(node.Id) ?? TimeSpan.Zero;
             var silent = silence >= _options.SilentAfter || node.State != NodeState.Ready;
             // What it said before it fell silent is no reason to take anything back when it returns.
             if (silent)
@@ -99,7 +100,7 @@ internal sealed partial class HealthDesk
         }
         return cases;
 
-        bool IsHeard(Node node) => (_registry.SinceHeartbeat(node.Id) ?? TimeSpan.Zero) < _options.SilentAfter
+        bool IsHeard(Node node) => (_registry.Heartbeats.SinceHeard(node.Id) ?? TimeSpan.Zero) < _options.SilentAfter
             && _nodes.GetValueOrDefault(node.Id) is not { Distrusted: true };
 
         CheckStanding? Word(string node, string server) =>
@@ -157,7 +158,7 @@ internal sealed partial class HealthDesk
         .. snapshot.Nodes.Values
             .Where(node => node.Id != c.Endpoint.NodeId && node.State == NodeState.Ready
                 && snapshot.NodeEndpoint(node.Id, c.Endpoint.NetworkId) is not null
-                && (_registry.SinceHeartbeat(node.Id) ?? TimeSpan.MaxValue) < _options.SilentAfter
+                && (_registry.Heartbeats.SinceHeard(node.Id) ?? TimeSpan.MaxValue) < _options.SilentAfter
                 && _nodes.GetValueOrDefault(node.Id) is { Distrusted: false } reports
                 && _time.GetElapsedTime(reports.At, now) < _options.ReportsGoodFor)
             .OrderBy(node => CheckSchedule.First($"{c.Endpoint.Id}/{node.Id}", TimeSpan.FromDays(1)))

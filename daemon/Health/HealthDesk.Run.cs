@@ -39,7 +39,7 @@ internal sealed partial class HealthDesk
         var changes = Decide(_registry.Current);
         if (changes.Count > 0)
         {
-            foreach (var change in await _registry.ApplyHealthAsync(changes, _stop.Token))
+            foreach (var change in await _registry.Health.ApplyAsync(changes, _stop.Token))
             {
                 HealthMetrics.Transitions.Add(1, new KeyValuePair<string, object?>("state", change.To.ToString().ToLowerInvariant()));
                 if (change.Ejected)
@@ -50,9 +50,9 @@ internal sealed partial class HealthDesk
             }
         }
         SayPanics(_registry.Current);
-        await _registry.RemoveLostAsync(_stop.Token);
+        await _registry.Endpoints.RemoveLostAsync(_stop.Token);
         foreach (var node in Confirmed(_registry.Current))
-            await _registry.MarkDownAsync(node.Id, _options.WithdrawAfter,
+            await _registry.Heartbeats.MarkDownAsync(node.Id, _options.WithdrawAfter,
                 "the node sends no heartbeat, and no other node can reach any of its endpoints", _stop.Token);
     }
 
@@ -60,7 +60,7 @@ internal sealed partial class HealthDesk
     private List<Node> Confirmed(Snapshot snapshot) =>
     [
         .. snapshot.Nodes.Values.Where(node => node.State != NodeState.Down
-            && _registry.SinceHeartbeat(node.Id) >= _options.WithdrawAfter
+            && _registry.Heartbeats.SinceHeard(node.Id) >= _options.WithdrawAfter
             && snapshot.EndpointsOf(node).Where(e => e.Kind == EndpointKind.Container).ToList() is { Count: > 0 } endpoints
             && endpoints.All(e => e.State == EndpointState.Unreachable)),
     ];

@@ -1,6 +1,7 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Health;
@@ -88,14 +89,14 @@ internal sealed partial class HealthDesk : IHealthViews, IAsyncDisposable
     public DrainReport Drain(Endpoint endpoint)
     {
         var snapshot = _registry.Current;
-        var revision = _registry.RevisionOfEndpoint(endpoint.Id);
+        var revision = _registry.Health.RevisionOfEndpoint(endpoint.Id);
         var drainSeconds = endpoint.Served().Select(id => snapshot.Services.GetValueOrDefault(id)?.DrainSeconds ?? 0).DefaultIfEmpty(0)
             .Max();
         var passed = _time.GetUtcNow().ToUnixTimeMilliseconds() - endpoint.StateSinceUnixMs >= drainSeconds * 1000L;
         var concerned = snapshot.Nodes.Values
             .Where(node => node.State == NodeState.Ready && LocalNetworks.IsOn(snapshot, node.Id, snapshot.Networks[endpoint.NetworkId]))
             .ToList();
-        var lags = _registry.NodeLags().ToDictionary(lag => lag.Name, lag => lag.AppliedRevision);
+        var lags = _registry.Heartbeats.NodeLags().ToDictionary(lag => lag.Name, lag => lag.AppliedRevision);
         lock (_gate)
         {
             // Flows counted before weight 0 was in the kernel say nothing: more may have come after.

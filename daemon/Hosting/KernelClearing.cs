@@ -3,6 +3,7 @@ using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
 
 namespace OverlayNet.Daemon.Hosting;

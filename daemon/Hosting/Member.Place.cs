@@ -31,7 +31,7 @@ internal sealed partial class Member
         // A manager that has the registry to itself cannot reach it at an address that is gone; nor is there anybody to ask.
         var isAlone = _manager?.Store is { Switch: not null, Etcd: null, IsExternal: false };
         if (isAlone && here.Address is { } address && !address.Equals(self.Address))
-            self = (await Registry!.RegisterNodeAsync(self with { Address = address }, self.Name, _stop.Token)).Value;
+            self = (await Registry!.Nodes.RegisterAsync(self with { Address = address }, self.Name, _stop.Token)).Value;
         if (self.Name == membership.NodeName && self.Address.Equals(membership.Address))
             _place.Settle(membership);
         else if (isAlone || Agent.Registry.Session is { IsConfirmed: true })

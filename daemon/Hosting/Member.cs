@@ -10,6 +10,7 @@ using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.RemoteDiagnosis;
 using OverlayNet.Daemon.Runtimes.Docker;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;

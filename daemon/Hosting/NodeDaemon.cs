@@ -15,6 +15,7 @@ using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Daemon.Runtimes.Docker;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Telemetry;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
@@ -100,7 +101,8 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     public HttpClient NodeHttp => (_member ?? throw NotMember()).NodeHttp;
 
     public StatusReport Status() => _member is { } member
-        ? StatusBuilder.Build(member.Agent, member.Registry?.NodeLags(), member.Docker?.Status(_dockerPluginError), ListenerFailures)
+        ? StatusBuilder.Build(member.Agent, member.Registry?.Heartbeats.NodeLags(), member.Docker?.Status(_dockerPluginError),
+            ListenerFailures)
         : new StatusReport { Daemon = "running", Pid = Environment.ProcessId, Version = Protocol.Release };
 
     public DoctorReport Doctor() =>
@@ -202,7 +204,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
             ThrowIfMember();
             var restored = await FirstRestore.RunAsync(options, request, SqliteOptions(), time, cancellation);
             await StartMemberAsync(restored.Identity, restored.Store);
-            await _member!.Registry!.RegisterNodeAsync(restored.Node, "restore", cancellation);
+            await _member!.Registry!.Nodes.RegisterAsync(restored.Node, "restore", cancellation);
             return new StepsReport
             {
                 Steps = restored.Steps,

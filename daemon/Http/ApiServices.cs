@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.StateFiles;
 
 namespace OverlayNet.Daemon.Http;
 

@@ -17,7 +17,7 @@ internal static partial class RequestHandler
             return;
         context.Response.Headers[Protocol.ReadHeader] = services.Registry switch
         {
-            { } registry => await registry.ConfirmAsync(context.RequestAborted) ? "fresh" : "stale",
+            { } registry => await registry.Replica.ConfirmAsync(context.RequestAborted) ? "fresh" : "stale",
             null => services.CopyIsStale?.Invoke() == false ? "copy" : "stale",
         };
     }
@@ -32,7 +32,7 @@ internal static partial class RequestHandler
             // Who is a member cannot be said before the registry is up; the caller has other managers to ask.
             if (services is { Registry: null, Starting: { } starting } && context.Features.Get<LocalCallerFeature>() is null)
                 throw Refuse.Unavailable($"this manager's cluster database is not ready: {starting()}");
-            var known = services.Registry?.KnownRevision ?? 0;
+            var known = services.Registry?.Replica.Leases.Revision ?? 0;
             try
             {
                 await AnswerAsync(context, route, services);
@@ -41,7 +41,7 @@ internal static partial class RequestHandler
                 && e.Status is StatusCodes.Status404NotFound or StatusCodes.Status409Conflict or StatusCodes.Status410Gone)
             {
                 // Refused by what this manager's memory has; another manager may have acknowledged what is missing in it.
-                if (!await registry.ConfirmAsync(context.RequestAborted))
+                if (!await registry.Replica.ConfirmAsync(context.RequestAborted))
                 {
                     // A read says for itself that it may be behind.
                     if (route.Method == "GET" && e.Status != StatusCodes.Status410Gone)
@@ -51,7 +51,7 @@ internal static partial class RequestHandler
                         throw;
                     throw Refuse.Unavailable($"the managers have no quorum, so this error may be based on stale data: {e.Error.Message}");
                 }
-                if (registry.KnownRevision == known)
+                if (registry.Replica.Leases.Revision == known)
                     throw;
                 await AnswerAsync(context, route, services);
             }

@@ -1,6 +1,7 @@
 using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Dns;
 
 namespace OverlayNet.Daemon.Managers;
@@ -55,7 +56,7 @@ internal sealed class BackendNames(ClusterRegistry registry, string nodeId, Func
             return;
         try
         {
-            await registry.FollowBackendAsync(host, [.. addresses.Except(refused.Select(entry => entry.address))], stop);
+            await registry.ExternalBackends.SetAddressesAsync(host, [.. addresses.Except(refused.Select(entry => entry.address))], stop);
         }
         catch (RegistryException)
         {
@@ -85,7 +86,7 @@ internal sealed class BackendNames(ClusterRegistry registry, string nodeId, Func
     /// <summary>One manager asks for all: the first by id that is heard.</summary>
     private bool IsTurn(Snapshot snapshot) => snapshot.Nodes.Values
         .Where(node => node.Role == NodeRole.Manager
-            && (node.Id == nodeId || (registry.SinceHeartbeat(node.Id) is { } silence && silence < SilentAfter)))
+            && (node.Id == nodeId || (registry.Heartbeats.SinceHeard(node.Id) is { } silence && silence < SilentAfter)))
         .MinBy(node => node.Id, StringComparer.Ordinal)?.Id == nodeId;
 
     /// <returns>In an order that does not depend on the answer's.</returns>

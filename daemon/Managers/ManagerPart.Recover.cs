@@ -136,7 +136,7 @@ internal sealed partial class ManagerPart
         var report = await ReplaceRegistryAsync(identity, backup.Content, nodes.Keys.Append(NodeId).Distinct(), kept, steps, Step, cancel);
         if (self is not null && !nodes.ContainsKey(NodeId))
         {
-            await Registry!.RegisterNodeAsync(self, "restore", cancel);
+            await Registry!.Nodes.RegisterAsync(self, "restore", cancel);
             Step("registered this manager again, because it joined the cluster after the backup was taken");
         }
         return report with { Steps = steps };

@@ -8,6 +8,7 @@ using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 using OverlayNet.Vip.Ingress;
@@ -47,7 +48,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             loggers)
         { NewestElsewhere = NewestElsewhere };
         Health = new HealthSharing(() => Snapshot, NodeId, _http, time, _stop.Token);
-        Peers = new ManagerPeers(() => Snapshot, Report, beats => Registry?.HeardElsewhere(beats), _http, time);
+        Peers = new ManagerPeers(() => Snapshot, Report, beats => Registry?.Heartbeats.HeardElsewhere(beats), _http, time);
         Propagation = new Propagation(() => Peers.ExchangeSoon(_stop.Token), time);
     }
 
@@ -324,7 +325,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     /// <summary>The managers before this one, by id, have restarted their members already.</summary>
     private bool IsTurn() => Registry is { } registry && registry.Current.Nodes.Values
         .Where(n => n.Role == NodeRole.Manager && string.CompareOrdinal(n.Id, NodeId) < 0)
-        .All(n => registry.NodeTrusts().Any(t => t.Name == n.Name && t.Said?.Trust == _identity.Current.TrustHash));
+        .All(n => registry.Heartbeats.NodeTrusts().Any(t => t.Name == n.Name && t.Said?.Trust == _identity.Current.TrustHash));
 
     /// <summary>Goes on with the replacement of the CA when no node is waited for any more. Every manager does; the store lets
     /// one.</summary>
@@ -336,7 +337,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         {
             var trust = await secrets.TrustAsync(_stop.Token);
             if (trust.Phase == AuthorityPhase.Stable
-                || AuthorityRotation.WaitsFor(trust.Phase, trust.Hash, trust.Signer, registry.NodeTrusts()).Count > 0)
+                || AuthorityRotation.WaitsFor(trust.Phase, trust.Hash, trust.Signer, registry.Heartbeats.NodeTrusts()).Count > 0)
                 return;
             await secrets.AdvanceAuthorityAsync(trust.Phase, _stop.Token);
             _events.Append("ca", trust.Phase == AuthorityPhase.Trusting ? "renewing" : "replaced", trust.Signer,
@@ -371,7 +372,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             ConfirmedMsAgo = since == TimeSpan.MaxValue ? -1 : since.TotalMilliseconds,
             StoreBytes = _status?.DbSize ?? 0,
             Trouble = Store.Trouble.Length > 0 ? Store.Trouble : string.Join("; ", _status?.Errors ?? []),
-            Beats = Registry?.OwnBeats() ?? [],
+            Beats = Registry?.Heartbeats.OwnBeats() ?? [],
         };
     }
 }

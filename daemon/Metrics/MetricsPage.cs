@@ -272,7 +272,7 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
     private static void OfManager(Exposition page, ClusterRegistry? registry)
     {
         page.Gauge("overlaynet_manager", "1 if this node is a manager and its cluster database is running", registry is null ? 0 : 1);
-        var lags = registry?.NodeLags() ?? [];
+        var lags = registry?.Heartbeats.NodeLags() ?? [];
         page.Gauge("overlaynet_store_majority", "1 if the cluster database has quorum, as seen by this manager",
             registry is null ? [] : [new Sample(registry.IsStale ? 0 : 1)]);
         page.Gauge("overlaynet_store_confirmed_age_seconds",

@@ -52,7 +52,7 @@ public static class ClusterInit
             if (nodes.Any(known => known.Name != first.Name || !known.Address.Equals(first.Address)))
                 throw AlreadyInitialised(store);
             first = first with { Id = nodes.FirstOrDefault()?.Id ?? first.Id };
-            await registry.RegisterNodeAsync(first, cancel: cancel);
+            await registry.Nodes.RegisterAsync(first, cancel: cancel);
         }
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var subject = new CertificateSubject(first.Id, NodeRole.Manager, store.Identity.ClusterId);

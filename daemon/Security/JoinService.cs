@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using Microsoft.Extensions.Logging.Abstractions;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.StateFiles;
 
 namespace OverlayNet.Daemon.Security;
 
@@ -63,7 +64,7 @@ public sealed partial class JoinService(
             throw Refused(request, from, "the single-use token was already used");
         try
         {
-            await registry.RegisterNodeAsync(node, $"token from {from}", cancel);
+            await registry.Nodes.RegisterAsync(node, $"token from {from}", cancel);
         }
         catch (RegistryException) when (verdict.OnceId is not null)
         {
@@ -89,7 +90,7 @@ public sealed partial class JoinService(
     /// again.</summary>
     private Node? Rebuilt(JoinRequest request) => registry.Current.Nodes.Values.FirstOrDefault(node =>
         node.Name == request.NodeName && node.Address.Equals(request.Address)
-            && (node.State != NodeState.Ready || registry.SinceHeard(node.Id) >= SilentBefore));
+            && (node.State != NodeState.Ready || registry.Heartbeats.SinceHeard(node.Id) >= SilentBefore));
 
     private RegistryException Refused(JoinRequest request, string from, string why)
     {

@@ -5,7 +5,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 
-namespace OverlayNet.Daemon.Registry;
+namespace OverlayNet.Daemon.StateFiles;
 
 /// <summary>
 /// What happened, for people to read later: numbered events, one JSON line each, in a file of the state directory that is

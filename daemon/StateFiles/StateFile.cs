@@ -3,7 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using OverlayNet.Kernel;
 
-namespace OverlayNet.Daemon.Registry;
+namespace OverlayNet.Daemon.StateFiles;
 
 /// <summary>
 /// Files of the state directory that are replaced as a whole. One that cannot be read is never taken for one that is not there: the

@@ -1,7 +1,7 @@
 using System.Globalization;
 using OverlayNet.Kernel;
 
-namespace OverlayNet.Daemon.Registry;
+namespace OverlayNet.Daemon.StateFiles;
 
 /// <summary>Another process works on the same state directory.</summary>
 /// <param name="Pid">Who holds it; null when it could not be read.</param>
@@ -45,7 +45,8 @@ public sealed class StateLock : IDisposable
         {
             throw new StateLockedException(directory, Holder(directory));
         }
-        FileOps.Write(Path.Combine(directory, PidFile), Environment.ProcessId.ToString(CultureInfo.InvariantCulture) + "\n", FileOps.Private);
+        FileOps.Write(Path.Combine(directory, PidFile), Environment.ProcessId.ToString(CultureInfo.InvariantCulture) + "\n",
+            FileOps.Private);
         return new StateLock(file);
     }
 

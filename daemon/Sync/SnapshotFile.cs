@@ -1,6 +1,7 @@
 using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Sync;

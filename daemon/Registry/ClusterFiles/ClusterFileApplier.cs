@@ -7,7 +7,7 @@ namespace OverlayNet.Daemon.Registry;
 /// Makes a cluster what a request says. All of it is tried on a copy first; then each object is changed by a transaction of its own,
 /// provided that it still is as it was compared. Ended half-way and repeated, it does the rest.
 /// </summary>
-internal static class Applying
+internal static class ClusterFileApplier
 {
     private sealed record Planned(ObjectStep Step, ObjectChange Change);
 
@@ -21,7 +21,7 @@ internal static class Applying
             throw Refuse.Invalid("missing-field", "set", null,
                 "--prune removes only objects that a file with the same name created, and this file has no name",
                 "add a name at the top of the file, such as 'name: shop'");
-        var trial = registry.Trial();
+        var trial = registry.Copy();
         var revision = trial.Current.Revision;
         var steps = new ObjectSteps(request, by, checkPorts);
         var removals = steps.Remove(trial.Current);
@@ -53,7 +53,7 @@ internal static class Applying
             foreach (var step in steps)
             {
                 var before = step.Find(trial.Current);
-                var changedAt = before is { } found ? trial.ChangedAt(found.Key) : 0;
+                var changedAt = before is { } found ? trial.Replica.ChangedAt(found.Key) : 0;
                 try
                 {
                     await step.Change(trial, null, cancel);

@@ -42,18 +42,18 @@ internal sealed class ObjectSteps(ApplyRequest request, string by,
             .. snapshot.Vips.Values.Where(vip => IsOurs(vip.Labels) && !vips.Contains(vip.Name)).OrderBy(vip => vip.Name,
                 StringComparer.Ordinal)
                 .Select(vip => new ObjectStep(Kinds.Vip, vip.Name, null, null, now => FindVip(now, vip.Name),
-                    async (registry, asOf, cancel) => (await registry.RemoveVipAsync(vip.Id, by, cancel, asOf)).Revision) {
+                    async (registry, asOf, cancel) => (await registry.Vips.RemoveAsync(vip.Id, by, cancel, asOf)).Revision) {
                         Group = vip.SyncGroup }),
             .. snapshot.Services.Values.Where(service => IsOurs(service.Labels) && !services.Contains((NetworkOf(service), service.Name)))
                 .OrderBy(service => service.Name, StringComparer.Ordinal)
                 .Select(service => new ObjectStep(Kinds.Service, service.Name, NetworkOf(service), null,
                     now => FindService(now, NetworkOf(service), service.Name),
                     async (registry, asOf, cancel) =>
-                        (await registry.RemoveServiceAsync(service.Id, null, false, by, cancel, asOf)).Revision)),
+                        (await registry.Services.RemoveAsync(service.Id, null, false, by, cancel, asOf)).Revision)),
             .. snapshot.Networks.Values.Where(network => IsOurs(network.Labels) && !networks.Contains(network.Name))
                 .OrderBy(network => network.Name, StringComparer.Ordinal)
                 .Select(network => new ObjectStep(Kinds.Network, network.Name, null, null, now => FindNetwork(now, network.Name),
-                    async (registry, asOf, cancel) => (await registry.RemoveNetworkAsync(network.Id, by, cancel, asOf)).Revision)),
+                    async (registry, asOf, cancel) => (await registry.Networks.RemoveAsync(network.Id, by, cancel, asOf)).Revision)),
         ];
     }
 
@@ -61,7 +61,7 @@ internal sealed class ObjectSteps(ApplyRequest request, string by,
         new(Kinds.Network, wanted.Name, null, place, snapshot => FindNetwork(snapshot, wanted.Name), async (registry, asOf, cancel) =>
         {
             if (Network(registry.Current, wanted.Name) is not { } network)
-                return (await registry.CreateNetworkAsync(wanted with { Labels = WantedObjects.WithSet(wanted.Labels, request.Set) }, by,
+                return (await registry.Networks.CreateAsync(wanted with { Labels = WantedObjects.WithSet(wanted.Labels, request.Set) }, by,
                     cancel)).Revision;
             CheckSet(Kinds.Network, network.Name, network.Labels);
             Unchangeable.Check(network, wanted);
@@ -72,7 +72,7 @@ internal sealed class ObjectSteps(ApplyRequest request, string by,
                     "the network is encrypted, and applying a file cannot turn encryption off",
                     $"write 'encrypted: true', or run 'overlaynet network update --encrypted=false {network.Name}'");
             var update = new NetworkUpdateRequest { Labels = labels, Encrypted = wanted.Encrypted == network.Encrypted ? null : true };
-            return (await registry.UpdateNetworkAsync(network.Id, update, by, cancel, asOf)).Revision;
+            return (await registry.Networks.UpdateAsync(network.Id, update, by, cancel, asOf)).Revision;
         });
 
     private ObjectStep Make(ServiceCreateRequest wanted, int place) => new(Kinds.Service, wanted.Name, wanted.Network, place,
@@ -82,12 +82,12 @@ internal sealed class ObjectSteps(ApplyRequest request, string by,
             var service = registry.Current.ServicesOf(network).FirstOrDefault(service => service.Name == wanted.Name);
             checkPorts(PortSpecs.Parse(wanted.Ports, wanted.PublishMode), service?.Ports ?? []);
             if (service is null)
-                return (await registry.CreateServiceAsync(wanted with { Labels = WantedObjects.WithSet(wanted.Labels, request.Set) }, by,
+                return (await registry.Services.CreateAsync(wanted with { Labels = WantedObjects.WithSet(wanted.Labels, request.Set) }, by,
                     cancel)).Revision;
             CheckSet(Kinds.Service, service.Name, service.Labels);
             // Settings alone would change the check that the service has: the request would mean something else each time.
             HealthSpecs.Parse(wanted.Health, null);
-            return (await registry.UpdateServiceAsync(service.Id, null, WantedObjects.Update(wanted, service.Labels), by, cancel,
+            return (await registry.Services.UpdateAsync(service.Id, null, WantedObjects.Update(wanted, service.Labels), by, cancel,
                 asOf)).Revision;
         });
 
@@ -95,11 +95,11 @@ internal sealed class ObjectSteps(ApplyRequest request, string by,
         new(Kinds.Vip, wanted.Name, null, place, snapshot => FindVip(snapshot, wanted.Name), async (registry, asOf, cancel) =>
         {
             if (Vip(registry.Current, wanted.Name) is not { } vip)
-                return (await registry.CreateVipAsync(wanted with { Labels = WantedObjects.WithSet(wanted.Labels, request.Set) }, by,
+                return (await registry.Vips.CreateAsync(wanted with { Labels = WantedObjects.WithSet(wanted.Labels, request.Set) }, by,
                     cancel)).Revision;
             CheckSet(Kinds.Vip, vip.Name, vip.Labels);
             Unchangeable.Check(vip, wanted);
-            return (await registry.UpdateVipAsync(vip.Id, WantedObjects.Update(wanted, vip.Labels), by, cancel, asOf)).Revision;
+            return (await registry.Vips.UpdateAsync(vip.Id, WantedObjects.Update(wanted, vip.Labels), by, cancel, asOf)).Revision;
         })
         {
             Group = wanted.SyncGroup,

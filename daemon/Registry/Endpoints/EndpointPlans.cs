@@ -3,97 +3,10 @@ using OverlayNet.Contracts;
 
 namespace OverlayNet.Daemon.Registry;
 
-public sealed partial class ClusterRegistry
+/// <summary>Adds an endpoint, with its addresses and index keys, to a transaction, or removes one.</summary>
+internal static class EndpointPlans
 {
-    /// <summary>
-    /// Records an endpoint with addresses of its own, in one commit; the first of a node on a network brings the node's own
-    /// endpoint there with it. The same id again gives what is there.
-    /// </summary>
-    public async Task<Written<Endpoint>> CreateEndpointAsync(
-        EndpointCreateRequest request, string by = "local", CancellationToken cancel = default)
-    {
-        if (request.Kind != EndpointKind.Container)
-            throw Refuse.Invalid("invalid-kind", "kind", "node",
-                "an endpoint of kind 'node' cannot be created by request; each node creates its own automatically",
-                "use kind 'container'");
-        if (request.Netns.Length > 0 && request.Netns[0] != '/')
-            throw Refuse.Invalid("invalid-netns", "netns", request.Netns, "expected an absolute path", "write it as /run/netns/NAME");
-        var template = new Endpoint
-        {
-            Id = Names.Id("id", request.Id),
-            Name = Names.Served("name", request.Name),
-            NodeId = request.NodeId,
-            NetworkId = "",
-            Mac = "",
-            Weight = Names.Weight(request.Weight),
-            Aliases = Names.HostNames("aliases", request.Aliases),
-            Netns = request.Netns,
-            NetnsIdentity = request.NetnsIdentity,
-            Interface = Names.Interface(request.Interface),
-            Labels = Names.UserLabels(request.Labels),
-        };
-        var (ip, ip6) = (WantedAddress("ip", request.Ip, 32), WantedAddress("ip6", request.Ip6, 128));
-        await MakeRoomAsync(request, cancel);
-        var isNew = false;
-        var written = await WriteAsync(
-            draft => PlanEndpoint(draft, template, request.Network, request.Service, request.Health, ip, ip6, request.Mac, out isNew),
-            cancel);
-        if (isNew)
-            Record(Kinds.Endpoint, "create", template.Name, by, written.Revision, Addresses(written.Value));
-        return written;
-    }
-
-    public async Task<Written<Endpoint>> UpdateEndpointAsync(
-        string reference, string? network, EndpointUpdateRequest request, string by = "local", CancellationToken cancel = default)
-    {
-        var id = Resolve.Endpoint(Current, reference, network).Id;
-        var changes = false;
-        var written = await WriteAsync(
-            draft =>
-            {
-                if (!draft.Snapshot.Endpoints.TryGetValue(id, out var before))
-                    throw Refuse.NotFound(Kinds.Endpoint, reference);
-                var after = PlanEndpointChange(draft, before, request);
-                changes = !ReferenceEquals(after, before);
-                return after;
-            }, cancel);
-        if (!changes)
-            return written;
-        Record(Kinds.Endpoint, "update", written.Value.Name, by, written.Revision,
-            $"{written.Value.State}, weight {written.Value.Weight}".ToLowerInvariant());
-        return written;
-    }
-
-    /// <summary>Removes an endpoint and frees its addresses; the last of a node on a network takes the node's own endpoint with
-    /// it.</summary>
-    public async Task<Written<Endpoint>> RemoveEndpointAsync(
-        string reference, string? network, string by = "local", CancellationToken cancel = default)
-    {
-        var endpoint = Resolve.Endpoint(Current, reference, network);
-        if (endpoint.Kind == EndpointKind.Node)
-            throw Refuse.Conflict("node-endpoint", "endpoint", endpoint.Name,
-                "this is the node's own endpoint, which is removed automatically with the node's last container on the network",
-                "detach the containers of that node from the network");
-        var written = await WriteAsync(
-            draft =>
-            {
-                if (!draft.Snapshot.Endpoints.TryGetValue(endpoint.Id, out var current))
-                    throw Refuse.NotFound(Kinds.Endpoint, reference);
-                var home = draft.Snapshot.Networks[current.NetworkId];
-                RemoveEndpoint(draft, home, current);
-                RemoveNodeEndpointWithout(draft, home, current.NodeId, current.Id);
-                return current;
-            }, cancel);
-        // Two removals at once may each have left the node's own endpoint to the other.
-        var left = await WriteAsync(
-            draft => draft.Snapshot.Networks.TryGetValue(endpoint.NetworkId, out var home)
-                && RemoveNodeEndpointWithout(draft, home, endpoint.NodeId, null),
-            cancel);
-        Record(Kinds.Endpoint, "remove", endpoint.Name, by, written.Revision, Addresses(endpoint));
-        return written with { Revision = Math.Max(written.Revision, left.Value ? left.Revision : 0) };
-    }
-
-    private static Endpoint PlanEndpoint(
+    public static Endpoint Create(
         Draft draft, Endpoint template, string networkReference, string? serviceReference, List<string>? health, IPAddress? ip,
         IPAddress? ip6, string? mac, out bool isNew)
     {
@@ -117,7 +30,7 @@ public sealed partial class ClusterRegistry
         var services = ServicesOn(draft.Snapshot, network, serviceReference ?? "");
         if (services.Count > 1 && health is { Count: > 0 })
             throw Refuse.Invalid("health-of-several", "health", health[0],
-                $"the endpoint belongs to several services ({Some([.. services.Select(one => $"'{one.Name}'")])}), " +
+                $"the endpoint belongs to several services ({Names.Some([.. services.Select(one => $"'{one.Name}'")])}), " +
                     "and each service has its own health check",
                 "leave --health out, and set the check on each service: overlaynet service update --health");
         var service = services.FirstOrDefault();
@@ -156,20 +69,73 @@ public sealed partial class ClusterRegistry
         return endpoint;
     }
 
+    public static (string? Why, bool IsNew) Restore(Draft draft, Endpoint endpoint)
+    {
+        if (!draft.Snapshot.Nodes.ContainsKey(endpoint.NodeId))
+            throw Refuse.NodeUnknown(endpoint.NodeId);
+        if (!draft.Snapshot.Networks.TryGetValue(endpoint.NetworkId, out var network))
+            return ("the endpoint's network no longer exists in the cluster", false);
+        if (endpoint.Kind == EndpointKind.Container && draft.State.Key(Keys.EndpointName(network.Id, endpoint.Name)).Mod != 0)
+            return ("another endpoint now has the same name", false);
+        endpoint = ServedServices.Keep(endpoint, draft.Snapshot.Services.ContainsKey);
+        if (draft.Reclaim(network, Keys.Endpoint(endpoint.Id), endpoint.Address4, endpoint.Address6) is { } why)
+            return (why, false);
+        draft.GuardAlive(Keys.Network(network.Id));
+        draft.GuardAlive(Keys.Node(endpoint.NodeId));
+        draft.Mark(Keys.NodeMembers(endpoint.NodeId), endpoint.Id);
+        foreach (var service in endpoint.Served())
+        {
+            draft.GuardAlive(Keys.Service(service));
+            draft.Mark(Keys.ServiceMembers(service), endpoint.Id);
+        }
+        draft.Put(endpoint);
+        if (endpoint.Kind == EndpointKind.Container)
+            draft.Claim(Keys.EndpointName(network.Id, endpoint.Name), endpoint.Id);
+        ClaimMac(draft, network, endpoint);
+        return (null, true);
+    }
+
+    /// <summary>The check of an endpoint itself; settings alone change the one it has, or else its service's.</summary>
+    /// <returns>Null: its service's counts.</returns>
+    /// <exception cref="RegistryException">400: a word is wrong, no port is known, or there is no service for which a check could
+    /// decide.</exception>
+    public static HealthCheck? OwnCheck(Service? service, List<string>? words, HealthCheck? before)
+    {
+        if (words is null || words.Count == 0)
+            return service is null ? null : before;
+        if (service is null)
+            throw Refuse.Invalid("health-without-service", "health", words[0],
+                "the endpoint does not belong to a service, so a health check would have no effect",
+                "add the endpoint to a service with --service");
+        var check = HealthSpecs.Parse(words, before ?? service.Health);
+        if (check is not null)
+            HealthTargets.RequirePort(service with { Health = check });
+        return check;
+    }
+
+    public static void ThrowIfNamed(Snapshot snapshot, Network network, string name)
+    {
+        if (snapshot.EndpointsNamed(name, network).FirstOrDefault(e => e.Kind == EndpointKind.Container) is { } namesake)
+            throw Refuse.Conflict("name-taken", "name", name,
+                $"an endpoint of network '{network.Name}' on node '{snapshot.Nodes.GetValueOrDefault(namesake.NodeId)?.Name}' already " +
+                    "has this name",
+                "choose another name with --name, or detach the other endpoint first");
+    }
+
     /// <param name="references">Names or ids with commas between them.</param>
-    private static List<Service> ServicesOn(Snapshot snapshot, Network network, string references) =>
+    public static List<Service> ServicesOn(Snapshot snapshot, Network network, string references) =>
         [.. references.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
             .Select(reference => ServiceOn(snapshot, network, reference)).DistinctBy(service => service.Id)];
 
     /// <param name="hasPath">The endpoint is attached already: only a check can keep it from serving at once.</param>
-    private static FurtherService Begin(Draft draft, string serviceId, bool hasPath) => new()
+    public static FurtherService Begin(Draft draft, string serviceId, bool hasPath) => new()
     {
         ServiceId = serviceId,
         State = hasPath && draft.Snapshot.Services[serviceId].Health is null ? EndpointState.Healthy : EndpointState.Starting,
         StateSinceUnixMs = draft.NowUnixMs,
     };
 
-    private static void RequireSeveral(Snapshot snapshot, Endpoint endpoint)
+    public static void RequireSeveral(Snapshot snapshot, Endpoint endpoint)
     {
         if (endpoint.FurtherServices.Count > 0 && NewCapabilities.OlderNode(snapshot) is { } older)
             throw Refuse.Conflict("node-too-old", "service",
@@ -178,7 +144,7 @@ public sealed partial class ClusterRegistry
                 "upgrade that node first, or give only one --service");
     }
 
-    private static Service ServiceOn(Snapshot snapshot, Network network, string reference) =>
+    public static Service ServiceOn(Snapshot snapshot, Network network, string reference) =>
         snapshot.FindService(reference, network.Id) switch
         {
             { Value: { } service } => service,
@@ -241,7 +207,7 @@ public sealed partial class ClusterRegistry
         draft.Claim(Keys.Mac(network.Id, endpoint.Mac), endpoint.Id);
     }
 
-    private static void RemoveEndpoint(Draft draft, Network network, Endpoint endpoint)
+    public static void Remove(Draft draft, Network network, Endpoint endpoint)
     {
         draft.Delete(Keys.Endpoint(endpoint.Id));
         draft.Free(network.Id, endpoint.Address4);
@@ -254,17 +220,17 @@ public sealed partial class ClusterRegistry
 
     /// <param name="leavingId">The container's endpoint that goes in the same draft, if any.</param>
     /// <returns>Whether the node's own endpoint goes.</returns>
-    private static bool RemoveNodeEndpointWithout(Draft draft, Network network, string nodeId, string? leavingId)
+    public static bool RemoveNodeEndpointWithout(Draft draft, Network network, string nodeId, string? leavingId)
     {
         if (draft.Snapshot.NodeEndpoint(nodeId, network.Id) is not { } own
             || !draft.Snapshot.Nodes.TryGetValue(nodeId, out var node)
             || draft.Snapshot.EndpointsOf(node).Any(e => e.NetworkId == network.Id && e.Id != own.Id && e.Id != leavingId))
             return false;
         draft.GuardUnchanged(Keys.NodeMembers(nodeId));
-        RemoveEndpoint(draft, network, own);
+        Remove(draft, network, own);
         return true;
     }
 
-    private static string Addresses(Endpoint endpoint) =>
+    public static string Addresses(Endpoint endpoint) =>
         string.Join(", ", new[] { endpoint.Address4, endpoint.Address6 }.Where(a => a is not null));
 }

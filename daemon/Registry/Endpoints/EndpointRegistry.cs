@@ -2,49 +2,182 @@ using OverlayNet.Contracts;
 
 namespace OverlayNet.Daemon.Registry;
 
-public sealed partial class ClusterRegistry
+/// <summary>Creates, updates and removes endpoints.</summary>
+/// <param name="isNodeSilent">Whether this manager has had no heartbeat from a node for a number of seconds.</param>
+public sealed class EndpointRegistry(RegistryCore core, Func<string, int, bool> isNodeSilent)
 {
+    /// <summary>
+    /// Records an endpoint with addresses of its own, in one commit; the first of a node on a network brings the node's own
+    /// endpoint there with it. The same id again gives what is there.
+    /// </summary>
+    public async Task<Written<Endpoint>> CreateAsync(
+        EndpointCreateRequest request, string by = "local", CancellationToken cancel = default)
+    {
+        if (request.Kind != EndpointKind.Container)
+            throw Refuse.Invalid("invalid-kind", "kind", "node",
+                "an endpoint of kind 'node' cannot be created by request; each node creates its own automatically",
+                "use kind 'container'");
+        if (request.Netns.Length > 0 && request.Netns[0] != '/')
+            throw Refuse.Invalid("invalid-netns", "netns", request.Netns, "expected an absolute path", "write it as /run/netns/NAME");
+        var template = new Endpoint
+        {
+            Id = Names.Id("id", request.Id),
+            Name = Names.Served("name", request.Name),
+            NodeId = request.NodeId,
+            NetworkId = "",
+            Mac = "",
+            Weight = Names.Weight(request.Weight),
+            Aliases = Names.HostNames("aliases", request.Aliases),
+            Netns = request.Netns,
+            NetnsIdentity = request.NetnsIdentity,
+            Interface = Names.Interface(request.Interface),
+            Labels = Names.UserLabels(request.Labels),
+        };
+        var (ip, ip6) = (Names.OptionalAddress("ip", request.Ip, 32), Names.OptionalAddress("ip6", request.Ip6, 128));
+        await MakeRoomAsync(request, cancel);
+        var isNew = false;
+        var written = await core.WriteAsync(
+            draft => EndpointPlans.Create(draft, template, request.Network, request.Service, request.Health, ip, ip6, request.Mac,
+                out isNew),
+            cancel);
+        if (isNew)
+            core.Record(Kinds.Endpoint, "create", template.Name, by, written.Revision, EndpointPlans.Addresses(written.Value));
+        return written;
+    }
+
+    public async Task<Written<Endpoint>> UpdateAsync(
+        string reference, string? network, EndpointUpdateRequest request, string by = "local", CancellationToken cancel = default)
+    {
+        var id = Resolve.Endpoint(core.Current, reference, network).Id;
+        var changes = false;
+        var written = await core.WriteAsync(
+            draft =>
+            {
+                if (!draft.Snapshot.Endpoints.TryGetValue(id, out var before))
+                    throw Refuse.NotFound(Kinds.Endpoint, reference);
+                var after = EndpointUpdate.Plan(draft, before, request);
+                changes = !ReferenceEquals(after, before);
+                return after;
+            }, cancel);
+        if (!changes)
+            return written;
+        core.Record(Kinds.Endpoint, "update", written.Value.Name, by, written.Revision,
+            $"{written.Value.State}, weight {written.Value.Weight}".ToLowerInvariant());
+        return written;
+    }
+
+    /// <summary>Removes an endpoint and frees its addresses; the last of a node on a network takes the node's own endpoint with
+    /// it.</summary>
+    public async Task<Written<Endpoint>> RemoveAsync(
+        string reference, string? network, string by = "local", CancellationToken cancel = default)
+    {
+        var endpoint = Resolve.Endpoint(core.Current, reference, network);
+        if (endpoint.Kind == EndpointKind.Node)
+            throw Refuse.Conflict("node-endpoint", "endpoint", endpoint.Name,
+                "this is the node's own endpoint, which is removed automatically with the node's last container on the network",
+                "detach the containers of that node from the network");
+        var written = await core.WriteAsync(
+            draft =>
+            {
+                if (!draft.Snapshot.Endpoints.TryGetValue(endpoint.Id, out var current))
+                    throw Refuse.NotFound(Kinds.Endpoint, reference);
+                var home = draft.Snapshot.Networks[current.NetworkId];
+                EndpointPlans.Remove(draft, home, current);
+                EndpointPlans.RemoveNodeEndpointWithout(draft, home, current.NodeId, current.Id);
+                return current;
+            }, cancel);
+        // Two removals at once may each have left the node's own endpoint to the other.
+        var left = await core.WriteAsync(
+            draft => draft.Snapshot.Networks.TryGetValue(endpoint.NetworkId, out var home)
+                && EndpointPlans.RemoveNodeEndpointWithout(draft, home, endpoint.NodeId, null),
+            cancel);
+        core.Record(Kinds.Endpoint, "remove", endpoint.Name, by, written.Revision, EndpointPlans.Addresses(endpoint));
+        return written with { Revision = Math.Max(written.Revision, left.Value ? left.Revision : 0) };
+    }
+
+    /// <summary>
+    /// Takes what a node says it has: endpoints that the registry lost get their records and addresses back, and the node is no longer
+    /// waited for.
+    /// </summary>
+    public async Task<AssertResponse> RestoreAsync(string nodeId, AssertRequest request, string by = "local",
+        CancellationToken cancel = default)
+    {
+        var restored = new List<string>();
+        var refused = new List<string>();
+        foreach (var endpoint in request.Endpoints.OrderByDescending(e => e.Kind))
+        {
+            if (endpoint.NodeId != nodeId)
+                throw Refuse.Invalid("invalid-field", "endpoints", endpoint.Id, $"the endpoint belongs to another node, {endpoint.NodeId}",
+                    "report only the endpoints of the calling node");
+            Names.Id("endpoints", endpoint.Id);
+            string? why = null;
+            var isNew = false;
+            var written = await core.WriteAsync(
+                draft =>
+                {
+                    (why, isNew) = (null, false);
+                    // After a conversion nothing is lost: what is not there has been removed meanwhile, and must not come back.
+                    if (draft.State.Waiting.Contains(nodeId) && !draft.Snapshot.Endpoints.ContainsKey(endpoint.Id))
+                        (why, isNew) = EndpointPlans.Restore(draft, endpoint);
+                    return isNew;
+                }, cancel);
+            if (why is not null)
+                refused.Add($"{endpoint.Name}: {why}");
+            if (!isNew)
+                continue;
+            restored.Add(endpoint.Id);
+            core.Record(Kinds.Endpoint, "reassert", endpoint.Name, by, written.Revision, EndpointPlans.Addresses(endpoint));
+        }
+        await core.WriteAsync(
+            draft =>
+            {
+                draft.StopWaitingFor(nodeId);
+                return true;
+            }, cancel);
+        return new AssertResponse { Restored = restored, Refused = refused };
+    }
+
     /// <summary>Removes lost endpoints whose services want them replaced.</summary>
     public async Task RemoveLostAsync(CancellationToken cancel = default)
     {
-        foreach (var endpoint in Disconnection.ToReplace(Current, _options.Time.GetUtcNow()))
+        foreach (var endpoint in Disconnection.ToReplace(core.Current, core.Time.GetUtcNow()))
             await RemoveLostAsync(endpoint, "disconnect policy: replace", cancel);
     }
 
     /// <summary>A lost endpoint keeps its place only until somebody asks for it.</summary>
     private async Task MakeRoomAsync(EndpointCreateRequest request, CancellationToken cancel)
     {
-        if (Current.FindNetwork(request.Network).Value is not { } network)
+        if (core.Current.FindNetwork(request.Network).Value is not { } network)
             return;
-        var now = _options.Time.GetUtcNow();
-        var (ip, ip6) = (WantedAddress("ip", request.Ip, 32), WantedAddress("ip6", request.Ip6, 128));
-        var inTheWay = Current.EndpointsNamed(request.Name, network).ToList();
+        var now = core.Time.GetUtcNow();
+        var (ip, ip6) = (Names.OptionalAddress("ip", request.Ip, 32), Names.OptionalAddress("ip6", request.Ip6, 128));
+        var inTheWay = core.Current.EndpointsNamed(request.Name, network).ToList();
         // Whoever has an address is looked for only when one is asked for: networks can be large.
         if (ip is not null || ip6 is not null)
-            inTheWay.AddRange(Current.EndpointsOf(
+            inTheWay.AddRange(core.Current.EndpointsOf(
                 network).Where(e => (ip is not null && ip.Equals(e.Address4)) || (ip6 is not null && ip6.Equals(e.Address6))));
-        foreach (var endpoint in inTheWay.Where(e => e.Id != request.Id && Disconnection.IsLost(Current, e, now)).Distinct().ToList())
+        foreach (var endpoint in inTheWay.Where(e => e.Id != request.Id && Disconnection.IsLost(core.Current, e, now)).Distinct().ToList())
             await RemoveLostAsync(endpoint, $"disconnect policy: replaced by {request.Name}", cancel);
     }
 
     private async Task RemoveLostAsync(Endpoint lost, string why, CancellationToken cancel)
     {
-        var written = await WriteAsync(
+        var written = await core.WriteAsync(
             draft =>
             {
                 // Its node may only have been out of this manager's hearing: it has its whole time since this manager listens.
                 if (!draft.Snapshot.Endpoints.TryGetValue(lost.Id, out var current)
-                    || !Disconnection.IsLost(draft.Snapshot, current, _options.Time.GetUtcNow())
+                    || !Disconnection.IsLost(draft.Snapshot, current, core.Time.GetUtcNow())
                     || (draft.Snapshot.Nodes.ContainsKey(current.NodeId)
-                        && !_liveness.IsSilent(current.NodeId, draft.Snapshot.Services[current.ServiceId!].Disconnect!.LostAfterSeconds)))
+                        && !isNodeSilent(current.NodeId, draft.Snapshot.Services[current.ServiceId!].Disconnect!.LostAfterSeconds)))
                     return false;
                 var home = draft.Snapshot.Networks[current.NetworkId];
-                RemoveEndpoint(draft, home, current);
-                RemoveNodeEndpointWithout(draft, home, current.NodeId, current.Id);
+                EndpointPlans.Remove(draft, home, current);
+                EndpointPlans.RemoveNodeEndpointWithout(draft, home, current.NodeId, current.Id);
                 return true;
             }, cancel);
         if (written.Value)
-            Record(Kinds.Endpoint, "lost", lost.Name, why, written.Revision,
+            core.Record(Kinds.Endpoint, "lost", lost.Name, why, written.Revision,
                 "removed the endpoint, which had been " +
                     $"unreachable since {DateTimeOffset.FromUnixTimeMilliseconds(lost.StateSinceUnixMs):u}");
     }

@@ -2,17 +2,11 @@ using OverlayNet.Contracts;
 
 namespace OverlayNet.Daemon.Registry;
 
-public sealed partial class ClusterRegistry
+/// <summary>Adds the change of an existing endpoint to a transaction.</summary>
+internal static class EndpointUpdate
 {
-    /// <summary>With a check, its first successes make an endpoint healthy, not that its path is there: an application that is not up yet
-    /// gets no traffic.</summary>
-    private static EndpointState NextState(Snapshot snapshot, Endpoint before, EndpointState wanted) =>
-        before.State == EndpointState.Starting && wanted == EndpointState.Healthy && HealthTargets.IsChecked(snapshot, before)
-            ? before.State
-            : wanted;
-
     /// <returns><paramref name="before"/> itself when nothing changes.</returns>
-    private static Endpoint PlanEndpointChange(Draft draft, Endpoint before, EndpointUpdateRequest request)
+    public static Endpoint Plan(Draft draft, Endpoint before, EndpointUpdateRequest request)
     {
         var network = draft.Snapshot.Networks[before.NetworkId];
         if (request.Netns is { Length: > 0 } netns && netns[0] != '/')
@@ -28,8 +22,8 @@ public sealed partial class ClusterRegistry
             Labels = request.Labels is null ? before.Labels : Names.UserLabels(request.Labels),
         };
         if (request.Service is { } references)
-            after = ServedServices.Set(after, [.. ServicesOn(draft.Snapshot, network, references).Select(one => one.Id)],
-                id => Begin(draft, id, hasPath: true));
+            after = ServedServices.Set(after, [.. EndpointPlans.ServicesOn(draft.Snapshot, network, references).Select(one => one.Id)],
+                id => EndpointPlans.Begin(draft, id, hasPath: true));
         if (request.Further is { } further)
             after = PlanFurther(draft, network, after, further);
         // The path is there: where no check decides, that is enough.
@@ -44,20 +38,20 @@ public sealed partial class ClusterRegistry
             };
         after = after with
         {
-            Health = OwnCheck(after.ServiceId is { } of ? draft.Snapshot.Services.GetValueOrDefault(of) : null,
+            Health = EndpointPlans.OwnCheck(after.ServiceId is { } of ? draft.Snapshot.Services.GetValueOrDefault(of) : null,
             request.Health, after.Health)
         };
         if (Same(before, after))
             return before;
         if (after.FurtherServices.Count > before.FurtherServices.Count)
-            RequireSeveral(draft.Snapshot, after);
+            EndpointPlans.RequireSeveral(draft.Snapshot, after);
         ServedNames.Check(draft, network, after, before);
         if (after.State != before.State)
             after = after with { StateSinceUnixMs = draft.NowUnixMs, RampEighths = 0 };
         draft.Put(after);
         if (after.Name != before.Name)
         {
-            ThrowIfNamed(draft.Snapshot, network, after.Name);
+            EndpointPlans.ThrowIfNamed(draft.Snapshot, network, after.Name);
             draft.Release(Keys.EndpointName(network.Id, before.Name));
             draft.Claim(Keys.EndpointName(network.Id, after.Name), after.Id);
         }
@@ -69,13 +63,20 @@ public sealed partial class ClusterRegistry
         return after;
     }
 
+    /// <summary>With a check, its first successes make an endpoint healthy, not that its path is there: an application that is not up yet
+    /// gets no traffic.</summary>
+    private static EndpointState NextState(Snapshot snapshot, Endpoint before, EndpointState wanted) =>
+        before.State == EndpointState.Starting && wanted == EndpointState.Healthy && HealthTargets.IsChecked(snapshot, before)
+            ? before.State
+            : wanted;
+
     private static bool IsWaiting(Snapshot snapshot, FurtherService further) =>
         further.State == EndpointState.Starting
             && (further.Health ?? snapshot.Services.GetValueOrDefault(further.ServiceId)?.Health) is null;
 
     private static Endpoint PlanFurther(Draft draft, Network network, Endpoint endpoint, FurtherServiceRequest request)
     {
-        var service = ServiceOn(draft.Snapshot, network, request.Service);
+        var service = EndpointPlans.ServiceOn(draft.Snapshot, network, request.Service);
         if (request.Leave)
             return ServedServices.Keep(endpoint, id => id != service.Id);
         if (endpoint.ServiceId is null || endpoint.ServiceId == service.Id)
@@ -83,44 +84,17 @@ public sealed partial class ClusterRegistry
                 "this is the endpoint's primary service, not an additional service",
                 "set the weight or state on the endpoint itself");
         var before = endpoint.FurtherServices.FirstOrDefault(further => further.ServiceId == service.Id)
-            ?? Begin(draft, service.Id, hasPath: true);
+            ?? EndpointPlans.Begin(draft, service.Id, hasPath: true);
         var after = before with
         {
             State = request.State ?? before.State,
             Weight = request.Weight is { } weight ? Names.Weight(weight) : before.Weight,
-            Health = OwnCheck(service, request.Health, before.Health),
+            Health = EndpointPlans.OwnCheck(service, request.Health, before.Health),
             Labels = request.Labels is null ? before.Labels : Names.UserLabels(request.Labels),
         };
         if (after.State != before.State)
             after = after with { StateSinceUnixMs = draft.NowUnixMs, RampEighths = 0 };
         return endpoint with { FurtherServices = [.. endpoint.FurtherServices.Where(further => further.ServiceId != service.Id), after] };
-    }
-
-    /// <summary>The check of an endpoint itself; settings alone change the one it has, or else its service's.</summary>
-    /// <returns>Null: its service's counts.</returns>
-    /// <exception cref="RegistryException">400: a word is wrong, no port is known, or there is no service for which a check could
-    /// decide.</exception>
-    private static HealthCheck? OwnCheck(Service? service, List<string>? words, HealthCheck? before)
-    {
-        if (words is null || words.Count == 0)
-            return service is null ? null : before;
-        if (service is null)
-            throw Refuse.Invalid("health-without-service", "health", words[0],
-                "the endpoint does not belong to a service, so a health check would have no effect",
-                "add the endpoint to a service with --service");
-        var check = HealthSpecs.Parse(words, before ?? service.Health);
-        if (check is not null)
-            CheckHealthPort(service with { Health = check });
-        return check;
-    }
-
-    private static void ThrowIfNamed(Snapshot snapshot, Network network, string name)
-    {
-        if (snapshot.EndpointsNamed(name, network).FirstOrDefault(e => e.Kind == EndpointKind.Container) is { } namesake)
-            throw Refuse.Conflict("name-taken", "name", name,
-                $"an endpoint of network '{network.Name}' on node '{snapshot.Nodes.GetValueOrDefault(namesake.NodeId)?.Name}' already " +
-                    "has this name",
-                "choose another name with --name, or detach the other endpoint first");
     }
 
     /// <summary>Records compare lists and labels by reference.</summary>

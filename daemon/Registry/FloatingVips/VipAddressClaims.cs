@@ -1,68 +1,15 @@
+using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Vip.Vrrp;
 
 namespace OverlayNet.Daemon.Registry;
 
-/// <summary>Changes of a floating VIP that leave it where it is.</summary>
-public sealed partial class ClusterRegistry
+/// <summary>Keeps floating addresses unique, and quarantines a released address while its holder may still use it.</summary>
+internal static class VipAddressClaims
 {
-    /// <summary>Changes what the request names; everything is checked as for a new VIP.</summary>
-    public async Task<Written<FloatingVip>> UpdateVipAsync(string reference, VipUpdateRequest request, string by = "local",
-        CancellationToken cancel = default, long? asOf = null)
-    {
-        var id = Resolve.Vip(Current, reference).Id;
-        var written = await WriteAsync(
-            draft =>
-            {
-                draft.RequireAsOf(asOf, Keys.Vip(id), Kinds.Vip, reference);
-                return PlanVipUpdate(draft, id, reference, request);
-            }, cancel);
-        Record(Kinds.Vip, "update", written.Value.Name, by, written.Revision, string.Join(", ", written.Value.Addresses));
-        return written;
-    }
-
-    private static FloatingVip PlanVipUpdate(Draft draft, string id, string reference, VipUpdateRequest request)
-    {
-        var snapshot = draft.Snapshot;
-        if (!snapshot.Vips.TryGetValue(id, out var before))
-            throw Refuse.NotFound(Kinds.Vip, reference);
-        var merged = VipChange.Merge(before, request);
-        var after = VipChange.Apply(before, VipSpec.Parse(merged, id), request);
-        if (request.Priorities is not null || request.NodeLabels is not null)
-            after = WithPriorities(snapshot, after, request.Priorities ?? VipChange.PrioritiesOf(snapshot, before));
-        if (merged.Service is { } service && (request.Service ?? (object?)request.Ports) is not null)
-        {
-            var front = Resolve.Service(snapshot, service, request.Network);
-            after = after with { ServiceId = front.Id };
-            CheckService(snapshot.Networks[front.NetworkId], front, after);
-            draft.GuardAlive(Keys.Service(front.Id));
-        }
-        NewCapabilities.Require(snapshot, after);
-        VipChange.RequireEverybody(snapshot, before, after);
-        after = ChangeAddresses(draft, before, after);
-        draft.Put(after);
-        if (after.SyncGroup is { } group)
-        {
-            draft.GuardUnchanged(Keys.VipGroup(group));
-            draft.Mark(Keys.VipGroup(group), id);
-            // They move together, so these are the group's.
-            foreach (var other in FloatingVipRules.OfSet(snapshot, after.LeaseSet).Where(other => other.Id != id))
-                draft.Put(other with
-                {
-                    Preempt = after.Preempt,
-                    PreemptDelayMs = after.PreemptDelayMs,
-                    Priority = after.Priority,
-                    Priorities = after.Priorities,
-                    NodeLabels = after.NodeLabels,
-                });
-        }
-        return after;
-    }
-
-    private static FloatingVip ChangeAddresses(Draft draft, FloatingVip before, FloatingVip after)
+    public static FloatingVip ChangeAddresses(Draft draft, FloatingVip before, FloatingVip after)
     {
         var (old, fresh) = (AddressesOf(before), AddressesOf(after));
         if (!FamiliesOf(before).SetEquals(FamiliesOf(after)))
@@ -72,17 +19,60 @@ public sealed partial class ClusterRegistry
         foreach (var address in fresh.Except(old))
             ClaimAddress(draft, after, address);
         var gone = old.Except(fresh).ToList();
-        LetGo(draft, before, gone, mayBeHeld: true);
+        Release(draft, before, gone, mayBeHeld: true);
         // Whoever still answers for them does it under this VIP's own lease: a mistake can be mended at once.
         var givenUp = before.GivenUp.Where(entry => entry.Value > draft.NowUnixMs && !fresh.Contains(IPAddress.Parse(entry.Key)))
             .ToDictionary();
         foreach (var address in gone)
-            givenUp[address.ToString()] = RestsUntil(draft, before);
+            givenUp[address.ToString()] = QuarantineEnd(draft, before);
         return after with { GivenUp = givenUp };
     }
 
+    public static List<IPAddress> AddressesOf(FloatingVip vip) => [.. vip.AllAddresses.Select(text => VirtualAddress.Parse(text).Address)];
+
+    public static void ClaimAddress(Draft draft, FloatingVip vip, IPAddress address)
+    {
+        var snapshot = draft.Snapshot;
+        if (snapshot.Nodes.Values.FirstOrDefault(node => node.Address.Equals(address)) is { } owner)
+            throw Refuse.Conflict("address-taken", "addresses", address.ToString(), $"this is the address of node '{owner.Name}'",
+                "choose an unused address in the hosts' subnet");
+        if (snapshot.Networks.Values.FirstOrDefault(
+            network => (network.Subnet4 is { } four && four.Contains(address))
+                || (network.Subnet6 is { } six && six.Contains(address))) is { } network)
+            throw Refuse.Conflict("address-in-network", "addresses", address.ToString(),
+                $"the address is inside overlay network '{network.Name}'",
+                "choose an address in the hosts' subnet");
+        var (taken, restsUntil) = draft.State.VipAddresses[address];
+        if (taken is not null)
+            throw Refuse.Conflict("address-taken", "addresses", address.ToString(),
+                $"floating VIP '{snapshot.Vips.GetValueOrDefault(taken)?.Name ?? taken}' already has this address",
+                "choose another address, or remove that floating VIP first");
+        // By the moment it is known whose rest it is: another VIP may have had the address since.
+        if (restsUntil > draft.NowUnixMs && vip.GivenUp.GetValueOrDefault(address.ToString()) != restsUntil)
+            throw Refuse.Conflict("address-rests", "addresses", address.ToString(),
+                "the address was released recently and is quarantined, because its last holder may still be using it",
+                string.Create(CultureInfo.InvariantCulture, $"try again in {Math.Ceiling((restsUntil - draft.NowUnixMs) / 1000.0):0} s"));
+        draft.GuardUnchanged(Keys.VipAddress(address));
+        draft.Mark(Keys.VipAddress(address), vip.Id);
+    }
+
+    // Whoever holds the VIP may still answer for them.
+    public static void Release(Draft draft, FloatingVip vip, IEnumerable<IPAddress> addresses, bool mayBeHeld)
+    {
+        foreach (var address in addresses)
+        {
+            if (mayBeHeld)
+                draft.Mark(Keys.VipAddress(address), VipAddressTable.RestsUntil(QuarantineEnd(draft, vip)));
+            else
+                draft.Release(Keys.VipAddress(address));
+        }
+    }
+
+    private static long QuarantineEnd(Draft draft, FloatingVip vip) => draft.NowUnixMs + (long)Quarantine(vip).TotalMilliseconds;
+
+    private static TimeSpan Quarantine(FloatingVip vip) => vip.Mode == FloatingVipMode.Vrrp ? FloatingVipRules.PlainChange :
+        FloatingVipRules.LongestTtl + (vip.StoreLoss == StoreLoss.HoldAll ? FloatingVipRules.MaxHold : TimeSpan.Zero);
+
     private static HashSet<AddressFamily> FamiliesOf(FloatingVip vip) =>
         [.. vip.Addresses.Select(text => VirtualAddress.Parse(text).Address.AddressFamily)];
-
-    private static List<IPAddress> AddressesOf(FloatingVip vip) => [.. vip.AllAddresses.Select(text => VirtualAddress.Parse(text).Address)];
 }

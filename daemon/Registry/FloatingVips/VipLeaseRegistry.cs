@@ -1,4 +1,3 @@
-using System.Net;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using OverlayNet.Contracts;
@@ -8,25 +7,22 @@ namespace OverlayNet.Daemon.Registry;
 
 /// <summary>
 /// The leases of floating VIPs: read with quorum, written by commits guarded on exactly the revision the caller saw. Nothing here
-/// relies on the store's own leases or on any clock of a manager; the rules are the agents' (docs/internals/fencing.md).
+/// relies on any clock of a manager; the rules are the agents' (docs/internals/fencing.md).
 /// </summary>
-public sealed partial class ClusterRegistry
+public sealed class VipLeaseRegistry(RegistryCore core)
 {
-    private static readonly TimeSpan LeaseLifeSign = TimeSpan.FromSeconds(1);
-
-    /// <summary>Leases and bids as this manager knows them.</summary>
-    internal LeaseTable Leases => Volatile.Read(ref _leases);
+    private static readonly TimeSpan HeartbeatInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>The lease of a set as a majority of the registry has it now.</summary>
     /// <exception cref="RegistryException">503: the store does not answer.</exception>
-    public async Task<VipLeaseReading> ReadLeaseAsync(string set, CancellationToken cancel)
+    public async Task<VipLeaseReading> ReadAsync(string set, CancellationToken cancel)
     {
         try
         {
             var key = Keys.Lease(set);
-            var page = await _store.RangeAsync(key, limit: 1, cancel: cancel);
+            var page = await core.Replica.Store.RangeAsync(key, limit: 1, cancel: cancel);
             // Read after the page: a restore in between makes the incarnation too new, never too old.
-            var incarnation = _store.Identity.Incarnation;
+            var incarnation = core.Replica.Store.Identity.Incarnation;
             return page.Items is [{ } item] && item.Key == key
                 ? new VipLeaseReading
                 {
@@ -47,24 +43,24 @@ public sealed partial class ClusterRegistry
     /// them.</summary>
     /// <exception cref="RegistryException">The set or the holder does not exist, or the epoch does not follow; 503: the store
     /// refused.</exception>
-    public async Task<VipLeaseCommitted> CommitLeaseAsync(string set, VipLeaseCommit request, string by = "local",
+    public async Task<VipLeaseCommitted> CommitAsync(string set, VipLeaseCommit request, string by = "local",
         CancellationToken cancel = default)
     {
         Snapshot snapshot;
         LeaseTable table;
         IReadOnlyList<FloatingVip> vips;
         List<Guard> asKnown;
-        lock (_gate)
+        lock (core.Replica.Gate)
         {
-            (snapshot, table) = (_state.Snapshot, _state.Leases);
+            (snapshot, table) = (core.Replica.State.Snapshot, core.Replica.State.Leases);
             vips = FloatingVipRules.OfSet(snapshot, set);
             // A manager that has yet to hear of a VIP's change must not let an address be kept that the change took away.
-            asKnown = [.. vips.Select(vip => Guard.Unchanged(Keys.Vip(vip.Id), _state.Key(Keys.Vip(vip.Id)).Mod))];
+            asKnown = [.. vips.Select(vip => Guard.Unchanged(Keys.Vip(vip.Id), core.Replica.State.Key(Keys.Vip(vip.Id)).Mod))];
         }
         if (vips.Count == 0)
             throw Refuse.NotFound(Kinds.Vip, set);
         var lease = request.Lease;
-        if (lease.Incarnation > request.GuardIncarnation || request.GuardIncarnation != _store.Identity.Incarnation)
+        if (lease.Incarnation > request.GuardIncarnation || request.GuardIncarnation != core.Replica.Store.Identity.Incarnation)
             return new VipLeaseCommitted { Outcome = VipLeaseOutcome.Conflict };
         if (lease.Holder is { } holder
             && (!snapshot.Nodes.TryGetValue(holder, out var node) || FloatingVipRules.PriorityOf(vips[0], node) == 0))
@@ -72,7 +68,7 @@ public sealed partial class ClusterRegistry
                 "give the node a priority, or the node labels that the floating VIP requires");
         // Renewed like this, it would keep an address that somebody else may be given: not before it has heard of the change. (An IPv6
         // router's link-local address is made of its VRID.)
-        var addresses = vips.SelectMany(AddressesOf).ToHashSet();
+        var addresses = vips.SelectMany(VipAddressClaims.AddressesOf).ToHashSet();
         if (lease.Holder is not null && request.Addresses?.Any(address => !address.IsIPv6LinkLocal && !addresses.Contains(address)) == true)
             return new VipLeaseCommitted { Outcome = VipLeaseOutcome.Conflict };
         if (table.Leases.TryGetValue(set, out var known) && known.Revision == request.GuardRevision && !Follows(known.Value, lease))
@@ -93,12 +89,12 @@ public sealed partial class ClusterRegistry
                 Incarnation = lease.Incarnation,
                 Epoch = lease.Epoch,
                 Sources = lease.Holder is null ? [] : request.Sources,
-                SinceUnixMs = _options.Time.GetUtcNow().ToUnixTimeMilliseconds(),
+                SinceUnixMs = core.Time.GetUtcNow().ToUnixTimeMilliseconds(),
             }, OverlayNetJson.Default.VipHolder)));
         }
         try
         {
-            var result = await _store.CommitAsync(new Transaction
+            var result = await core.Replica.Store.CommitAsync(new Transaction
             {
                 // A revision means nothing in a registry that was put in this one's place meanwhile.
                 Incarnation = request.GuardIncarnation,
@@ -123,7 +119,7 @@ public sealed partial class ClusterRegistry
     /// <summary>Writes a bid; the holder answers it by a release.</summary>
     public async Task PlaceBidAsync(string set, VipBid bid, CancellationToken cancel = default)
     {
-        var snapshot = Current;
+        var snapshot = core.Current;
         var vips = FloatingVipRules.OfSet(snapshot, set);
         if (vips.Count == 0)
             throw Refuse.NotFound(Kinds.Vip, set);
@@ -133,7 +129,7 @@ public sealed partial class ClusterRegistry
                 $"choose one of {string.Join(", ", FloatingVipRules.Members(snapshot, vips[0]).Select(member => member.Name))}");
         try
         {
-            var result = await _store.CommitAsync(new Transaction
+            var result = await core.Replica.Store.CommitAsync(new Transaction
             {
                 Incarnation = snapshot.Incarnation,
                 Guards = [.. vips.Select(StillThere)],
@@ -151,21 +147,21 @@ public sealed partial class ClusterRegistry
 
     /// <summary>An operator's move: asks the holder to release to a node, which then keeps the VIP whatever the priorities say.</summary>
     /// <exception cref="RegistryException">The node takes no part, or nobody holds the VIP.</exception>
-    public async Task<FloatingVip> MoveVipAsync(string reference, string nodeReference, string by = "local",
+    public async Task<FloatingVip> MoveAsync(string reference, string nodeReference, string by = "local",
         CancellationToken cancel = default)
     {
-        var vip = Resolve.Vip(Current, reference);
-        var node = Resolve.Node(Current, nodeReference);
+        var vip = Resolve.Vip(core.Current, reference);
+        var node = Resolve.Node(core.Current, nodeReference);
         if (vip.Mode != FloatingVipMode.Fenced)
             throw Refuse.Conflict("not-fenced", "vip", vip.Name,
                 "a floating VIP in plain VRRP mode cannot be moved by command; only priorities select the holder",
                 "recreate the floating VIP with other priorities, or in fenced mode");
-        if (Current.VipHolders.GetValueOrDefault(vip.LeaseSet)?.NodeId is null)
+        if (core.Current.VipHolders.GetValueOrDefault(vip.LeaseSet)?.NodeId is null)
             throw Refuse.Conflict("no-holder", "vip", vip.Name, "no node holds this floating VIP, so it cannot be moved",
                 $"run 'overlaynet vip explain {vip.Name}' on the floating VIP's nodes");
         await PlaceBidAsync(vip.LeaseSet, new VipBid { NodeId = node.Id, Priority = FloatingVipRules.PriorityOf(vip, node), Forced = true },
             cancel);
-        Record(Kinds.Vip, "move", vip.Name, by, Current.Revision, $"move to {node.Name} requested");
+        core.Record(Kinds.Vip, "move", vip.Name, by, core.Current.Revision, $"move to {node.Name} requested");
         return vip;
     }
 
@@ -174,15 +170,15 @@ public sealed partial class ClusterRegistry
     /// left out, unless they are newer than <paramref name="after"/>.
     /// </summary>
     /// <param name="after">The newest revision the watcher has seen of this incarnation; null: none.</param>
-    public async IAsyncEnumerable<VipLeaseEvent> WatchLeasesAsync(string nodeId, long? after,
+    public async IAsyncEnumerable<VipLeaseEvent> WatchAsync(string nodeId, long? after,
         [EnumeratorCancellation] CancellationToken cancel)
     {
         var sent = new Dictionary<string, long>(StringComparer.Ordinal);
-        var bidsAfter = after ?? Leases.Revision;
+        var bidsAfter = after ?? core.Replica.Leases.Revision;
         while (true)
         {
-            var more = Volatile.Read(ref _advanced).Task;
-            var (snapshot, table) = (Current, Leases);
+            var more = core.Replica.NextChange;
+            var (snapshot, table) = (core.Current, core.Replica.Leases);
             foreach (var set in SetsOf(snapshot, nodeId))
             {
                 var lease = table.Leases.GetValueOrDefault(set);
@@ -216,7 +212,7 @@ public sealed partial class ClusterRegistry
     {
         try
         {
-            await more.WaitAsync(LeaseLifeSign, _options.Time, cancel);
+            await more.WaitAsync(HeartbeatInterval, core.Time, cancel);
             return true;
         }
         catch (TimeoutException)
@@ -240,18 +236,19 @@ public sealed partial class ClusterRegistry
     private Guard StillThere(FloatingVip vip)
     {
         var key = Keys.Vip(vip.Id);
-        lock (_gate)
+        lock (core.Replica.Gate)
         {
             // 0 would guard its absence.
-            return _state.Key(key).Create is var created and > 0 ? Guard.Alive(key, created) : throw Refuse.NotFound(Kinds.Vip, vip.Name);
+            return core.Replica.State.Key(key).Create is var created and > 0
+                ? Guard.Alive(key, created) : throw Refuse.NotFound(Kinds.Vip, vip.Name);
         }
     }
 
     private void RecordMove(IReadOnlyList<FloatingVip> vips, VipLease lease, string by, long revision)
     {
-        var holder = lease.Holder is null ? null : Current.Nodes.GetValueOrDefault(lease.Holder)?.Name ?? lease.Holder;
+        var holder = lease.Holder is null ? null : core.Current.Nodes.GetValueOrDefault(lease.Holder)?.Name ?? lease.Holder;
         foreach (var vip in vips)
-            Record(Kinds.Vip, holder is null ? "release" : "acquire", vip.Name, by, revision,
+            core.Record(Kinds.Vip, holder is null ? "release" : "acquire", vip.Name, by, revision,
                 $"{(holder is null ? "" : $"{holder}, ")}lease number {lease.Incarnation}.{lease.Epoch}");
     }
 }

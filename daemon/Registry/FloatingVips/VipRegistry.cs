@@ -1,21 +1,33 @@
-using System.Globalization;
-using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry.Store;
 
 namespace OverlayNet.Daemon.Registry;
 
-/// <summary>Floating VIPs as objects. Their VRIDs and addresses are guarded by index keys; who holds them is in
-/// <c>ClusterRegistry.Leases</c>.</summary>
-public sealed partial class ClusterRegistry
+/// <summary>Creates, updates and removes floating VIPs. <see cref="VipLeaseRegistry"/> records which node holds each.</summary>
+public sealed class VipRegistry(RegistryCore core)
 {
-    public async Task<Written<FloatingVip>> CreateVipAsync(VipCreateRequest request, string by = "local",
+    public async Task<Written<FloatingVip>> CreateAsync(VipCreateRequest request, string by = "local",
         CancellationToken cancel = default)
     {
-        var template = VipSpec.Parse(request, NewId());
-        var written = await WriteAsync(draft => PlanVip(draft, template, request), cancel);
-        Record(Kinds.Vip, "create", template.Name, by, written.Revision,
+        var template = VipSpec.Parse(request, RegistryCore.NewId());
+        var written = await core.WriteAsync(draft => PlanVip(draft, template, request), cancel);
+        core.Record(Kinds.Vip, "create", template.Name, by, written.Revision,
             $"{string.Join(", ", template.Addresses)}, VRID {template.Vrid} on {template.Interface}");
+        return written;
+    }
+
+    /// <summary>Changes what the request names; everything is checked as for a new VIP.</summary>
+    public async Task<Written<FloatingVip>> UpdateAsync(string reference, VipUpdateRequest request, string by = "local",
+        CancellationToken cancel = default, long? asOf = null)
+    {
+        var id = Resolve.Vip(core.Current, reference).Id;
+        var written = await core.WriteAsync(
+            draft =>
+            {
+                draft.RequireAsOf(asOf, Keys.Vip(id), Kinds.Vip, reference);
+                return PlanVipUpdate(draft, id, reference, request);
+            }, cancel);
+        core.Record(Kinds.Vip, "update", written.Value.Name, by, written.Revision, string.Join(", ", written.Value.Addresses));
         return written;
     }
 
@@ -23,17 +35,17 @@ public sealed partial class ClusterRegistry
     /// Removes a floating VIP; its holder gives it up when it hears of it, or at its deadline. Until then the addresses rest: a new
     /// VIP cannot have them.
     /// </summary>
-    public async Task<Written<FloatingVip>> RemoveVipAsync(string reference, string by = "local", CancellationToken cancel = default,
+    public async Task<Written<FloatingVip>> RemoveAsync(string reference, string by = "local", CancellationToken cancel = default,
         long? asOf = null)
     {
-        var id = Resolve.Vip(Current, reference).Id;
-        var written = await WriteAsync(
+        var id = Resolve.Vip(core.Current, reference).Id;
+        var written = await core.WriteAsync(
             draft =>
             {
                 draft.RequireAsOf(asOf, Keys.Vip(id), Kinds.Vip, reference);
                 return PlanVipRemoval(draft, id, reference);
             }, cancel);
-        Record(Kinds.Vip, "remove", written.Value.Name, by, written.Revision);
+        core.Record(Kinds.Vip, "remove", written.Value.Name, by, written.Revision);
         return written;
     }
 
@@ -58,8 +70,8 @@ public sealed partial class ClusterRegistry
             throw Refuse.Conflict("vrid-taken", "vrid", Names.Text(vip.Vrid),
                 $"floating VIP '{rival.Name}' already uses this VRID on {vip.Interface}",
                 "choose another --vrid");
-        foreach (var address in AddressesOf(vip))
-            ClaimAddress(draft, vip, address);
+        foreach (var address in VipAddressClaims.AddressesOf(vip))
+            VipAddressClaims.ClaimAddress(draft, vip, address);
         if (vip.SyncGroup is { } group)
         {
             CheckGroup(snapshot, vip);
@@ -72,30 +84,42 @@ public sealed partial class ClusterRegistry
         return vip;
     }
 
-    private static void ClaimAddress(Draft draft, FloatingVip vip, IPAddress address)
+    private static FloatingVip PlanVipUpdate(Draft draft, string id, string reference, VipUpdateRequest request)
     {
         var snapshot = draft.Snapshot;
-        if (snapshot.Nodes.Values.FirstOrDefault(node => node.Address.Equals(address)) is { } owner)
-            throw Refuse.Conflict("address-taken", "addresses", address.ToString(), $"this is the address of node '{owner.Name}'",
-                "choose an unused address in the hosts' subnet");
-        if (snapshot.Networks.Values.FirstOrDefault(
-            network => (network.Subnet4 is { } four && four.Contains(address))
-                || (network.Subnet6 is { } six && six.Contains(address))) is { } network)
-            throw Refuse.Conflict("address-in-network", "addresses", address.ToString(),
-                $"the address is inside overlay network '{network.Name}'",
-                "choose an address in the hosts' subnet");
-        var (taken, restsUntil) = draft.State.VipAddresses[address];
-        if (taken is not null)
-            throw Refuse.Conflict("address-taken", "addresses", address.ToString(),
-                $"floating VIP '{snapshot.Vips.GetValueOrDefault(taken)?.Name ?? taken}' already has this address",
-                "choose another address, or remove that floating VIP first");
-        // By the moment it is known whose rest it is: another VIP may have had the address since.
-        if (restsUntil > draft.NowUnixMs && vip.GivenUp.GetValueOrDefault(address.ToString()) != restsUntil)
-            throw Refuse.Conflict("address-rests", "addresses", address.ToString(),
-                "the address was released recently and is quarantined, because its last holder may still be using it",
-                string.Create(CultureInfo.InvariantCulture, $"try again in {Math.Ceiling((restsUntil - draft.NowUnixMs) / 1000.0):0} s"));
-        draft.GuardUnchanged(Keys.VipAddress(address));
-        draft.Mark(Keys.VipAddress(address), vip.Id);
+        if (!snapshot.Vips.TryGetValue(id, out var before))
+            throw Refuse.NotFound(Kinds.Vip, reference);
+        var merged = VipChange.Merge(before, request);
+        var after = VipChange.Apply(before, VipSpec.Parse(merged, id), request);
+        if (request.Priorities is not null || request.NodeLabels is not null)
+            after = WithPriorities(snapshot, after, request.Priorities ?? VipChange.PrioritiesOf(snapshot, before));
+        if (merged.Service is { } service && (request.Service ?? (object?)request.Ports) is not null)
+        {
+            var front = Resolve.Service(snapshot, service, request.Network);
+            after = after with { ServiceId = front.Id };
+            CheckService(snapshot.Networks[front.NetworkId], front, after);
+            draft.GuardAlive(Keys.Service(front.Id));
+        }
+        NewCapabilities.Require(snapshot, after);
+        VipChange.RequireEverybody(snapshot, before, after);
+        after = VipAddressClaims.ChangeAddresses(draft, before, after);
+        draft.Put(after);
+        if (after.SyncGroup is { } group)
+        {
+            draft.GuardUnchanged(Keys.VipGroup(group));
+            draft.Mark(Keys.VipGroup(group), id);
+            // They move together, so these are the group's.
+            foreach (var other in FloatingVipRules.OfSet(snapshot, after.LeaseSet).Where(other => other.Id != id))
+                draft.Put(other with
+                {
+                    Preempt = after.Preempt,
+                    PreemptDelayMs = after.PreemptDelayMs,
+                    Priority = after.Priority,
+                    Priorities = after.Priorities,
+                    NodeLabels = after.NodeLabels,
+                });
+        }
+        return after;
     }
 
     private static FloatingVip WithPriorities(Snapshot snapshot, FloatingVip vip, IReadOnlyList<string> specs)
@@ -169,7 +193,7 @@ public sealed partial class ClusterRegistry
         if (!draft.Snapshot.Vips.TryGetValue(id, out var vip))
             throw Refuse.NotFound(Kinds.Vip, reference);
         var lease = draft.State.Leases.Leases.GetValueOrDefault(vip.LeaseSet);
-        LetGo(draft, vip, AddressesOf(vip), mayBeHeld: lease.Value?.Holder is not null);
+        VipAddressClaims.Release(draft, vip, VipAddressClaims.AddressesOf(vip), mayBeHeld: lease.Value?.Holder is not null);
         draft.Release(Keys.VipName(vip.Name));
         draft.Release(Keys.VipVrid(vip.Interface, vip.Vrid));
         draft.Delete(Keys.Vip(id));
@@ -189,21 +213,4 @@ public sealed partial class ClusterRegistry
         }
         return vip;
     }
-
-    // Whoever holds the VIP may still answer for them.
-    private static void LetGo(Draft draft, FloatingVip vip, IEnumerable<IPAddress> addresses, bool mayBeHeld)
-    {
-        foreach (var address in addresses)
-        {
-            if (mayBeHeld)
-                draft.Mark(Keys.VipAddress(address), VipAddressTable.RestsUntil(RestsUntil(draft, vip)));
-            else
-                draft.Release(Keys.VipAddress(address));
-        }
-    }
-
-    private static long RestsUntil(Draft draft, FloatingVip vip) => draft.NowUnixMs + (long)Rest(vip).TotalMilliseconds;
-
-    private static TimeSpan Rest(FloatingVip vip) => vip.Mode == FloatingVipMode.Vrrp ? FloatingVipRules.PlainChange :
-        FloatingVipRules.LongestTtl + (vip.StoreLoss == StoreLoss.HoldAll ? FloatingVipRules.MaxHold : TimeSpan.Zero);
 }

@@ -1,49 +1,85 @@
-using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Overlay;
 
 namespace OverlayNet.Daemon.Registry;
 
-public sealed partial class ClusterRegistry
+/// <summary>Creates, updates and removes networks.</summary>
+public sealed class NetworkRegistry(RegistryCore core)
 {
-    public async Task<Written<Network>> CreateNetworkAsync(
+    public async Task<Written<Network>> CreateAsync(
         NetworkCreateRequest request, string by = "local", CancellationToken cancel = default)
     {
         var wanted = NetworkSpec.From(request);
-        var id = NewId();
-        var written = await WriteAsync(draft => PlanNetwork(draft, wanted, id), cancel);
-        Record(Kinds.Network, "create", written.Value.Name, by, written.Revision,
-            $"VNI {written.Value.Vni}, {string.Join(", ", Subnets(written.Value))}");
+        var id = RegistryCore.NewId();
+        var written = await core.WriteAsync(draft => PlanNetwork(draft, wanted, id), cancel);
+        core.Record(Kinds.Network, "create", written.Value.Name, by, written.Revision,
+            $"VNI {written.Value.Vni}, {string.Join(", ", SubnetAllocation.Subnets(written.Value))}");
+        return written;
+    }
+
+    /// <summary>Changes a network's labels and encryption, and the name of one that no container is on.</summary>
+    public async Task<Written<Network>> UpdateAsync(
+        string reference, NetworkUpdateRequest request, string by = "local", CancellationToken cancel = default, long? asOf = null)
+    {
+        var id = Resolve.Network(core.Current, reference).Id;
+        var before = "";
+        var written = await core.WriteAsync(
+            draft =>
+            {
+                if (!draft.Snapshot.Networks.TryGetValue(id, out var network))
+                    throw Refuse.NotFound(Kinds.Network, reference);
+                draft.RequireAsOf(asOf, Keys.Network(id), Kinds.Network, reference);
+                before = network.Name;
+                if (request.Labels is not null)
+                {
+                    network = network with { Labels = Names.UserLabels(request.Labels) };
+                    draft.Put(network);
+                }
+                if (request.Encrypted is { } encrypted && encrypted != network.Encrypted)
+                    network = PlanEncryption(draft, network with { Encrypted = encrypted });
+                return PlanNetworkName(draft, network, request.Name is null ? before : Names.Label("name", request.Name));
+            }, cancel);
+        if (written.Value.Name != before || request.Labels is not null || request.Encrypted is not null)
+            core.Record(Kinds.Network, "update", written.Value.Name, by, written.Revision,
+                written.Value.Name != before ? $"renamed from {before}"
+                : request.Encrypted switch { true => "encrypted", false => "encryption turned off", null => "labels" });
         return written;
     }
 
     /// <summary>Removes a network that nothing is on; nodes' own endpoints go with it.</summary>
-    public async Task<Written<Network>> RemoveNetworkAsync(string reference, string by = "local", CancellationToken cancel = default,
+    public async Task<Written<Network>> RemoveAsync(string reference, string by = "local", CancellationToken cancel = default,
         long? asOf = null)
     {
-        var id = Resolve.Network(Current, reference).Id;
-        var written = await WriteAsync(
+        var id = Resolve.Network(core.Current, reference).Id;
+        var written = await core.WriteAsync(
             draft =>
             {
                 draft.RequireAsOf(asOf, Keys.Network(id), Kinds.Network, reference);
                 return PlanRemoval(draft, id, reference);
             }, cancel);
-        Record(Kinds.Network, "remove", written.Value.Name, by, written.Revision);
+        core.Record(Kinds.Network, "remove", written.Value.Name, by, written.Revision);
         return written;
     }
 
+    /// <summary>Throws what <see cref="RemoveAsync"/> would, and removes nothing.</summary>
+    public Network CheckRemoval(string reference)
+    {
+        var id = Resolve.Network(core.Current, reference).Id;
+        return core.DryRun(draft => PlanRemoval(draft, id, reference));
+    }
+
     /// <summary>Removes every network without containers and services.</summary>
-    public async Task<Written<IReadOnlyList<Network>>> PruneNetworksAsync(string by = "local", CancellationToken cancel = default)
+    public async Task<Written<IReadOnlyList<Network>>> PruneAsync(string by = "local", CancellationToken cancel = default)
     {
         var removed = new List<Network>();
-        var revision = Current.Revision;
-        foreach (var network in Current.Networks.Values.OrderBy(n => n.Name, StringComparer.Ordinal))
+        var revision = core.Current.Revision;
+        foreach (var network in core.Current.Networks.Values.OrderBy(n => n.Name, StringComparer.Ordinal))
         {
-            if (!IsUnused(Current, network))
+            if (!IsUnused(core.Current, network))
                 continue;
             try
             {
-                var written = await RemoveNetworkAsync(network.Id, by, cancel);
+                var written = await RemoveAsync(network.Id, by, cancel);
                 removed.Add(written.Value);
                 revision = written.Revision;
             }
@@ -67,11 +103,11 @@ public sealed partial class ClusterRegistry
                 "choose another name, or remove that network first");
         var subnet4 = wanted.Subnet4;
         if (subnet4 is null && wanted.Subnet6 is null)
-            subnet4 = NextSubnet(draft.Snapshot);
+            subnet4 = SubnetAllocation.NextSubnet(draft.Snapshot);
         foreach (var subnet in new[] { subnet4, wanted.Subnet6 })
         {
             if (subnet is not null)
-                CheckOverlap(draft.Snapshot, subnet.Value, wanted.AllowOverlap);
+                SubnetAllocation.CheckOverlap(draft.Snapshot, subnet.Value, wanted.AllowOverlap);
         }
         if (wanted.Encrypted)
             EncryptionRules.RequireTunnels(draft.Snapshot.Nodes.Values, "encrypted", "true", wanted.Subnet6 is not null);
@@ -115,7 +151,7 @@ public sealed partial class ClusterRegistry
             .Concat(draft.Snapshot.EndpointsOf(network).Where(e => e.Kind == EndpointKind.Container).Select(e => $"endpoint '{e.Name}'"))
             .ToList();
         if (users.Count > 0)
-            throw Refuse.Conflict("network-in-use", "network", network.Name, $"the network is in use by {Some(users)}",
+            throw Refuse.Conflict("network-in-use", "network", network.Name, $"the network is in use by {Names.Some(users)}",
                 "detach the endpoints ('overlaynet detach') and remove the services ('overlaynet service rm') first");
         draft.Delete(Keys.Network(id));
         draft.GuardUnchanged(Keys.Allocation(id));
@@ -123,7 +159,7 @@ public sealed partial class ClusterRegistry
         draft.Release(Keys.NetworkName(network.Name));
         draft.Release(Keys.Vni(network.Vni));
         foreach (var endpoint in draft.Snapshot.EndpointsOf(network))
-            RemoveEndpoint(draft, network, endpoint);
+            EndpointPlans.Remove(draft, network, endpoint);
         return network;
     }
 
@@ -148,70 +184,6 @@ public sealed partial class ClusterRegistry
         throw Refuse.Conflict("vni-exhausted", "vni", null, "every VNI is taken", "remove networks that are no longer needed");
     }
 
-    /// <summary>Whether no network and no node's route overlaps a subnet, and no backend outside lies in it.</summary>
-    internal static bool IsFree(Snapshot snapshot, IPNetwork subnet) =>
-        FindOverlap(snapshot, subnet) is null && FindHostRoute(snapshot, subnet) is null && FindBackend(snapshot, subnet) is null;
-
-    private static Endpoint? FindBackend(Snapshot snapshot, IPNetwork subnet) =>
-        snapshot.Externals.FirstOrDefault(server => subnet.Contains(HealthTargets.AddressOf(server)!));
-
-    private static IPNetwork NextSubnet(Snapshot snapshot)
-    {
-        foreach (var subnet in NetworkSpec.AutomaticSubnets())
-        {
-            if (IsFree(snapshot, subnet))
-                return subnet;
-        }
-        throw Refuse.Conflict("subnet-exhausted", "subnet", null,
-            $"every /24 of {NetworkSpec.AutomaticRange} overlaps a network or a node's route", "give a subnet with --subnet");
-    }
-
-    internal static void CheckOverlap(Snapshot snapshot, IPNetwork subnet, bool allowOverlap)
-    {
-        var field = Prefixes.Bits(subnet.BaseAddress) == 32 ? "subnet" : "subnet6";
-        if (FindHostRoute(snapshot, subnet) is var (node, route))
-            throw Refuse.Conflict("subnet-overlaps-host", field, subnet.ToString(),
-                $"the subnet overlaps the existing route {route} on node '{node.Name}'",
-                "choose a subnet that no node has a route to, or leave it out to have one assigned automatically");
-        if (FindBackend(snapshot, subnet) is { } backend)
-            throw Refuse.Conflict("subnet-overlaps-backend", field, subnet.ToString(),
-                $"the subnet contains {backend.Name}, an external backend of service '{snapshot.Services[backend.ServiceId!].Name}'",
-                "choose another subnet, or leave it out to have one assigned automatically");
-        if (!allowOverlap && FindOverlap(snapshot, subnet) is var (network, other))
-            throw Refuse.Conflict("subnet-overlap", field, subnet.ToString(), $"the subnet overlaps {other} of network '{network.Name}'",
-                "choose another subnet, leave it out to have one assigned, or use --allow-overlap to keep both networks isolated");
-    }
-
-    private static (Network Network, IPNetwork Subnet)? FindOverlap(Snapshot snapshot, IPNetwork subnet)
-    {
-        foreach (var network in snapshot.Networks.Values)
-        {
-            foreach (var other in Subnets(network))
-            {
-                if (Prefixes.Overlap(subnet, other))
-                    return (network, other);
-            }
-        }
-        return null;
-    }
-
-    private static (Node Node, IPNetwork Route)? FindHostRoute(Snapshot snapshot, IPNetwork subnet)
-    {
-        foreach (var node in snapshot.Nodes.Values)
-        {
-            foreach (var route in node.HostRoutes)
-            {
-                // Defaults overlap everything and mean nothing here.
-                if (route.PrefixLength != 0 && Prefixes.Overlap(subnet, route))
-                    return (node, route);
-            }
-            var own = new IPNetwork(node.Address, Prefixes.Bits(node.Address));
-            if (Prefixes.Overlap(subnet, own))
-                return (node, own);
-        }
-        return null;
-    }
-
     private static void CheckMtu(Snapshot snapshot, int mtu, bool encrypted)
     {
         foreach (var node in snapshot.Nodes.Values)
@@ -225,14 +197,36 @@ public sealed partial class ClusterRegistry
         }
     }
 
-    private static IEnumerable<IPNetwork> Subnets(Network network)
+    private static Network PlanEncryption(Draft draft, Network network)
     {
-        if (network.Subnet4 is { } subnet4)
-            yield return subnet4;
-        if (network.Subnet6 is { } subnet6)
-            yield return subnet6;
+        var (nodes, value) = (draft.Snapshot.Nodes.Values, network.Encrypted ? "true" : "false");
+        if (network.Encrypted)
+            EncryptionRules.RequireTunnels(nodes, "encrypted", value, network.Subnet6 is not null);
+        CheckMtu(draft.Snapshot, network.Mtu, network.Encrypted);
+        if (nodes.FirstOrDefault(node => node.State != NodeState.Ready) is { } silent)
+            throw Refuse.Conflict("node-not-ready", "encrypted", value,
+                $"node '{silent.Name}' is unreachable and would keep sending with the old encryption setting",
+                $"bring the node back, or remove it with 'overlaynet node rm {silent.Name}'");
+        draft.Put(network);
+        return network;
     }
 
-    private static string Some(List<string> items) =>
-        items.Count <= 5 ? string.Join(", ", items) : $"{string.Join(", ", items.Take(5))} and {items.Count - 5} more";
+    private static Network PlanNetworkName(Draft draft, Network network, string name)
+    {
+        if (name == network.Name)
+            return network;
+        if (draft.Snapshot.FindNetwork(name).Value is { } other && other.Name == name)
+            throw Refuse.Conflict("name-taken", "name", name, "a network with this name already exists",
+                "choose another name, or remove that network first");
+        if (draft.Snapshot.EndpointsOf(network).Any())
+            throw Refuse.Conflict("network-in-use", "network", network.Name, "the network cannot be renamed while containers are attached",
+                "detach the containers first");
+        var renamed = network with { Name = name };
+        draft.Put(renamed);
+        // Whatever comes into the network meanwhile puts this key.
+        draft.GuardUnchanged(Keys.Allocation(network.Id));
+        draft.Release(Keys.NetworkName(network.Name));
+        draft.Claim(Keys.NetworkName(name), network.Id);
+        return renamed;
+    }
 }

@@ -13,7 +13,7 @@ internal sealed record NodeProgress(Node Node, long AppliedRevision, TimeSpan Ag
 /// Nobody is silent before this manager itself has listened for a whole period without a break: after its start, after
 /// a stall of its own, and after it was without a majority (and so cut off from what others hear), every node has its whole time again.
 /// </remarks>
-internal sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
+public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
 {
     private readonly ConcurrentDictionary<string, Beat> _beats = new();
     private long _listeningSince = time.GetTimestamp();
@@ -25,7 +25,7 @@ internal sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
         double? SkewMs = null);
 
     /// <summary>Who else says that they are a node.</summary>
-    public SessionClaims Claims { get; } = new(time);
+    internal SessionClaims Claims { get; } = new(time);
 
     /// <summary>How often <see cref="Silent"/> has to be asked.</summary>
     public TimeSpan LookEvery => timeout / 30;
@@ -64,10 +64,10 @@ internal sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
         return beats;
     }
 
-    public Beat? Last(string nodeId) => _beats.GetValueOrDefault(nodeId);
+    internal Beat? Last(string nodeId) => _beats.GetValueOrDefault(nodeId);
 
     /// <summary>A node that this manager has not heard since its own start counts as heard then, unless it is known to be down.</summary>
-    public NodeProgress Progress(Node node) => Last(node.Id) is { } beat
+    internal NodeProgress Progress(Node node) => Last(node.Id) is { } beat
         ? new NodeProgress(node, beat.AppliedRevision, time.GetElapsedTime(beat.At), beat.Direct)
         : new NodeProgress(node, 0, node.State == NodeState.Ready ? Silence(node.Id) : TimeSpan.MaxValue, Direct: false);
 

@@ -2,29 +2,41 @@ using OverlayNet.Contracts;
 
 namespace OverlayNet.Daemon.Registry;
 
-/// <summary>Roles of nodes, and what nodes say after the registry has been replaced.</summary>
-public sealed partial class ClusterRegistry
+/// <summary>Adds, updates and removes the nodes of the cluster.</summary>
+public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
 {
-    /// <summary>Since a node's daemon was last heard of, by this manager or by another; null: never.</summary>
-    public TimeSpan? SinceHeard(string nodeId) => _liveness.SinceHeard(nodeId);
-
-    /// <summary>Names of the nodes that are waited for after a restore or a recovery.</summary>
-    public IReadOnlyList<string> WaitingFor
+    /// <summary>Makes a node a member. The same id again updates what the node says of itself.</summary>
+    public async Task<Written<Node>> RegisterAsync(Node node, string by = "local", CancellationToken cancel = default)
     {
-        get
-        {
-            lock (_gate)
-                return [.. _state.Waiting.Select(id => _state.Snapshot.Nodes.GetValueOrDefault(id)?.Name ?? id)
-                    .Order(StringComparer.Ordinal)];
-        }
+        Names.Id("id", node.Id);
+        Names.Label("name", node.Name);
+        Names.Label("dc", node.Dc);
+        NodeIdentityClaims.CheckReachable(node.Address);
+        var written = await core.WriteAsync(draft => PlanNode(draft, node), cancel);
+        core.Record(Kinds.Node, "create", node.Name, by, written.Revision, $"{written.Value.Role} at {node.Address}".ToLowerInvariant());
+        return written;
+    }
+
+    public async Task<Written<Node>> UpdateAsync(
+        string reference, NodeUpdateRequest request, string by = "local", CancellationToken cancel = default)
+    {
+        var id = Resolve.Node(core.Current, reference).Id;
+        var written = await core.WriteAsync(
+            draft => Change(draft, id, reference, node => node with
+            {
+                Availability = request.Availability ?? node.Availability,
+                Labels = request.Labels is null ? node.Labels : Names.UserLabels(request.Labels),
+            }), cancel);
+        core.Record(Kinds.Node, "update", written.Value.Name, by, written.Revision, $"{written.Value.Availability}".ToLowerInvariant());
+        return written;
     }
 
     /// <summary>Makes a node a manager or a worker. Its daemon and the store's members follow.</summary>
     public async Task<Written<Node>> SetRoleAsync(string reference, NodeRole role, string by = "local", CancellationToken cancel = default)
     {
-        var id = Resolve.Node(Current, reference).Id;
+        var id = Resolve.Node(core.Current, reference).Id;
         var changes = false;
-        var written = await WriteAsync(
+        var written = await core.WriteAsync(
             draft =>
             {
                 if (!draft.Snapshot.Nodes.TryGetValue(id, out var before))
@@ -43,75 +55,119 @@ public sealed partial class ClusterRegistry
                 return after;
             }, cancel);
         if (changes)
-            Record(Kinds.Node, role == NodeRole.Manager ? "promote" : "demote", written.Value.Name, by, written.Revision);
+            core.Record(Kinds.Node, role == NodeRole.Manager ? "promote" : "demote", written.Value.Name, by, written.Revision);
         return written;
     }
 
-    /// <summary>
-    /// Takes what a node says it has: endpoints that the registry lost get their records and addresses back, and the node is no longer
-    /// waited for.
-    /// </summary>
-    public async Task<AssertResponse> AssertAsync(string nodeId, AssertRequest request, string by = "local",
-        CancellationToken cancel = default)
+    /// <summary>Asks a node to replace the key that it uses now.</summary>
+    public async Task<Written<Node>> RetireKeyAsync(string reference, string by = "local", CancellationToken cancel = default)
     {
-        var restored = new List<string>();
-        var refused = new List<string>();
-        foreach (var endpoint in request.Endpoints.OrderByDescending(e => e.Kind))
-        {
-            if (endpoint.NodeId != nodeId)
-                throw Refuse.Invalid("invalid-field", "endpoints", endpoint.Id, $"the endpoint belongs to another node, {endpoint.NodeId}",
-                    "report only the endpoints of the calling node");
-            Names.Id("endpoints", endpoint.Id);
-            string? why = null;
-            var isNew = false;
-            var written = await WriteAsync(
-                draft =>
-                {
-                    (why, isNew) = (null, false);
-                    // After a conversion nothing is lost: what is not there has been removed meanwhile, and must not come back.
-                    if (draft.State.Waiting.Contains(nodeId) && !draft.Snapshot.Endpoints.ContainsKey(endpoint.Id))
-                        (why, isNew) = PlanReturn(draft, endpoint);
-                    return isNew;
-                }, cancel);
-            if (why is not null)
-                refused.Add($"{endpoint.Name}: {why}");
-            if (!isNew)
-                continue;
-            restored.Add(endpoint.Id);
-            Record(Kinds.Endpoint, "reassert", endpoint.Name, by, written.Revision, Addresses(endpoint));
-        }
-        await WriteAsync(
-            draft =>
+        var id = Resolve.Node(core.Current, reference).Id;
+        var written = await core.WriteAsync(
+            draft => Change(draft, id, reference, node =>
             {
-                draft.StopWaitingFor(nodeId);
-                return true;
-            }, cancel);
-        return new AssertResponse { Restored = restored, Refused = refused };
+                EncryptionRules.RequireTunnels([node], "node", node.Name);
+                return node with { RetiredKey = node.Tunnel!.Active.PublicKey };
+            }), cancel);
+        core.Record(Kinds.Node, "rotate", written.Value.Name, by, written.Revision,
+            $"requested rotation of WireGuard key {written.Value.RetiredKey}");
+        return written;
     }
 
-    private static (string? Why, bool IsNew) PlanReturn(Draft draft, Endpoint endpoint)
+    /// <summary>Removes a node and every endpoint on it. Its daemon is told at its next heartbeat.</summary>
+    /// <param name="force">Also a node whose daemon is heard of, or one with endpoints.</param>
+    public async Task<Written<Node>> RemoveAsync(
+        string reference, bool force = false, string by = "local", CancellationToken cancel = default)
     {
-        if (!draft.Snapshot.Nodes.ContainsKey(endpoint.NodeId))
-            throw Refuse.NodeUnknown(endpoint.NodeId);
-        if (!draft.Snapshot.Networks.TryGetValue(endpoint.NetworkId, out var network))
-            return ("the endpoint's network no longer exists in the cluster", false);
-        if (endpoint.Kind == EndpointKind.Container && draft.State.Key(Keys.EndpointName(network.Id, endpoint.Name)).Mod != 0)
-            return ("another endpoint now has the same name", false);
-        endpoint = ServedServices.Keep(endpoint, draft.Snapshot.Services.ContainsKey);
-        if (draft.Reclaim(network, Keys.Endpoint(endpoint.Id), endpoint.Address4, endpoint.Address6) is { } why)
-            return (why, false);
-        draft.GuardAlive(Keys.Network(network.Id));
-        draft.GuardAlive(Keys.Node(endpoint.NodeId));
-        draft.Mark(Keys.NodeMembers(endpoint.NodeId), endpoint.Id);
-        foreach (var service in endpoint.Served())
+        var node = Resolve.Node(core.Current, reference);
+        while (true)
         {
-            draft.GuardAlive(Keys.Service(service));
-            draft.Mark(Keys.ServiceMembers(service), endpoint.Id);
+            var written = await core.WriteAsync(draft => PlanNodeRemoval(draft, node.Id, reference, force), cancel);
+            if (!written.Value.Done)
+                continue;
+            liveness.Forget(node.Id);
+            core.Record(Kinds.Node, "remove", node.Name, by, written.Revision);
+            return new Written<Node>(written.Value.Node, written.Revision);
         }
-        draft.Put(endpoint);
-        if (endpoint.Kind == EndpointKind.Container)
-            draft.Claim(Keys.EndpointName(network.Id, endpoint.Name), endpoint.Id);
-        ClaimMac(draft, network, endpoint);
-        return (null, true);
+    }
+
+    /// <summary>Throws what <see cref="RemoveAsync"/> would, and removes nothing.</summary>
+    public Node CheckRemoval(string reference, bool force)
+    {
+        var id = Resolve.Node(core.Current, reference).Id;
+        return core.DryRun(draft => PlanNodeRemoval(draft, id, reference, force).Node);
+    }
+
+    /// <summary>Names of the nodes that are waited for after a restore or a recovery.</summary>
+    public IReadOnlyList<string> WaitingFor
+    {
+        get
+        {
+            lock (core.Replica.Gate)
+                return [.. core.Replica.State.Waiting.Select(id => core.Replica.State.Snapshot.Nodes.GetValueOrDefault(id)?.Name ?? id)
+                    .Order(StringComparer.Ordinal)];
+        }
+    }
+
+    private static Node PlanNode(Draft draft, Node node)
+    {
+        if (draft.Snapshot.Nodes.TryGetValue(node.Id, out var before))
+        {
+            var after = node with { Availability = before.Availability, Labels = before.Labels };
+            if (after.Name != before.Name)
+                NodeIdentityClaims.Rename(draft, before, after);
+            if (!after.Address.Equals(before.Address))
+                NodeIdentityClaims.Move(draft, before, after);
+            draft.Put(after);
+            return after;
+        }
+        NodeIdentityClaims.CheckNodeName(draft.Snapshot, node);
+        NodeIdentityClaims.CheckNodeAddress(draft.Snapshot, node);
+        draft.Put(node);
+        draft.Claim(Keys.NodeName(node.Name), node.Id);
+        draft.Claim(Keys.NodeAddress(node.Address), node.Id);
+        return node;
+    }
+
+    private static (Node Node, bool Done) PlanNodeRemoval(Draft draft, string id, string reference, bool force)
+    {
+        if (!draft.Snapshot.Nodes.TryGetValue(id, out var node))
+            throw Refuse.NotFound(Kinds.Node, reference);
+        if (node.Role == NodeRole.Manager && draft.Snapshot.Nodes.Values.Count(n => n.Role == NodeRole.Manager) == 1)
+            throw Refuse.Conflict("last-manager", "node", node.Name, "this node is the only manager", "make another node a manager first");
+        if (node.Role == NodeRole.Manager)
+        {
+            draft.GuardUnchanged(Keys.Managers);
+            draft.Mark(Keys.Managers, id);
+        }
+        var endpoints = draft.Snapshot.EndpointsOf(node).OrderBy(e => e.Kind).ToList();
+        if (!force && node.State == NodeState.Ready)
+            throw Refuse.Conflict("node-ready", "node", node.Name, "the node's state is still 'ready', so its daemon may be running",
+                "run 'overlaynet leave' on that node first, or use --force");
+        if (!force && endpoints.Count > 0)
+            throw Refuse.Conflict("node-in-use", "node", node.Name,
+                $"the node still has endpoints: {Names.Some([.. endpoints.Select(e => $"'{e.Name}'")])}",
+                "detach the endpoints first, or use --force to remove them with the node");
+        // Containers' endpoints come first, nodes' own last, in as many commits as it takes.
+        foreach (var endpoint in endpoints.Take(RegistryCore.MaxChunk))
+            EndpointPlans.Remove(draft, draft.Snapshot.Networks[endpoint.NetworkId], endpoint);
+        if (endpoints.Count > 0)
+            return (node, false);
+        draft.Delete(Keys.Node(id));
+        draft.StopWaitingFor(id);
+        draft.GuardUnchanged(Keys.NodeMembers(id));
+        draft.Release(Keys.NodeMembers(id));
+        draft.Release(Keys.NodeName(node.Name));
+        draft.Release(Keys.NodeAddress(node.Address));
+        return (node, true);
+    }
+
+    private static Node Change(Draft draft, string id, string reference, Func<Node, Node> change)
+    {
+        if (!draft.Snapshot.Nodes.TryGetValue(id, out var before))
+            throw Refuse.NotFound(Kinds.Node, reference);
+        var after = change(before);
+        draft.Put(after);
+        return after;
     }
 }

@@ -3,15 +3,16 @@ using OverlayNet.Contracts;
 
 namespace OverlayNet.Daemon.Registry;
 
-public sealed partial class ClusterRegistry
+/// <summary>Adds and removes peer clusters, and follows what they export.</summary>
+public sealed class PeerRegistry(RegistryCore core, ServiceRegistry serviceRegistry)
 {
     /// <param name="tokenKey">Of the token that is used up by it; null: this side was given one.</param>
-    internal async Task<Written<Peer>> AddPeerAsync(Peer peer, string secret, string? tokenKey, string by, CancellationToken cancel)
+    internal async Task<Written<Peer>> AddAsync(Peer peer, string secret, string? tokenKey, string by, CancellationToken cancel)
     {
         // A removal that was cut short must not leave exports to whoever has the name next.
-        if (Current.PeerNamed(peer.Name) is null)
+        if (core.Current.PeerNamed(peer.Name) is null)
             await ForgetPeerAsync(peer.Name, by, cancel);
-        var written = await WriteAsync(
+        var written = await core.WriteAsync(
             draft =>
             {
                 if (draft.Snapshot.Peers.GetValueOrDefault(peer.Id) is { } same && same.SecretHash == peer.SecretHash)
@@ -34,15 +35,15 @@ public sealed partial class ClusterRegistry
                 draft.Put(peer);
                 return peer;
             }, cancel);
-        Record(Kinds.Peer, "create", peer.Name, by, written.Revision,
+        core.Record(Kinds.Peer, "create", peer.Name, by, written.Revision,
             $"added cluster {peer.Id} as a peer with access level '{peer.Allow}'");
         return written;
     }
 
     /// <summary>The first commit ends everything: no node keeps a tunnel, and no manager a secret.</summary>
-    public async Task<Written<Peer>> RemovePeerAsync(string name, string by = "local", CancellationToken cancel = default)
+    public async Task<Written<Peer>> RemoveAsync(string name, string by = "local", CancellationToken cancel = default)
     {
-        var written = await WriteAsync(
+        var written = await core.WriteAsync(
             draft =>
             {
                 var peer = PeeringRules.Named(draft.Snapshot, name);
@@ -50,15 +51,15 @@ public sealed partial class ClusterRegistry
                 draft.Release(Keys.PeerSecret(peer.Id));
                 return peer;
             }, cancel);
-        Record(Kinds.Peer, "remove", name, by, written.Revision);
+        core.Record(Kinds.Peer, "remove", name, by, written.Revision);
         await ForgetPeerAsync(name, by, cancel);
         return written;
     }
 
     /// <summary>Writes nothing if the peer is gone, or stays as it is.</summary>
-    internal async Task ChangePeerAsync(string id, Func<Snapshot, Peer, Peer> change, CancellationToken cancel)
+    internal async Task ChangeAsync(string id, Func<Snapshot, Peer, Peer> change, CancellationToken cancel)
     {
-        var written = await WriteAsync(
+        var written = await core.WriteAsync(
             draft =>
             {
                 if (!draft.Snapshot.Peers.TryGetValue(id, out var before))
@@ -69,7 +70,7 @@ public sealed partial class ClusterRegistry
                 return (after.Silence is null) == (before.Silence is null) ? null : after;
             }, cancel);
         if (written.Value is { } peer)
-            Record(Kinds.Peer, peer.Silence is null ? "heard" : "silent", peer.Name, "registry", written.Revision,
+            core.Record(Kinds.Peer, peer.Silence is null ? "heard" : "silent", peer.Name, "registry", written.Revision,
                 peer.Silence?.Reason ?? "the peer's managers are reachable again");
 
         static string Text(Peer peer) => JsonSerializer.Serialize(peer, OverlayNetJson.Default.Peer);
@@ -94,9 +95,9 @@ public sealed partial class ClusterRegistry
 
     private async Task ForgetPeerAsync(string name, string by, CancellationToken cancel)
     {
-        foreach (var import in Current.Services.Values.Where(service => service.Peering is { Imported: true }
-            && PeeringRules.Concerns(service, name) && !Current.ServersOf(service).Any()))
-            await RemoveServiceAsync(import.Id, null, force: false, by, cancel);
+        foreach (var import in core.Current.Services.Values.Where(service => service.Peering is { Imported: true }
+            && PeeringRules.Concerns(service, name) && !core.Current.ServersOf(service).Any()))
+            await serviceRegistry.RemoveAsync(import.Id, null, force: false, by, cancel);
         await ChangePeeringsAsync(peering =>
         {
             var remotes = peering.Remotes.Where(remote => remote.Peer != name).ToList();
@@ -114,10 +115,10 @@ public sealed partial class ClusterRegistry
     /// <param name="change">Gives the same object for what stays as it is.</param>
     private async Task ChangePeeringsAsync(Func<ServicePeering, ServicePeering?> change, CancellationToken cancel)
     {
-        var changing = Current.Services.Values.Where(service => service.Peering is { } was && !ReferenceEquals(change(was), was));
-        foreach (var some in changing.Chunk(MaxChunk))
+        var changing = core.Current.Services.Values.Where(service => service.Peering is { } was && !ReferenceEquals(change(was), was));
+        foreach (var some in changing.Chunk(RegistryCore.MaxChunk))
         {
-            await WriteAsync(
+            await core.WriteAsync(
                 draft =>
                 {
                     foreach (var seen in some)

@@ -44,4 +44,13 @@ public static class HealthTargets
         Port = service?.Ports.FirstOrDefault(port => port.Protocol == PortProtocol.Tcp)?.Target ?? 9,
         IntervalMs = 1000,
     };
+
+    public static void RequirePort(Service service)
+    {
+        if (service.Health is { } check && NeedsPort(check.Kind)
+            && PortOf(service, check) == 0 && service.Backends.All(backend => backend.Port == 0))
+            throw Refuse.Invalid("health-without-port", "health", HealthSpecs.Describe(check),
+                "the health check names no port, and the service has no port with the check's protocol",
+                "add a port to the check, as in tcp:5432 or http:8080/path, or give the service a --port");
+    }
 }

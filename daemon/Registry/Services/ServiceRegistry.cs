@@ -3,9 +3,10 @@ using OverlayNet.Contracts;
 
 namespace OverlayNet.Daemon.Registry;
 
-public sealed partial class ClusterRegistry
+/// <summary>Creates, updates and removes services.</summary>
+public sealed class ServiceRegistry(RegistryCore core)
 {
-    public async Task<Written<Service>> CreateServiceAsync(
+    public async Task<Written<Service>> CreateAsync(
         ServiceCreateRequest request, string by = "local", CancellationToken cancel = default)
     {
         var name = Names.NewService("name", request.Name);
@@ -14,7 +15,7 @@ public sealed partial class ClusterRegistry
         var ports = PortSpecs.Parse(request.Ports, request.PublishMode);
         var template = new Service
         {
-            Id = NewId(),
+            Id = RegistryCore.NewId(),
             Name = name,
             NetworkId = "",
             EndpointMode = request.EndpointMode,
@@ -33,39 +34,39 @@ public sealed partial class ClusterRegistry
             Labels = Names.UserLabels(request.Labels),
         };
         CheckMode(template);
-        CheckHealthPort(template);
-        var (vip4, vip6) = (WantedAddress("vip", request.Vip, 32), WantedAddress("vip6", request.Vip6, 128));
+        HealthTargets.RequirePort(template);
+        var (vip4, vip6) = (Names.OptionalAddress("vip", request.Vip, 32), Names.OptionalAddress("vip6", request.Vip6, 128));
         CheckVip(request.EndpointMode, vip4, vip6);
-        var written = await WriteAsync(draft => PlanService(draft, template, request, vip4, vip6), cancel);
-        Record(Kinds.Service, "create", name, by, written.Revision, Vips(written.Value));
+        var written = await core.WriteAsync(draft => PlanService(draft, template, request, vip4, vip6), cancel);
+        core.Record(Kinds.Service, "create", name, by, written.Revision, Vips(written.Value));
         return written;
     }
 
-    public async Task<Written<Service>> UpdateServiceAsync(
+    public async Task<Written<Service>> UpdateAsync(
         string reference, string? network, ServiceUpdateRequest request, string by = "local", CancellationToken cancel = default,
         long? asOf = null)
     {
-        var id = Resolve.Service(Current, reference, network).Id;
-        var (vip4, vip6) = (WantedAddress("vip", request.Vip, 32), WantedAddress("vip6", request.Vip6, 128));
-        var written = await WriteAsync(
+        var id = Resolve.Service(core.Current, reference, network).Id;
+        var (vip4, vip6) = (Names.OptionalAddress("vip", request.Vip, 32), Names.OptionalAddress("vip6", request.Vip6, 128));
+        var written = await core.WriteAsync(
             draft =>
             {
                 draft.RequireAsOf(asOf, Keys.Service(id), Kinds.Service, reference);
                 return PlanUpdate(draft, id, reference, request, vip4, vip6);
             }, cancel);
-        Record(Kinds.Service, "update", written.Value.Name, by, written.Revision, Vips(written.Value));
+        core.Record(Kinds.Service, "update", written.Value.Name, by, written.Revision, Vips(written.Value));
         return written;
     }
 
     /// <summary>Removes a service without endpoints.</summary>
     /// <param name="force">Also one with endpoints: they stay attached, as members of no service.</param>
-    public async Task<Written<Service>> RemoveServiceAsync(
+    public async Task<Written<Service>> RemoveAsync(
         string reference, string? network, bool force = false, string by = "local", CancellationToken cancel = default, long? asOf = null)
     {
-        var service = Resolve.Service(Current, reference, network);
+        var service = Resolve.Service(core.Current, reference, network);
         while (true)
         {
-            var written = await WriteAsync(
+            var written = await core.WriteAsync(
                 draft =>
                 {
                     draft.RequireAsOf(asOf, Keys.Service(service.Id), Kinds.Service, reference);
@@ -73,9 +74,16 @@ public sealed partial class ClusterRegistry
                 }, cancel);
             if (!written.Value.Done)
                 continue;
-            Record(Kinds.Service, "remove", service.Name, by, written.Revision);
+            core.Record(Kinds.Service, "remove", service.Name, by, written.Revision);
             return new Written<Service>(written.Value.Service, written.Revision);
         }
+    }
+
+    /// <summary>Throws what <see cref="RemoveAsync"/> would, and removes nothing.</summary>
+    public Service CheckRemoval(string reference, string? network, bool force)
+    {
+        var id = Resolve.Service(core.Current, reference, network).Id;
+        return core.DryRun(draft => PlanServiceRemoval(draft, id, reference, force).Service);
     }
 
     private static Service PlanService(Draft draft, Service template, ServiceCreateRequest request, IPAddress? vip4, IPAddress? vip6)
@@ -88,7 +96,8 @@ public sealed partial class ClusterRegistry
         ServedNames.Check(draft, network, template, null);
         CheckPublished(draft.Snapshot, template);
         CheckWayIn(network, template);
-        var service = WithBackends(draft, network, template with { NetworkId = network.Id, CreatedAtUnixMs = draft.NowUnixMs }, null);
+        var service = ExternalBackendPlans.WithBackends(draft, network,
+            template with { NetworkId = network.Id, CreatedAtUnixMs = draft.NowUnixMs }, null);
         draft.GuardAlive(Keys.Network(network.Id));
         if (service.EndpointMode == EndpointMode.Vip)
         {
@@ -129,19 +138,19 @@ public sealed partial class ClusterRegistry
             Health = HealthSpecs.Parse(request.Health, before.Health),
             Disconnect = Disconnection.Policy(before.Disconnect, request.LostAfter, request.OnReturn, request.StopOnClientAfter),
             PublishNotReady = request.PublishNotReady ?? before.PublishNotReady,
-            Backends = PlanBackends(before, request),
+            Backends = ExternalBackendPlans.PlanBackends(before, request),
             Labels = request.Labels is null ? before.Labels : Names.UserLabels(request.Labels),
         };
         after = PeeringRules.With(draft.Snapshot, network, after, request.Export, request.Import, request.Failover);
         CheckMode(after);
         CheckVip(after.EndpointMode, vip4, vip6);
-        CheckHealthPort(after);
+        HealthTargets.RequirePort(after);
         CheckNames(draft.Snapshot, network, after);
         ServedNames.Check(draft, network, after, before);
         CheckPublished(draft.Snapshot, after);
         if (request.Ports is not null)
             CheckWayIn(network, after);
-        after = WithBackends(draft, network, after, before);
+        after = ExternalBackendPlans.WithBackends(draft, network, after, before);
         if (after.EndpointMode != before.EndpointMode && after.EndpointMode == EndpointMode.Vip)
         {
             var (address4, address6) = draft.Allocate(network, Keys.Service(id), vip4, vip6, "vip", "vip6");
@@ -184,11 +193,11 @@ public sealed partial class ClusterRegistry
         var members = draft.Snapshot.EndpointsOf(service).OrderBy(e => e.Name, StringComparer.Ordinal).ToList();
         if (members.Count > 0 && !force)
             throw Refuse.Conflict("service-in-use", "service", service.Name,
-                $"the service still has endpoints: {Some([.. members.Select(e => $"'{e.Name}'")])}",
+                $"the service still has endpoints: {Names.Some([.. members.Select(e => $"'{e.Name}'")])}",
                 "detach them first ('overlaynet detach'), or use --force to leave them attached without a service");
         if (members.Count > 0)
         {
-            foreach (var endpoint in members.Take(MaxChunk))
+            foreach (var endpoint in members.Take(RegistryCore.MaxChunk))
                 draft.Put(ServedServices.Keep(endpoint, served => served != id));
             return (service, false);
         }
@@ -221,15 +230,6 @@ public sealed partial class ClusterRegistry
             throw Refuse.Invalid("publish-needs-vip", "ports", $"{port.Published}:{port.Target}",
                 "a service in endpoint mode dnsrr cannot publish a port on every node",
                 "use --endpoint-mode vip, or --publish-mode host");
-    }
-
-    private static void CheckHealthPort(Service service)
-    {
-        if (service.Health is { } check && HealthTargets.NeedsPort(check.Kind)
-            && HealthTargets.PortOf(service, check) == 0 && service.Backends.All(backend => backend.Port == 0))
-            throw Refuse.Invalid("health-without-port", "health", HealthSpecs.Describe(check),
-                "the health check names no port, and the service has no port with the check's protocol",
-                "add a port to the check, as in tcp:5432 or http:8080/path, or give the service a --port");
     }
 
     private static void CheckNames(Snapshot snapshot, Network network, Service service)
@@ -275,9 +275,6 @@ public sealed partial class ClusterRegistry
             }
         }
     }
-
-    private static IPAddress? WantedAddress(string field, string? text, int bits) =>
-        string.IsNullOrEmpty(text) ? null : Names.Address(field, text, bits);
 
     private static string Vips(Service service) => service.EndpointMode == EndpointMode.Dnsrr
         ? "dnsrr"

@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using Microsoft.Data.Sqlite;
 using Microsoft.Extensions.Logging.Abstractions;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Registry.Store;

@@ -13,7 +13,7 @@ public static class HealthSpecs
 {
     private const int LeastInterval = 50, MostInterval = 3_600_000, MostTtl = 7 * 24 * 3_600_000, MostCount = 100;
 
-    private const string Kinds =
+    private const string CheckRemedy =
         "write http:/path, https:/path, tcp, grpc, udp, exec:COMMAND, ttl:30s or none; a port goes in front, as in http:8080/path or " +
             "tcp:5432";
 
@@ -43,7 +43,7 @@ public static class HealthSpecs
         }
         else if (check is null)
         {
-            throw Wrong(words[0], "a health check setting was given, but there is no check to apply it to", Kinds);
+            throw Wrong(words[0], "a health check setting was given, but there is no check to apply it to", CheckRemedy);
         }
         for (var i = first; i < words.Count; i++)
             check = Set(check!, words[i]);
@@ -160,7 +160,7 @@ public static class HealthSpecs
                     Successes = 1,
                 };
             default:
-                throw Wrong(word, "unknown health check type", Kinds);
+                throw Wrong(word, "unknown health check type", CheckRemedy);
         }
     }
 

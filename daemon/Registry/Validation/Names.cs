@@ -155,4 +155,11 @@ internal static class Names
     }
 
     public static string Text(long value) => value.ToString(CultureInfo.InvariantCulture);
+
+    public static IPAddress? OptionalAddress(string field, string? text, int bits) =>
+        string.IsNullOrEmpty(text) ? null : Address(field, text, bits);
+
+    /// <summary>The first five items of a list, for a message.</summary>
+    public static string Some(List<string> items) =>
+        items.Count <= 5 ? string.Join(", ", items) : $"{string.Join(", ", items.Take(5))} and {items.Count - 5} more";
 }

@@ -54,7 +54,7 @@ internal sealed class IpamDriver(DockerEndpoints endpoints, TimeProvider time)
         var wanted = request.Pool.Length > 0 ? Subnet(request.Pool) : NextFree(snapshot);
         // A subnet of a network that is there: whether that one is meant is told by CreateNetwork's options.
         if (!snapshot.Networks.Values.Any(network => network.Subnet4 == wanted || network.Subnet6 == wanted))
-            ClusterRegistry.CheckOverlap(snapshot, wanted, allowOverlap: false);
+            SubnetAllocation.CheckOverlap(snapshot, wanted, allowOverlap: false);
         _offered[wanted] = request.SubPool;
         return new RequestPoolResponse($"{OfSubnet}{wanted}", wanted.ToString(), NoData);
     }
@@ -167,7 +167,7 @@ internal sealed class IpamDriver(DockerEndpoints endpoints, TimeProvider time)
     {
         foreach (var subnet in NetworkSpec.AutomaticSubnets())
         {
-            if (!_offered.ContainsKey(subnet) && ClusterRegistry.IsFree(snapshot, subnet))
+            if (!_offered.ContainsKey(subnet) && SubnetAllocation.IsFree(snapshot, subnet))
                 return subnet;
         }
         throw Refuse.Conflict("subnet-exhausted", "subnet", null, $"every /24 subnet of {NetworkSpec.AutomaticRange} is in use",

@@ -3,6 +3,7 @@ using System.Net;
 using System.Text.RegularExpressions;
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.StateFiles;
 using Stopwatch = System.Diagnostics.Stopwatch;
 
 namespace OverlayNet.ClusterTests.FloatingVip;

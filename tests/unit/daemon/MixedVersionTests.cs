@@ -79,7 +79,7 @@ public sealed class MixedVersionTests
         await f.Store.CommitAsync(new Transaction { Puts = [new Put(key, Encoding.UTF8.GetBytes(stored.ToJsonString()))] });
         await using var another = await f.AnotherAsync();
 
-        await another.UpdateServiceAsync(service.Name, network.Name, new ServiceUpdateRequest { DrainSeconds = 7 });
+        await another.Services.UpdateAsync(service.Name, network.Name, new ServiceUpdateRequest { DrainSeconds = 7 });
 
         var after = JsonNode.Parse((await f.Store.RangeAsync(key)).Items[0].Value.Span)!;
         Assert.Equal((7, "kept"), ((int)after["drainSeconds"]!, (string?)after[News]));
@@ -90,7 +90,7 @@ public sealed class MixedVersionTests
     {
         await using var f = await ApiFixture.StartAsync();
         using var worker = await f.JoinAsync("w1", 11);
-        await f.Registry.CreateNetworkAsync(new NetworkCreateRequest { Name = "net" });
+        await f.Registry.Networks.CreateAsync(new NetworkCreateRequest { Name = "net" });
         using var http = f.Node(worker);
         await ApiFixture.SendAsync(http, HttpMethod.Post, "/v1/endpoints",
             $$"""{"id":"id-c1","name":"c1","nodeId":"{{worker.Membership.NodeId}}","network":"net","{{News}}":1}""",
@@ -109,11 +109,12 @@ public sealed class MixedVersionTests
         await using var f = await RegistryFixture.StartAsync();
         var id = RegistryFixture.Node(2).Id;
 
-        await f.Registry.HeartbeatAsync(new HeartbeatRequest { NodeId = id, Version = "0.2.0", ProtocolVersion = Protocol.Version + 1 });
+        await f.Registry.Heartbeats.ReceiveAsync(
+            new HeartbeatRequest { NodeId = id, Version = "0.2.0", ProtocolVersion = Protocol.Version + 1 });
         Assert.Equal(("0.2.0", Protocol.Version + 1), (f.Registry.Current.Nodes[id].Version, f.Registry.Current.Nodes[id].ProtocolVersion));
 
         // Of a release that did not say it yet.
-        await f.Registry.HeartbeatAsync(new HeartbeatRequest { NodeId = id, Version = "0.1.0" });
+        await f.Registry.Heartbeats.ReceiveAsync(new HeartbeatRequest { NodeId = id, Version = "0.1.0" });
         Assert.Equal(("0.1.0", Protocol.Version + 1), (f.Registry.Current.Nodes[id].Version, f.Registry.Current.Nodes[id].ProtocolVersion));
     }
 

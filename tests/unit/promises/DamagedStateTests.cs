@@ -5,6 +5,7 @@ using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Runtimes.Docker;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.UnitTests.Daemon.Registry;
 

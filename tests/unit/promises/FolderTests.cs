@@ -17,8 +17,11 @@ public sealed class FolderTests
 
     [Theory]
     [MemberData(nameof(Projects))]
-    public void NoFolderNeedsOneThatNeedsIt(string project) =>
-        Assert.Null(new FolderNeeds(Path.Combine(FilePromises.Root, project)).Circle());
+    public void NoFolderNeedsOneThatNeedsIt(string project)
+    {
+        var cycle = new FolderNeeds(Path.Combine(FilePromises.Root, project)).Circle();
+        Assert.True(cycle is null, cycle);
+    }
 
     [Fact]
     public void ACircleIsSaidWithTheFilesThatMakeIt()

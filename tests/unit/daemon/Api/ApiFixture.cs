@@ -15,6 +15,7 @@ using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.UnitTests.Daemon.Api;

@@ -141,11 +141,11 @@ public sealed class ManagerApiTests
     public async Task ARemovalCanBeAskedAboutBeforeItIsMade()
     {
         await using var f = await ApiFixture.StartAsync();
-        await f.Registry.CreateNetworkAsync(new NetworkCreateRequest { Name = "free" });
-        await f.Registry.CreateNetworkAsync(new NetworkCreateRequest { Name = "used" });
-        await f.Registry.CreateServiceAsync(new ServiceCreateRequest { Name = "web", Network = "used" });
+        await f.Registry.Networks.CreateAsync(new NetworkCreateRequest { Name = "free" });
+        await f.Registry.Networks.CreateAsync(new NetworkCreateRequest { Name = "used" });
+        await f.Registry.Services.CreateAsync(new ServiceCreateRequest { Name = "web", Network = "used" });
         using var worker = await f.JoinAsync("worker", 11);
-        await f.Registry.CreateEndpointAsync(
+        await f.Registry.Endpoints.CreateAsync(
             new EndpointCreateRequest
             {
                 Id = "e1-id",
@@ -196,8 +196,8 @@ public sealed class ManagerApiTests
         }
         foreach (var network in (string[])["a", "b"])
         {
-            await f.Registry.CreateNetworkAsync(new NetworkCreateRequest { Name = network });
-            await f.Registry.CreateServiceAsync(new ServiceCreateRequest { Name = "web", Network = network });
+            await f.Registry.Networks.CreateAsync(new NetworkCreateRequest { Name = network });
+            await f.Registry.Services.CreateAsync(new ServiceCreateRequest { Name = "web", Network = network });
         }
         var (conflict, _, ambiguous) = await ApiFixture.SendAsync(f.Local, Get, "/v1/services/web", null, Default.Service);
         Assert.Equal((HttpStatusCode.Conflict, "ambiguous"), (conflict, ambiguous!.Code));

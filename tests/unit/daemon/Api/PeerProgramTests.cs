@@ -17,7 +17,7 @@ public sealed class PeerProgramTests : IAsyncLifetime
     public async Task InitializeAsync()
     {
         _api = await ApiFixture.StartAsync();
-        await Registry.HeartbeatAsync(new HeartbeatRequest
+        await Registry.Heartbeats.ReceiveAsync(new HeartbeatRequest
         {
             NodeId = _api.Identity.Membership.NodeId,
             UnderlayMtu = 1500,
@@ -25,7 +25,7 @@ public sealed class PeerProgramTests : IAsyncLifetime
             Tunnel = new NodeTunnel { Active = new(1, Convert.ToBase64String(new byte[32]), 7374) },
         });
         var secret = PeerSecrets.New();
-        await Registry.AddPeerAsync(new Peer
+        await Registry.Peers.AddAsync(new Peer
         {
             Id = "0123456789ab",
             Name = "dc2",
@@ -36,16 +36,16 @@ public sealed class PeerProgramTests : IAsyncLifetime
         }, secret, tokenKey: null, "local", CancellationToken.None);
         _peer = _api.Node(null);
         _peer.DefaultRequestHeaders.Authorization = new(PeerSecrets.Scheme, secret);
-        await Registry.CreateNetworkAsync(new NetworkCreateRequest { Name = "net" });
-        await Registry.CreateServiceAsync(new ServiceCreateRequest { Name = "web", Network = "net", Ports = ["80"] });
-        await Registry.CreateServiceAsync(
+        await Registry.Networks.CreateAsync(new NetworkCreateRequest { Name = "net" });
+        await Registry.Services.CreateAsync(new ServiceCreateRequest { Name = "web", Network = "net", Ports = ["80"] });
+        await Registry.Services.CreateAsync(
             new ServiceCreateRequest { Name = "db", Network = "net", Ports = ["80"], Health = ["exec:true"] });
         await AttachAsync("web1", "web");
         await AttachAsync("db1", "db");
         await AttachAsync("db2", "db", health: "tcp");
         await AttachAsync("both", "web,db");
-        await Registry.CreateVipAsync(Vip("scripted", 51) with { NodeLabels = new() { ["edge"] = "a" }, Tracks = ["script:/bin/true"] });
-        await Registry.CreateVipAsync(Vip("plain", 52) with { NodeLabels = new() { ["edge"] = "b" } });
+        await Registry.Vips.CreateAsync(Vip("scripted", 51) with { NodeLabels = new() { ["edge"] = "a" }, Tracks = ["script:/bin/true"] });
+        await Registry.Vips.CreateAsync(Vip("plain", 52) with { NodeLabels = new() { ["edge"] = "b" } });
     }
 
     public async Task DisposeAsync()
@@ -111,11 +111,11 @@ public sealed class PeerProgramTests : IAsyncLifetime
         Func<Task>[] operations =
         [
             () => AttachAsync("db3", "db"),
-            () => Registry.CreateVipAsync(Vip("new", 53) with { Notify = "/bin/true" }),
-            () => Registry.CreateVipAsync(Vip("new", 53) with { NotifyStates = new() { ["holder"] = "/bin/true" } }),
-            () => Registry.UpdateVipAsync("plain", new VipUpdateRequest { Tracks = ["script:/bin/true"] }),
-            () => Registry.UpdateVipAsync("scripted", new VipUpdateRequest { NodeLabels = [] }),
-            () => Registry.Trial().UpdateServiceAsync("web", null, new ServiceUpdateRequest { Health = ["exec:id"] }),
+            () => Registry.Vips.CreateAsync(Vip("new", 53) with { Notify = "/bin/true" }),
+            () => Registry.Vips.CreateAsync(Vip("new", 53) with { NotifyStates = new() { ["holder"] = "/bin/true" } }),
+            () => Registry.Vips.UpdateAsync("plain", new VipUpdateRequest { Tracks = ["script:/bin/true"] }),
+            () => Registry.Vips.UpdateAsync("scripted", new VipUpdateRequest { NodeLabels = [] }),
+            () => Registry.Copy().Services.UpdateAsync("web", null, new ServiceUpdateRequest { Health = ["exec:id"] }),
         ];
 
         foreach (var operation in operations)
@@ -132,7 +132,7 @@ public sealed class PeerProgramTests : IAsyncLifetime
         new() { Name = name, Addresses = [$"192.0.2.{vrid}/24"], Vrid = vrid, Interface = "eth0" };
 
     private async Task AttachAsync(string name, string service, string? health = null) =>
-        await Registry.CreateEndpointAsync(new EndpointCreateRequest
+        await Registry.Endpoints.CreateAsync(new EndpointCreateRequest
         {
             Id = $"id-{name}",
             Name = name,

@@ -100,9 +100,9 @@ public sealed class QueryValidationTests
     private static async Task<ApiFixture> StartAsync()
     {
         var api = await ApiFixture.StartAsync();
-        await api.Registry.CreateNetworkAsync(new NetworkCreateRequest { Name = "net" });
-        await api.Registry.CreateNetworkAsync(new NetworkCreateRequest { Name = "spare" });
-        await api.Registry.CreateServiceAsync(new ServiceCreateRequest { Name = "web", Network = "net" });
+        await api.Registry.Networks.CreateAsync(new NetworkCreateRequest { Name = "net" });
+        await api.Registry.Networks.CreateAsync(new NetworkCreateRequest { Name = "spare" });
+        await api.Registry.Services.CreateAsync(new ServiceCreateRequest { Name = "web", Network = "net" });
         return api;
     }
 }

@@ -17,7 +17,7 @@ public sealed class WatchTests
         JsonSerializer.Deserialize((await stream.ReadLineAsync().WaitAsync(Patience))!, OverlayNetJson.Default.WatchMessage)!;
 
     private static Task<Written<Network>> NetworkAsync(ApiFixture f, string name) =>
-        f.Registry.CreateNetworkAsync(new NetworkCreateRequest { Name = name });
+        f.Registry.Networks.CreateAsync(new NetworkCreateRequest { Name = name });
 
     [Fact]
     public async Task AWatchBeginsWithASnapshotAndGoesOnWithChanges()
@@ -87,7 +87,7 @@ public sealed class WatchTests
         var snapshot = Snapshot.From((await NextAsync(quick)).Snapshot!);
         var labels = new Dictionary<string, string> { ["filler"] = new string('x', 4000) };
         for (var i = 0; i < 300; i++)
-            await f.Registry.CreateNetworkAsync(new NetworkCreateRequest { Name = $"n{i}", Labels = labels });
+            await f.Registry.Networks.CreateAsync(new NetworkCreateRequest { Name = $"n{i}", Labels = labels });
         while (snapshot.Revision < f.Registry.Current.Revision)
             snapshot = snapshot.Apply(await NextAsync(quick));
         Assert.Equal(300, snapshot.Networks.Count);

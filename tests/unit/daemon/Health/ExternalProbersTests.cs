@@ -35,7 +35,7 @@ public sealed class ExternalProbersTests
     {
         await using var fixture = await RegistryFixture.StartAsync(nodes: 5);
         await fixture.NetworkAsync(subnet: "10.1.0.0/16");
-        await fixture.Registry.CreateServiceAsync(
+        await fixture.Registry.Services.CreateAsync(
             new ServiceCreateRequest { Name = "db", Network = "net", Backends = ["192.0.2.31:5432"], Health = ["tcp"] });
 
         var plans = Enumerable.Range(1, 5).SelectMany(

@@ -20,7 +20,7 @@ public sealed class HealthDeskTests : IAsyncLifetime
     {
         _fixture = await RegistryFixture.StartAsync(nodes: 3);
         await _fixture.NetworkAsync(subnet: "10.1.0.0/16");
-        _service = (await _fixture.Registry.CreateServiceAsync(
+        _service = (await _fixture.Registry.Services.CreateAsync(
             new ServiceCreateRequest { Name = "web", Network = "net", Ports = ["80"], Health = ["http:/"] })).Value;
         _desk = new HealthDesk(_fixture.Registry, new HealthDeskOptions(), _fixture.Events, _fixture.Time, NullLogger<HealthDesk>.Instance);
         for (var node = 1; node <= 3; node++)
@@ -128,11 +128,11 @@ public sealed class HealthDeskTests : IAsyncLifetime
     public async Task Where_nobody_else_can_be_asked_the_nodes_lease_decides()
     {
         await _fixture.NetworkAsync("alone", "10.2.0.0/16");
-        await _fixture.Registry.CreateServiceAsync(new ServiceCreateRequest { Name = "lonely", Network = "alone", Ports = ["80"] });
+        await _fixture.Registry.Services.CreateAsync(new ServiceCreateRequest { Name = "lonely", Network = "alone", Ports = ["80"] });
         foreach (var name in new[] { "lonely1", "lonely2", "lonely3" })
         {
             await _fixture.EndpointAsync(name, "alone", node: name == "lonely1" ? 2 : 1, service: "lonely");
-            await _fixture.Registry.UpdateEndpointAsync(name, null, new EndpointUpdateRequest { State = EndpointState.Healthy });
+            await _fixture.Registry.Endpoints.UpdateAsync(name, null, new EndpointUpdateRequest { State = EndpointState.Healthy });
         }
         var died = _fixture.Time.GetUtcNow();
         bool IsOut() => _fixture.Registry.Current.Endpoints["id-lonely1-alone"].State == EndpointState.Unreachable;
@@ -219,7 +219,7 @@ public sealed class HealthDeskTests : IAsyncLifetime
     [Fact]
     public async Task Whom_clients_fare_badly_with_goes_when_a_check_confirms_it_and_a_tenth_of_the_service_at_most()
     {
-        await _fixture.Registry.UpdateServiceAsync("web", null, new ServiceUpdateRequest { Health = ["eject=10"] });
+        await _fixture.Registry.Services.UpdateAsync("web", null, new ServiceUpdateRequest { Health = ["eject=10"] });
         for (var i = 4; i <= 10; i++)
             await AddAsync($"web{i}", 1);
         await Pass(TimeSpan.FromSeconds(20));
@@ -253,19 +253,19 @@ public sealed class HealthDeskTests : IAsyncLifetime
     public async Task What_an_operator_decided_stays()
     {
         await Pass(TimeSpan.FromSeconds(20));
-        await _fixture.Registry.UpdateEndpointAsync("web1", null, new EndpointUpdateRequest { State = EndpointState.Draining });
+        await _fixture.Registry.Endpoints.UpdateAsync("web1", null, new EndpointUpdateRequest { State = EndpointState.Draining });
         Say("web1", 1, false, CheckOutcome.Refused);
         await Round();
         Assert.Equal(EndpointState.Draining, State("web1"));
-        await _fixture.Registry.RemoveEndpointAsync("web1", null);
-        await _fixture.Registry.RemoveEndpointAsync("web2", null);
+        await _fixture.Registry.Endpoints.RemoveAsync("web1", null);
+        await _fixture.Registry.Endpoints.RemoveAsync("web2", null);
         Assert.Single(_fixture.Registry.Current.EndpointsOf(_service));
     }
 
     [Fact]
     public async Task A_drain_is_done_when_every_node_has_it_and_no_flow_is_left()
     {
-        await _fixture.Registry.UpdateEndpointAsync("web1", null, new EndpointUpdateRequest { State = EndpointState.Draining });
+        await _fixture.Registry.Endpoints.UpdateAsync("web1", null, new EndpointUpdateRequest { State = EndpointState.Draining });
         Assert.Equal(["n1", "n2", "n3"], _desk.Drain(Of("web1")).Waiting);
         await Round(flows: 2);
         var report = _desk.Drain(Of("web1"));
@@ -297,7 +297,7 @@ public sealed class HealthDeskTests : IAsyncLifetime
     [InlineData("exec:true", 4)]
     public async Task What_an_only_instance_finds_about_itself_is_no_question_of_who_reaches_it(string check, int inARow)
     {
-        await _fixture.Registry.CreateServiceAsync(
+        await _fixture.Registry.Services.CreateAsync(
             new ServiceCreateRequest { Name = "beat", Network = "net", Ports = ["80"], Health = [check] });
         await _fixture.EndpointAsync("beat1", node: 1, service: "beat");
         Say("beat1", 1, true, CheckOutcome.Pass);
@@ -347,7 +347,7 @@ public sealed class HealthDeskTests : IAsyncLifetime
             if (node == except)
                 continue;
             var id = RegistryFixture.Node(node).Id;
-            await _fixture.Registry.HeartbeatAsync(
+            await _fixture.Registry.Heartbeats.ReceiveAsync(
                 new HeartbeatRequest { NodeId = id, AppliedRevision = _fixture.Registry.Current.Revision });
             _desk.Report(new HealthReport
             {

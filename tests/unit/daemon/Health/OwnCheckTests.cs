@@ -13,7 +13,7 @@ public sealed class OwnCheckTests : IAsyncLifetime
     {
         _fixture = await RegistryFixture.StartAsync();
         await _fixture.NetworkAsync(subnet: "10.1.0.0/16");
-        await _fixture.Registry.CreateServiceAsync(
+        await _fixture.Registry.Services.CreateAsync(
             new ServiceCreateRequest { Name = "web", Network = "net", Ports = ["80"], Health = ["http:/", "interval=4s"] });
     }
 
@@ -33,11 +33,11 @@ public sealed class OwnCheckTests : IAsyncLifetime
         await AddAsync("a", ["interval=1s"]);
         Assert.Equal((1000, "/", 4000),
             (Own("a")!.IntervalMs, Own("a")!.Path, HealthTargets.CheckOf(_fixture.Registry.Current, await Other())!.IntervalMs));
-        await _fixture.Registry.UpdateEndpointAsync("a", null, new EndpointUpdateRequest { Health = ["failures=7"] });
+        await _fixture.Registry.Endpoints.UpdateAsync("a", null, new EndpointUpdateRequest { Health = ["failures=7"] });
         Assert.Equal((1000, 7), (Own("a")!.IntervalMs, Own("a")!.Failures));
-        await _fixture.Registry.UpdateEndpointAsync("a", null, new EndpointUpdateRequest { Weight = 3 });
+        await _fixture.Registry.Endpoints.UpdateAsync("a", null, new EndpointUpdateRequest { Weight = 3 });
         Assert.Equal(7, Own("a")!.Failures);
-        await _fixture.Registry.UpdateEndpointAsync("a", null, new EndpointUpdateRequest { Health = ["none"] });
+        await _fixture.Registry.Endpoints.UpdateAsync("a", null, new EndpointUpdateRequest { Health = ["none"] });
         Assert.Null(Own("a"));
         Assert.Equal("http:/", Check("a"));
     }
@@ -46,7 +46,7 @@ public sealed class OwnCheckTests : IAsyncLifetime
     public async Task It_leaves_with_its_service()
     {
         await AddAsync("a", ["tcp:81"]);
-        await _fixture.Registry.UpdateEndpointAsync("a", null, new EndpointUpdateRequest { Service = "" });
+        await _fixture.Registry.Endpoints.UpdateAsync("a", null, new EndpointUpdateRequest { Service = "" });
         Assert.Null(Own("a"));
     }
 
@@ -54,17 +54,17 @@ public sealed class OwnCheckTests : IAsyncLifetime
     public async Task Without_a_service_or_a_port_it_is_refused_and_nothing_is_left()
     {
         var none = await Assert.ThrowsAsync<RegistryException>(
-            () => _fixture.Registry.CreateEndpointAsync(RegistryFixture.Endpoint("x") with { Health = ["tcp:80"] }));
+            () => _fixture.Registry.Endpoints.CreateAsync(RegistryFixture.Endpoint("x") with { Health = ["tcp:80"] }));
         Assert.Equal("health-without-service", none.Error.Code);
-        await _fixture.Registry.CreateServiceAsync(new ServiceCreateRequest { Name = "all", Network = "net" });
+        await _fixture.Registry.Services.CreateAsync(new ServiceCreateRequest { Name = "all", Network = "net" });
         var port = await Assert.ThrowsAsync<RegistryException>(
-            () => _fixture.Registry.CreateEndpointAsync(RegistryFixture.Endpoint("y", service: "all") with { Health = ["tcp"] }));
+            () => _fixture.Registry.Endpoints.CreateAsync(RegistryFixture.Endpoint("y", service: "all") with { Health = ["tcp"] }));
         Assert.Equal("health-without-port", port.Error.Code);
         Assert.DoesNotContain(_fixture.Registry.Current.Endpoints.Values, e => e.Kind == EndpointKind.Container);
     }
 
     private Task AddAsync(string name, List<string>? health) =>
-        _fixture.Registry.CreateEndpointAsync(RegistryFixture.Endpoint(name, service: "web") with { Health = health });
+        _fixture.Registry.Endpoints.CreateAsync(RegistryFixture.Endpoint(name, service: "web") with { Health = health });
 
     private async Task<Endpoint> Other()
     {

@@ -19,7 +19,7 @@ public sealed class SeveralDesksTests : IAsyncLifetime
     {
         _fixture = await RegistryFixture.StartAsync(nodes: 3);
         await _fixture.NetworkAsync(subnet: "10.1.0.0/16");
-        await _fixture.Registry.CreateServiceAsync(
+        await _fixture.Registry.Services.CreateAsync(
             new ServiceCreateRequest { Name = "web", Network = "net", Ports = ["80"], Health = ["http:/"] });
         _other = await ClusterRegistry.StartAsync(
             _fixture.Store, new ClusterRegistryOptions { Time = _fixture.Time, Events = _fixture.Events });
@@ -91,8 +91,8 @@ public sealed class SeveralDesksTests : IAsyncLifetime
             {
                 var id = RegistryFixture.Node(node).Id;
                 var beat = new HeartbeatRequest { NodeId = id, AppliedRevision = _fixture.Registry.Current.Revision };
-                await _fixture.Registry.HeartbeatAsync(beat);
-                await _other.HeartbeatAsync(beat);
+                await _fixture.Registry.Heartbeats.ReceiveAsync(beat);
+                await _other.Heartbeats.ReceiveAsync(beat);
                 var home = node < 3 ? alive[0] : alive[^1];
                 foreach (var desk in alive)
                     desk.Report(Report(node, id), direct: desk == home);

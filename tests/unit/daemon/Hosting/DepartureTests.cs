@@ -26,7 +26,7 @@ public sealed class DepartureTests
         var refusal = Assert.Throws<RegistryException>(() => Departure.Check(f.Registry.Current, Member(1)));
         Assert.Equal("last-manager", refusal.Error.Code);
         Assert.Contains("n2", refusal.Message);
-        await f.Registry.SetRoleAsync("n2", NodeRole.Manager);
+        await f.Registry.Nodes.SetRoleAsync("n2", NodeRole.Manager);
         Departure.Check(f.Registry.Current, Member(1));
         Assert.False(Departure.IsOnlyManager(f.Registry.Current, Member(1)));
     }
@@ -44,8 +44,8 @@ public sealed class DepartureTests
     public async Task A_demoted_manager_goes_as_a_worker()
     {
         await using var f = await RegistryFixture.StartAsync(nodes: 3);
-        await f.Registry.SetRoleAsync("n2", NodeRole.Manager);
-        await f.Registry.SetRoleAsync("n1", NodeRole.Worker);
+        await f.Registry.Nodes.SetRoleAsync("n2", NodeRole.Manager);
+        await f.Registry.Nodes.SetRoleAsync("n1", NodeRole.Worker);
         Departure.Check(f.Registry.Current, Member(1));
         Assert.False(Departure.IsOnlyManager(f.Registry.Current, Member(1)));
     }

@@ -20,7 +20,8 @@ public sealed class BackendNamesTests : IAsyncLifetime
     {
         _fixture = await RegistryFixture.StartAsync();
         await _fixture.NetworkAsync(subnet: "10.1.0.0/16");
-        await _fixture.Registry.CreateServiceAsync(new ServiceCreateRequest { Name = "db", Network = "net", Backends = [$"{Host}:5432"] });
+        await _fixture.Registry.Services.CreateAsync(
+            new ServiceCreateRequest { Name = "db", Network = "net", Backends = [$"{Host}:5432"] });
         _names = new BackendNames(_fixture.Registry, RegistryFixture.Node(1).Id, (name, type) => Task.FromResult(Explain(name, type)),
             (_, action, _, message, _) => _events.Add((action, message)), _fixture.Time);
     }

@@ -34,7 +34,7 @@ public sealed class BackupFileTests
     {
         await using var world = await RegistryFixture.StartAsync();
         await world.NetworkAsync("net", "10.1.0.0/24");
-        Task<Written<Service>> Create(string name, int labels) => world.Registry.CreateServiceAsync(new ServiceCreateRequest
+        Task<Written<Service>> Create(string name, int labels) => world.Registry.Services.CreateAsync(new ServiceCreateRequest
         {
             Name = name,
             Network = "net",

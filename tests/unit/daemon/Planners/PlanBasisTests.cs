@@ -26,7 +26,7 @@ public sealed class PlanBasisTests
         Assert.False(after.IsSame(before, a));
         Assert.True(after.IsSame(before, b));
 
-        await f.Registry.UpdateEndpointAsync("c2", null, new EndpointUpdateRequest { Weight = 3 });
+        await f.Registry.Endpoints.UpdateAsync("c2", null, new EndpointUpdateRequest { Weight = 3 });
         Assert.False(new PlanBasis(f.Registry.Current, Nobody).IsSame(after, b));
         var suppressed = new PlanBasis(f.Registry.Current, new HashSet<string> { f.Registry.Current.FindEndpoint("c1").Value!.Id });
         var listed = new PlanBasis(f.Registry.Current, Nobody);
@@ -41,7 +41,7 @@ public sealed class PlanBasisTests
         await using var f = await RegistryFixture.StartAsync();
         var a = await f.NetworkAsync("a");
         var before = new PlanBasis(f.Registry.Current, Nobody);
-        await f.Registry.UpdateNodeAsync("n2", new NodeUpdateRequest { Availability = NodeAvailability.Drain });
+        await f.Registry.Nodes.UpdateAsync("n2", new NodeUpdateRequest { Availability = NodeAvailability.Drain });
         Assert.False(new PlanBasis(f.Registry.Current, Nobody).IsSame(before, a));
     }
 }

@@ -139,7 +139,7 @@ public sealed class ApplyingTests : IAsyncLifetime
         var kept = await Apply([Network("app")], set: "shop");
         var refused = await Apply([Network("app")], set: "shop", prune: true);
         var revision = _fixture.Registry.Current.Revision;
-        await _fixture.Registry.RemoveEndpointAsync("c1", "app");
+        await _fixture.Registry.Endpoints.RemoveAsync("c1", "app");
         var pruned = await Apply([Network("app")], set: "shop", prune: true);
 
         Assert.Equal(["service db", "service web"], kept.Left);
@@ -195,7 +195,7 @@ public sealed class ApplyingTests : IAsyncLifetime
         var report = await Apply([Network("app"), Service("web", "app", "81")], during: () =>
         {
             if (others++ == 0)
-                _fixture.Registry.UpdateServiceAsync("web", "app", new ServiceUpdateRequest { Ports = ["82"] }).GetAwaiter().GetResult();
+                _fixture.Registry.Services.UpdateAsync("web", "app", new ServiceUpdateRequest { Ports = ["82"] }).GetAwaiter().GetResult();
         });
         var kept = _fixture.Registry.Current.Services.Values.Single().Ports.Single().Port;
         var repeated = await Apply([Network("app"), Service("web", "app", "81")]);
@@ -210,7 +210,7 @@ public sealed class ApplyingTests : IAsyncLifetime
     {
         await Apply([Network("app"), Service("web", "app", "80")]);
         var seen = await Apply([Network("app"), Service("web", "app", "81")], dry: true);
-        await _fixture.Registry.UpdateServiceAsync("web", "app", new ServiceUpdateRequest { DrainSeconds = 5 });
+        await _fixture.Registry.Services.UpdateAsync("web", "app", new ServiceUpdateRequest { DrainSeconds = 5 });
         var refused = await Apply([Network("app"), Service("web", "app", "81")], asOf: seen.Revision);
 
         Assert.Equal("changed-meanwhile", Assert.Single(refused.Problems).Error.Code);
@@ -247,7 +247,7 @@ public sealed class ApplyingTests : IAsyncLifetime
 
     private Task<ApplyReport> Apply(List<WantedObject> objects, string? set = null, bool prune = false, bool dry = false, long? asOf = null,
         Action? during = null, CancellationToken cancel = default) =>
-            Applying.RunAsync(_fixture.Registry, new ApplyRequest
+            ClusterFileApplier.RunAsync(_fixture.Registry, new ApplyRequest
             {
                 Objects = objects,
                 Set = set,

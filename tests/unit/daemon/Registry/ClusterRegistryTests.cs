@@ -38,7 +38,7 @@ public sealed class ClusterRegistryTests
     {
         await using var f = await RegistryFixture.StartAsync();
         await f.NetworkAsync("a");
-        await f.Registry.RemoveNetworkAsync("a");
+        await f.Registry.Networks.RemoveAsync("a");
         Assert.Equal(4097, (await f.NetworkAsync("a")).Vni);
     }
 
@@ -68,13 +68,13 @@ public sealed class ClusterRegistryTests
     {
         await using var f = await RegistryFixture.StartAsync();
         await f.NetworkAsync();
-        var first = await f.Registry.CreateEndpointAsync(RegistryFixture.Endpoint("c1"));
-        var again = await f.Registry.CreateEndpointAsync(RegistryFixture.Endpoint("c1"));
+        var first = await f.Registry.Endpoints.CreateAsync(RegistryFixture.Endpoint("c1"));
+        var again = await f.Registry.Endpoints.CreateAsync(RegistryFixture.Endpoint("c1"));
         Assert.Equal(first.Revision, again.Revision);
         Assert.Equal(first.Value.Address4, again.Value.Address4);
-        await Refused(409, "id-taken", () => f.Registry.CreateEndpointAsync(RegistryFixture.Endpoint("c1", node: 2)));
+        await Refused(409, "id-taken", () => f.Registry.Endpoints.CreateAsync(RegistryFixture.Endpoint("c1", node: 2)));
         var error = await Refused(409, "name-taken",
-            () => f.Registry.CreateEndpointAsync(RegistryFixture.Endpoint("c1", node: 2) with { Id = "another" }));
+            () => f.Registry.Endpoints.CreateAsync(RegistryFixture.Endpoint("c1", node: 2) with { Id = "another" }));
         Assert.Contains("'n1'", error.Message);
     }
 
@@ -85,10 +85,10 @@ public sealed class ClusterRegistryTests
         var network = await f.NetworkAsync();
         for (var i = 0; i < 12; i++)
             await f.EndpointAsync($"c{i}");
-        await Refused(409, "node-endpoint", () => f.Registry.RemoveEndpointAsync("node-n1", "net"));
-        await Task.WhenAll(Enumerable.Range(0, 12).Select(i => f.Registry.RemoveEndpointAsync($"c{i}", "net")));
+        await Refused(409, "node-endpoint", () => f.Registry.Endpoints.RemoveAsync("node-n1", "net"));
+        await Task.WhenAll(Enumerable.Range(0, 12).Select(i => f.Registry.Endpoints.RemoveAsync($"c{i}", "net")));
         Assert.Empty(f.Registry.Current.EndpointsOf(network));
-        await f.Registry.RemoveNetworkAsync("net");
+        await f.Registry.Networks.RemoveAsync("net");
     }
 
     [Fact]
@@ -98,12 +98,12 @@ public sealed class ClusterRegistryTests
         await f.NetworkAsync();
         await f.ServiceAsync();
         await f.EndpointAsync("c1");
-        var error = await Refused(409, "network-in-use", () => f.Registry.RemoveNetworkAsync("net"));
+        var error = await Refused(409, "network-in-use", () => f.Registry.Networks.RemoveAsync("net"));
         Assert.Contains("service 'web'", error.Message);
         Assert.Contains("endpoint 'c1'", error.Message);
-        Assert.Empty((await f.Registry.PruneNetworksAsync()).Value);
+        Assert.Empty((await f.Registry.Networks.PruneAsync()).Value);
         await f.NetworkAsync("idle");
-        Assert.Equal(["idle"], (await f.Registry.PruneNetworksAsync()).Value.Select(n => n.Name));
+        Assert.Equal(["idle"], (await f.Registry.Networks.PruneAsync()).Value.Select(n => n.Name));
     }
 
     [Fact]
@@ -114,8 +114,8 @@ public sealed class ClusterRegistryTests
         var error = await Refused(409, "subnet-overlap", () => f.NetworkAsync("b", "10.1.2.0/24"));
         Assert.Contains("'a'", error.Message);
         Assert.Contains("10.1.0.0/16", error.Message);
-        await f.Registry.CreateNetworkAsync(new NetworkCreateRequest { Name = "b", Subnet = "10.1.2.0/24", AllowOverlap = true });
-        error = await Refused(409, "subnet-overlaps-host", () => f.Registry.CreateNetworkAsync(
+        await f.Registry.Networks.CreateAsync(new NetworkCreateRequest { Name = "b", Subnet = "10.1.2.0/24", AllowOverlap = true });
+        error = await Refused(409, "subnet-overlaps-host", () => f.Registry.Networks.CreateAsync(
             new NetworkCreateRequest { Name = "c", Subnet = "172.16.0.0/12", AllowOverlap = true }));
         Assert.Contains("172.17.0.0/16", error.Message);
         Assert.Contains("'n", error.Message);
@@ -136,10 +136,10 @@ public sealed class ClusterRegistryTests
             foreach (var rival in new[] { sameName, sameSubnet, sameVni })
             {
                 var results = await Task.WhenAll(
-                    Try(() => f.Registry.CreateNetworkAsync(request)), Try(() => other.CreateNetworkAsync(rival)));
+                    Try(() => f.Registry.Networks.CreateAsync(request)), Try(() => other.Networks.CreateAsync(rival)));
                 Assert.Single(results, won => won);
                 foreach (var network in f.Registry.Current.Networks.Values.Where(n => n.Vni != 0).ToList())
-                    await f.Registry.RemoveNetworkAsync(network.Id);
+                    await f.Registry.Networks.RemoveAsync(network.Id);
                 await Eventually.True(() => other.Current.Networks.IsEmpty);
             }
         }
@@ -167,7 +167,7 @@ public sealed class ClusterRegistryTests
         await f.NetworkAsync(subnet: "10.1.0.0/25", subnet6: "fd00:1::/64");
         await Eventually.True(() => other.Current.Networks.Count == 1);
         await Task.WhenAll(Enumerable.Range(0, 100).Select(i => Task.Run(() =>
-            (i % 2 == 0 ? f.Registry : other).CreateEndpointAsync(RegistryFixture.Endpoint($"c{i}", node: 1 + (i % 2))))));
+            (i % 2 == 0 ? f.Registry : other).Endpoints.CreateAsync(RegistryFixture.Endpoint($"c{i}", node: 1 + (i % 2))))));
         var endpoints = f.Registry.Current.Endpoints.Values.ToList();
         Assert.Equal(102, endpoints.Count);
         Assert.Equal(102, endpoints.Select(e => e.Address4).Distinct().Count());
@@ -187,7 +187,7 @@ public sealed class ClusterRegistryTests
         Assert.Contains("'web'", error.Message);
         await f.ServiceAsync("udp", "net", "8080:80/udp");
 
-        var dnsrr = await f.Registry.UpdateServiceAsync("web", null, new ServiceUpdateRequest
+        var dnsrr = await f.Registry.Services.UpdateAsync("web", null, new ServiceUpdateRequest
         {
             EndpointMode = EndpointMode.Dnsrr,
             Ports = ["80"],
@@ -196,7 +196,7 @@ public sealed class ClusterRegistryTests
         Assert.Null(dnsrr.Value.Vip4);
         await f.ServiceAsync("other", "net", "8080:81");
         await Refused(409, "name-taken", () => f.ServiceAsync("www"));
-        var back = await f.Registry.UpdateServiceAsync("web", null, new ServiceUpdateRequest
+        var back = await f.Registry.Services.UpdateAsync("web", null, new ServiceUpdateRequest
         {
             EndpointMode = EndpointMode.Vip,
             Aliases = [],
@@ -214,9 +214,9 @@ public sealed class ClusterRegistryTests
         await f.ServiceAsync();
         for (var i = 0; i < 45; i++)
             await f.EndpointAsync($"c{i}", service: "web");
-        var error = await Refused(409, "service-in-use", () => f.Registry.RemoveServiceAsync("web", null));
+        var error = await Refused(409, "service-in-use", () => f.Registry.Services.RemoveAsync("web", null));
         Assert.Contains("'c0'", error.Message);
-        await f.Registry.RemoveServiceAsync("web", "net", force: true);
+        await f.Registry.Services.RemoveAsync("web", "net", force: true);
         Assert.Equal(46, f.Registry.Current.Endpoints.Count);
         Assert.All(f.Registry.Current.Endpoints.Values, e => Assert.Null(e.ServiceId));
     }
@@ -230,19 +230,19 @@ public sealed class ClusterRegistryTests
         for (var i = 0; i < 35; i++)
         {
             f.Time.Advance(TimeSpan.FromSeconds(1));
-            await f.Registry.HeartbeatAsync(new HeartbeatRequest { NodeId = RegistryFixture.Node(1).Id, AppliedRevision = 3 });
+            await f.Registry.Heartbeats.ReceiveAsync(new HeartbeatRequest { NodeId = RegistryFixture.Node(1).Id, AppliedRevision = 3 });
             await Task.Delay(5);
         }
         var n2 = RegistryFixture.Node(2).Id;
         await Eventually.True(() => f.Registry.Current.Nodes[n2].State == NodeState.Unmanaged);
         Assert.Equal(NodeState.Ready, f.Registry.Current.Nodes[RegistryFixture.Node(1).Id].State);
         Assert.True(f.Registry.Current.FindEndpoint("c1").Found);
-        var lag = f.Registry.NodeLags();
+        var lag = f.Registry.Heartbeats.NodeLags();
         Assert.Equal(("n1", 3, f.Registry.Current.Revision - 3), (lag[0].Name, lag[0].AppliedRevision, lag[0].Lag));
         Assert.Null(lag[1].SecondsSinceHeartbeat);
         Assert.Contains(f.Events.Since(0), e => e is { Kind: "node", Action: "unmanaged", Object: "n2" });
 
-        var answer = await f.Registry.HeartbeatAsync(new HeartbeatRequest { NodeId = n2 });
+        var answer = await f.Registry.Heartbeats.ReceiveAsync(new HeartbeatRequest { NodeId = n2 });
         Assert.Equal(NodeState.Ready, answer.State);
         Assert.Equal(NodeState.Ready, f.Registry.Current.Nodes[n2].State);
     }
@@ -259,12 +259,12 @@ public sealed class ClusterRegistryTests
             Features = ["ipvs"],
             Version = "1",
         };
-        var first = await f.Registry.HeartbeatAsync(heartbeat);
-        Assert.Equal(first.Revision, (await f.Registry.HeartbeatAsync(heartbeat)).Revision);
+        var first = await f.Registry.Heartbeats.ReceiveAsync(heartbeat);
+        Assert.Equal(first.Revision, (await f.Registry.Heartbeats.ReceiveAsync(heartbeat)).Revision);
         Assert.Equal(1400, f.Registry.Current.Nodes[heartbeat.NodeId].UnderlayMtu);
         await Refused(409, "subnet-overlaps-host", () => f.NetworkAsync("a", "10.9.1.0/24"));
-        await Refused(400, "mtu-too-large", () => f.Registry.CreateNetworkAsync(new NetworkCreateRequest { Name = "a", Mtu = 1400 }));
-        await Refused(410, "node-unknown", () => f.Registry.HeartbeatAsync(new HeartbeatRequest { NodeId = "nobody" }));
+        await Refused(400, "mtu-too-large", () => f.Registry.Networks.CreateAsync(new NetworkCreateRequest { Name = "a", Mtu = 1400 }));
+        await Refused(410, "node-unknown", () => f.Registry.Heartbeats.ReceiveAsync(new HeartbeatRequest { NodeId = "nobody" }));
     }
 
     [Fact]
@@ -272,11 +272,11 @@ public sealed class ClusterRegistryTests
     {
         await using var f = await RegistryFixture.StartAsync();
         var n3 = RegistryFixture.Node(3);
-        await Refused(409, "name-taken", () => f.Registry.RegisterNodeAsync(n3 with { Name = "n2" }));
-        await Refused(409, "address-taken", () => f.Registry.RegisterNodeAsync(n3 with { Address = IPAddress.Parse("192.0.2.2") }));
-        await f.Registry.RegisterNodeAsync(n3);
-        await f.Registry.RegisterNodeAsync(n3 with { Address = IPAddress.Parse("192.0.2.33"), Name = "n33" });
-        await f.Registry.RegisterNodeAsync(RegistryFixture.Node(4) with { Address = IPAddress.Parse("192.0.2.3"), Name = "n3" });
+        await Refused(409, "name-taken", () => f.Registry.Nodes.RegisterAsync(n3 with { Name = "n2" }));
+        await Refused(409, "address-taken", () => f.Registry.Nodes.RegisterAsync(n3 with { Address = IPAddress.Parse("192.0.2.2") }));
+        await f.Registry.Nodes.RegisterAsync(n3);
+        await f.Registry.Nodes.RegisterAsync(n3 with { Address = IPAddress.Parse("192.0.2.33"), Name = "n33" });
+        await f.Registry.Nodes.RegisterAsync(RegistryFixture.Node(4) with { Address = IPAddress.Parse("192.0.2.3"), Name = "n3" });
     }
 
     [Fact]
@@ -286,12 +286,12 @@ public sealed class ClusterRegistryTests
         await f.NetworkAsync();
         for (var i = 0; i < 30; i++)
             await f.EndpointAsync($"c{i}", node: 2);
-        await Refused(409, "node-ready", () => f.Registry.RemoveNodeAsync("n2"));
-        await Refused(409, "last-manager", () => f.Registry.RemoveNodeAsync("n1", force: true));
-        await f.Registry.RemoveNodeAsync("n2", force: true);
+        await Refused(409, "node-ready", () => f.Registry.Nodes.RemoveAsync("n2"));
+        await Refused(409, "last-manager", () => f.Registry.Nodes.RemoveAsync("n1", force: true));
+        await f.Registry.Nodes.RemoveAsync("n2", force: true);
         Assert.Empty(f.Registry.Current.Endpoints);
         await Refused(410, "node-unknown", () => f.EndpointAsync("late", node: 2));
-        await f.Registry.RegisterNodeAsync(RegistryFixture.Node(2));
+        await f.Registry.Nodes.RegisterAsync(RegistryFixture.Node(2));
     }
 
     [Fact]
@@ -299,7 +299,7 @@ public sealed class ClusterRegistryTests
     {
         await using var f = await RegistryFixture.StartAsync();
         await f.NetworkAsync();
-        await f.Registry.UpdateNodeAsync("n2", new NodeUpdateRequest { Availability = NodeAvailability.Pause });
+        await f.Registry.Nodes.UpdateAsync("n2", new NodeUpdateRequest { Availability = NodeAvailability.Pause });
         var error = await Refused(409, "node-not-active", () => f.EndpointAsync("c1", node: 2));
         Assert.Contains("activate", error.Remedy);
     }
@@ -311,17 +311,17 @@ public sealed class ClusterRegistryTests
         await f.NetworkAsync(subnet: "10.1.0.0/29");
         var c1 = await f.EndpointAsync("c1");
         await f.EndpointAsync("c2");
-        await f.Registry.RemoveEndpointAsync("c1", null);
+        await f.Registry.Endpoints.RemoveAsync("c1", null);
         await using var restarted = await f.AnotherAsync();
         Assert.Equal(f.Registry.Current.Revision, restarted.Current.Revision);
         Assert.Equal(f.Registry.Current.Endpoints.Keys.Order(), restarted.Current.Endpoints.Keys.Order());
-        var c3 = await restarted.CreateEndpointAsync(RegistryFixture.Endpoint("c3"));
+        var c3 = await restarted.Endpoints.CreateAsync(RegistryFixture.Endpoint("c3"));
         Assert.NotEqual(c1.Address4, c3.Value.Address4);
-        await restarted.CreateEndpointAsync(RegistryFixture.Endpoint("c4"));
+        await restarted.Endpoints.CreateAsync(RegistryFixture.Endpoint("c4"));
         // Nothing else is left: the oldest freed address ends its quarantine early.
-        var c5 = await restarted.CreateEndpointAsync(RegistryFixture.Endpoint("c5"));
+        var c5 = await restarted.Endpoints.CreateAsync(RegistryFixture.Endpoint("c5"));
         Assert.Equal((c1.Address4, c1.Mac), (c5.Value.Address4, c5.Value.Mac));
-        var error = await Refused(409, "subnet-full", () => restarted.CreateEndpointAsync(RegistryFixture.Endpoint("c6")));
+        var error = await Refused(409, "subnet-full", () => restarted.Endpoints.CreateAsync(RegistryFixture.Endpoint("c6")));
         Assert.Contains("10.1.0.0/29", error.Message);
     }
 
@@ -331,7 +331,7 @@ public sealed class ClusterRegistryTests
         await using var f = await RegistryFixture.StartAsync();
         await f.NetworkAsync();
         await f.EndpointAsync("c1");
-        await f.Registry.RemoveEndpointAsync("c1", null);
+        await f.Registry.Endpoints.RemoveAsync("c1", null);
         Assert.Equal(2, (await f.Store.RangeAsync("idx/addr/")).Items.Count);
         await Eventually.True(async () =>
         {
@@ -350,16 +350,16 @@ public sealed class ClusterRegistryTests
         await Refused(404, "not-found", () => f.ServiceAsync("web", "nowhere"));
         await Refused(404, "not-found", () => f.EndpointAsync("c1", service: "nothing"));
         await Refused(400, "address-outside-subnet",
-            () => f.Registry.CreateEndpointAsync(RegistryFixture.Endpoint("c1") with { Ip = "10.2.0.5" }));
+            () => f.Registry.Endpoints.CreateAsync(RegistryFixture.Endpoint("c1") with { Ip = "10.2.0.5" }));
         await Refused(400, "address-reserved",
-            () => f.Registry.CreateEndpointAsync(RegistryFixture.Endpoint("c1") with { Ip = "10.1.0.1" }));
+            () => f.Registry.Endpoints.CreateAsync(RegistryFixture.Endpoint("c1") with { Ip = "10.1.0.1" }));
         await Refused(400, "no-such-family",
-            () => f.Registry.CreateEndpointAsync(RegistryFixture.Endpoint("c1") with { Ip6 = "fd00::1" }));
+            () => f.Registry.Endpoints.CreateAsync(RegistryFixture.Endpoint("c1") with { Ip6 = "fd00::1" }));
         Assert.Equal(before.Revision, (await f.Store.RangeAsync("")).Revision);
-        var c1 = await f.Registry.CreateEndpointAsync(RegistryFixture.Endpoint("c1") with { Ip = "10.1.0.77" });
+        var c1 = await f.Registry.Endpoints.CreateAsync(RegistryFixture.Endpoint("c1") with { Ip = "10.1.0.77" });
         Assert.Equal(IPAddress.Parse("10.1.0.77"), c1.Value.Address4);
         var taken = await Refused(409, "address-taken",
-            () => f.Registry.CreateEndpointAsync(RegistryFixture.Endpoint("c2") with { Ip = "10.1.0.77" }));
+            () => f.Registry.Endpoints.CreateAsync(RegistryFixture.Endpoint("c2") with { Ip = "10.1.0.77" }));
         Assert.Contains("endpoint 'c1'", taken.Message);
     }
 
@@ -373,12 +373,12 @@ public sealed class ClusterRegistryTests
         Assert.Equal(IPAddress.Parse("fd00:6::2"), c1.Address6);
         Assert.StartsWith("06:", c1.Mac);
         var error = await Refused(409, "mac-taken",
-            () => f.Registry.CreateEndpointAsync(RegistryFixture.Endpoint("c2") with { Ip6 = "fd00:6::1:0:2" }));
+            () => f.Registry.Endpoints.CreateAsync(RegistryFixture.Endpoint("c2") with { Ip6 = "fd00:6::1:0:2" }));
         Assert.Equal("ip6", error.Field);
-        await f.Registry.CreateEndpointAsync(RegistryFixture.Endpoint("c2") with { Ip6 = "fd00:6::1:0:99" });
+        await f.Registry.Endpoints.CreateAsync(RegistryFixture.Endpoint("c2") with { Ip6 = "fd00:6::1:0:99" });
         Assert.Equal(3, f.Registry.Current.EndpointsOf(network).Select(e => e.Mac).Append(network.GatewayMac).Distinct().Count() - 1);
-        await f.Registry.RemoveEndpointAsync("c1", null);
-        await f.Registry.RemoveEndpointAsync("c2", null);
+        await f.Registry.Endpoints.RemoveAsync("c1", null);
+        await f.Registry.Endpoints.RemoveAsync("c2", null);
         Assert.Empty(f.Registry.Current.Endpoints);
         Assert.Empty((await f.Store.RangeAsync("idx/mac/")).Items);
     }

@@ -115,26 +115,26 @@ public sealed class DisconnectionTests
         await using var f = await RegistryFixture.StartAsync();
         await f.NetworkAsync(subnet: "10.1.0.0/24");
         foreach (var (name, onReturn) in new[] { ("swap", OnReturn.Replace), ("keep", OnReturn.Reconcile) })
-            await f.Registry.CreateServiceAsync(
+            await f.Registry.Services.CreateAsync(
                 new ServiceCreateRequest { Name = name, Network = "net", LostAfter = "10m", OnReturn = onReturn });
         await f.EndpointAsync("s1", node: 2, service: "swap");
         var kept = await f.EndpointAsync("k1", node: 2, service: "keep");
         await f.EndpointAsync("k2", node: 2, service: "keep");
         await LoseAsync(f, "s1", "k1", "k2");
-        await f.Registry.RemoveLostAsync();
+        await f.Registry.Endpoints.RemoveLostAsync();
         Assert.Equal(3, f.Registry.Current.Endpoints.Values.Count(e => e.Kind == EndpointKind.Container));
 
         f.Time.Advance(TimeSpan.FromMinutes(10));
         // The clock jumped, which is a stall of this manager: it has to listen for a while first, on timers of its own.
         await ListenAsync(f, async () =>
         {
-            await f.Registry.RemoveLostAsync();
+            await f.Registry.Endpoints.RemoveLostAsync();
             return !f.Registry.Current.Endpoints.ContainsKey("id-s1-net");
         });
         Assert.Equal(["id-k1-net", "id-k2-net"],
             f.Registry.Current.Endpoints.Values.Where(e => e.Kind == EndpointKind.Container).Select(e => e.Id).Order());
         var again = await Assert.ThrowsAsync<RegistryException>(
-            () => f.Registry.CreateEndpointAsync(RegistryFixture.Endpoint("k1", node: 1) with { Id = "other", Network = "nowhere" }));
+            () => f.Registry.Endpoints.CreateAsync(RegistryFixture.Endpoint("k1", node: 1) with { Id = "other", Network = "nowhere" }));
         Assert.Equal(404, again.Status);
 
         var newcomer = RegistryFixture.Endpoint("k1", node: 1, service: "keep") with { Id = "newcomer", Ip = $"{kept.Address4}" };
@@ -142,7 +142,7 @@ public sealed class DisconnectionTests
         {
             try
             {
-                return (await f.Registry.CreateEndpointAsync(newcomer)).Value.Address4!.Equals(kept.Address4);
+                return (await f.Registry.Endpoints.CreateAsync(newcomer)).Value.Address4!.Equals(kept.Address4);
             }
             catch (RegistryException e) when (e.Status == 409)
             {
@@ -170,10 +170,10 @@ public sealed class DisconnectionTests
 
     private static async Task LoseAsync(RegistryFixture f, params string[] names)
     {
-        await f.Registry.ApplyHealthAsync(
+        await f.Registry.Health.ApplyAsync(
             [.. names.Select(
                 name => new HealthChange($"id-{name}-net", EndpointState.Starting, EndpointState.Unreachable, 0,
                     f.Time.GetUtcNow().ToUnixTimeMilliseconds(), "test"))]);
-        Assert.True(await f.Registry.MarkDownAsync(RegistryFixture.Node(2).Id, TimeSpan.Zero, "test"));
+        Assert.True(await f.Registry.Heartbeats.MarkDownAsync(RegistryFixture.Node(2).Id, TimeSpan.Zero, "test"));
     }
 }

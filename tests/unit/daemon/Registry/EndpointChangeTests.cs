@@ -11,8 +11,8 @@ public class EndpointChangeTests
         await using var fixture = await RegistryFixture.StartAsync();
         await fixture.NetworkAsync();
         var service = await fixture.ServiceAsync();
-        var lease = (await fixture.Registry.CreateEndpointAsync(RegistryFixture.Endpoint("lease") with { Netns = "" })).Value;
-        var bound = (await fixture.Registry.UpdateEndpointAsync(lease.Id, null, new EndpointUpdateRequest
+        var lease = (await fixture.Registry.Endpoints.CreateAsync(RegistryFixture.Endpoint("lease") with { Netns = "" })).Value;
+        var bound = (await fixture.Registry.Endpoints.UpdateAsync(lease.Id, null, new EndpointUpdateRequest
         {
             Name = "web-1",
             Service = "web",
@@ -25,9 +25,9 @@ public class EndpointChangeTests
         Assert.Equal(lease.Address4, bound.Address4);
         Assert.Contains(fixture.Registry.Current.EndpointsOf(service), member => member.Id == lease.Id);
         // The old name is free, the new one is not.
-        await fixture.Registry.CreateEndpointAsync(RegistryFixture.Endpoint("lease", node: 2) with { Id = "second" });
+        await fixture.Registry.Endpoints.CreateAsync(RegistryFixture.Endpoint("lease", node: 2) with { Id = "second" });
         var taken = await Assert.ThrowsAsync<RegistryException>(
-            () => fixture.Registry.UpdateEndpointAsync("second", null, new EndpointUpdateRequest { Name = "web-1" }));
+            () => fixture.Registry.Endpoints.UpdateAsync("second", null, new EndpointUpdateRequest { Name = "web-1" }));
         Assert.Equal("name-taken", taken.Error.Code);
     }
 
@@ -37,11 +37,11 @@ public class EndpointChangeTests
         await using var fixture = await RegistryFixture.StartAsync();
         await fixture.NetworkAsync();
         var service = await fixture.ServiceAsync();
-        var member = (await fixture.Registry.CreateEndpointAsync(RegistryFixture.Endpoint("a", service: "web"))).Value;
-        await fixture.Registry.UpdateEndpointAsync(member.Id, null, new EndpointUpdateRequest { Service = "" });
+        var member = (await fixture.Registry.Endpoints.CreateAsync(RegistryFixture.Endpoint("a", service: "web"))).Value;
+        await fixture.Registry.Endpoints.UpdateAsync(member.Id, null, new EndpointUpdateRequest { Service = "" });
         Assert.Empty(fixture.Registry.Current.EndpointsOf(service));
         var revision = fixture.Registry.Current.Revision;
-        await fixture.Registry.UpdateEndpointAsync(
+        await fixture.Registry.Endpoints.UpdateAsync(
             member.Id, null, new EndpointUpdateRequest { Name = "a", Aliases = [], Netns = member.Netns, Service = "" });
         Assert.Equal(revision, fixture.Registry.Current.Revision);
     }
@@ -54,9 +54,9 @@ public class EndpointChangeTests
     {
         await using var fixture = await RegistryFixture.StartAsync();
         await fixture.NetworkAsync();
-        var endpoint = (await fixture.Registry.CreateEndpointAsync(RegistryFixture.Endpoint("a"))).Value;
+        var endpoint = (await fixture.Registry.Endpoints.CreateAsync(RegistryFixture.Endpoint("a"))).Value;
         var refused = await Assert.ThrowsAsync<RegistryException>(() =>
-            fixture.Registry.UpdateEndpointAsync(
+            fixture.Registry.Endpoints.UpdateAsync(
                 endpoint.Id, null, new EndpointUpdateRequest { Name = name, Service = service, Netns = netns }));
         Assert.Equal(code, refused.Error.Code);
         Assert.Equal(endpoint.Name, fixture.Registry.Current.Endpoints[endpoint.Id].Name);
@@ -69,15 +69,15 @@ public class EndpointChangeTests
         var network = await fixture.NetworkAsync("docker-1");
         await fixture.NetworkAsync("other");
         var taken = await Assert.ThrowsAsync<RegistryException>(
-            () => fixture.Registry.UpdateNetworkAsync(network.Id, new NetworkUpdateRequest { Name = "other" }));
+            () => fixture.Registry.Networks.UpdateAsync(network.Id, new NetworkUpdateRequest { Name = "other" }));
         Assert.Equal("name-taken", taken.Error.Code);
         Assert.Equal("web-net",
-            (await fixture.Registry.UpdateNetworkAsync(network.Id, new NetworkUpdateRequest { Name = "web-net" })).Value.Name);
+            (await fixture.Registry.Networks.UpdateAsync(network.Id, new NetworkUpdateRequest { Name = "web-net" })).Value.Name);
         // The old name is free again.
         await fixture.NetworkAsync("docker-1");
-        await fixture.Registry.CreateEndpointAsync(RegistryFixture.Endpoint("a", "web-net"));
+        await fixture.Registry.Endpoints.CreateAsync(RegistryFixture.Endpoint("a", "web-net"));
         var used = await Assert.ThrowsAsync<RegistryException>(
-            () => fixture.Registry.UpdateNetworkAsync(network.Id, new NetworkUpdateRequest { Name = "late" }));
+            () => fixture.Registry.Networks.UpdateAsync(network.Id, new NetworkUpdateRequest { Name = "late" }));
         Assert.Equal("network-in-use", used.Error.Code);
     }
 }

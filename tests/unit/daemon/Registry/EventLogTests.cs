@@ -1,4 +1,5 @@
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.StateFiles;
 
 namespace OverlayNet.UnitTests.Daemon.Registry;
 

@@ -68,7 +68,7 @@ public sealed class ExternalBackendTests : IAsyncLifetime
     [Fact]
     public async Task What_the_service_cannot_do_with_them_is_refused()
     {
-        await _fixture.Registry.CreateNetworkAsync(new NetworkCreateRequest { Name = "closed", Internal = true });
+        await _fixture.Registry.Networks.CreateAsync(new NetworkCreateRequest { Name = "closed", Internal = true });
         await Refused("internal", new ServiceCreateRequest { Name = "db", Network = "closed", Backends = ["192.0.2.31:5432"] });
         await Refused("several ports",
             new ServiceCreateRequest { Name = "db", Network = "net", Ports = ["80", "443"], Backends = ["192.0.2.31:5432"] });
@@ -89,7 +89,8 @@ public sealed class ExternalBackendTests : IAsyncLifetime
         Assert.Empty(Current.Services);
 
         async Task Refused(string why, ServiceCreateRequest request) =>
-            Assert.Contains(why, (await Assert.ThrowsAsync<RegistryException>(() => _fixture.Registry.CreateServiceAsync(request))).Message,
+            Assert.Contains(why, (await Assert.ThrowsAsync<RegistryException>(() => _fixture.Registry.Services.CreateAsync(request)))
+                .Message,
                 StringComparison.Ordinal);
     }
 
@@ -98,7 +99,7 @@ public sealed class ExternalBackendTests : IAsyncLifetime
     {
         var service = await Create("db", ["192.0.2.31:5432", "192.0.2.32:5432"], health: "tcp");
         Assert.Equal([EndpointState.Starting, EndpointState.Starting], Current.ServersOf(service).Select(server => server.State));
-        await _fixture.Registry.ApplyHealthAsync([Change("192.0.2.31", EndpointState.Starting, EndpointState.Healthy)]);
+        await _fixture.Registry.Health.ApplyAsync([Change("192.0.2.31", EndpointState.Starting, EndpointState.Healthy)]);
 
         await Update(new ServiceUpdateRequest { AddBackends = ["192.0.2.33:5432"], RemoveBackends = ["192.0.2.32:5432"] });
         Assert.Equal([("192.0.2.31:5432", EndpointState.Healthy), ("192.0.2.33:5432", EndpointState.Starting)], States());
@@ -122,13 +123,14 @@ public sealed class ExternalBackendTests : IAsyncLifetime
     public async Task One_is_drained_and_comes_back_as_it_was()
     {
         var service = await Create("db", ["192.0.2.31:5432", "192.0.2.32:5432"]);
-        await _fixture.Registry.UpdateBackendAsync("192.0.2.31:5432", "net", new EndpointUpdateRequest { State = EndpointState.Draining });
+        await _fixture.Registry.ExternalBackends.UpdateAsync("192.0.2.31:5432", "net",
+            new EndpointUpdateRequest { State = EndpointState.Draining });
         Assert.Equal([0, 8], Planned(service).Select(server => server.Weight).Order());
-        await _fixture.Registry.UpdateBackendAsync(
+        await _fixture.Registry.ExternalBackends.UpdateAsync(
             "192.0.2.31:5432", null, new EndpointUpdateRequest { State = EndpointState.Healthy, Weight = 2 });
         Assert.Equal([8, 16], Planned(service).Select(server => server.Weight).Order());
         await Assert.ThrowsAsync<RegistryException>(
-            () => _fixture.Registry.UpdateBackendAsync("192.0.2.31:5432", null, new EndpointUpdateRequest { Name = "other" }));
+            () => _fixture.Registry.ExternalBackends.UpdateAsync("192.0.2.31:5432", null, new EndpointUpdateRequest { Name = "other" }));
     }
 
     [Fact]
@@ -138,7 +140,7 @@ public sealed class ExternalBackendTests : IAsyncLifetime
         Assert.Empty(Current.ServersOf(service));
         await Follow("192.0.2.31", "192.0.2.32", "2001:db8::31");
         Assert.Equal(3, Current.ServersOf(service).Count());
-        await _fixture.Registry.UpdateBackendAsync(
+        await _fixture.Registry.ExternalBackends.UpdateAsync(
             "db.example.com:5432", null, new EndpointUpdateRequest { State = EndpointState.Draining });
         await Follow("192.0.2.32", "192.0.2.33");
         Assert.Equal([("192.0.2.32:5432 (db.example.com)", EndpointState.Draining),
@@ -146,7 +148,7 @@ public sealed class ExternalBackendTests : IAsyncLifetime
         Assert.Empty(await Follow("192.0.2.33", "192.0.2.32"));
 
         Task<IReadOnlyList<string>> Follow(params string[] addresses) =>
-            _fixture.Registry.FollowBackendAsync("db.example.com", [.. addresses.Select(IPAddress.Parse)]);
+            _fixture.Registry.ExternalBackends.SetAddressesAsync("db.example.com", [.. addresses.Select(IPAddress.Parse)]);
     }
 
     [Fact]
@@ -160,13 +162,13 @@ public sealed class ExternalBackendTests : IAsyncLifetime
     [Fact]
     public async Task An_earlier_release_would_do_without_them_and_is_named()
     {
-        await _fixture.Registry.RegisterNodeAsync(RegistryFixture.Node(2) with { Version = "1.0" });
+        await _fixture.Registry.Nodes.RegisterAsync(RegistryFixture.Node(2) with { Version = "1.0" });
         var refusal = await Assert.ThrowsAsync<RegistryException>(() => Create("db", ["192.0.2.31:5432"]));
         Assert.Contains("'n2' runs an earlier release", refusal.Message, StringComparison.Ordinal);
     }
 
     private async Task<Service> Create(string name, List<string> backends, string? port = null, string? health = null) =>
-        (await _fixture.Registry.CreateServiceAsync(
+        (await _fixture.Registry.Services.CreateAsync(
             new ServiceCreateRequest
             {
                 Name = name,
@@ -176,7 +178,7 @@ public sealed class ExternalBackendTests : IAsyncLifetime
                 Health = health is null ? null : [health]
             })).Value;
 
-    private Task Update(ServiceUpdateRequest request) => _fixture.Registry.UpdateServiceAsync("db", null, request);
+    private Task Update(ServiceUpdateRequest request) => _fixture.Registry.Services.UpdateAsync("db", null, request);
 
     private HealthChange Change(string address, EndpointState from, EndpointState to) =>
         new(Current.Externals.Single(server => server.Address4?.ToString() == address).Id, from, to, 0, 0, "");

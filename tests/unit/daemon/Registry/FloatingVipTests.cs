@@ -68,7 +68,7 @@ public sealed class FloatingVipTests
         await fixture.NetworkAsync(subnet: "10.96.0.0/24");
         await fixture.ServiceAsync(ports: "80");
         var before = fixture.Registry.Current.Revision;
-        var refusal = await Assert.ThrowsAsync<RegistryException>(() => fixture.Registry.CreateVipAsync(request));
+        var refusal = await Assert.ThrowsAsync<RegistryException>(() => fixture.Registry.Vips.CreateAsync(request));
         Assert.StartsWith(says, refusal.Message, StringComparison.Ordinal);
         Assert.False(string.IsNullOrEmpty(refusal.Error.Remedy));
         Assert.Equal(before, fixture.Registry.Current.Revision);
@@ -82,7 +82,8 @@ public sealed class FloatingVipTests
     {
         await using var fixture = await RegistryFixture.StartAsync();
         Task Says(int node, params string[] features) =>
-            fixture.Registry.HeartbeatAsync(new HeartbeatRequest { NodeId = NodeId(node), Version = "0.1.0", Features = features });
+            fixture.Registry.Heartbeats.ReceiveAsync(
+                new HeartbeatRequest { NodeId = NodeId(node), Version = "0.1.0", Features = features });
         await Says(1, "vxlan", NewCapabilities.VipSettingsFeature);
         await Says(2, "vxlan");
         var request = Request() with { Mode = FloatingVipMode.Vrrp, Priorities = ["n1=150"] };
@@ -93,14 +94,14 @@ public sealed class FloatingVipTests
             _ => request with { MessageChecksum = true },
         };
 
-        var refusal = await Assert.ThrowsAsync<RegistryException>(() => fixture.Registry.CreateVipAsync(request));
+        var refusal = await Assert.ThrowsAsync<RegistryException>(() => fixture.Registry.Vips.CreateAsync(request));
 
         Assert.StartsWith(says, refusal.Message, StringComparison.Ordinal);
         Assert.Contains("'n2'", refusal.Message, StringComparison.Ordinal);
         Assert.Equal(("node-too-old", $"upgrade that node first, or leave {option} out"), (refusal.Error.Code, refusal.Error.Remedy));
         Assert.Empty(fixture.Registry.Current.Vips);
         await Says(2, "vxlan", NewCapabilities.VipSettingsFeature);
-        await fixture.Registry.CreateVipAsync(request);
+        await fixture.Registry.Vips.CreateAsync(request);
     }
 
     [Fact]
@@ -108,7 +109,7 @@ public sealed class FloatingVipTests
     {
         await using var fixture = await RegistryFixture.StartAsync();
         var registry = fixture.Registry;
-        var vip = (await registry.CreateVipAsync(
+        var vip = (await registry.Vips.CreateAsync(
             Request() with
             {
                 Mode = FloatingVipMode.Vrrp,
@@ -117,7 +118,7 @@ public sealed class FloatingVipTests
                 Labels = new() { ["a"] = "b" }
             })).Value;
 
-        var after = (await registry.UpdateVipAsync("front",
+        var after = (await registry.Vips.UpdateAsync("front",
             new VipUpdateRequest { AdvertMs = 2000, Version = 2, AuthPass = "1111", Partners = ["192.0.2.7"], Preempt = false })).Value;
         Assert.Equal((2000, 2, "1111", true, false), (after.AdvertMs, after.Version, after.AuthPass, after.Unicast, after.Preempt));
         Assert.Equal((vip.Id, 150, "haproxy", "b", vip.CreatedAtUnixMs),
@@ -134,11 +135,12 @@ public sealed class FloatingVipTests
                      ("addresses '192.0.2.2'", new VipUpdateRequest { Addresses = ["192.0.2.2/24"] }),
                      ("service", new VipUpdateRequest { Ports = ["80"] }),
                  })
-            Assert.StartsWith(says, (await Assert.ThrowsAsync<RegistryException>(() => registry.UpdateVipAsync("front", request))).Message,
+            Assert.StartsWith(says, (await Assert.ThrowsAsync<RegistryException>(() => registry.Vips.UpdateAsync("front", request)))
+                .Message,
                 StringComparison.Ordinal);
         Assert.Equal(revision, registry.Current.Revision);
 
-        after = (await registry.UpdateVipAsync("front",
+        after = (await registry.Vips.UpdateAsync("front",
             new VipUpdateRequest { Version = 3, AuthPass = "", Partners = [], Tracks = [], Priorities = ["n1=50", "n2=100"] })).Value;
         Assert.Equal((3, null, false, 0, 50),
             (after.Version, after.AuthPass, after.Unicast, after.Tracks.Count, after.Priorities[NodeId(1)]));
@@ -147,14 +149,14 @@ public sealed class FloatingVipTests
         for (var i = 0; i < 35; i++)
         {
             fixture.Time.Advance(TimeSpan.FromSeconds(1));
-            await registry.HeartbeatAsync(new HeartbeatRequest { NodeId = NodeId(1) });
+            await registry.Heartbeats.ReceiveAsync(new HeartbeatRequest { NodeId = NodeId(1) });
             await Task.Delay(5);
         }
         await Eventually.True(() => registry.Current.Nodes[NodeId(2)].State == NodeState.Unmanaged);
         var refusal = await Assert.ThrowsAsync<RegistryException>(
-            () => registry.UpdateVipAsync("front", new VipUpdateRequest { Version = 2 }));
+            () => registry.Vips.UpdateAsync("front", new VipUpdateRequest { Version = 2 }));
         Assert.Equal(("node-away", "version"), (refusal.Error.Code, refusal.Error.Field));
-        await registry.UpdateVipAsync("front", new VipUpdateRequest { AdvertMs = 500 });
+        await registry.Vips.UpdateAsync("front", new VipUpdateRequest { AdvertMs = 500 });
     }
 
     [Fact]
@@ -162,35 +164,35 @@ public sealed class FloatingVipTests
     {
         await using var fixture = await RegistryFixture.StartAsync();
         var registry = fixture.Registry;
-        var vip = (await registry.CreateVipAsync(Request(addresses: ["192.0.2.100/24", "192.0.2.101/24"]))).Value;
+        var vip = (await registry.Vips.CreateAsync(Request(addresses: ["192.0.2.100/24", "192.0.2.101/24"]))).Value;
         IPAddress[] both = [IPAddress.Parse("192.0.2.100"), IPAddress.Parse("192.0.2.101")];
-        var held = await registry.CommitLeaseAsync(vip.LeaseSet, Commit(NodeId(1), 1, 0) with { Addresses = both });
+        var held = await registry.VipLeases.CommitAsync(vip.LeaseSet, Commit(NodeId(1), 1, 0) with { Addresses = both });
         Assert.Equal(VipLeaseOutcome.Committed, held.Outcome);
 
         var after =
-            (await registry.UpdateVipAsync("front", new VipUpdateRequest { Addresses = ["192.0.2.100/24", "192.0.2.102/24"] })).Value;
+            (await registry.Vips.UpdateAsync("front", new VipUpdateRequest { Addresses = ["192.0.2.100/24", "192.0.2.102/24"] })).Value;
         Assert.Equal(["192.0.2.100/24", "192.0.2.102/24"], after.Addresses);
         Assert.Equal("address-taken",
             (await Assert.ThrowsAsync<RegistryException>(
-                () => registry.CreateVipAsync(Request("other", 52, "192.0.2.102/24")))).Error.Code);
+                () => registry.Vips.CreateAsync(Request("other", 52, "192.0.2.102/24")))).Error.Code);
         Assert.Equal("address-rests",
             (await Assert.ThrowsAsync<RegistryException>(
-                () => registry.CreateVipAsync(Request("other", 52, "192.0.2.101/24")))).Error.Code);
+                () => registry.Vips.CreateAsync(Request("other", 52, "192.0.2.101/24")))).Error.Code);
         Assert.Equal(VipLeaseOutcome.Conflict,
-            (await registry.CommitLeaseAsync(vip.LeaseSet, Commit(NodeId(1), 1, held.Revision) with { Addresses = both })).Outcome);
+            (await registry.VipLeases.CommitAsync(vip.LeaseSet, Commit(NodeId(1), 1, held.Revision) with { Addresses = both })).Outcome);
         Assert.Equal(VipLeaseOutcome.Committed,
-            (await registry.CommitLeaseAsync(
+            (await registry.VipLeases.CommitAsync(
                 vip.LeaseSet, Commit(NodeId(1), 1, held.Revision) with { Addresses = [both[0], IPAddress.Parse("192.0.2.102")] })).Outcome);
         // The VIP itself may have it again at once: one who forgot to name it mends that.
         Assert.Equal(
-            both, (await registry.UpdateVipAsync(
+            both, (await registry.Vips.UpdateAsync(
                 "front", new VipUpdateRequest { Addresses = ["192.0.2.100/24", "192.0.2.101/24"] })).Value.AllAddresses.Select(
                     text => IPAddress.Parse(text[..^3])));
         Assert.Equal(["192.0.2.102"], registry.Current.Vips[vip.Id].GivenUp.Keys);
-        await registry.UpdateVipAsync("front", new VipUpdateRequest { Addresses = ["192.0.2.100/24"] });
+        await registry.Vips.UpdateAsync("front", new VipUpdateRequest { Addresses = ["192.0.2.100/24"] });
         fixture.Time.Advance(FloatingVipRules.LongestTtl + TimeSpan.FromSeconds(1));
-        await registry.CreateVipAsync(Request("other", 52, "192.0.2.101/24"));
-        Assert.Empty((await registry.UpdateVipAsync("front", new VipUpdateRequest { AdvertMs = 500 })).Value.GivenUp);
+        await registry.Vips.CreateAsync(Request("other", 52, "192.0.2.101/24"));
+        Assert.Empty((await registry.Vips.UpdateAsync("front", new VipUpdateRequest { AdvertMs = 500 })).Value.GivenUp);
     }
 
     [Fact]
@@ -198,17 +200,17 @@ public sealed class FloatingVipTests
     {
         await using var fixture = await RegistryFixture.StartAsync();
         var registry = fixture.Registry;
-        await registry.CreateVipAsync(Request(addresses: ["192.0.2.100/24", "192.0.2.101/24"]) with
+        await registry.Vips.CreateAsync(Request(addresses: ["192.0.2.100/24", "192.0.2.101/24"]) with
         {
             Mode = FloatingVipMode.Vrrp,
             Priorities = ["n1=150", "n2=100"],
         });
-        await registry.UpdateVipAsync("front", new VipUpdateRequest { Addresses = ["192.0.2.100/24"] });
+        await registry.Vips.UpdateAsync("front", new VipUpdateRequest { Addresses = ["192.0.2.100/24"] });
         Assert.Equal("address-rests",
             (await Assert.ThrowsAsync<RegistryException>(
-                () => registry.CreateVipAsync(Request("other", 52, "192.0.2.101/24")))).Error.Code);
+                () => registry.Vips.CreateAsync(Request("other", 52, "192.0.2.101/24")))).Error.Code);
         fixture.Time.Advance(FloatingVipRules.PlainChange);
-        await registry.CreateVipAsync(Request("other", 52, "192.0.2.101/24"));
+        await registry.Vips.CreateAsync(Request("other", 52, "192.0.2.101/24"));
     }
 
     [Fact]
@@ -216,9 +218,10 @@ public sealed class FloatingVipTests
     {
         await using var fixture = await RegistryFixture.StartAsync();
         var registry = fixture.Registry;
-        await registry.CreateVipAsync(Request() with { SyncGroup = "pair" });
-        var second = (await registry.CreateVipAsync(Request("other", 52, "192.0.2.101/24") with { SyncGroup = "pair" })).Value;
-        await registry.UpdateVipAsync("front", new VipUpdateRequest { Priorities = ["n1=150", "n2=100"], Preempt = false, AdvertMs = 100 });
+        await registry.Vips.CreateAsync(Request() with { SyncGroup = "pair" });
+        var second = (await registry.Vips.CreateAsync(Request("other", 52, "192.0.2.101/24") with { SyncGroup = "pair" })).Value;
+        await registry.Vips.UpdateAsync("front",
+            new VipUpdateRequest { Priorities = ["n1=150", "n2=100"], Preempt = false, AdvertMs = 100 });
         var other = registry.Current.Vips[second.Id];
         Assert.Equal((150, false, 1000), (other.Priorities[NodeId(1)], other.Preempt, other.AdvertMs));
     }
@@ -228,20 +231,20 @@ public sealed class FloatingVipTests
     {
         await using var fixture = await RegistryFixture.StartAsync();
         await using var other = await fixture.AnotherAsync();
-        await fixture.Registry.CreateVipAsync(Request());
+        await fixture.Registry.Vips.CreateAsync(Request());
         foreach (var (code, request) in new[]
                  {
                      ("name-taken", Request(vrid: 52, addresses: "192.0.2.101/24")),
                      ("vrid-taken", Request("other", 51, "192.0.2.101/24")),
                      ("address-taken", Request("other", 52, "192.0.2.100/24")),
                  })
-            Assert.Equal(code, (await Assert.ThrowsAsync<RegistryException>(() => other.CreateVipAsync(request))).Error.Code);
+            Assert.Equal(code, (await Assert.ThrowsAsync<RegistryException>(() => other.Vips.CreateAsync(request))).Error.Code);
         // Two at once: the index keys decide.
         var both = await Task.WhenAll(new[] { fixture.Registry, other }.Select(async (registry, i) =>
         {
             try
             {
-                await registry.CreateVipAsync(Request($"v{i}", 60, $"192.0.2.11{i}/24"));
+                await registry.Vips.CreateAsync(Request($"v{i}", 60, $"192.0.2.11{i}/24"));
                 return true;
             }
             catch (RegistryException)
@@ -257,19 +260,19 @@ public sealed class FloatingVipTests
     {
         await using var fixture = await RegistryFixture.StartAsync();
         var registry = fixture.Registry;
-        var vip = (await registry.CreateVipAsync(Request())).Value;
-        var first = await registry.CommitLeaseAsync(vip.LeaseSet, Commit(NodeId(1), 1, 0));
+        var vip = (await registry.Vips.CreateAsync(Request())).Value;
+        var first = await registry.VipLeases.CommitAsync(vip.LeaseSet, Commit(NodeId(1), 1, 0));
         Assert.Equal(VipLeaseOutcome.Committed, first.Outcome);
-        Assert.Equal(VipLeaseOutcome.Conflict, (await registry.CommitLeaseAsync(vip.LeaseSet, Commit(NodeId(2), 1, 0))).Outcome);
+        Assert.Equal(VipLeaseOutcome.Conflict, (await registry.VipLeases.CommitAsync(vip.LeaseSet, Commit(NodeId(2), 1, 0))).Outcome);
         Assert.Equal(VipLeaseOutcome.Conflict,
-            (await registry.CommitLeaseAsync(vip.LeaseSet, Commit(NodeId(2), 2, first.Revision, incarnation: 2))).Outcome);
-        var reading = await registry.ReadLeaseAsync(vip.LeaseSet, default);
+            (await registry.VipLeases.CommitAsync(vip.LeaseSet, Commit(NodeId(2), 2, first.Revision, incarnation: 2))).Outcome);
+        var reading = await registry.VipLeases.ReadAsync(vip.LeaseSet, default);
         Assert.Equal((NodeId(1), first.Revision, 1L), (reading.Lease!.Holder, reading.Revision, reading.Incarnation));
-        await Eventually.True(() => registry.Leases.Leases.ContainsKey(vip.LeaseSet));
+        await Eventually.True(() => registry.Replica.Leases.Leases.ContainsKey(vip.LeaseSet));
         Assert.Equal("stale-epoch",
             (await Assert.ThrowsAsync<RegistryException>(
-                () => registry.CommitLeaseAsync(vip.LeaseSet, Commit(NodeId(2), 1, first.Revision)))).Error.Code);
-        var second = await registry.CommitLeaseAsync(vip.LeaseSet, Commit(NodeId(2), 2, first.Revision));
+                () => registry.VipLeases.CommitAsync(vip.LeaseSet, Commit(NodeId(2), 1, first.Revision)))).Error.Code);
+        var second = await registry.VipLeases.CommitAsync(vip.LeaseSet, Commit(NodeId(2), 2, first.Revision));
         Assert.Equal(VipLeaseOutcome.Committed, second.Outcome);
         await Eventually.True(() => registry.Current.VipHolders.GetValueOrDefault(vip.LeaseSet)?.Epoch == 2);
         Assert.Equal(NodeId(2), registry.Current.VipHolders[vip.LeaseSet].NodeId);
@@ -280,15 +283,15 @@ public sealed class FloatingVipTests
     {
         await using var fixture = await RegistryFixture.StartAsync();
         var registry = fixture.Registry;
-        var vip = (await registry.CreateVipAsync(Request())).Value;
-        var revision = (await registry.CommitLeaseAsync(vip.LeaseSet, Commit(NodeId(1), 1, 0))).Revision;
+        var vip = (await registry.Vips.CreateAsync(Request())).Value;
+        var revision = (await registry.VipLeases.CommitAsync(vip.LeaseSet, Commit(NodeId(1), 1, 0))).Revision;
         await Eventually.True(() => registry.Current.Revision == revision);
         for (var i = 0; i < 20; i++)
-            revision = (await registry.CommitLeaseAsync(vip.LeaseSet, Commit(NodeId(1), 1, revision))).Revision;
-        await Eventually.True(() => registry.Leases.Revision == revision);
+            revision = (await registry.VipLeases.CommitAsync(vip.LeaseSet, Commit(NodeId(1), 1, revision))).Revision;
+        await Eventually.True(() => registry.Replica.Leases.Revision == revision);
         Assert.Equal(20, revision - registry.Current.Revision);
         // What comes after is seen at once, and nothing waits for the revisions that nobody hears of.
-        await registry.CreateVipAsync(Request("other", 52, "192.0.2.101/24"));
+        await registry.Vips.CreateAsync(Request("other", 52, "192.0.2.101/24"));
         Assert.Equal(2, registry.Current.Vips.Count);
         Assert.True(registry.Current.Revision > revision);
     }
@@ -298,17 +301,17 @@ public sealed class FloatingVipTests
     {
         await using var fixture = await RegistryFixture.StartAsync();
         var registry = fixture.Registry;
-        var vip = (await registry.CreateVipAsync(Request())).Value;
-        await registry.PlaceBidAsync(vip.LeaseSet, new VipBid { NodeId = NodeId(2), Priority = 1 });
-        await Eventually.True(() => registry.Leases.Bids.Count == 1);
+        var vip = (await registry.Vips.CreateAsync(Request())).Value;
+        await registry.VipLeases.PlaceBidAsync(vip.LeaseSet, new VipBid { NodeId = NodeId(2), Priority = 1 });
+        await Eventually.True(() => registry.Replica.Leases.Bids.Count == 1);
         using var stop = new CancellationTokenSource(TimeSpan.FromSeconds(20));
-        await using var stream = registry.WatchLeasesAsync(NodeId(1), null, stop.Token).GetAsyncEnumerator();
+        await using var stream = registry.VipLeases.WatchAsync(NodeId(1), null, stop.Token).GetAsyncEnumerator();
         Assert.True(await stream.MoveNextAsync());
         Assert.Null(stream.Current.Reading!.Lease);
-        await registry.CommitLeaseAsync(vip.LeaseSet, Commit(NodeId(1), 1, 0));
+        await registry.VipLeases.CommitAsync(vip.LeaseSet, Commit(NodeId(1), 1, 0));
         Assert.True(await stream.MoveNextAsync());
         Assert.Equal(NodeId(1), stream.Current.Reading!.Lease!.Holder);
-        await registry.PlaceBidAsync(vip.LeaseSet, new VipBid { NodeId = NodeId(2), Priority = 150 });
+        await registry.VipLeases.PlaceBidAsync(vip.LeaseSet, new VipBid { NodeId = NodeId(2), Priority = 150 });
         Assert.True(await stream.MoveNextAsync());
         Assert.Equal((NodeId(2), 150), (stream.Current.Bid!.NodeId, stream.Current.Bid.Priority));
     }
@@ -318,17 +321,17 @@ public sealed class FloatingVipTests
     {
         await using var fixture = await RegistryFixture.StartAsync();
         var registry = fixture.Registry;
-        var vip = (await registry.CreateVipAsync(Request())).Value;
-        var lease = await registry.CommitLeaseAsync(vip.LeaseSet, Commit(NodeId(1), 1, 0));
-        await Eventually.True(() => registry.Leases.Leases.ContainsKey(vip.LeaseSet));
-        await registry.RemoveVipAsync("front");
-        Assert.Equal("address-rests", (await Assert.ThrowsAsync<RegistryException>(() => registry.CreateVipAsync(Request()))).Error.Code);
+        var vip = (await registry.Vips.CreateAsync(Request())).Value;
+        var lease = await registry.VipLeases.CommitAsync(vip.LeaseSet, Commit(NodeId(1), 1, 0));
+        await Eventually.True(() => registry.Replica.Leases.Leases.ContainsKey(vip.LeaseSet));
+        await registry.Vips.RemoveAsync("front");
+        Assert.Equal("address-rests", (await Assert.ThrowsAsync<RegistryException>(() => registry.Vips.CreateAsync(Request()))).Error.Code);
         // The holder's renewal finds nothing to renew.
         Assert.Equal(
             404, (await Assert.ThrowsAsync<RegistryException>(
-                () => registry.CommitLeaseAsync(vip.LeaseSet, Commit(NodeId(1), 1, lease.Revision)))).Status);
+                () => registry.VipLeases.CommitAsync(vip.LeaseSet, Commit(NodeId(1), 1, lease.Revision)))).Status);
         fixture.Time.Advance(FloatingVipRules.LongestTtl + TimeSpan.FromSeconds(1));
-        Assert.NotEqual(vip.Id, (await registry.CreateVipAsync(Request())).Value.Id);
+        Assert.NotEqual(vip.Id, (await registry.Vips.CreateAsync(Request())).Value.Id);
     }
 
     [Fact]
@@ -336,11 +339,11 @@ public sealed class FloatingVipTests
     {
         await using var fixture = await RegistryFixture.StartAsync();
         var registry = fixture.Registry;
-        var one = (await registry.CreateVipAsync(Request() with { SyncGroup = "pair" })).Value;
+        var one = (await registry.Vips.CreateAsync(Request() with { SyncGroup = "pair" })).Value;
         Assert.Equal("sync-group-differs", (await Assert.ThrowsAsync<RegistryException>(
-            () => registry.CreateVipAsync(
+            () => registry.Vips.CreateAsync(
                 Request("back", 52, "192.0.2.101/24") with { SyncGroup = "pair", Profile = FenceProfile.Fast }))).Error.Code);
-        var two = (await registry.CreateVipAsync(Request("back", 52, "192.0.2.101/24") with { SyncGroup = "pair" })).Value;
+        var two = (await registry.Vips.CreateAsync(Request("back", 52, "192.0.2.101/24") with { SyncGroup = "pair" })).Value;
         Assert.Equal(one.LeaseSet, two.LeaseSet);
     }
 
@@ -349,14 +352,15 @@ public sealed class FloatingVipTests
     {
         await using var fixture = await RegistryFixture.StartAsync();
         var registry = fixture.Registry;
-        var vip = (await registry.CreateVipAsync(Request() with { Priorities = ["n1=150"] })).Value;
-        Assert.Equal("no-holder", (await Assert.ThrowsAsync<RegistryException>(() => registry.MoveVipAsync("front", "n1"))).Error.Code);
-        await registry.CommitLeaseAsync(vip.LeaseSet, Commit(NodeId(1), 1, 0));
+        var vip = (await registry.Vips.CreateAsync(Request() with { Priorities = ["n1=150"] })).Value;
+        Assert.Equal("no-holder", (await Assert.ThrowsAsync<RegistryException>(() => registry.VipLeases.MoveAsync("front", "n1")))
+            .Error.Code);
+        await registry.VipLeases.CommitAsync(vip.LeaseSet, Commit(NodeId(1), 1, 0));
         await Eventually.True(() => registry.Current.VipHolders.ContainsKey(vip.LeaseSet));
         Assert.Equal("not-a-candidate",
-            (await Assert.ThrowsAsync<RegistryException>(() => registry.MoveVipAsync("front", "n2"))).Error.Code);
-        await registry.MoveVipAsync("front", "n1");
-        await Eventually.True(() => registry.Leases.Bids.Values.Any(bid => bid.Value.Bid is { Forced: true }));
+            (await Assert.ThrowsAsync<RegistryException>(() => registry.VipLeases.MoveAsync("front", "n2"))).Error.Code);
+        await registry.VipLeases.MoveAsync("front", "n1");
+        await Eventually.True(() => registry.Replica.Leases.Bids.Values.Any(bid => bid.Value.Bid is { Forced: true }));
     }
 
     [Fact]

@@ -17,13 +17,13 @@ public sealed class LateCommitTests
         await using var store = new LateStore(sqlite);
         await using var registry = await ClusterRegistry.StartAsync(store, new ClusterRegistryOptions());
         store.LoseNext = true;
-        var network = await registry.CreateNetworkAsync(new NetworkCreateRequest { Name = "a" });
+        var network = await registry.Networks.CreateAsync(new NetworkCreateRequest { Name = "a" });
         Assert.NotNull(store.Lost);
-        await registry.RemoveNetworkAsync("a");
+        await registry.Networks.RemoveAsync("a");
         Assert.Equal(CommitOutcome.GuardFailed, (await sqlite.CommitAsync(store.Lost)).Outcome);
         Assert.Empty(registry.Current.Networks);
         // Nothing stands in the way of the same name, or of somebody who uses an id again knowing that it was deleted.
-        Assert.NotEqual(network.Value.Id, (await registry.CreateNetworkAsync(new NetworkCreateRequest { Name = "a" })).Value.Id);
+        Assert.NotEqual(network.Value.Id, (await registry.Networks.CreateAsync(new NetworkCreateRequest { Name = "a" })).Value.Id);
     }
 
     [Fact]
@@ -33,11 +33,11 @@ public sealed class LateCommitTests
         await using var sqlite = SqliteStore.Open(new SqliteStoreOptions { Path = directory.File("registry.db") });
         await using var store = new LateStore(sqlite);
         await using var registry = await ClusterRegistry.StartAsync(store, new ClusterRegistryOptions());
-        await registry.CreateNetworkAsync(new NetworkCreateRequest { Name = "a" });
+        await registry.Networks.CreateAsync(new NetworkCreateRequest { Name = "a" });
         (store.LoseNext, store.CarryOut) = (true, true);
-        Assert.Equal("a", (await registry.RemoveNetworkAsync("a")).Value.Name);
+        Assert.Equal("a", (await registry.Networks.RemoveAsync("a")).Value.Name);
         Assert.Empty(registry.Current.Networks);
-        await Assert.ThrowsAsync<RegistryException>(() => registry.RemoveNetworkAsync("a"));
+        await Assert.ThrowsAsync<RegistryException>(() => registry.Networks.RemoveAsync("a"));
     }
 
     /// <summary>A holder that has yet to hear of the change as well would keep an address that somebody else may be given.</summary>
@@ -47,7 +47,7 @@ public sealed class LateCommitTests
         await using var fixture = await RegistryFixture.StartAsync();
         await using var store = new LateStore(fixture.Store);
         await using var late = await ClusterRegistry.StartAsync(store, new ClusterRegistryOptions { Time = fixture.Time });
-        var vip = (await fixture.Registry.CreateVipAsync(
+        var vip = (await fixture.Registry.Vips.CreateAsync(
             new VipCreateRequest
             {
                 Name = "front",
@@ -64,12 +64,12 @@ public sealed class LateCommitTests
             Addresses = [IPAddress.Parse("192.0.2.100"), IPAddress.Parse("192.0.2.101")],
         };
         var hears = store.Hears = new TaskCompletionSource();
-        await fixture.Registry.UpdateVipAsync("front", new VipUpdateRequest { Addresses = ["192.0.2.100/24"] });
-        Assert.Equal(VipLeaseOutcome.Conflict, (await late.CommitLeaseAsync(vip.LeaseSet, renewal)).Outcome);
+        await fixture.Registry.Vips.UpdateAsync("front", new VipUpdateRequest { Addresses = ["192.0.2.100/24"] });
+        Assert.Equal(VipLeaseOutcome.Conflict, (await late.VipLeases.CommitAsync(vip.LeaseSet, renewal)).Outcome);
         hears.SetResult();
         await Eventually.True(() => late.Current.Vips[vip.Id].Addresses.Count == 1);
         Assert.Equal(VipLeaseOutcome.Committed,
-            (await late.CommitLeaseAsync(vip.LeaseSet, renewal with { Addresses = [IPAddress.Parse("192.0.2.100")] })).Outcome);
+            (await late.VipLeases.CommitAsync(vip.LeaseSet, renewal with { Addresses = [IPAddress.Parse("192.0.2.100")] })).Outcome);
     }
 
     private sealed class LateStore(IRegistryStore store) : IRegistryStore

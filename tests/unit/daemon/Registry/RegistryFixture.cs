@@ -2,6 +2,7 @@ using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
+using OverlayNet.Daemon.StateFiles;
 
 namespace OverlayNet.UnitTests.Daemon.Registry;
 
@@ -25,7 +26,7 @@ public sealed class RegistryFixture : IAsyncDisposable
         var registry = await ClusterRegistry.StartAsync(
             store, new ClusterRegistryOptions { Time = time, Events = events, FeedRevisions = feedRevisions });
         for (var i = 1; i <= nodes; i++)
-            await registry.RegisterNodeAsync(Node(i));
+            await registry.Nodes.RegisterAsync(Node(i));
         return new RegistryFixture(directory, time, store, registry, events);
     }
 
@@ -44,10 +45,10 @@ public sealed class RegistryFixture : IAsyncDisposable
     };
 
     public async Task<Network> NetworkAsync(string name = "net", string? subnet = null, string? subnet6 = null) =>
-        (await Registry.CreateNetworkAsync(new NetworkCreateRequest { Name = name, Subnet = subnet, Subnet6 = subnet6 })).Value;
+        (await Registry.Networks.CreateAsync(new NetworkCreateRequest { Name = name, Subnet = subnet, Subnet6 = subnet6 })).Value;
 
     public async Task<Service> ServiceAsync(string name = "web", string network = "net", params string[] ports) =>
-        (await Registry.CreateServiceAsync(new ServiceCreateRequest { Name = name, Network = network, Ports = [.. ports] })).Value;
+        (await Registry.Services.CreateAsync(new ServiceCreateRequest { Name = name, Network = network, Ports = [.. ports] })).Value;
 
     public static EndpointCreateRequest Endpoint(string name, string network = "net", int node = 1, string? service = null) => new()
     {
@@ -60,7 +61,7 @@ public sealed class RegistryFixture : IAsyncDisposable
     };
 
     public async Task<Endpoint> EndpointAsync(string name, string network = "net", int node = 1, string? service = null) =>
-        (await Registry.CreateEndpointAsync(Endpoint(name, network, node, service))).Value;
+        (await Registry.Endpoints.CreateAsync(Endpoint(name, network, node, service))).Value;
 
     public async ValueTask DisposeAsync()
     {

@@ -14,17 +14,17 @@ public sealed class ServiceAddressTests
         await fixture.NetworkAsync(subnet: "10.1.0.0/16", subnet6: "fd00:1::/64");
         var before = await fixture.ServiceAsync("web", ports: "8080:80");
 
-        var after = (await fixture.Registry.UpdateServiceAsync(
+        var after = (await fixture.Registry.Services.UpdateAsync(
             "web", null, new ServiceUpdateRequest { Vip = "10.1.9.9", PublishMode = PublishMode.Host })).Value;
 
         Assert.Equal((IPAddress.Parse("10.1.9.9"), before.Vip6, PublishMode.Host), (after.Vip4, after.Vip6, after.Ports[0].Mode));
         var taken = await Assert.ThrowsAsync<RegistryException>(
-            () => fixture.Registry.CreateServiceAsync(new ServiceCreateRequest { Name = "other", Network = "net", Vip = "10.1.9.9" }));
+            () => fixture.Registry.Services.CreateAsync(new ServiceCreateRequest { Name = "other", Network = "net", Vip = "10.1.9.9" }));
         Assert.Equal("vip", taken.Error.Field);
-        await fixture.Registry.CreateServiceAsync(
+        await fixture.Registry.Services.CreateAsync(
             new ServiceCreateRequest { Name = "other", Network = "net", Vip = before.Vip4!.ToString() });
         await Assert.ThrowsAsync<RegistryException>(
-            () => fixture.Registry.UpdateServiceAsync("web", null, new ServiceUpdateRequest { Vip = before.Vip4!.ToString() }));
+            () => fixture.Registry.Services.UpdateAsync("web", null, new ServiceUpdateRequest { Vip = before.Vip4!.ToString() }));
         Assert.Equal(after.Vip4, fixture.Registry.Current.Services[after.Id].Vip4);
     }
 
@@ -36,7 +36,7 @@ public sealed class ServiceAddressTests
         await fixture.ServiceAsync("web");
 
         var refused = await Assert.ThrowsAsync<RegistryException>(
-            () => fixture.Registry.UpdateServiceAsync(
+            () => fixture.Registry.Services.UpdateAsync(
                 "web", null, new ServiceUpdateRequest { EndpointMode = EndpointMode.Dnsrr, Vip = "10.1.9.9" }));
 
         Assert.Equal("vip-without-vip-mode", refused.Error.Code);

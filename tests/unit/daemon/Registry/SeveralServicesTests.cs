@@ -19,7 +19,7 @@ public sealed class SeveralServicesTests : IAsyncLifetime
         _fixture = await RegistryFixture.StartAsync();
         await _fixture.NetworkAsync(subnet: "10.1.0.0/16");
         _shop = await _fixture.ServiceAsync("shop", ports: "80");
-        _metrics = (await _fixture.Registry.CreateServiceAsync(
+        _metrics = (await _fixture.Registry.Services.CreateAsync(
             new ServiceCreateRequest { Name = "metrics", Network = "net", Ports = ["9100"], Health = ["tcp"] })).Value;
         _endpoint = await _fixture.EndpointAsync("shop1", service: "shop,metrics");
     }
@@ -35,9 +35,9 @@ public sealed class SeveralServicesTests : IAsyncLifetime
         Assert.Equal([EndpointState.Healthy], States(_shop));
         Assert.Equal([EndpointState.Starting], States(_metrics));
 
-        await _fixture.Registry.ApplyHealthAsync([Found(_metrics, EndpointState.Starting, EndpointState.Healthy)]);
+        await _fixture.Registry.Health.ApplyAsync([Found(_metrics, EndpointState.Starting, EndpointState.Healthy)]);
         Assert.Equal([EndpointState.Healthy], States(_metrics));
-        await _fixture.Registry.ApplyHealthAsync(
+        await _fixture.Registry.Health.ApplyAsync(
             [Found(_metrics, EndpointState.Healthy, EndpointState.Unhealthy),
                 Found(_shop, EndpointState.Healthy, EndpointState.Unreachable)]);
         Assert.Equal([EndpointState.Unhealthy], States(_metrics));
@@ -48,7 +48,7 @@ public sealed class SeveralServicesTests : IAsyncLifetime
     public async Task Both_VIPs_lead_to_it_until_it_is_drained()
     {
         await Change(new EndpointUpdateRequest { State = EndpointState.Healthy });
-        await _fixture.Registry.ApplyHealthAsync([Found(_metrics, EndpointState.Starting, EndpointState.Healthy)]);
+        await _fixture.Registry.Health.ApplyAsync([Found(_metrics, EndpointState.Starting, EndpointState.Healthy)]);
         Assert.Equal([(_shop.Id, 8), (_metrics.Id, 8)], Planned());
 
         await Change(new EndpointUpdateRequest { State = EndpointState.Draining });
@@ -96,11 +96,11 @@ public sealed class SeveralServicesTests : IAsyncLifetime
     [Fact]
     public async Task A_service_that_is_removed_takes_only_itself()
     {
-        await Assert.ThrowsAsync<RegistryException>(() => _fixture.Registry.RemoveServiceAsync("metrics", null, force: false));
-        await _fixture.Registry.RemoveServiceAsync("metrics", null, force: true);
+        await Assert.ThrowsAsync<RegistryException>(() => _fixture.Registry.Services.RemoveAsync("metrics", null, force: false));
+        await _fixture.Registry.Services.RemoveAsync("metrics", null, force: true);
 
         Assert.Equal([_shop.Id], Current.Endpoints[_endpoint.Id].Served());
-        await _fixture.Registry.RemoveServiceAsync("shop", null, force: true);
+        await _fixture.Registry.Services.RemoveAsync("shop", null, force: true);
         Assert.Empty(Current.Endpoints[_endpoint.Id].Served());
     }
 
@@ -116,13 +116,13 @@ public sealed class SeveralServicesTests : IAsyncLifetime
     public async Task A_check_of_its_own_needs_one_service()
     {
         var refused = await Assert.ThrowsAsync<RegistryException>(
-            () => _fixture.Registry.CreateEndpointAsync(
+            () => _fixture.Registry.Endpoints.CreateAsync(
                 RegistryFixture.Endpoint("shop2", service: "shop,metrics") with { Health = ["tcp"] }));
 
         Assert.Equal("health", refused.Error.Field);
     }
 
-    private async Task Change(EndpointUpdateRequest request) => await _fixture.Registry.UpdateEndpointAsync(_endpoint.Id, null, request);
+    private async Task Change(EndpointUpdateRequest request) => await _fixture.Registry.Endpoints.UpdateAsync(_endpoint.Id, null, request);
 
     private IEnumerable<EndpointState> States(Service service) => Current.ServersOf(service).Select(server => server.State);
 

@@ -72,7 +72,7 @@ public sealed class ValidationTests
             nameof(NetworkCreateRequest.Mtu) => Net() with { Mtu = int.Parse(value) },
             _ => Net() with { Encrypted = true },
         };
-        return RefusedAsync(f => f.Registry.CreateNetworkAsync(request), field, value, code);
+        return RefusedAsync(f => f.Registry.Networks.CreateAsync(request), field, value, code);
     }
 
     [Theory]
@@ -81,14 +81,14 @@ public sealed class ValidationTests
     [InlineData("10.1.0.5/25", "invalid-ip-range")]
     [InlineData("fd00::/64", "invalid-ip-range")]
     public Task AnIpRangeOutsideItsSubnetIsRefused(string range, string code) => RefusedAsync(
-        f => f.Registry.CreateNetworkAsync(Net() with { Subnet = "10.1.0.0/24", IpRange = range }), "ipRange", range, code);
+        f => f.Registry.Networks.CreateAsync(Net() with { Subnet = "10.1.0.0/24", IpRange = range }), "ipRange", range, code);
 
     [Theory]
     [InlineData("10.1.0.0", "invalid-gateway")]
     [InlineData("10.1.0.255", "invalid-gateway")]
     [InlineData("10.1.1.1", "invalid-gateway")]
     public Task AGatewayOutsideItsSubnetIsRefused(string gateway, string code) => RefusedAsync(
-        f => f.Registry.CreateNetworkAsync(Net() with { Subnet = "10.1.0.0/24", Gateway = gateway }), "gateway", gateway, code);
+        f => f.Registry.Networks.CreateAsync(Net() with { Subnet = "10.1.0.0/24", Gateway = gateway }), "gateway", gateway, code);
 
     public static TheoryData<string, string, string> Services() => new()
     {
@@ -139,20 +139,21 @@ public sealed class ValidationTests
             "vip" => Svc() with { Vip = value },
             _ => Svc() with { Vip6 = value },
         };
-        return RefusedAsync(f => f.Registry.CreateServiceAsync(request), field, value, code);
+        return RefusedAsync(f => f.Registry.Services.CreateAsync(request), field, value, code);
     }
 
     [Fact]
     public async Task ModesAndPortsThatContradictAreRefused()
     {
         await RefusedAsync(
-            f => f.Registry.CreateServiceAsync(Svc() with { EndpointMode = EndpointMode.Dnsrr, Ports = ["8080:80"] }),
+            f => f.Registry.Services.CreateAsync(Svc() with { EndpointMode = EndpointMode.Dnsrr, Ports = ["8080:80"] }),
             "ports", "8080:80", "publish-needs-vip");
         await RefusedAsync(
-            f => f.Registry.CreateServiceAsync(Svc() with { EndpointMode = EndpointMode.Dnsrr, Vip = "10.200.0.50" }),
+            f => f.Registry.Services.CreateAsync(Svc() with { EndpointMode = EndpointMode.Dnsrr, Vip = "10.200.0.50" }),
             "vip", "10.200.0.50", "vip-without-vip-mode");
         foreach (var ports in new[] { new[] { "80", "81:80" }, ["80:1", "80:2"], ["x=1", "x=2"] })
-            await RefusedAsync(f => f.Registry.CreateServiceAsync(Svc() with { Ports = [.. ports] }), "ports", ports[1], "duplicate-port");
+            await RefusedAsync(f => f.Registry.Services.CreateAsync(Svc() with { Ports = [.. ports] }), "ports", ports[1],
+                "duplicate-port");
     }
 
     /// <summary>As in Swarm; each has a port of its own at the VIP, so that daemons of every release understand them.</summary>
@@ -172,12 +173,12 @@ public sealed class ValidationTests
     public async Task AnInternalNetworkPublishesNothing()
     {
         await using var f = await RegistryFixture.StartAsync();
-        await f.Registry.CreateNetworkAsync(new NetworkCreateRequest { Name = "inside", Internal = true });
+        await f.Registry.Networks.CreateAsync(new NetworkCreateRequest { Name = "inside", Internal = true });
         var refusal = await Assert.ThrowsAsync<RegistryException>(() => f.ServiceAsync("web", "inside", "8080:80"));
         Assert.Equal("publish-on-internal", refusal.Error.Code);
         await f.ServiceAsync("web", "inside", "80");
         refusal = await Assert.ThrowsAsync<RegistryException>(
-            () => f.Registry.UpdateServiceAsync("web", null, new ServiceUpdateRequest { Ports = ["8080:80"] }));
+            () => f.Registry.Services.UpdateAsync("web", null, new ServiceUpdateRequest { Ports = ["8080:80"] }));
         Assert.Equal("publish-on-internal", refusal.Error.Code);
     }
 
@@ -224,15 +225,15 @@ public sealed class ValidationTests
             "netns" => Ep() with { Netns = value },
             _ => Ep() with { Kind = EndpointKind.Node },
         };
-        return RefusedAsync(f => f.Registry.CreateEndpointAsync(request), field, value, code);
+        return RefusedAsync(f => f.Registry.Endpoints.CreateAsync(request), field, value, code);
     }
 
     private static async Task RefusedAsync(Func<RegistryFixture, Task> action, string field, string value, string code)
     {
         await using var f = await RegistryFixture.StartAsync();
-        await f.Registry.CreateNetworkAsync(
+        await f.Registry.Networks.CreateAsync(
             new NetworkCreateRequest { Name = "base", Subnet = "10.200.0.0/24", Subnet6 = "fd00:200::/64", Vni = 7 });
-        await f.Registry.CreateServiceAsync(new ServiceCreateRequest
+        await f.Registry.Services.CreateAsync(new ServiceCreateRequest
         {
             Name = "taken",
             Network = "base",

@@ -35,7 +35,7 @@ public sealed class JoinTests
         using var loaded = NodeIdentity.Load(f.Directory.File("w1"))!;
         Assert.Equal(worker.Certificate.Thumbprint, loaded.Certificate.Thumbprint);
 
-        await f.Registry.CreateNetworkAsync(new NetworkCreateRequest { Name = "net" });
+        await f.Registry.Networks.CreateAsync(new NetworkCreateRequest { Name = "net" });
         using var http = f.Node(loaded);
         var (status, answer, refused) = await ApiFixture.SendAsync(
             http, Post, $"/v1/nodes/{loaded.Membership.NodeId}/heartbeat", HeartbeatBody(loaded), Default.HeartbeatResponse);
@@ -59,7 +59,7 @@ public sealed class JoinTests
         await using var f = await ApiFixture.StartAsync();
         using var w1 = await f.JoinAsync("w1", 11);
         using var w2 = await f.JoinAsync("w2", 12);
-        await f.Registry.CreateNetworkAsync(new NetworkCreateRequest { Name = "net" });
+        await f.Registry.Networks.CreateAsync(new NetworkCreateRequest { Name = "net" });
         using var http1 = f.Node(w1);
         using var http2 = f.Node(w2);
         await ApiFixture.SendAsync(http2, Post, "/v1/endpoints", EndpointBody("c2", w2), Default.Endpoint);
@@ -224,7 +224,7 @@ public sealed class JoinTests
     {
         await using var f = await ApiFixture.StartAsync();
         using var worker = await f.JoinAsync("w1", 11);
-        await f.Registry.RemoveNodeAsync("w1", force: true);
+        await f.Registry.Nodes.RemoveAsync("w1", force: true);
         using var http = f.Node(worker);
         var (status, _, error) = await ApiFixture.SendAsync(http, Get, "/v1/networks", null, Default.ListNetwork);
         Assert.Equal((HttpStatusCode.Gone, "node-unknown"), (status, error!.Code));

@@ -29,7 +29,7 @@ public sealed class TraceStoreTests
 
         var messages = new List<WatchMessage>();
         using var enough = new CancellationTokenSource(TimeSpan.FromSeconds(30));
-        await foreach (var line in fixture.Registry.Feed.ReadAsync(from, fixture.Registry.Current.Incarnation, TimeProvider.System,
+        await foreach (var line in fixture.Registry.Replica.Feed.ReadAsync(from, fixture.Registry.Current.Incarnation, TimeProvider.System,
             enough.Token))
         {
             messages.Add(System.Text.Json.JsonSerializer.Deserialize(line.Span, OverlayNetJson.Default.WatchMessage)!);

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
+using OverlayNet.Daemon.StateFiles;
 
 namespace OverlayNet.UnitTests.Daemon.Registry.Store;
 

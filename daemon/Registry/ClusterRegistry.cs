@@ -1,0 +1,86 @@
+using OverlayNet.Daemon.Registry.Store;
+using OverlayNet.Kernel.Loops;
+
+namespace OverlayNet.Daemon.Registry;
+
+/// <summary>A manager's registry: one class for each kind of object, all writing through <see cref="RegistryCore"/>.</summary>
+/// <remarks>
+/// Every operation throws <see cref="RegistryException"/>; what was written is in <see cref="Current"/> when it returns.
+/// A cancelled operation may still be committed.
+/// </remarks>
+public sealed class ClusterRegistry : IAsyncDisposable
+{
+    private readonly RegistryCore _core;
+    private readonly CancellationTokenSource _stop = new();
+    private Task _loops = Task.CompletedTask;
+
+    private ClusterRegistry(RegistryReplica replica, ClusterRegistryOptions options)
+    {
+        _core = new RegistryCore(replica, options);
+        var liveness = new NodeLiveness(options.Time, options.NodeTimeout);
+        Nodes = new(_core, liveness);
+        Heartbeats = new(_core, liveness);
+        Endpoints = new(_core, (nodeId, seconds) => liveness.IsSilent(nodeId, seconds));
+    }
+
+    public NodeRegistry Nodes { get; }
+
+    public NodeHeartbeats Heartbeats { get; }
+
+    public EndpointRegistry Endpoints { get; }
+
+    public NetworkRegistry Networks => new(_core);
+
+    public ServiceRegistry Services => new(_core);
+
+    public ExternalBackendRegistry ExternalBackends => new(_core);
+
+    public HealthRegistry Health => new(_core);
+
+    public VipRegistry Vips => new(_core);
+
+    public VipLeaseRegistry VipLeases => new(_core);
+
+    public PeerRegistry Peers => new(_core, Services);
+
+    /// <summary>The newest registry this manager knows.</summary>
+    public Snapshot Current => Replica.Current;
+
+    /// <summary>The data centre of nodes that do not say otherwise.</summary>
+    public string Dc => Replica.State.Dc;
+
+    public IRegistryStore Store => Replica.Store;
+
+    /// <inheritdoc cref="RegistryReplica.IsStale"/>
+    public bool IsStale => Replica.IsStale;
+
+    internal RegistryReplica Replica => _core.Replica;
+
+    /// <summary>Reads the store and begins to follow it.</summary>
+    /// <exception cref="RegistryStoreException">The store cannot be read.</exception>
+    public static async Task<ClusterRegistry> StartAsync(
+        IRegistryStore store, ClusterRegistryOptions options, CancellationToken cancel = default)
+    {
+        var registry = new ClusterRegistry(await RegistryReplica.LoadAsync(store, options, cancel), options);
+        var stop = registry._stop.Token;
+        registry._loops = Task.WhenAll(
+            Supervisor.LoopAsync("registry", _ => registry.Replica.FollowAsync(stop), stop, options.Time),
+            Supervisor.LoopAsync("registry clean-up", _ => new RegistrySweeper(registry._core).RunAsync(stop), stop, options.Time),
+            Supervisor.LoopAsync("silent nodes", _ => registry.Heartbeats.WatchAsync(stop), stop, options.Time));
+        return registry;
+    }
+
+    /// <inheritdoc cref="RegistryReplica.WaitForChangeAsync"/>
+    public Task<Snapshot> WaitForChangeAsync(long afterRevision, CancellationToken cancel) =>
+        Replica.WaitForChangeAsync(afterRevision, cancel);
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync();
+        await _loops;
+        _stop.Dispose();
+    }
+
+    /// <summary>A copy whose changes stay in its own memory, to try several changes in a row. It needs no disposal.</summary>
+    internal ClusterRegistry Copy() => new(Replica.Copy(), _core.Options with { Events = null });
+}

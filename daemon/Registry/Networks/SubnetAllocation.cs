@@ -1,0 +1,80 @@
+using System.Net;
+using OverlayNet.Contracts;
+
+namespace OverlayNet.Daemon.Registry;
+
+/// <summary>Which subnets are free: those that overlap no network, no route of a node and no external backend. Pure.</summary>
+internal static class SubnetAllocation
+{
+    /// <summary>Whether no network and no node's route overlaps a subnet, and no backend outside lies in it.</summary>
+    public static bool IsFree(Snapshot snapshot, IPNetwork subnet) =>
+        FindOverlap(snapshot, subnet) is null && FindHostRoute(snapshot, subnet) is null && FindBackend(snapshot, subnet) is null;
+
+    public static IPNetwork NextSubnet(Snapshot snapshot)
+    {
+        foreach (var subnet in NetworkSpec.AutomaticSubnets())
+        {
+            if (IsFree(snapshot, subnet))
+                return subnet;
+        }
+        throw Refuse.Conflict("subnet-exhausted", "subnet", null,
+            $"every /24 of {NetworkSpec.AutomaticRange} overlaps a network or a node's route", "give a subnet with --subnet");
+    }
+
+    public static void CheckOverlap(Snapshot snapshot, IPNetwork subnet, bool allowOverlap)
+    {
+        var field = Prefixes.Bits(subnet.BaseAddress) == 32 ? "subnet" : "subnet6";
+        if (FindHostRoute(snapshot, subnet) is var (node, route))
+            throw Refuse.Conflict("subnet-overlaps-host", field, subnet.ToString(),
+                $"the subnet overlaps the existing route {route} on node '{node.Name}'",
+                "choose a subnet that no node has a route to, or leave it out to have one assigned automatically");
+        if (FindBackend(snapshot, subnet) is { } backend)
+            throw Refuse.Conflict("subnet-overlaps-backend", field, subnet.ToString(),
+                $"the subnet contains {backend.Name}, an external backend of service '{snapshot.Services[backend.ServiceId!].Name}'",
+                "choose another subnet, or leave it out to have one assigned automatically");
+        if (!allowOverlap && FindOverlap(snapshot, subnet) is var (network, other))
+            throw Refuse.Conflict("subnet-overlap", field, subnet.ToString(), $"the subnet overlaps {other} of network '{network.Name}'",
+                "choose another subnet, leave it out to have one assigned, or use --allow-overlap to keep both networks isolated");
+    }
+
+    public static IEnumerable<IPNetwork> Subnets(Network network)
+    {
+        if (network.Subnet4 is { } subnet4)
+            yield return subnet4;
+        if (network.Subnet6 is { } subnet6)
+            yield return subnet6;
+    }
+
+    private static Endpoint? FindBackend(Snapshot snapshot, IPNetwork subnet) =>
+        snapshot.Externals.FirstOrDefault(server => subnet.Contains(HealthTargets.AddressOf(server)!));
+
+    private static (Network Network, IPNetwork Subnet)? FindOverlap(Snapshot snapshot, IPNetwork subnet)
+    {
+        foreach (var network in snapshot.Networks.Values)
+        {
+            foreach (var other in Subnets(network))
+            {
+                if (Prefixes.Overlap(subnet, other))
+                    return (network, other);
+            }
+        }
+        return null;
+    }
+
+    private static (Node Node, IPNetwork Route)? FindHostRoute(Snapshot snapshot, IPNetwork subnet)
+    {
+        foreach (var node in snapshot.Nodes.Values)
+        {
+            foreach (var route in node.HostRoutes)
+            {
+                // Defaults overlap everything and mean nothing here.
+                if (route.PrefixLength != 0 && Prefixes.Overlap(subnet, route))
+                    return (node, route);
+            }
+            var own = new IPNetwork(node.Address, Prefixes.Bits(node.Address));
+            if (Prefixes.Overlap(subnet, own))
+                return (node, own);
+        }
+        return null;
+    }
+}

@@ -1,0 +1,11 @@
+using OverlayNet.Contracts;
+
+namespace OverlayNet.Daemon.Registry;
+
+/// <summary>A change of an endpoint's state that health decided.</summary>
+/// <param name="EndpointId">The real server's id: an endpoint's, or that of one of its further services.</param>
+/// <param name="From">What it was decided on; when the endpoint is in another state by now, nothing is changed.</param>
+/// <param name="SinceUnixMs">What <see cref="Endpoint.StateSinceUnixMs"/> becomes.</param>
+/// <param name="Ejected">It goes because clients fare badly with it.</param>
+public sealed record HealthChange(string EndpointId, EndpointState From, EndpointState To, int RampEighths, long SinceUnixMs, string Reason,
+    bool Ejected = false);

@@ -1,0 +1,22 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using OverlayNet.Daemon.StateFiles;
+
+namespace OverlayNet.Daemon.Registry;
+
+public sealed record ClusterRegistryOptions
+{
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+    public ILogger Logger { get; init; } = NullLogger.Instance;
+
+    /// <summary>Where changes are recorded for people; null: nowhere.</summary>
+    public EventLog? Events { get; init; }
+
+    /// <summary>How long a freed address is not given out again, unless nothing else is left.</summary>
+    public TimeSpan Quarantine { get; init; } = TimeSpan.FromSeconds(60);
+
+    /// <summary>Silence after which a node is <see cref="NodeState.Unmanaged"/>.</summary>
+    public TimeSpan NodeTimeout { get; init; } = TimeSpan.FromSeconds(30);
+
+    /// <summary>Revisions kept for watchers that come back; who is further behind gets a snapshot.</summary>
+    public int FeedRevisions { get; init; } = 4096;
+}

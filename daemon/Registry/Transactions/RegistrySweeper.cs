@@ -1,0 +1,70 @@
+using OverlayNet.Kernel;
+
+namespace OverlayNet.Daemon.Registry;
+
+/// <summary>Forgets freed addresses whose quarantine is long over, and deletions of long ago.</summary>
+internal sealed partial class RegistrySweeper(RegistryCore core)
+{
+    private const int MaxForgotten = 200;
+    private static readonly TimeSpan SweepPeriod = TimeSpan.FromSeconds(30);
+
+    /// <summary>How long a deletion is remembered: longer than any request can be in flight.</summary>
+    private static readonly TimeSpan KeepGone = TimeSpan.FromHours(1);
+
+    public async Task RunAsync(CancellationToken stop)
+    {
+        using var timer = new PeriodicTimer(SweepPeriod, core.Time);
+        while (await RegistryCore.TickAsync(timer, stop))
+        {
+            try
+            {
+                while ((await core.WriteAsync(ForgetFreed, stop)).Value == RegistryCore.MaxChunk)
+                {
+                }
+                while ((await core.WriteAsync(ForgetGone, stop)).Value == MaxForgotten)
+                {
+                }
+            }
+            catch (Exception e) when (e is RegistryException or OperationCanceledException)
+            {
+                Log.SweepPutOff(core.Logger, e.Reason());
+            }
+        }
+    }
+
+    private static int ForgetGone(Draft draft)
+    {
+        var old = draft.State.Gone.Where(gone => draft.NowUnixMs - gone.Value > KeepGone.TotalMilliseconds).Select(gone => gone.Key)
+            .Take(MaxForgotten).ToList();
+        foreach (var key in old)
+        {
+            draft.GuardUnchanged(key);
+            draft.Release(key);
+        }
+        return old.Count;
+    }
+
+    private int ForgetFreed(Draft draft)
+    {
+        var forgotten = 0;
+        foreach (var (networkId, table) in draft.State.AddressTables)
+        {
+            foreach (var (address, entry) in table.Entries)
+            {
+                if (entry.Owner is not null || table.Pending.Contains(address)
+                    || Math.Abs(draft.NowUnixMs - entry.FreedAtUnixMs) < core.Options.Quarantine.TotalMilliseconds)
+                    continue;
+                draft.Forget(networkId, address, entry);
+                if (++forgotten == RegistryCore.MaxChunk)
+                    return forgotten;
+            }
+        }
+        return forgotten;
+    }
+
+    private static partial class Log
+    {
+        [LoggerMessage(Level = LogLevel.Warning, Message = "Could not yet free the IP addresses of removed objects for reuse: {Error}")]
+        public static partial void SweepPutOff(ILogger logger, string error);
+    }
+}
