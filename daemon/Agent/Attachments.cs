@@ -90,7 +90,7 @@ public sealed partial class Attachments(
     public async Task<long> DetachAsync(DetachRequest request, CancellationToken cancellation)
     {
         var endpoint = request.Endpoint is { Length: > 0 } reference
-            ? follower.Current.FindEndpoint(reference).Candidates.FirstOrDefault(e => e.NodeId == nodeId)
+            ? follower.Current.Find(Kinds.Endpoint, reference).Candidates.FirstOrDefault(e => e.NodeId == nodeId)
             : Find(request.Network ?? "", request.Netns ?? "");
         if (endpoint is null)
         {
@@ -121,7 +121,7 @@ public sealed partial class Attachments(
     private Endpoint? Find(string networkReference, string netns)
     {
         var snapshot = follower.Current;
-        return snapshot.FindNetwork(networkReference).Value is { } network
+        return snapshot.Find(Kinds.Network, networkReference).Value is { } network
             ? snapshot.ContainersOn(nodeId).FirstOrDefault(endpoint => endpoint.NetworkId == network.Id && endpoint.Netns == netns)
             : null;
     }

@@ -245,7 +245,7 @@ internal sealed partial class DataPlane(
         {
             pass.Troubled.Add(error.Network);
             Log.Failed(logger, "overlay", error.Network, error.What, error.Message);
-            if (pass.Snapshot.FindNetwork(error.Network).Value is { } network)
+            if (pass.Snapshot.Find(Kinds.Network, error.Network).Value is { } network)
                 pass.Errors[network.Id] = error.ToString();
         }
         foreach (var (id, endpoint) in report.Endpoints)

@@ -172,7 +172,7 @@ internal sealed class ConsulAgent(NodeAgent agent, bool scripts = false)
 
     private async Task<Service> ServiceAsync(Endpoint endpoint, string name, int port, List<string>? check, CancellationToken cancellation)
     {
-        if (Current.FindService(name, endpoint.NetworkId).Value is { } existing)
+        if (Current.Find(Kinds.Service, name, endpoint.NetworkId).Value is { } existing)
         {
             if (port != 0 && existing.Ports.Count > 0 && existing.Ports.All(one => one.Target != port))
                 throw Bad($"Port: {port} is not a port of service {name}, whose backends listen " +

@@ -108,7 +108,7 @@ internal static class DnsReports
         var endpoint = IPAddress.TryParse(from, out var address)
             ? snapshot.Endpoints.Values.FirstOrDefault(
                 candidate => address.Equals(candidate.Address4) || address.Equals(candidate.Address6))
-            : snapshot.FindEndpoint(from).Value;
+            : snapshot.Find(Kinds.Endpoint, from).Value;
         return endpoint is not null
             ? (endpoint.NetworkId, address ?? endpoint.Address4 ?? endpoint.Address6!)
             : throw Refuse.Invalid("not-found", "from", from, "no endpoint has this name, id or address", "see 'overlaynet endpoint ls'");

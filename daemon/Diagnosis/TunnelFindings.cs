@@ -64,7 +64,7 @@ internal static class TunnelFindings
 
     /// <summary>A node that is away is a finding by itself, or switched off on purpose.</summary>
     private static IEnumerable<TunnelPeerReport> Silent(NodeAgent agent, TunnelReport report) =>
-        report.Peers.Where(peer => !peer.Connected && agent.Follower.Current.FindNode(peer.Node).Value?.State == NodeState.Ready);
+        report.Peers.Where(peer => !peer.Connected && agent.Follower.Current.Find(Kinds.Node, peer.Node).Value?.State == NodeState.Ready);
 
     private static Finding Found(string severity, string check, string @object, string message, string remedy) =>
         new() { Severity = severity, Check = check, Object = @object, Message = message, Remedy = remedy };

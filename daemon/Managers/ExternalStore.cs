@@ -32,7 +32,7 @@ internal static class ExternalStore
         var client = ClientOptions(options, options.NodeName, logger, time);
         if (await EtcdStore.OpenAsync(client, cancel: cancel) is { } there)
         {
-            if ((await there.RangeAsync(Keys.Node(""), limit: 1, cancel: cancel)).Items.Count == 0)
+            if ((await there.RangeAsync(Kinds.Node.Key(""), limit: 1, cancel: cancel)).Items.Count == 0)
                 return there;
             await there.DisposeAsync();
             throw new RegistryStoreException($"etcd at {client.Members[0].Authority} already holds the state of cluster " +

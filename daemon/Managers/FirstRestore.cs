@@ -20,7 +20,7 @@ internal static class FirstRestore
     {
         var (backup, before) = ManagerPart.LoadBackup(request.File);
         var name = Names.Label("nodeName", request.NodeName ?? options.NodeName);
-        var address = request.Address ?? options.NodeAddress ?? before.FindNode(name).Value?.Address
+        var address = request.Address ?? options.NodeAddress ?? before.Find(Kinds.Node, name).Value?.Address
             ?? throw Refuse.Invalid("invalid-address", "address", null, "cannot determine the address at which other nodes reach this host",
                 "give the address with --address");
         var known = before.Nodes.Values.FirstOrDefault(node => node.Name == name);

@@ -42,8 +42,8 @@ public sealed class SnapshotFile(string stateDirectory, TimeProvider? time = nul
     /// <summary>Replaces the file atomically: a crash leaves the old or the new one.</summary>
     public void Save(Snapshot snapshot) => WholeFile.Replace(_path, file =>
     {
-        using var outline =
-            JsonSerializer.SerializeToDocument(snapshot.Outline() with { Format = Format }, OverlayNetJson.Default.RegistrySnapshot);
+        using var outline = JsonSerializer.SerializeToDocument(
+            snapshot.ToContract(Kinds.Service, Kinds.Endpoint) with { Format = Format }, OverlayNetJson.Default.RegistrySnapshot);
         using var writer = new Utf8JsonWriter(file);
         writer.WriteStartObject();
         foreach (var property in outline.RootElement.EnumerateObject())

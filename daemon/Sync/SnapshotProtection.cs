@@ -55,7 +55,7 @@ public static class SnapshotProtection
     {
         if (held.IsEmpty)
             return held;
-        var removed = changes.Where(change => change is { DeletedKind: Kinds.Endpoint }).Select(change => change.DeletedId).ToHashSet();
+        var removed = changes.Where(change => change.DeletedKind == Kinds.Endpoint).Select(change => change.DeletedId).ToHashSet();
         return held.RemoveRange(held.Values.Where(e => removed.Contains(e.Id)
             // Until its owner has said more than that it exists.
             || next.Endpoints.GetValueOrDefault(e.Id) is { State: not EndpointState.Starting }

@@ -115,22 +115,22 @@ internal sealed class ObjectSteps(ApplyRequest request, string by,
 
     private static (string, WantedObject)? FindNetwork(Snapshot snapshot, string name) =>
         Network(snapshot, name) is { } network
-            ? (Keys.Network(network.Id), new WantedObject { Network = WantedObjects.Of(network) })
+            ? (Kinds.Network.Key(network.Id), new WantedObject { Network = WantedObjects.Of(network) })
             : null;
 
     private static (string, WantedObject)? FindService(Snapshot snapshot, string network, string name) =>
-        snapshot.FindNetwork(network).Value is { } on
+        snapshot.Find(Kinds.Network, network).Value is { } on
             && snapshot.ServicesOf(on).FirstOrDefault(service => service.Name == name) is { } service
-            ? (Keys.Service(service.Id), new WantedObject { Service = WantedObjects.Of(snapshot, service) })
+            ? (Kinds.Service.Key(service.Id), new WantedObject { Service = WantedObjects.Of(snapshot, service) })
             : null;
 
     private static (string, WantedObject)? FindVip(Snapshot snapshot, string name) =>
-        Vip(snapshot, name) is { } vip ? (Keys.Vip(vip.Id), new WantedObject { Vip = WantedObjects.Of(snapshot, vip) }) : null;
+        Vip(snapshot, name) is { } vip ? (Kinds.Vip.Key(vip.Id), new WantedObject { Vip = WantedObjects.Of(snapshot, vip) }) : null;
 
     // By name alone: a reference may also be the beginning of an id.
     private static Network? Network(Snapshot snapshot, string name) =>
-        snapshot.FindNetwork(name).Candidates.FirstOrDefault(network => network.Name == name);
+        snapshot.Find(Kinds.Network, name).Candidates.FirstOrDefault(network => network.Name == name);
 
     private static FloatingVip? Vip(Snapshot snapshot, string name) =>
-        snapshot.FindVip(name).Candidates.FirstOrDefault(vip => vip.Name == name);
+        snapshot.Find(Kinds.Vip, name).Candidates.FirstOrDefault(vip => vip.Name == name);
 }

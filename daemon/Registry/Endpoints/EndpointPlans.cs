@@ -42,15 +42,15 @@ internal static class EndpointPlans
         ServedNames.Check(draft, network, template, null);
 
         isNew = true;
-        draft.GuardAlive(Keys.Network(network.Id));
-        draft.GuardAlive(Keys.Node(node.Id));
+        draft.GuardAlive(Kinds.Network.Key(network.Id));
+        draft.GuardAlive(Kinds.Node.Key(node.Id));
         draft.Mark(Keys.NodeMembers(node.Id), template.Id);
         foreach (var served in services)
         {
-            draft.GuardAlive(Keys.Service(served.Id));
+            draft.GuardAlive(Kinds.Service.Key(served.Id));
             draft.Mark(Keys.ServiceMembers(served.Id), template.Id);
         }
-        var (address4, address6) = draft.Allocate(network, Keys.Endpoint(template.Id), ip, ip6, "ip", "ip6");
+        var (address4, address6) = draft.Allocate(network, Kinds.Endpoint.Key(template.Id), ip, ip6, "ip", "ip6");
         var endpoint = template with
         {
             NetworkId = network.Id,
@@ -78,14 +78,14 @@ internal static class EndpointPlans
         if (endpoint.Kind == EndpointKind.Container && draft.State.Key(Keys.EndpointName(network.Id, endpoint.Name)).Mod != 0)
             return ("another endpoint now has the same name", false);
         endpoint = ServedServices.Keep(endpoint, draft.Snapshot.Services.ContainsKey);
-        if (draft.Reclaim(network, Keys.Endpoint(endpoint.Id), endpoint.Address4, endpoint.Address6) is { } why)
+        if (draft.Reclaim(network, Kinds.Endpoint.Key(endpoint.Id), endpoint.Address4, endpoint.Address6) is { } why)
             return (why, false);
-        draft.GuardAlive(Keys.Network(network.Id));
-        draft.GuardAlive(Keys.Node(endpoint.NodeId));
+        draft.GuardAlive(Kinds.Network.Key(network.Id));
+        draft.GuardAlive(Kinds.Node.Key(endpoint.NodeId));
         draft.Mark(Keys.NodeMembers(endpoint.NodeId), endpoint.Id);
         foreach (var service in endpoint.Served())
         {
-            draft.GuardAlive(Keys.Service(service));
+            draft.GuardAlive(Kinds.Service.Key(service));
             draft.Mark(Keys.ServiceMembers(service), endpoint.Id);
         }
         draft.Put(endpoint);
@@ -145,7 +145,7 @@ internal static class EndpointPlans
     }
 
     public static Service ServiceOn(Snapshot snapshot, Network network, string reference) =>
-        snapshot.FindService(reference, network.Id) switch
+        snapshot.Find(Kinds.Service, reference, network.Id) switch
         {
             { Value: { } service } => service,
             { Ambiguous: true } several => throw Refuse.Ambiguous(
@@ -160,10 +160,10 @@ internal static class EndpointPlans
         var id = Snapshot.NodeEndpointId(node.Id, network.Id);
         if (draft.Snapshot.Endpoints.ContainsKey(id))
         {
-            draft.GuardAlive(Keys.Endpoint(id));
+            draft.GuardAlive(Kinds.Endpoint.Key(id));
             return;
         }
-        var (address4, address6) = draft.Allocate(network, Keys.Endpoint(id), null, null, "ip", "ip6");
+        var (address4, address6) = draft.Allocate(network, Kinds.Endpoint.Key(id), null, null, "ip", "ip6");
         var endpoint = new Endpoint
         {
             Id = id,
@@ -209,7 +209,7 @@ internal static class EndpointPlans
 
     public static void Remove(Draft draft, Network network, Endpoint endpoint)
     {
-        draft.Delete(Keys.Endpoint(endpoint.Id));
+        draft.Delete(Kinds.Endpoint.Key(endpoint.Id));
         draft.Free(network.Id, endpoint.Address4);
         draft.Free(network.Id, endpoint.Address6);
         if (endpoint.Kind == EndpointKind.Container)

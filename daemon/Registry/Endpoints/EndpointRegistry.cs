@@ -53,8 +53,7 @@ public sealed class EndpointRegistry(RegistryCore core, Func<string, int, bool> 
         var written = await core.WriteAsync(
             draft =>
             {
-                if (!draft.Snapshot.Endpoints.TryGetValue(id, out var before))
-                    throw Refuse.NotFound(Kinds.Endpoint, reference);
+                var before = draft.Require(Kinds.Endpoint, id, reference);
                 var after = EndpointUpdate.Plan(draft, before, request);
                 changes = !ReferenceEquals(after, before);
                 return after;
@@ -79,8 +78,7 @@ public sealed class EndpointRegistry(RegistryCore core, Func<string, int, bool> 
         var written = await core.WriteAsync(
             draft =>
             {
-                if (!draft.Snapshot.Endpoints.TryGetValue(endpoint.Id, out var current))
-                    throw Refuse.NotFound(Kinds.Endpoint, reference);
+                var current = draft.Require(Kinds.Endpoint, endpoint.Id, reference);
                 var home = draft.Snapshot.Networks[current.NetworkId];
                 EndpointPlans.Remove(draft, home, current);
                 EndpointPlans.RemoveNodeEndpointWithout(draft, home, current.NodeId, current.Id);
@@ -147,7 +145,7 @@ public sealed class EndpointRegistry(RegistryCore core, Func<string, int, bool> 
     /// <summary>A lost endpoint keeps its place only until somebody asks for it.</summary>
     private async Task MakeRoomAsync(EndpointCreateRequest request, CancellationToken cancel)
     {
-        if (core.Current.FindNetwork(request.Network).Value is not { } network)
+        if (core.Current.Find(Kinds.Network, request.Network).Value is not { } network)
             return;
         var now = core.Time.GetUtcNow();
         var (ip, ip6) = (Names.OptionalAddress("ip", request.Ip, 32), Names.OptionalAddress("ip6", request.Ip6, 128));

@@ -57,7 +57,7 @@ internal static class EndpointUpdate
         }
         foreach (var serviceId in after.Served().Where(id => !before.Serves(id)))
         {
-            draft.GuardAlive(Keys.Service(serviceId));
+            draft.GuardAlive(Kinds.Service.Key(serviceId));
             draft.Mark(Keys.ServiceMembers(serviceId), after.Id);
         }
         return after;

@@ -55,7 +55,7 @@ public sealed class VipLeaseRegistry(RegistryCore core)
             (snapshot, table) = (core.Replica.State.Snapshot, core.Replica.State.Leases);
             vips = FloatingVipRules.OfSet(snapshot, set);
             // A manager that has yet to hear of a VIP's change must not let an address be kept that the change took away.
-            asKnown = [.. vips.Select(vip => Guard.Unchanged(Keys.Vip(vip.Id), core.Replica.State.Key(Keys.Vip(vip.Id)).Mod))];
+            asKnown = [.. vips.Select(vip => Guard.Unchanged(Kinds.Vip.Key(vip.Id), core.Replica.State.Key(Kinds.Vip.Key(vip.Id)).Mod))];
         }
         if (vips.Count == 0)
             throw Refuse.NotFound(Kinds.Vip, set);
@@ -82,7 +82,7 @@ public sealed class VipLeaseRegistry(RegistryCore core)
             || before.NodeId != lease.Holder || before.Incarnation != lease.Incarnation || before.Epoch != lease.Epoch;
         if (moved)
         {
-            puts.Add(new Put(Keys.VipHolder(set), JsonSerializer.SerializeToUtf8Bytes(new VipHolder
+            puts.Add(new Put(Kinds.VipHolder.Key(set), JsonSerializer.SerializeToUtf8Bytes(new VipHolder
             {
                 Set = set,
                 NodeId = lease.Holder,
@@ -235,7 +235,7 @@ public sealed class VipLeaseRegistry(RegistryCore core)
 
     private Guard StillThere(FloatingVip vip)
     {
-        var key = Keys.Vip(vip.Id);
+        var key = Kinds.Vip.Key(vip.Id);
         lock (core.Replica.Gate)
         {
             // 0 would guard its absence.

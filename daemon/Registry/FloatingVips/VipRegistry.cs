@@ -21,12 +21,7 @@ public sealed class VipRegistry(RegistryCore core)
         CancellationToken cancel = default, long? asOf = null)
     {
         var id = Resolve.Vip(core.Current, reference).Id;
-        var written = await core.WriteAsync(
-            draft =>
-            {
-                draft.RequireAsOf(asOf, Keys.Vip(id), Kinds.Vip, reference);
-                return PlanVipUpdate(draft, id, reference, request);
-            }, cancel);
+        var written = await core.WriteAsync(draft => PlanVipUpdate(draft, draft.Require(Kinds.Vip, id, reference, asOf), request), cancel);
         core.Record(Kinds.Vip, "update", written.Value.Name, by, written.Revision, string.Join(", ", written.Value.Addresses));
         return written;
     }
@@ -39,12 +34,7 @@ public sealed class VipRegistry(RegistryCore core)
         long? asOf = null)
     {
         var id = Resolve.Vip(core.Current, reference).Id;
-        var written = await core.WriteAsync(
-            draft =>
-            {
-                draft.RequireAsOf(asOf, Keys.Vip(id), Kinds.Vip, reference);
-                return PlanVipRemoval(draft, id, reference);
-            }, cancel);
+        var written = await core.WriteAsync(draft => PlanVipRemoval(draft, draft.Require(Kinds.Vip, id, reference, asOf)), cancel);
         core.Record(Kinds.Vip, "remove", written.Value.Name, by, written.Revision);
         return written;
     }
@@ -62,9 +52,9 @@ public sealed class VipRegistry(RegistryCore core)
             var front = Resolve.Service(snapshot, service, request.Network);
             vip = vip with { ServiceId = front.Id };
             CheckService(snapshot.Networks[front.NetworkId], front, vip);
-            draft.GuardAlive(Keys.Service(front.Id));
+            draft.GuardAlive(Kinds.Service.Key(front.Id));
         }
-        if (snapshot.FindVip(vip.Name).Candidates.Any(other => other.Name == vip.Name))
+        if (snapshot.Find(Kinds.Vip, vip.Name).Candidates.Any(other => other.Name == vip.Name))
             throw Refuse.Conflict("name-taken", "name", vip.Name, "a floating VIP with this name already exists", "choose another name");
         if (snapshot.Vips.Values.FirstOrDefault(other => other.Interface == vip.Interface && other.Vrid == vip.Vrid) is { } rival)
             throw Refuse.Conflict("vrid-taken", "vrid", Names.Text(vip.Vrid),
@@ -84,11 +74,10 @@ public sealed class VipRegistry(RegistryCore core)
         return vip;
     }
 
-    private static FloatingVip PlanVipUpdate(Draft draft, string id, string reference, VipUpdateRequest request)
+    private static FloatingVip PlanVipUpdate(Draft draft, FloatingVip before, VipUpdateRequest request)
     {
         var snapshot = draft.Snapshot;
-        if (!snapshot.Vips.TryGetValue(id, out var before))
-            throw Refuse.NotFound(Kinds.Vip, reference);
+        var id = before.Id;
         var merged = VipChange.Merge(before, request);
         var after = VipChange.Apply(before, VipSpec.Parse(merged, id), request);
         if (request.Priorities is not null || request.NodeLabels is not null)
@@ -98,7 +87,7 @@ public sealed class VipRegistry(RegistryCore core)
             var front = Resolve.Service(snapshot, service, request.Network);
             after = after with { ServiceId = front.Id };
             CheckService(snapshot.Networks[front.NetworkId], front, after);
-            draft.GuardAlive(Keys.Service(front.Id));
+            draft.GuardAlive(Kinds.Service.Key(front.Id));
         }
         NewCapabilities.Require(snapshot, after);
         VipChange.RequireEverybody(snapshot, before, after);
@@ -188,15 +177,14 @@ public sealed class VipRegistry(RegistryCore core)
             a.Count == b.Count && a.All(entry => b.TryGetValue(entry.Key, out var value) && Equals(entry.Value, value));
     }
 
-    private FloatingVip PlanVipRemoval(Draft draft, string id, string reference)
+    private FloatingVip PlanVipRemoval(Draft draft, FloatingVip vip)
     {
-        if (!draft.Snapshot.Vips.TryGetValue(id, out var vip))
-            throw Refuse.NotFound(Kinds.Vip, reference);
+        var id = vip.Id;
         var lease = draft.State.Leases.Leases.GetValueOrDefault(vip.LeaseSet);
         VipAddressClaims.Release(draft, vip, VipAddressClaims.AddressesOf(vip), mayBeHeld: lease.Value?.Holder is not null);
         draft.Release(Keys.VipName(vip.Name));
         draft.Release(Keys.VipVrid(vip.Interface, vip.Vrid));
-        draft.Delete(Keys.Vip(id));
+        draft.Delete(Kinds.Vip.Key(id));
         if (vip.SyncGroup is { } group)
         {
             draft.GuardUnchanged(Keys.VipGroup(group));
@@ -207,7 +195,7 @@ public sealed class VipRegistry(RegistryCore core)
             // A renewal that comes between makes this fail and be planned again: nobody is left with a lease of nothing.
             draft.Guard(Guard.Unchanged(Keys.Lease(vip.LeaseSet), lease.Revision));
             draft.Release(Keys.Lease(vip.LeaseSet));
-            draft.Release(Keys.VipHolder(vip.LeaseSet));
+            draft.Release(Kinds.VipHolder.Key(vip.LeaseSet));
             foreach (var bid in draft.State.Leases.Bids.Where(bid => bid.Value.Value.Set == vip.LeaseSet))
                 draft.Release(bid.Key);
         }

@@ -9,7 +9,8 @@ public sealed class HealthRegistry(RegistryCore core)
 
     /// <summary>The revision at which an endpoint last changed, or an external one's service; 0: there is none.</summary>
     public long RevisionOfEndpoint(string endpointId) =>
-        core.Replica.ChangedAt(ExternalServers.ServiceOf(endpointId) is { } service ? Keys.Service(service) : Keys.Endpoint(endpointId));
+        core.Replica.ChangedAt(ExternalServers.ServiceOf(endpointId) is { } service
+            ? Kinds.Service.Key(service) : Kinds.Endpoint.Key(endpointId));
 
     /// <summary>Writes decisions of health, those that come together in one revision. Operators and removals come first: what changed
     /// meanwhile stays as it is.</summary>

@@ -26,9 +26,7 @@ public sealed class NetworkRegistry(RegistryCore core)
         var written = await core.WriteAsync(
             draft =>
             {
-                if (!draft.Snapshot.Networks.TryGetValue(id, out var network))
-                    throw Refuse.NotFound(Kinds.Network, reference);
-                draft.RequireAsOf(asOf, Keys.Network(id), Kinds.Network, reference);
+                var network = draft.Require(Kinds.Network, id, reference, asOf);
                 before = network.Name;
                 if (request.Labels is not null)
                 {
@@ -51,22 +49,14 @@ public sealed class NetworkRegistry(RegistryCore core)
         long? asOf = null)
     {
         var id = Resolve.Network(core.Current, reference).Id;
-        var written = await core.WriteAsync(
-            draft =>
-            {
-                draft.RequireAsOf(asOf, Keys.Network(id), Kinds.Network, reference);
-                return PlanRemoval(draft, id, reference);
-            }, cancel);
+        var written = await core.WriteAsync(draft => PlanRemoval(draft, draft.Require(Kinds.Network, id, reference, asOf)), cancel);
         core.Record(Kinds.Network, "remove", written.Value.Name, by, written.Revision);
         return written;
     }
 
     /// <summary>Throws what <see cref="RemoveAsync"/> would, and removes nothing.</summary>
-    public Network CheckRemoval(string reference)
-    {
-        var id = Resolve.Network(core.Current, reference).Id;
-        return core.DryRun(draft => PlanRemoval(draft, id, reference));
-    }
+    public Network CheckRemoval(string reference) =>
+        core.DryRun(draft => PlanRemoval(draft, Resolve.Network(draft.Snapshot, reference)));
 
     /// <summary>Removes every network without containers and services.</summary>
     public async Task<Written<IReadOnlyList<Network>>> PruneAsync(string by = "local", CancellationToken cancel = default)
@@ -98,7 +88,7 @@ public sealed class NetworkRegistry(RegistryCore core)
     {
         if (draft.Snapshot.Networks.TryGetValue(id, out var existing))
             return existing;
-        if (draft.Snapshot.FindNetwork(wanted.Name).Value is { } other && other.Name == wanted.Name)
+        if (draft.Snapshot.Find(Kinds.Network, wanted.Name).Value is { } other && other.Name == wanted.Name)
             throw Refuse.Conflict("name-taken", "name", wanted.Name, "a network with this name already exists",
                 "choose another name, or remove that network first");
         var subnet4 = wanted.Subnet4;
@@ -143,17 +133,16 @@ public sealed class NetworkRegistry(RegistryCore core)
         return network;
     }
 
-    private static Network PlanRemoval(Draft draft, string id, string reference)
+    private static Network PlanRemoval(Draft draft, Network network)
     {
-        if (!draft.Snapshot.Networks.TryGetValue(id, out var network))
-            throw Refuse.NotFound(Kinds.Network, reference);
+        var id = network.Id;
         var users = draft.Snapshot.ServicesOf(network).Select(s => $"service '{s.Name}'")
             .Concat(draft.Snapshot.EndpointsOf(network).Where(e => e.Kind == EndpointKind.Container).Select(e => $"endpoint '{e.Name}'"))
             .ToList();
         if (users.Count > 0)
             throw Refuse.Conflict("network-in-use", "network", network.Name, $"the network is in use by {Names.Some(users)}",
                 "detach the endpoints ('overlaynet detach') and remove the services ('overlaynet service rm') first");
-        draft.Delete(Keys.Network(id));
+        draft.Delete(Kinds.Network.Key(id));
         draft.GuardUnchanged(Keys.Allocation(id));
         draft.Release(Keys.Allocation(id));
         draft.Release(Keys.NetworkName(network.Name));
@@ -215,7 +204,7 @@ public sealed class NetworkRegistry(RegistryCore core)
     {
         if (name == network.Name)
             return network;
-        if (draft.Snapshot.FindNetwork(name).Value is { } other && other.Name == name)
+        if (draft.Snapshot.Find(Kinds.Network, name).Value is { } other && other.Name == name)
             throw Refuse.Conflict("name-taken", "name", name, "a network with this name already exists",
                 "choose another name, or remove that network first");
         if (draft.Snapshot.EndpointsOf(network).Any())

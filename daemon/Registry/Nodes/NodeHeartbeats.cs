@@ -235,7 +235,7 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
     {
         if (node.Tunnel is not { Standby: { } old } tunnel || old.Generation > tunnel.Active.Generation)
             return null;
-        var revision = core.Replica.ChangedAt(Keys.Node(node.Id));
+        var revision = core.Replica.ChangedAt(Kinds.Node.Key(node.Id));
         return [.. core.Current.Nodes.Keys.Where(id => (liveness.Last(id)?.AppliedRevision ?? 0) < revision)];
     }
 

@@ -39,8 +39,7 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
         var written = await core.WriteAsync(
             draft =>
             {
-                if (!draft.Snapshot.Nodes.TryGetValue(id, out var before))
-                    throw Refuse.NotFound(Kinds.Node, reference);
+                var before = draft.Require(Kinds.Node, id, reference);
                 changes = before.Role != role;
                 if (!changes)
                     return before;
@@ -131,8 +130,7 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
 
     private static (Node Node, bool Done) PlanNodeRemoval(Draft draft, string id, string reference, bool force)
     {
-        if (!draft.Snapshot.Nodes.TryGetValue(id, out var node))
-            throw Refuse.NotFound(Kinds.Node, reference);
+        var node = draft.Require(Kinds.Node, id, reference);
         if (node.Role == NodeRole.Manager && draft.Snapshot.Nodes.Values.Count(n => n.Role == NodeRole.Manager) == 1)
             throw Refuse.Conflict("last-manager", "node", node.Name, "this node is the only manager", "make another node a manager first");
         if (node.Role == NodeRole.Manager)
@@ -153,7 +151,7 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
             EndpointPlans.Remove(draft, draft.Snapshot.Networks[endpoint.NetworkId], endpoint);
         if (endpoints.Count > 0)
             return (node, false);
-        draft.Delete(Keys.Node(id));
+        draft.Delete(Kinds.Node.Key(id));
         draft.StopWaitingFor(id);
         draft.GuardUnchanged(Keys.NodeMembers(id));
         draft.Release(Keys.NodeMembers(id));
@@ -164,8 +162,7 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
 
     private static Node Change(Draft draft, string id, string reference, Func<Node, Node> change)
     {
-        if (!draft.Snapshot.Nodes.TryGetValue(id, out var before))
-            throw Refuse.NotFound(Kinds.Node, reference);
+        var before = draft.Require(Kinds.Node, id, reference);
         var after = change(before);
         draft.Put(after);
         return after;

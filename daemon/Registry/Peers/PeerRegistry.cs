@@ -47,7 +47,7 @@ public sealed class PeerRegistry(RegistryCore core, ServiceRegistry serviceRegis
             draft =>
             {
                 var peer = PeeringRules.Named(draft.Snapshot, name);
-                draft.Delete(Keys.Peer(peer.Id));
+                draft.Delete(Kinds.Peer.Key(peer.Id));
                 draft.Release(Keys.PeerSecret(peer.Id));
                 return peer;
             }, cancel);

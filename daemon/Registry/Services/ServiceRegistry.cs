@@ -48,12 +48,8 @@ public sealed class ServiceRegistry(RegistryCore core)
     {
         var id = Resolve.Service(core.Current, reference, network).Id;
         var (vip4, vip6) = (Names.OptionalAddress("vip", request.Vip, 32), Names.OptionalAddress("vip6", request.Vip6, 128));
-        var written = await core.WriteAsync(
-            draft =>
-            {
-                draft.RequireAsOf(asOf, Keys.Service(id), Kinds.Service, reference);
-                return PlanUpdate(draft, id, reference, request, vip4, vip6);
-            }, cancel);
+        var written = await core.WriteAsync(draft =>
+            PlanUpdate(draft, draft.Require(Kinds.Service, id, reference, asOf), request, vip4, vip6), cancel);
         core.Record(Kinds.Service, "update", written.Value.Name, by, written.Revision, Vips(written.Value));
         return written;
     }
@@ -66,12 +62,8 @@ public sealed class ServiceRegistry(RegistryCore core)
         var service = Resolve.Service(core.Current, reference, network);
         while (true)
         {
-            var written = await core.WriteAsync(
-                draft =>
-                {
-                    draft.RequireAsOf(asOf, Keys.Service(service.Id), Kinds.Service, reference);
-                    return PlanServiceRemoval(draft, service.Id, reference, force);
-                }, cancel);
+            var written = await core.WriteAsync(draft =>
+                PlanServiceRemoval(draft, draft.Require(Kinds.Service, service.Id, reference, asOf), force), cancel);
             if (!written.Value.Done)
                 continue;
             core.Record(Kinds.Service, "remove", service.Name, by, written.Revision);
@@ -80,11 +72,8 @@ public sealed class ServiceRegistry(RegistryCore core)
     }
 
     /// <summary>Throws what <see cref="RemoveAsync"/> would, and removes nothing.</summary>
-    public Service CheckRemoval(string reference, string? network, bool force)
-    {
-        var id = Resolve.Service(core.Current, reference, network).Id;
-        return core.DryRun(draft => PlanServiceRemoval(draft, id, reference, force).Service);
-    }
+    public Service CheckRemoval(string reference, string? network, bool force) =>
+        core.DryRun(draft => PlanServiceRemoval(draft, Resolve.Service(draft.Snapshot, reference, network), force).Service);
 
     private static Service PlanService(Draft draft, Service template, ServiceCreateRequest request, IPAddress? vip4, IPAddress? vip6)
     {
@@ -98,10 +87,10 @@ public sealed class ServiceRegistry(RegistryCore core)
         CheckWayIn(network, template);
         var service = ExternalBackendPlans.WithBackends(draft, network,
             template with { NetworkId = network.Id, CreatedAtUnixMs = draft.NowUnixMs }, null);
-        draft.GuardAlive(Keys.Network(network.Id));
+        draft.GuardAlive(Kinds.Network.Key(network.Id));
         if (service.EndpointMode == EndpointMode.Vip)
         {
-            var (address4, address6) = draft.Allocate(network, Keys.Service(service.Id), vip4, vip6, "vip", "vip6");
+            var (address4, address6) = draft.Allocate(network, Kinds.Service.Key(service.Id), vip4, vip6, "vip", "vip6");
             service = service with { Vip4 = address4, Vip6 = address6 };
         }
         else
@@ -114,11 +103,10 @@ public sealed class ServiceRegistry(RegistryCore core)
         return service;
     }
 
-    private static Service PlanUpdate(Draft draft, string id, string reference, ServiceUpdateRequest request, IPAddress? vip4,
+    private static Service PlanUpdate(Draft draft, Service before, ServiceUpdateRequest request, IPAddress? vip4,
         IPAddress? vip6)
     {
-        if (!draft.Snapshot.Services.TryGetValue(id, out var before))
-            throw Refuse.NotFound(Kinds.Service, reference);
+        var id = before.Id;
         var network = draft.Snapshot.Networks[before.NetworkId];
         var publishMode = request.PublishMode ?? before.Ports.FirstOrDefault()?.Mode ?? PublishMode.Ingress;
         var after = before with
@@ -153,7 +141,7 @@ public sealed class ServiceRegistry(RegistryCore core)
         after = ExternalBackendPlans.WithBackends(draft, network, after, before);
         if (after.EndpointMode != before.EndpointMode && after.EndpointMode == EndpointMode.Vip)
         {
-            var (address4, address6) = draft.Allocate(network, Keys.Service(id), vip4, vip6, "vip", "vip6");
+            var (address4, address6) = draft.Allocate(network, Kinds.Service.Key(id), vip4, vip6, "vip", "vip6");
             after = after with { Vip4 = address4, Vip6 = address6 };
         }
         else if (after.EndpointMode != before.EndpointMode)
@@ -166,8 +154,8 @@ public sealed class ServiceRegistry(RegistryCore core)
         {
             after = after with
             {
-                Vip4 = draft.Move(network, Keys.Service(id), before.Vip4, vip4, "vip"),
-                Vip6 = draft.Move(network, Keys.Service(id), before.Vip6, vip6, "vip6"),
+                Vip4 = draft.Move(network, Kinds.Service.Key(id), before.Vip4, vip4, "vip"),
+                Vip6 = draft.Move(network, Kinds.Service.Key(id), before.Vip6, vip6, "vip6"),
             };
         }
         draft.Put(after);
@@ -186,10 +174,9 @@ public sealed class ServiceRegistry(RegistryCore core)
                 "a service in endpoint mode dnsrr has no service VIP", "leave the address out, or use --endpoint-mode vip");
     }
 
-    private static (Service Service, bool Done) PlanServiceRemoval(Draft draft, string id, string reference, bool force)
+    private static (Service Service, bool Done) PlanServiceRemoval(Draft draft, Service service, bool force)
     {
-        if (!draft.Snapshot.Services.TryGetValue(id, out var service))
-            throw Refuse.NotFound(Kinds.Service, reference);
+        var id = service.Id;
         var members = draft.Snapshot.EndpointsOf(service).OrderBy(e => e.Name, StringComparer.Ordinal).ToList();
         if (members.Count > 0 && !force)
             throw Refuse.Conflict("service-in-use", "service", service.Name,
@@ -201,7 +188,7 @@ public sealed class ServiceRegistry(RegistryCore core)
                 draft.Put(ServedServices.Keep(endpoint, served => served != id));
             return (service, false);
         }
-        draft.Delete(Keys.Service(id));
+        draft.Delete(Kinds.Service.Key(id));
         draft.GuardUnchanged(Keys.ServiceMembers(id));
         draft.Release(Keys.ServiceMembers(id));
         foreach (var key in IndexKeys(service))

@@ -1,19 +1,64 @@
+using OverlayNet.Contracts;
+
 namespace OverlayNet.Daemon.Registry;
 
-/// <summary>The kinds of objects in the registry: the words of <c>RegistryChange.DeletedKind</c> and the first part of a key.</summary>
+/// <summary>The kinds of objects in the registry. docs/internals/architecture.md shows how to add one.</summary>
 public static class Kinds
 {
-    public const string Node = "node";
-    public const string Network = "network";
-    public const string Service = "service";
-    public const string Endpoint = "endpoint";
+    public static readonly ObjectKind<Node> Node = new("node", OverlayNetJson.Default.Node, node => node.Id,
+        (change => change.Node, node => new() { Node = node }), (whole => whole.Nodes, (whole, all) => whole with { Nodes = all }))
+    {
+        NameOf = node => node.Name,
+    };
 
-    /// <summary>A floating VIP.</summary>
-    public const string Vip = "vip";
+    public static readonly ObjectKind<Network> Network = new("network", OverlayNetJson.Default.Network, network => network.Id,
+        (change => change.Network, network => new() { Network = network }),
+            (whole => whole.Networks, (whole, all) => whole with { Networks = all }))
+    {
+        NameOf = network => network.Name,
+    };
 
-    /// <summary>Who holds a set of floating VIPs; its id is the set's.</summary>
-    public const string VipHolder = "vip-holder";
+    public static readonly ObjectKind<Service> Service = new("service", OverlayNetJson.Default.Service, service => service.Id,
+        (change => change.Service, service => new() { Service = service }),
+            (whole => whole.Services, (whole, all) => whole with { Services = all }))
+    {
+        NameOf = service => service.Name,
+        NetworkOf = service => service.NetworkId,
+    };
+
+    public static readonly ObjectKind<Endpoint> Endpoint = new("endpoint", OverlayNetJson.Default.Endpoint, endpoint => endpoint.Id,
+        (change => change.Endpoint, endpoint => new() { Endpoint = endpoint }),
+            (whole => whole.Endpoints, (whole, all) => whole with { Endpoints = all }))
+    {
+        NameOf = endpoint => endpoint.Name,
+        NetworkOf = endpoint => endpoint.NetworkId,
+    };
+
+    public static readonly ObjectKind<FloatingVip> Vip = new("vip", OverlayNetJson.Default.FloatingVip, vip => vip.Id,
+        (change => change.Vip, vip => new() { Vip = vip }), (whole => whole.Vips, (whole, all) => whole with { Vips = all }))
+    {
+        NameOf = vip => vip.Name,
+    };
+
+    /// <summary>Which node holds a set of floating VIPs.</summary>
+    public static readonly ObjectKind<VipHolder> VipHolder = new("vip-holder", OverlayNetJson.Default.VipHolder, holder => holder.Set,
+        (change => change.VipHolder, holder => new() { VipHolder = holder }),
+            (whole => whole.VipHolders, (whole, all) => whole with { VipHolders = all }));
 
     /// <summary>Another cluster.</summary>
-    public const string Peer = "peer";
+    public static readonly ObjectKind<Peer> Peer = new("peer", OverlayNetJson.Default.Peer, peer => peer.Id,
+        (change => change.Peer, peer => new() { Peer = peer }),
+        (whole => whole.Peers, (whole, all) => whole with { Peers = all is [] ? null : all }));
+
+    /// <summary>Each kind comes after the kinds that its objects refer to.</summary>
+    public static readonly ObjectKind[] All = Numbered(Node, Network, Service, Endpoint, Vip, VipHolder, Peer);
+
+    internal static ObjectKind<T> Of<T>() where T : class => All.OfType<ObjectKind<T>>().Single();
+
+    private static ObjectKind[] Numbered(params ObjectKind[] kinds)
+    {
+        foreach (var (index, kind) in kinds.Index())
+            kind.Index = index;
+        return kinds;
+    }
 }

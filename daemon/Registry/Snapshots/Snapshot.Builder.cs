@@ -6,8 +6,11 @@ namespace OverlayNet.Daemon.Registry;
 public sealed partial class Snapshot
 {
     /// <summary>Takes changes, and keeps the indexes in step with them.</summary>
-    private sealed class Builder
+    internal sealed class Builder
     {
+        // An ImmutableDictionary.Builder for each kind that is in use, at ObjectKind.Index.
+        private readonly object?[] _tables = new object?[Kinds.All.Length];
+
         public Builder()
         {
         }
@@ -18,15 +21,8 @@ public sealed partial class Snapshot
             ClusterId = from.ClusterId;
             ClusterDomain = from.ClusterDomain;
             Incarnation = from.Incarnation;
-            Nodes = from.Nodes.ToBuilder();
-            Networks = from.Networks.ToBuilder();
-            Services = from.Services.ToBuilder();
-            Endpoints = from.Endpoints.ToBuilder();
             FurtherServers = from._furtherServers.ToBuilder();
             ExternalServers = from._externalServers.ToBuilder();
-            Vips = from.Vips.ToBuilder();
-            VipHolders = from.VipHolders.ToBuilder();
-            Peers = from.Peers.ToBuilder();
             ByName = from._byName.ToBuilder();
             ServiceEndpoints = new(from._serviceEndpoints);
             NetworkEndpoints = new(from._networkEndpoints);
@@ -42,10 +38,6 @@ public sealed partial class Snapshot
         public string ClusterDomain { get; init; } = "";
         public long Incarnation { get; init; }
         public long Revision { get; init; }
-        public ImmutableDictionary<string, Node>.Builder Nodes { get; } = ImmutableDictionary.CreateBuilder<string, Node>();
-        public ImmutableDictionary<string, Network>.Builder Networks { get; } = ImmutableDictionary.CreateBuilder<string, Network>();
-        public ImmutableDictionary<string, Service>.Builder Services { get; } = ImmutableDictionary.CreateBuilder<string, Service>();
-        public ImmutableDictionary<string, Endpoint>.Builder Endpoints { get; } = ImmutableDictionary.CreateBuilder<string, Endpoint>();
 
         /// <summary>Endpoints as their further services see them, by the real server's id.</summary>
         public ImmutableDictionary<string, Endpoint>.Builder FurtherServers { get; } =
@@ -54,9 +46,6 @@ public sealed partial class Snapshot
         /// <summary>By service; absent: it has none.</summary>
         public ImmutableDictionary<string, IReadOnlyList<Endpoint>>.Builder ExternalServers { get; } =
             ImmutableDictionary.CreateBuilder<string, IReadOnlyList<Endpoint>>();
-        public ImmutableDictionary<string, FloatingVip>.Builder Vips { get; } = ImmutableDictionary.CreateBuilder<string, FloatingVip>();
-        public ImmutableDictionary<string, VipHolder>.Builder VipHolders { get; } = ImmutableDictionary.CreateBuilder<string, VipHolder>();
-        public ImmutableDictionary<string, Peer>.Builder Peers { get; } = ImmutableDictionary.CreateBuilder<string, Peer>();
         public ImmutableDictionary<NameKey, Ids>.Builder ByName { get; } = ImmutableDictionary.CreateBuilder<NameKey, Ids>();
         public IndexBuilder ServiceEndpoints { get; } = new();
         public IndexBuilder NetworkEndpoints { get; } = new();
@@ -64,56 +53,50 @@ public sealed partial class Snapshot
         public IndexBuilder NodeEndpoints { get; } = new();
         public ImmutableHashSet<string>.Builder Ailing { get; } = NoIds.ToBuilder();
 
-        public void Apply(RegistryChange change)
+        public object[] Freeze() => Array.ConvertAll(Kinds.All,
+            kind => _tables[kind.Index] is null && Origin is not null ? Origin._tables[kind.Index] : kind.Freeze(_tables[kind.Index]));
+
+        public void Put<T>(ObjectKind<T> kind, T value) where T : class
         {
-            if (change.Node is not null)
-                Put(change.Node);
-            if (change.Network is not null)
-                Put(change.Network);
-            if (change.Service is not null)
-                Put(change.Service);
-            if (change.Endpoint is not null)
-                Put(change.Endpoint);
-            if (change.Vip is not null)
-                Put(change.Vip);
-            if (change.VipHolder is not null)
-                VipHolders[change.VipHolder.Set] = change.VipHolder;
-            if (change.Peer is not null)
-                Peers[change.Peer.Id] = change.Peer;
-            if (change.DeletedId is not null)
-                Delete(change.DeletedKind, change.DeletedId);
+            var id = kind.IdOf(value);
+            Delete(kind, id);
+            if (value is Endpoint endpoint)
+                value = (T)(object)Lean(endpoint);
+            Table(kind)[id] = value;
+            if (NameKeyOf(kind, value) is { } key)
+                ByName[key] = ByName.GetValueOrDefault(key).With(id);
+            AddToIndexes(value);
         }
 
-        public void Put(Node node)
+        public void Delete<T>(ObjectKind<T> kind, string id) where T : class
         {
-            Delete(Kinds.Node, node.Id);
-            Nodes[node.Id] = node;
-            AddName(new NameKey(Kinds.Node, "", node.Name), node.Id);
+            // Each Put comes here too.
+            if (typeof(T) == typeof(Endpoint) && Origin is not null)
+                ChangedEndpoints.Add(id);
+            if (!Table(kind).Remove(id, out var value))
+                return;
+            if (NameKeyOf(kind, value) is { } key)
+                RemoveName(key, id);
+            RemoveFromIndexes(value);
         }
 
-        public void Put(Network network)
-        {
-            Delete(Kinds.Network, network.Id);
-            Networks[network.Id] = network;
-            AddName(new NameKey(Kinds.Network, "", network.Name), network.Id);
-        }
+        private ImmutableDictionary<string, T>.Builder Table<T>(ObjectKind<T> kind) where T : class =>
+            (ImmutableDictionary<string, T>.Builder)(_tables[kind.Index] ??=
+                Origin?.All(kind).ToBuilder() ?? ImmutableDictionary.CreateBuilder<string, T>());
 
-        public void Put(Service service)
-        {
-            Delete(Kinds.Service, service.Id);
-            Services[service.Id] = service;
-            AddName(new NameKey(Kinds.Service, service.NetworkId, service.Name), service.Id);
-            NetworkServices.Add(service.NetworkId, service.Id);
-            if (Contracts.ExternalServers.Of(service) is { Count: > 0 } servers)
-                ExternalServers[service.Id] = servers;
-        }
+        private static NameKey? NameKeyOf<T>(ObjectKind<T> kind, T value) where T : class =>
+            kind.NameOf is null ? null : new NameKey(kind, kind.NetworkOf?.Invoke(value) ?? "", kind.NameOf(value));
 
-        public void Put(Endpoint endpoint)
+        private void AddToIndexes(object value)
         {
-            Delete(Kinds.Endpoint, endpoint.Id);
-            endpoint = Lean(endpoint);
-            Endpoints[endpoint.Id] = endpoint;
-            AddName(new NameKey(Kinds.Endpoint, endpoint.NetworkId, endpoint.Name), endpoint.Id);
+            if (value is Service service)
+            {
+                NetworkServices.Add(service.NetworkId, service.Id);
+                if (Contracts.ExternalServers.Of(service) is { Count: > 0 } servers)
+                    ExternalServers[service.Id] = servers;
+            }
+            if (value is not Endpoint endpoint)
+                return;
             NetworkEndpoints.Add(endpoint.NetworkId, endpoint.Id);
             NodeEndpoints.Add(endpoint.NodeId, endpoint.Id);
             if (Ails(endpoint.State) || endpoint.FurtherServices.Any(further => Ails(further.State)))
@@ -127,53 +110,24 @@ public sealed partial class Snapshot
             }
         }
 
-        public void Put(FloatingVip vip)
+        private void RemoveFromIndexes(object value)
         {
-            Delete(Kinds.Vip, vip.Id);
-            Vips[vip.Id] = vip;
-            AddName(new NameKey(Kinds.Vip, "", vip.Name), vip.Id);
-        }
-
-        private void Delete(string? kind, string id)
-        {
-            // Each Put comes here too.
-            if (kind == Kinds.Endpoint && Origin is not null)
-                ChangedEndpoints.Add(id);
-            switch (kind)
+            if (value is Service service)
             {
-                case Kinds.Vip when Vips.Remove(id, out var vip):
-                    RemoveName(new NameKey(Kinds.Vip, "", vip.Name), id);
-                    break;
-                case Kinds.Peer:
-                    Peers.Remove(id);
-                    break;
-                case Kinds.VipHolder:
-                    VipHolders.Remove(id);
-                    break;
-                case Kinds.Node when Nodes.Remove(id, out var node):
-                    RemoveName(new NameKey(Kinds.Node, "", node.Name), id);
-                    break;
-                case Kinds.Network when Networks.Remove(id, out var network):
-                    RemoveName(new NameKey(Kinds.Network, "", network.Name), id);
-                    break;
-                case Kinds.Service when Services.Remove(id, out var service):
-                    RemoveName(new NameKey(Kinds.Service, service.NetworkId, service.Name), id);
-                    NetworkServices.Remove(service.NetworkId, id);
-                    ExternalServers.Remove(id);
-                    break;
-                case Kinds.Endpoint when Endpoints.Remove(id, out var endpoint):
-                    RemoveName(new NameKey(Kinds.Endpoint, endpoint.NetworkId, endpoint.Name), id);
-                    NetworkEndpoints.Remove(endpoint.NetworkId, id);
-                    NodeEndpoints.Remove(endpoint.NodeId, id);
-                    Ailing.Remove(id);
-                    if (endpoint.ServiceId is not null)
-                        ServiceEndpoints.Remove(endpoint.ServiceId, id);
-                    foreach (var further in endpoint.FurtherServices)
-                    {
-                        FurtherServers.Remove(ServerId(endpoint, further));
-                        ServiceEndpoints.Remove(further.ServiceId, ServerId(endpoint, further));
-                    }
-                    break;
+                NetworkServices.Remove(service.NetworkId, service.Id);
+                ExternalServers.Remove(service.Id);
+            }
+            if (value is not Endpoint endpoint)
+                return;
+            NetworkEndpoints.Remove(endpoint.NetworkId, endpoint.Id);
+            NodeEndpoints.Remove(endpoint.NodeId, endpoint.Id);
+            Ailing.Remove(endpoint.Id);
+            if (endpoint.ServiceId is not null)
+                ServiceEndpoints.Remove(endpoint.ServiceId, endpoint.Id);
+            foreach (var further in endpoint.FurtherServices)
+            {
+                FurtherServers.Remove(ServerId(endpoint, further));
+                ServiceEndpoints.Remove(further.ServiceId, ServerId(endpoint, further));
             }
         }
 
@@ -200,9 +154,10 @@ public sealed partial class Snapshot
         /// its own.</summary>
         private Endpoint Lean(Endpoint endpoint)
         {
-            var node = Nodes.GetValueOrDefault(endpoint.NodeId)?.Id ?? endpoint.NodeId;
-            var network = Networks.GetValueOrDefault(endpoint.NetworkId)?.Id ?? endpoint.NetworkId;
-            var service = endpoint.ServiceId is null ? null : Services.GetValueOrDefault(endpoint.ServiceId)?.Id ?? endpoint.ServiceId;
+            var node = Table(Kinds.Node).GetValueOrDefault(endpoint.NodeId)?.Id ?? endpoint.NodeId;
+            var network = Table(Kinds.Network).GetValueOrDefault(endpoint.NetworkId)?.Id ?? endpoint.NetworkId;
+            var service = endpoint.ServiceId is null ? null : Table(Kinds.Service).GetValueOrDefault(endpoint.ServiceId)?.Id
+                ?? endpoint.ServiceId;
             var aliases = endpoint.Aliases.Count == 0 ? [] : endpoint.Aliases;
             var labels = endpoint.Labels.Count == 0 ? NoLabels.Instance : endpoint.Labels;
             var name = endpoint.Interface == UsualInterface ? UsualInterface : endpoint.Interface;
@@ -222,8 +177,6 @@ public sealed partial class Snapshot
                     Interface = name,
                 };
         }
-
-        private void AddName(NameKey key, string id) => ByName[key] = ByName.GetValueOrDefault(key).With(id);
 
         private void RemoveName(NameKey key, string id)
         {

@@ -17,8 +17,7 @@ public sealed partial class Snapshot
     /// <returns>Null: other objects have changed too, or this snapshot is not known to descend from that one.</returns>
     public IReadOnlyList<EndpointChange>? EndpointChangesSince(Snapshot earlier)
     {
-        if (Nodes != earlier.Nodes || Networks != earlier.Networks || Services != earlier.Services || Vips != earlier.Vips
-            || Peers != earlier.Peers)
+        if (Kinds.All.Any(kind => kind != Kinds.Endpoint && kind != Kinds.VipHolder && _tables[kind.Index] != earlier._tables[kind.Index]))
             return null;
         var ids = new HashSet<string>();
         for (var step = _history; step != earlier._history; step = step.Before)

@@ -16,6 +16,8 @@ public sealed partial class Snapshot
 
     private static readonly ImmutableHashSet<string> NoIds = ImmutableHashSet<string>.Empty;
 
+    // An ImmutableDictionary for each kind, at ObjectKind.Index.
+    private readonly object[] _tables;
     private readonly ImmutableDictionary<NameKey, Ids> _byName;
     private readonly ImmutableDictionary<string, Endpoint> _furtherServers;
     private readonly ImmutableDictionary<string, IReadOnlyList<Endpoint>> _externalServers;
@@ -35,13 +37,7 @@ public sealed partial class Snapshot
         ClusterDomain = from.ClusterDomain;
         Incarnation = from.Incarnation;
         Revision = from.Revision;
-        Nodes = from.Nodes.ToImmutable();
-        Networks = from.Networks.ToImmutable();
-        Services = from.Services.ToImmutable();
-        Endpoints = from.Endpoints.ToImmutable();
-        Vips = from.Vips.ToImmutable();
-        VipHolders = from.VipHolders.ToImmutable();
-        Peers = from.Peers.ToImmutable();
+        _tables = from.Freeze();
         _byName = from.ByName.ToImmutable();
         _furtherServers = from.FurtherServers.ToImmutable();
         _externalServers = from.ExternalServers.ToImmutable();
@@ -67,26 +63,22 @@ public sealed partial class Snapshot
 
     public long Revision { get; }
 
-    /// <summary>By id.</summary>
-    public ImmutableDictionary<string, Node> Nodes { get; }
+    public ImmutableDictionary<string, Node> Nodes => All(Kinds.Node);
 
-    /// <summary>By id.</summary>
-    public ImmutableDictionary<string, Network> Networks { get; }
+    public ImmutableDictionary<string, Network> Networks => All(Kinds.Network);
 
-    /// <summary>By id.</summary>
-    public ImmutableDictionary<string, Service> Services { get; }
+    public ImmutableDictionary<string, Service> Services => All(Kinds.Service);
 
-    /// <summary>By id.</summary>
-    public ImmutableDictionary<string, Endpoint> Endpoints { get; }
+    public ImmutableDictionary<string, Endpoint> Endpoints => All(Kinds.Endpoint);
 
     /// <summary>Floating VIPs by id.</summary>
-    public ImmutableDictionary<string, FloatingVip> Vips { get; }
+    public ImmutableDictionary<string, FloatingVip> Vips => All(Kinds.Vip);
 
     /// <summary>By lease set; absent: never held.</summary>
-    public ImmutableDictionary<string, VipHolder> VipHolders { get; }
+    public ImmutableDictionary<string, VipHolder> VipHolders => All(Kinds.VipHolder);
 
     /// <summary>Other clusters by id.</summary>
-    public ImmutableDictionary<string, Peer> Peers { get; }
+    public ImmutableDictionary<string, Peer> Peers => All(Kinds.Peer);
 
     /// <summary>
     /// The services that loops look at every second: those with external backends, passive ejection or rules for disconnection.
@@ -95,7 +87,12 @@ public sealed partial class Snapshot
 
     public Peer? PeerNamed(string name) => Peers.Values.FirstOrDefault(peer => peer.Name == name);
 
-    public static Snapshot From(RegistrySnapshot contract)
+    /// <summary>The objects of a kind by id.</summary>
+    public ImmutableDictionary<string, T> All<T>(ObjectKind<T> kind) where T : class =>
+        (ImmutableDictionary<string, T>)_tables[kind.Index];
+
+    /// <param name="changes">Further objects; null: none.</param>
+    public static Snapshot From(RegistrySnapshot contract, IReadOnlyList<RegistryChange>? changes = null)
     {
         var builder = new Builder
         {
@@ -104,39 +101,20 @@ public sealed partial class Snapshot
             Incarnation = contract.Incarnation,
             Revision = contract.Revision,
         };
-        foreach (var node in contract.Nodes)
-            builder.Put(node);
-        foreach (var network in contract.Networks)
-            builder.Put(network);
-        foreach (var service in contract.Services)
-            builder.Put(service);
-        foreach (var endpoint in contract.Endpoints)
-            builder.Put(endpoint);
-        foreach (var vip in contract.Vips)
-            builder.Put(vip);
-        foreach (var holder in contract.VipHolders)
-            builder.VipHolders[holder.Set] = holder;
-        foreach (var peer in contract.Peers ?? [])
-            builder.Peers[peer.Id] = peer;
+        foreach (var kind in Kinds.All)
+        {
+            kind.CopyFrom(contract, builder);
+            foreach (var change in changes ?? [])
+                kind.Apply(change, builder);
+        }
         return new Snapshot(builder);
     }
 
     /// <summary>Objects are ordered by id, so that equal registries give equal text.</summary>
-    public RegistrySnapshot ToContract() => Outline() with { Services = Ordered(Services), Endpoints = Ordered(Endpoints) };
-
-    /// <summary><see cref="ToContract"/> without services and endpoints, which are the bulk of it.</summary>
-    public RegistrySnapshot Outline() => new()
-    {
-        ClusterId = ClusterId,
-        ClusterDomain = ClusterDomain,
-        Incarnation = Incarnation,
-        Revision = Revision,
-        Nodes = Ordered(Nodes),
-        Networks = Ordered(Networks),
-        Vips = Ordered(Vips),
-        VipHolders = Ordered(VipHolders),
-        Peers = Peers.IsEmpty ? null : Ordered(Peers),
-    };
+    /// <param name="without">Kinds to leave out.</param>
+    public RegistrySnapshot ToContract(params ObjectKind[] without) => Kinds.All.Except(without).Aggregate(
+        new RegistrySnapshot { ClusterId = ClusterId, ClusterDomain = ClusterDomain, Incarnation = Incarnation, Revision = Revision },
+        (contract, kind) => kind.CopyTo(contract, this));
 
     /// <summary>
     /// The registry after a message of the watch stream: a snapshot replaces everything, changes of a revision not newer than
@@ -154,7 +132,10 @@ public sealed partial class Snapshot
             return this;
         var builder = new Builder(this) { Revision = message.Revision };
         foreach (var change in message.Changes ?? [])
-            builder.Apply(change);
+        {
+            foreach (var kind in Kinds.All)
+                kind.Apply(change, builder);
+        }
         return new Snapshot(builder);
     }
 
@@ -165,30 +146,29 @@ public sealed partial class Snapshot
             return this;
         var builder = new Builder(this) { Revision = Revision };
         foreach (var endpoint in endpoints)
-            builder.Put(endpoint);
+            builder.Put(Kinds.Endpoint, endpoint);
         return new Snapshot(builder);
     }
 
-    /// <summary>By id, name, or the beginning of an id.</summary>
-    public Lookup<Node> FindNode(string reference) => Find(Nodes, Kinds.Node, [""], reference, n => n.Id);
-
-    /// <summary>By id, name, or the beginning of an id.</summary>
-    public Lookup<Network> FindNetwork(string reference) => Find(Networks, Kinds.Network, [""], reference, n => n.Id);
-
-    /// <summary>By id, name, or the beginning of an id.</summary>
-    /// <param name="networkId">Id of the network to look in; null: all, where equal names make the reference ambiguous.</param>
-    public Lookup<Service> FindService(string reference, string? networkId = null) =>
-        Find(Services, Kinds.Service, networkId is null ? Networks.Keys : [networkId], reference, s => s.Id,
-            s => networkId is null || s.NetworkId == networkId);
-
-    /// <summary>By id, name, or the beginning of an id.</summary>
-    /// <param name="networkId">Id of the network to look in; null: all, where equal names make the reference ambiguous.</param>
-    public Lookup<Endpoint> FindEndpoint(string reference, string? networkId = null) =>
-        Find(Endpoints, Kinds.Endpoint, networkId is null ? Networks.Keys : [networkId], reference, e => e.Id,
-            e => networkId is null || e.NetworkId == networkId);
-
-    /// <summary>By id, name, or the beginning of an id.</summary>
-    public Lookup<FloatingVip> FindVip(string reference) => Find(Vips, Kinds.Vip, [""], reference, v => v.Id);
+    /// <summary>Finds an object by id, name, or the beginning of an id.</summary>
+    /// <param name="networkId">The network to look in; null: all, where equal names make the reference ambiguous.</param>
+    public Lookup<T> Find<T>(ObjectKind<T> kind, string reference, string? networkId = null) where T : class
+    {
+        var objects = All(kind);
+        bool IsInScope(T value) => networkId is null || kind.NetworkOf?.Invoke(value) == networkId;
+        if (reference.Length == 0)
+            return Lookup<T>.None;
+        if (objects.TryGetValue(reference, out var exact) && IsInScope(exact))
+            return Lookup<T>.Of([exact]);
+        var name = reference.ToLowerInvariant();
+        var scopes = kind.NetworkOf is null ? [""] : networkId is null ? Networks.Keys : [networkId];
+        var named = scopes.SelectMany(scope => _byName.GetValueOrDefault(new NameKey(kind, scope, name)).All).ToList();
+        if (named.Count > 0)
+            return Lookup<T>.Of([.. named.Order(StringComparer.Ordinal).Select(id => objects[id])]);
+        return reference.Length < MinIdPrefix
+            ? Lookup<T>.None
+            : Lookup<T>.Of([.. objects.Values.Where(o => kind.IdOf(o).StartsWith(reference, StringComparison.Ordinal) && IsInScope(o))]);
+    }
 
     /// <summary>
     /// The real servers of a service, in no particular order: endpoints as this service sees them, and external backends. One that serves
@@ -293,34 +273,11 @@ public sealed partial class Snapshot
             yield return objects[member];
     }
 
-    private static List<T> Ordered<T>(ImmutableDictionary<string, T> objects) =>
-        [.. objects.OrderBy(o => o.Key, StringComparer.Ordinal).Select(o => o.Value)];
-
-    /// <param name="scopes">Networks in which the name is looked for; "" for kinds whose names are the cluster's.</param>
-    private Lookup<T> Find<T>(
-        ImmutableDictionary<string, T> objects, string kind, IEnumerable<string> scopes, string reference, Func<T, string> id,
-        Func<T, bool>? within = null)
-        where T : class
-    {
-        if (reference.Length == 0)
-            return Lookup<T>.None;
-        if (objects.TryGetValue(reference, out var exact) && (within is null || within(exact)))
-            return Lookup<T>.Of([exact]);
-        var name = reference.ToLowerInvariant();
-        var named = scopes.SelectMany(scope => _byName.GetValueOrDefault(new NameKey(kind, scope, name)).All).ToList();
-        if (named.Count > 0)
-            return Lookup<T>.Of([.. named.Order(StringComparer.Ordinal).Select(i => objects[i])]);
-        if (reference.Length < MinIdPrefix)
-            return Lookup<T>.None;
-        return Lookup<T>.Of([.. objects.Values
-            .Where(o => id(o).StartsWith(reference, StringComparison.Ordinal) && (within is null || within(o)))]);
-    }
-
     /// <param name="Scope">Id of a network; "" for kinds whose names are the cluster's.</param>
-    private readonly record struct NameKey(string Kind, string Scope, string Name);
+    internal readonly record struct NameKey(string Kind, string Scope, string Name);
 
     /// <summary>The ids that have a name: nearly always one, so that a set for each of many names would only cost memory.</summary>
-    private readonly struct Ids
+    internal readonly struct Ids
     {
         private readonly object? _oneOrSet;
 

@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Net;
 using System.Text;
 using System.Text.Json;
-using System.Text.Json.Serialization.Metadata;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry.Store;
 
@@ -47,14 +46,15 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
     /// <summary>Guards a key to be as it is in memory, absent included.</summary>
     public void GuardUnchanged(string key) => _guards[key] = Store.Guard.Unchanged(key, State.Key(key).Mod);
 
-    /// <summary>Refuses a change of an object that somebody has changed since it was looked at.</summary>
-    /// <param name="revision">When it was looked at; null: that does not matter.</param>
-    public void RequireAsOf(long? revision, string key, string kind, string name)
-    {
-        if (State.Key(key).Mod > revision)
-            throw Refuse.Conflict("changed-meanwhile", kind, name, "someone else changed the object while this command was running",
-                "review the changes with --dry-run, then repeat the command");
-    }
+    /// <summary>The object that this transaction is to change.</summary>
+    /// <param name="reference">What the user called it.</param>
+    /// <param name="asOf">The revision after which it must not have changed; null: any.</param>
+    /// <exception cref="RegistryException">The object has been removed or changed.</exception>
+    public T Require<T>(ObjectKind<T> kind, string id, string reference, long? asOf = null) where T : class =>
+        State.Key(kind.Key(id)).Mod > asOf
+            ? throw Refuse.Conflict("changed-meanwhile", kind, reference, "someone else changed the object while this command was running",
+                "review the changes with --dry-run, then repeat the command")
+            : Snapshot.All(kind).GetValueOrDefault(id) ?? throw Refuse.NotFound(kind, reference);
 
     /// <summary>A guard on a key that is not among the objects in memory.</summary>
     public void Guard(Guard guard) => _guards[guard.Key] = guard;
@@ -77,17 +77,17 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
             _deletes.Add(key);
     }
 
-    public void Put(Node node) => Put(Keys.Node(node.Id), node, OverlayNetJson.Default.Node);
-
-    public void Put(Peer peer) => Put(Keys.Peer(peer.Id), peer, OverlayNetJson.Default.Peer);
-
-    public void Put(Network network) => Put(Keys.Network(network.Id), network, OverlayNetJson.Default.Network);
-
-    public void Put(Service service) => Put(Keys.Service(service.Id), service, OverlayNetJson.Default.Service);
-
-    public void Put(Endpoint endpoint) => Put(Keys.Endpoint(endpoint.Id), endpoint, OverlayNetJson.Default.Endpoint);
-
-    public void Put(FloatingVip vip) => Put(Keys.Vip(vip.Id), vip, OverlayNetJson.Default.FloatingVip);
+    /// <summary>Stores an object, provided that nobody else has changed or deleted it.</summary>
+    public void Put<T>(T value) where T : class
+    {
+        var kind = Kinds.Of<T>();
+        var key = kind.Key(kind.IdOf(value));
+        _objects[key] = value;
+        GuardUnchanged(key);
+        if (State.Key(key).Mod == 0)
+            GuardUnchanged(Keys.Gone(key));
+        Write(key, JsonSerializer.SerializeToUtf8Bytes(value, kind.Json));
+    }
 
     /// <summary>Deletes an object, provided that it is still as it was, and leaves word of it.</summary>
     public void Delete(string key)
@@ -200,15 +200,6 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
         var key = Keys.Address(networkId, address);
         _guards[key] = Store.Guard.Unchanged(key, entry.ModRevision);
         _deletes.Add(key);
-    }
-
-    private void Put<T>(string key, T value, JsonTypeInfo<T> type) where T : class
-    {
-        _objects[key] = value;
-        GuardUnchanged(key);
-        if (State.Key(key).Mod == 0)
-            GuardUnchanged(Keys.Gone(key));
-        Write(key, JsonSerializer.SerializeToUtf8Bytes(value, type));
     }
 
     private void Write(string key, byte[] value)

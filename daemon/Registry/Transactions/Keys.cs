@@ -4,7 +4,7 @@ using OverlayNet.Contracts;
 namespace OverlayNet.Daemon.Registry;
 
 /// <summary>
-/// The keys of the registry. Objects lie under their kind; what must be unique across objects has an index key
+/// The keys of the registry. Objects are stored at <see cref="ObjectKind.Key"/>. What must be unique has an index key
 /// (<c>idx/...</c>) that is put together with the object, guarded to be absent.
 /// </summary>
 internal static class Keys
@@ -39,14 +39,6 @@ internal static class Keys
 
     /// <param name="key">The object's key.</param>
     public static string Gone(string key) => $"{GonePrefix}{key}";
-
-    public static string Node(string id) => $"{Kinds.Node}/{id}";
-
-    public static string Network(string id) => $"{Kinds.Network}/{id}";
-
-    public static string Service(string id) => $"{Kinds.Service}/{id}";
-
-    public static string Endpoint(string id) => $"{Kinds.Endpoint}/{id}";
 
     public static string NetworkName(string name) => $"idx/network-name/{name}";
 
@@ -88,12 +80,6 @@ internal static class Keys
     public const string LeasePrefix = "lease/";
 
     public const string VipAddressPrefix = "idx/vip-address/";
-
-    public static string Vip(string id) => $"{Kinds.Vip}/{id}";
-
-    public static string VipHolder(string set) => $"{Kinds.VipHolder}/{set}";
-
-    public static string Peer(string id) => $"{Kinds.Peer}/{id}";
 
     /// <summary>What is shown to a peer. Only managers have it.</summary>
     public static string PeerSecret(string id) => $"peer-secret/{id}";

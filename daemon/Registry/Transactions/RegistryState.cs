@@ -75,29 +75,15 @@ internal sealed class RegistryState
         LastVni = 0;
         VipAddresses.Clear();
         Waiting = [];
-        var (nodes, networks, services, endpoints) = (new List<Node>(), new List<Network>(), new List<Service>(), new List<Endpoint>());
-        var (vips, holders, peers) = (new List<FloatingVip>(), new List<VipHolder>(), new List<Peer>());
+        var objects = new List<RegistryChange>();
         Leases = LeaseTable.Empty with { Incarnation = identity.Incarnation, Revision = all.Revision };
         var cluster = new ClusterRecord();
         foreach (var item in all.Items)
         {
             if (item.Key == Keys.Cluster)
                 cluster = JsonSerializer.Deserialize(item.Value.Span, RegistryJson.Default.ClusterRecord)!;
-            var change = Index(new KeyChange(item.Key, item));
-            if (change?.Node is not null)
-                nodes.Add(change.Node);
-            if (change?.Network is not null)
-                networks.Add(change.Network);
-            if (change?.Service is not null)
-                services.Add(change.Service);
-            if (change?.Endpoint is not null)
-                endpoints.Add(change.Endpoint);
-            if (change?.Vip is not null)
-                vips.Add(change.Vip);
-            if (change?.VipHolder is not null)
-                holders.Add(change.VipHolder);
-            if (change?.Peer is not null)
-                peers.Add(change.Peer);
+            if (Index(new KeyChange(item.Key, item)) is { } change)
+                objects.Add(change);
         }
         if (cluster.Format > ClusterRecord.KnownFormat)
             throw new RegistryStoreException($"the cluster state has format {cluster.Format}, but this release supports only up to " +
@@ -109,14 +95,7 @@ internal sealed class RegistryState
             ClusterDomain = cluster.ClusterDomain,
             Incarnation = identity.Incarnation,
             Revision = all.Revision,
-            Nodes = nodes,
-            Networks = networks,
-            Services = services,
-            Endpoints = endpoints,
-            Vips = vips,
-            VipHolders = holders,
-            Peers = peers,
-        });
+        }, objects);
     }
 
     /// <returns>
@@ -202,24 +181,11 @@ internal sealed class RegistryState
     private static RegistryChange? IndexObject(KeyChange change)
     {
         var slash = change.Key.IndexOf('/', StringComparison.Ordinal);
-        if (slash < 0)
+        if (slash < 0 || Array.Find(Kinds.All, kind => change.Key.AsSpan(0, slash).SequenceEqual(kind.Name)) is not { } found)
             return null;
-        var kind = change.Key[..slash];
-        if (kind is not (Kinds.Node or Kinds.Network or Kinds.Service or Kinds.Endpoint or Kinds.Vip or Kinds.VipHolder or Kinds.Peer))
-            return null;
-        if (change.Value is null)
-            return new RegistryChange { DeletedKind = kind, DeletedId = change.Key[(slash + 1)..] };
-        var value = change.Value.Value.Span;
-        return kind switch
-        {
-            Kinds.Node => new RegistryChange { Node = JsonSerializer.Deserialize(value, OverlayNetJson.Default.Node) },
-            Kinds.Network => new RegistryChange { Network = JsonSerializer.Deserialize(value, OverlayNetJson.Default.Network) },
-            Kinds.Service => new RegistryChange { Service = JsonSerializer.Deserialize(value, OverlayNetJson.Default.Service) },
-            Kinds.Vip => new RegistryChange { Vip = JsonSerializer.Deserialize(value, OverlayNetJson.Default.FloatingVip) },
-            Kinds.VipHolder => new RegistryChange { VipHolder = JsonSerializer.Deserialize(value, OverlayNetJson.Default.VipHolder) },
-            Kinds.Peer => new RegistryChange { Peer = JsonSerializer.Deserialize(value, OverlayNetJson.Default.Peer) },
-            _ => new RegistryChange { Endpoint = JsonSerializer.Deserialize(value, OverlayNetJson.Default.Endpoint) },
-        };
+        return change.Value is null
+            ? new RegistryChange { DeletedKind = found, DeletedId = change.Key[(slash + 1)..] }
+            : found.ReadChange(change.Value.Value.Span);
     }
 
     private void IndexAddress(KeyChange change)
@@ -232,7 +198,7 @@ internal sealed class RegistryState
         if (change.Value is null)
         {
             table.Entries.Remove(address);
-            if (table.Entries.Count == 0 && table.Pending.Count == 0 && Key(Keys.Network(networkId)).Mod == 0)
+            if (table.Entries.Count == 0 && table.Pending.Count == 0 && Key(Kinds.Network.Key(networkId)).Mod == 0)
                 _addresses.Remove(networkId);
             return;
         }

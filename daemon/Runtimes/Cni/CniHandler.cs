@@ -88,7 +88,8 @@ internal sealed class CniHandler(NodeAgent agent)
         }
         return Result(config, attachment, attached.Endpoint, attached.Network);
 
-        bool IsAnothers(string alias) => agent.Follower.Current is var snapshot && snapshot.FindNetwork(config.Network).Value is { } network
+        bool IsAnothers(string alias) =>
+            agent.Follower.Current is var snapshot && snapshot.Find(Kinds.Network, config.Network).Value is { } network
             && ServedNames.OwnerOf(snapshot, network, alias) is { } owner && owner.Name != config.Service && owner.Id != config.Service;
 
         Task<AttachResponse> Attach(string endpointName, IReadOnlyList<string> aliases) => agent.Attachments.AttachAsync(new AttachRequest
@@ -191,7 +192,7 @@ internal sealed class CniHandler(NodeAgent agent)
         if (silence is null || silence > ManagerSilence)
             throw NotAvailable("no manager is reachable: running containers keep working, but new containers cannot be attached",
                 "restore the connection to a manager; check 'overlaynet status'");
-        if (agent.Follower.Current.FindNetwork(config.Network).Value is null)
+        if (agent.Follower.Current.Find(Kinds.Network, config.Network).Value is null)
             throw NotAvailable($"network '{config.Network}' does not exist", $"create it: overlaynet network create {config.Network}");
         return [];
     }

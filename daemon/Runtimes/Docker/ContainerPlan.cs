@@ -103,7 +103,7 @@ internal static class ContainerPlan
         var found = new List<string>();
         foreach (var reference in references?.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries) ?? [])
         {
-            if (snapshot.FindService(reference, network.Id).Value is not { } service)
+            if (snapshot.Find(Kinds.Service, reference, network.Id).Value is not { } service)
                 return ([], $"network '{network.Name}' has no service '{reference}': create it with 'overlaynet service create " +
                     $"--network {network.Name} {reference}', and the container joins automatically");
             if (!found.Contains(service.Id))

@@ -178,7 +178,7 @@ internal sealed partial class NetworkDriver(
     private Network? Existing(Dictionary<string, string> options, string pool)
     {
         var named = options.GetValueOrDefault(IpamDriver.NetworkOption);
-        if (named is { Length: > 0 } && endpoints.Snapshot.FindNetwork(named).Value is { } network)
+        if (named is { Length: > 0 } && endpoints.Snapshot.Find(Kinds.Network, named).Value is { } network)
             return network;
         var owner = endpoints.Snapshot.Networks.Values.FirstOrDefault(other => other.Subnet4?.ToString() == pool);
         return owner is null

@@ -60,7 +60,7 @@ internal sealed partial class NetworkMirror(NodeAgent agent, DockerApi docker, N
             ?? network.IPAM?.Options?.GetValueOrDefault(IpamDriver.NetworkOption);
         var found = snapshot.Networks.Values.FirstOrDefault(
             other => other.Labels.GetValueOrDefault(NetworkDriver.CreatedByLabel) == network.Id)
-            ?? (named is { Length: > 0 } ? snapshot.FindNetwork(named).Value : null);
+            ?? (named is { Length: > 0 } ? snapshot.Find(Kinds.Network, named).Value : null);
         if (found is not null)
             bindings.Bind(network.Id, found.Id);
     }

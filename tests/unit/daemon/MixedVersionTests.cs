@@ -73,7 +73,7 @@ public sealed class MixedVersionTests
         await using var f = await RegistryFixture.StartAsync();
         var network = await f.NetworkAsync();
         var service = await f.ServiceAsync();
-        var key = Keys.Service(service.Id);
+        var key = Kinds.Service.Key(service.Id);
         var stored = JsonNode.Parse((await f.Store.RangeAsync(key)).Items[0].Value.Span)!.AsObject();
         stored[News] = "kept";
         await f.Store.CommitAsync(new Transaction { Puts = [new Put(key, Encoding.UTF8.GetBytes(stored.ToJsonString()))] });

@@ -9,5 +9,5 @@ public sealed class Release6af670dDataTests() : ReleasedDataTests(Releases.Of6af
     [Fact]
     public async Task One_letter_of_a_label_is_seen() =>
         Assert.Equal(["node 03200c1f81f4/labels/zone: \"z2\" instead of \"z1\""],
-            await DifferencesAfterChange(Keys.Node("03200c1f81f4"), "\"zone\":\"z1\"", "\"zone\":\"z2\""));
+            await DifferencesAfterChange(Kinds.Node.Key("03200c1f81f4"), "\"zone\":\"z1\"", "\"zone\":\"z2\""));
 }

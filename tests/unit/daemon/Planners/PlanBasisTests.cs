@@ -1,5 +1,6 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Planners;
+using OverlayNet.Daemon.Registry;
 using OverlayNet.UnitTests.Daemon.Registry;
 
 namespace OverlayNet.UnitTests.Daemon.Planners;
@@ -28,7 +29,7 @@ public sealed class PlanBasisTests
 
         await f.Registry.Endpoints.UpdateAsync("c2", null, new EndpointUpdateRequest { Weight = 3 });
         Assert.False(new PlanBasis(f.Registry.Current, Nobody).IsSame(after, b));
-        var suppressed = new PlanBasis(f.Registry.Current, new HashSet<string> { f.Registry.Current.FindEndpoint("c1").Value!.Id });
+        var suppressed = new PlanBasis(f.Registry.Current, new HashSet<string> { f.Registry.Current.Find(Kinds.Endpoint, "c1").Value!.Id });
         var listed = new PlanBasis(f.Registry.Current, Nobody);
         Assert.False(suppressed.IsSame(listed, a));
         Assert.False(listed.IsSame(suppressed, a));

@@ -30,7 +30,7 @@ public sealed class ClusterRegistryTests
         var six = await f.NetworkAsync("six", subnet6: "fd00:6::/64");
         Assert.Null(six.Subnet4);
         Assert.Equal(IPAddress.Parse("fd00:6::1"), six.Gateway6);
-        Assert.Same(f.Registry.Current.Networks[six.Id], f.Registry.Current.FindNetwork("six").Value);
+        Assert.Same(f.Registry.Current.Networks[six.Id], f.Registry.Current.Find(Kinds.Network, "six").Value);
     }
 
     [Fact]
@@ -236,7 +236,7 @@ public sealed class ClusterRegistryTests
         var n2 = RegistryFixture.Node(2).Id;
         await Eventually.True(() => f.Registry.Current.Nodes[n2].State == NodeState.Unmanaged);
         Assert.Equal(NodeState.Ready, f.Registry.Current.Nodes[RegistryFixture.Node(1).Id].State);
-        Assert.True(f.Registry.Current.FindEndpoint("c1").Found);
+        Assert.True(f.Registry.Current.Find(Kinds.Endpoint, "c1").Found);
         var lag = f.Registry.Heartbeats.NodeLags();
         Assert.Equal(("n1", 3, f.Registry.Current.Revision - 3), (lag[0].Name, lag[0].AppliedRevision, lag[0].Lag));
         Assert.Null(lag[1].SecondsSinceHeartbeat);

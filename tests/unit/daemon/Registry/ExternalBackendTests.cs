@@ -184,7 +184,8 @@ public sealed class ExternalBackendTests : IAsyncLifetime
         new(Current.Externals.Single(server => server.Address4?.ToString() == address).Id, from, to, 0, 0, "");
 
     private IEnumerable<(string, EndpointState)> States() =>
-        Current.ServersOf(Current.FindService("db").Value!).Select(server => (server.Name, server.State)).OrderBy(server => server.Name,
+        Current.ServersOf(Current.Find(Kinds.Service, "db").Value!).Select(server => (server.Name, server.State))
+            .OrderBy(server => server.Name,
             StringComparer.Ordinal);
 
     private IReadOnlyList<OverlayNet.Vip.RealServer> Planned(Service service) =>

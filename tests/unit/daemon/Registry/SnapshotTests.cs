@@ -34,27 +34,27 @@ public class SnapshotTests
     public void FindsByIdNameAndUniqueBeginningOfAnId()
     {
         var snapshot = Filled();
-        Assert.Same(Web, snapshot.FindNetwork("web").Value);
-        Assert.Same(Web, snapshot.FindNetwork("WEB").Value);
-        Assert.Same(Web, snapshot.FindNetwork(Web.Id).Value);
-        Assert.Same(Web, snapshot.FindNetwork("net-a").Value);
-        Assert.False(snapshot.FindNetwork("net").Found);
-        Assert.False(snapshot.FindNetwork("").Found);
-        Assert.True(snapshot.FindNetwork("net-").Ambiguous);
-        Assert.Same(Node1, snapshot.FindNode("one").Value);
+        Assert.Same(Web, snapshot.Find(Kinds.Network, "web").Value);
+        Assert.Same(Web, snapshot.Find(Kinds.Network, "WEB").Value);
+        Assert.Same(Web, snapshot.Find(Kinds.Network, Web.Id).Value);
+        Assert.Same(Web, snapshot.Find(Kinds.Network, "net-a").Value);
+        Assert.False(snapshot.Find(Kinds.Network, "net").Found);
+        Assert.False(snapshot.Find(Kinds.Network, "").Found);
+        Assert.True(snapshot.Find(Kinds.Network, "net-").Ambiguous);
+        Assert.Same(Node1, snapshot.Find(Kinds.Node, "one").Value);
     }
 
     [Fact]
     public void ANameOnTwoNetworksIsAmbiguousUntilTheNetworkIsGiven()
     {
         var snapshot = Filled();
-        var both = snapshot.FindService("api");
+        var both = snapshot.Find(Kinds.Service, "api");
         Assert.True(both.Ambiguous);
         Assert.Null(both.Value);
         Assert.Equal(2, both.Candidates.Count);
-        Assert.Equal("s2aaaa", snapshot.FindService("api", Db.Id).Value!.Id);
-        Assert.Equal("e1aaaa", snapshot.FindEndpoint("c1", Web.Id).Value!.Id);
-        Assert.False(snapshot.FindEndpoint("e1aaaa", Db.Id).Found);
+        Assert.Equal("s2aaaa", snapshot.Find(Kinds.Service, "api", Db.Id).Value!.Id);
+        Assert.Equal("e1aaaa", snapshot.Find(Kinds.Endpoint, "c1", Web.Id).Value!.Id);
+        Assert.False(snapshot.Find(Kinds.Endpoint, "e1aaaa", Db.Id).Found);
     }
 
     [Fact]
@@ -69,8 +69,8 @@ public class SnapshotTests
         Assert.Equal(11, after.Revision);
         Assert.Empty(after.EndpointsOf(after.Services["s1aaaa"]));
         Assert.Equal(["e1aaaa"], after.EndpointsOf(Web).Select(e => e.Id));
-        Assert.False(after.FindEndpoint("c2").Found);
-        Assert.Equal("e1aaaa", after.FindEndpoint("renamed").Value!.Id);
+        Assert.False(after.Find(Kinds.Endpoint, "c2").Found);
+        Assert.Equal("e1aaaa", after.Find(Kinds.Endpoint, "renamed").Value!.Id);
         Assert.Equal(2, before.EndpointsOf(before.Services["s1aaaa"]).Count());
     }
 
