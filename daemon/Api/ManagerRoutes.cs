@@ -171,7 +171,7 @@ internal static class ManagerRoutes
     {
         var request = await call.BodyAsync(Default.ServiceCreateRequest, strict: true);
         await FederationRoutes.RefreshAsync(call, request.Import, request.Failover);
-        PortCheck.RefuseHeld(call, PortSpecs.Parse(request.Ports, request.PublishMode), []);
+        PortCheck.RefuseHeld(call, PortSpecs.Parse(request.Ports, request.PublishMode ?? default), []);
         var written = await call.Registry.Services.CreateAsync(request, call.By, call.Aborted);
         await call.AnswerAsync(written, Default.Service, StatusCodes.Status201Created);
     }

@@ -78,6 +78,16 @@ public sealed record VipTrack
 
     /// <summary>Observations in a row before it counts as down.</summary>
     public int Fall { get; set; } = 1;
+
+    /// <summary>As <c>--track</c> takes it.</summary>
+    public string Spec()
+    {
+        var initial = new VipTrack { Target = Target };
+        static string Setting(string name, int value, int omitted) => value == omitted ? "" : $",{name}={value}";
+        return $"{Kind.ToString().ToLowerInvariant()}:{Target}" + Setting("weight", Weight, initial.Weight)
+            + Setting("interval", IntervalMs, initial.IntervalMs) + Setting("timeout", TimeoutMs, initial.TimeoutMs)
+            + Setting("rise", Rise, initial.Rise) + Setting("fall", Fall, initial.Fall);
+    }
 }
 
 /// <summary>A port that a floating VIP passes to a service's balancer on the holder.</summary>
@@ -90,6 +100,10 @@ public sealed record FloatingVipPort
 
     /// <summary>Of the service.</summary>
     public required int Target { get; init; }
+
+    /// <summary>As <c>--port</c> takes it.</summary>
+    public string Spec() =>
+        new ServicePort { Protocol = Protocol, Port = Target, Target = Target, Published = Port == Target ? 0 : Port }.Spec();
 }
 
 /// <summary>An address that moves between nodes: a VRRP virtual router, with or without the fence.</summary>
@@ -213,118 +227,54 @@ public sealed record VipHolder
     public long SinceUnixMs { get; init; }
 }
 
-/// <summary>From the CLI to a manager.</summary>
-public sealed record VipCreateRequest
+/// <summary>
+/// The settings that an update can change. Null leaves a setting as it is, and an empty text or list clears it.
+/// <see cref="VipOptions"/> describes them.
+/// </summary>
+public abstract record VipSpec
 {
-    public required string Name { get; init; }
-
-    /// <summary><c>ADDRESS[/PREFIX]</c>.</summary>
-    public required List<string> Addresses { get; init; }
-    public required int Vrid { get; init; }
-    public required string Interface { get; init; }
-    public FloatingVipMode Mode { get; init; }
-
-    /// <summary><c>N</c> for every node, <c>NODE=N</c> for one.</summary>
-    public List<string>? Priorities { get; init; }
-    public Dictionary<string, string>? NodeLabels { get; init; }
-    public int AdvertMs { get; set; } = 1000;
-    public int Version { get; set; } = 3;
-    public bool Unicast { get; init; }
-
-    /// <summary>Addresses of VRRP routers outside the cluster. This and what follows is absent when it is not asked for: managers of
-    /// earlier releases do not know it.</summary>
-    public List<string>? Partners { get; init; }
-    public string? AuthPass { get; init; }
-
-    /// <inheritdoc cref="FloatingVip.Excluded"/>
-    public List<string>? Excluded { get; init; }
-
-    /// <inheritdoc cref="FloatingVip.Routes"/>
-    public List<string>? Routes { get; init; }
-
-    /// <inheritdoc cref="FloatingVip.Rules"/>
-    public List<string>? Rules { get; init; }
-
-    /// <inheritdoc cref="FloatingVip.NotifyStates"/>
-    public Dictionary<string, string>? NotifyStates { get; init; }
-
-    /// <inheritdoc cref="FloatingVip.ScriptUser"/>
-    public string? ScriptUser { get; init; }
-
-    public bool? MessageChecksum { get; init; }
-    public int? StartupDelayMs { get; init; }
-    public int? AnnounceMs { get; init; }
-    public FenceProfile Profile { get; init; }
-    public StoreLoss StoreLoss { get; init; }
-    public bool Preempt { get; set; } = true;
-    public int PreemptDelayMs { get; init; }
-    public string? SyncGroup { get; init; }
-
-    /// <summary><c>interface:NAME[,weight=N]</c>, <c>process:</c>, <c>script:</c>, <c>route:</c>.</summary>
-    public List<string>? Tracks { get; init; }
-    public string? Notify { get; init; }
-    public bool Macvlan { get; init; }
-
-    /// <summary>Name or id.</summary>
-    public string? Service { get; init; }
-
-    /// <summary>Name or id of the service's network, where the service's name alone is ambiguous.</summary>
-    public string? Network { get; init; }
-
-    /// <summary><c>[PORT:]SERVICE-PORT[/PROTO]</c>.</summary>
-    public List<string>? Ports { get; init; }
-    public Dictionary<string, string>? Labels { get; init; }
+    public List<string>? Addresses { get; set; }
+    public List<string>? Excluded { get; set; }
+    public List<string>? Priorities { get; set; }
+    public Dictionary<string, string>? NodeLabels { get; set; }
+    public bool? Preempt { get; set; }
+    public int? PreemptDelayMs { get; set; }
+    public List<string>? Tracks { get; set; }
+    public string? Notify { get; set; }
+    public Dictionary<string, string>? NotifyStates { get; set; }
+    public string? ScriptUser { get; set; }
+    public string? Service { get; set; }
+    public string? Network { get; set; }
+    public List<string>? Ports { get; set; }
+    public List<string>? Routes { get; set; }
+    public List<string>? Rules { get; set; }
+    public int? AdvertMs { get; set; }
+    public int? Version { get; set; }
+    public bool? Unicast { get; set; }
+    public List<string>? Partners { get; set; }
+    public string? AuthPass { get; set; }
+    public bool? MessageChecksum { get; set; }
+    public int? StartupDelayMs { get; set; }
+    public int? AnnounceMs { get; set; }
+    public Dictionary<string, string>? Labels { get; set; }
 }
 
-/// <summary>Fields left null stay as they are; an empty text or list removes.</summary>
-public sealed record VipUpdateRequest
+public sealed record VipCreateRequest : VipSpec
 {
-    /// <inheritdoc cref="VipCreateRequest.Addresses"/>
-    public List<string>? Addresses { get; init; }
+    // Exports have always contained these fields.
+    public VipCreateRequest() => (AdvertMs, Version, Unicast, Preempt, PreemptDelayMs) = (1000, 3, false, true, 0);
 
-    /// <inheritdoc cref="FloatingVip.Excluded"/>
-    public List<string>? Excluded { get; init; }
-
-    /// <inheritdoc cref="VipCreateRequest.Priorities"/>
-    public List<string>? Priorities { get; init; }
-    public Dictionary<string, string>? NodeLabels { get; init; }
-    public int? AdvertMs { get; init; }
-    public int? Version { get; init; }
-    public bool? Unicast { get; init; }
-    public List<string>? Partners { get; init; }
-    public string? AuthPass { get; init; }
-    public bool? MessageChecksum { get; init; }
-    public int? StartupDelayMs { get; init; }
-    public int? AnnounceMs { get; init; }
-    public bool? Preempt { get; init; }
-    public int? PreemptDelayMs { get; init; }
-
-    /// <inheritdoc cref="VipCreateRequest.Tracks"/>
-    public List<string>? Tracks { get; init; }
-    public string? Notify { get; init; }
-
-    /// <inheritdoc cref="FloatingVip.Routes"/>
-    public List<string>? Routes { get; init; }
-
-    /// <inheritdoc cref="FloatingVip.Rules"/>
-    public List<string>? Rules { get; init; }
-
-    /// <inheritdoc cref="FloatingVip.NotifyStates"/>
-    public Dictionary<string, string>? NotifyStates { get; init; }
-
-    /// <inheritdoc cref="FloatingVip.ScriptUser"/>
-    public string? ScriptUser { get; init; }
-
-    /// <inheritdoc cref="VipCreateRequest.Service"/>
-    public string? Service { get; init; }
-
-    /// <inheritdoc cref="VipCreateRequest.Network"/>
-    public string? Network { get; init; }
-
-    /// <inheritdoc cref="VipCreateRequest.Ports"/>
-    public List<string>? Ports { get; init; }
-    public Dictionary<string, string>? Labels { get; init; }
+    public required string Name { get; set; }
+    public required int Vrid { get; set; }
+    public required string Interface { get; set; }
+    public FloatingVipMode Mode { get; set; }
+    public FenceProfile Profile { get; set; }
+    public StoreLoss StoreLoss { get; set; }
+    public string? SyncGroup { get; set; }
+    public bool Macvlan { get; set; }
 }
+
+public sealed record VipUpdateRequest : VipSpec;
 
 public sealed record VipMoveRequest
 {

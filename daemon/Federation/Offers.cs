@@ -126,11 +126,11 @@ internal static class Offers
         $"{(port.Name is null ? "" : $"{port.Name}=")}{port.Target}/{(port.Protocol == PortProtocol.Tcp ? "tcp" : "udp")}";
 
     private static bool IsPlace(int number, int vni) =>
-        number is > 0 and <= PeeringRules.MostNumbers && vni is > 0 and <= NetworkSpec.MaxVni;
+        number is > 0 and <= PeeringRules.MostNumbers && vni is > 0 and <= NetworkSettings.MaxVni;
 
     private static bool AreDistinct<T, TKey>(IReadOnlyList<T> items, Func<T, TKey> key) => items.DistinctBy(key).Count() == items.Count;
 
-    private static bool IsOfAnotherHost(IPAddress address) => !NetworkSpec.NotUsable.Any(range => range.Contains(address));
+    private static bool IsOfAnotherHost(IPAddress address) => !NetworkSettings.NotUsable.Any(range => range.Contains(address));
 
     private static bool AreCertificates(string pem)
     {

@@ -82,7 +82,7 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
             "fail" => CheckOutcome.BadAnswer,
             _ => throw Refuse.Invalid("invalid-status", "status", word.Status, "not a known health status", "use pass, warn or fail"),
         };
-        var endpoint = _follower.Current.Find(Kinds.Endpoint, 
+        var endpoint = _follower.Current.Find(Kinds.Endpoint,
             Snapshot.EndpointIdOf(reference)).Candidates.FirstOrDefault(e => e.NodeId == _nodeId && e.Kind == EndpointKind.Container)
             ?? throw Refuse.NotFound("endpoint", reference, "the endpoint is not on this node",
                 "run the command on the endpoint's own node; see 'overlaynet endpoint ls'");

@@ -23,7 +23,8 @@ internal static class RemoteDiagnosisCalls
             var node = Other(daemon, call);
             using var limit = Limit(call);
             var offset = await AskAsync(
-                node, () => NodeClock.CompareAsync(daemon.NodeHttp, node.Name, HostPort.Of(node).ToUri(RemoteDiagnosisRoutes.Clock), limit.Token),
+                node, () => NodeClock.CompareAsync(daemon.NodeHttp, node.Name, HostPort.Of(node).ToUri(RemoteDiagnosisRoutes.Clock),
+                    limit.Token),
                 call.Aborted);
             await call.AnswerAsync(offset, Default.ClockOffset);
         }, null, Default.ClockOffset),

@@ -65,13 +65,12 @@ internal sealed class ObjectSteps(ApplyRequest request, string by,
                     cancel)).Revision;
             CheckSet(Kinds.Network, network.Name, network.Labels);
             Unchangeable.Check(network, wanted);
-            var labels = WantedObjects.WithSet(wanted.Labels, network.Labels.GetValueOrDefault(WantedObjects.SetLabel));
             // A file that was written before the network was encrypted must not end that by the way.
-            if (network.Encrypted && !wanted.Encrypted)
+            if (network.Encrypted && wanted.Encrypted is not true)
                 throw Refuse.Conflict("encrypted-differs", "encrypted", "false",
                     "the network is encrypted, and applying a file cannot turn encryption off",
                     $"write 'encrypted: true', or run 'overlaynet network update --encrypted=false {network.Name}'");
-            var update = new NetworkUpdateRequest { Labels = labels, Encrypted = wanted.Encrypted == network.Encrypted ? null : true };
+            var update = WantedObjects.WithDefaults(NetworkOptions.Set, wanted with { Labels = KeepSet(wanted.Labels, network.Labels) });
             return (await registry.Networks.UpdateAsync(network.Id, update, by, cancel, asOf)).Revision;
         });
 
@@ -80,15 +79,15 @@ internal sealed class ObjectSteps(ApplyRequest request, string by,
         {
             var network = Resolve.Network(registry.Current, wanted.Network);
             var service = registry.Current.ServicesOf(network).FirstOrDefault(service => service.Name == wanted.Name);
-            checkPorts(PortSpecs.Parse(wanted.Ports, wanted.PublishMode), service?.Ports ?? []);
+            checkPorts(PortSpecs.Parse(wanted.Ports, wanted.PublishMode ?? default), service?.Ports ?? []);
             if (service is null)
                 return (await registry.Services.CreateAsync(wanted with { Labels = WantedObjects.WithSet(wanted.Labels, request.Set) }, by,
                     cancel)).Revision;
             CheckSet(Kinds.Service, service.Name, service.Labels);
             // Settings alone would change the check that the service has: the request would mean something else each time.
             HealthSpecs.Parse(wanted.Health, null);
-            return (await registry.Services.UpdateAsync(service.Id, null, WantedObjects.Update(wanted, service.Labels), by, cancel,
-                asOf)).Revision;
+            var update = WantedObjects.WithDefaults(ServiceOptions.Set, wanted with { Labels = KeepSet(wanted.Labels, service.Labels) });
+            return (await registry.Services.UpdateAsync(service.Id, null, update, by, cancel, asOf)).Revision;
         });
 
     private ObjectStep Make(VipCreateRequest wanted, int place) =>
@@ -99,11 +98,15 @@ internal sealed class ObjectSteps(ApplyRequest request, string by,
                     cancel)).Revision;
             CheckSet(Kinds.Vip, vip.Name, vip.Labels);
             Unchangeable.Check(vip, wanted);
-            return (await registry.Vips.UpdateAsync(vip.Id, WantedObjects.Update(wanted, vip.Labels), by, cancel, asOf)).Revision;
+            var update = wanted with { Labels = KeepSet(wanted.Labels, vip.Labels), NotifyStates = wanted.NotifyStates ?? [] };
+            return (await registry.Vips.UpdateAsync(vip.Id, WantedObjects.WithDefaults(VipOptions.Set, update), by, cancel, asOf)).Revision;
         })
         {
             Group = wanted.SyncGroup,
         };
+
+    private static Dictionary<string, string> KeepSet(Dictionary<string, string>? labels, IReadOnlyDictionary<string, string> current) =>
+        WantedObjects.WithSet(labels, current.GetValueOrDefault(WantedObjects.SetLabel));
 
     private void CheckSet(string kind, string name, IReadOnlyDictionary<string, string> labels)
     {

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net;
 using OverlayNet.Contracts;
 
@@ -22,150 +21,54 @@ internal static class WantedObjects
             .Select(vip => new WantedObject { Vip = Of(snapshot, vip) }),
     ];
 
-    public static NetworkCreateRequest Of(Network network) => new()
-    {
-        Name = network.Name,
-        Subnet = network.Subnet4?.ToString(),
-        Subnet6 = network.Subnet6?.ToString(),
-        IpRange = network.IpRange4?.ToString(),
-        Gateway = Unusual(network.Gateway4, network.Subnet4),
-        Gateway6 = Unusual(network.Gateway6, network.Subnet6),
-        // From there on they are chosen by the registry, and another cluster may have others.
-        Vni = network.Vni < NetworkSpec.FirstAutomaticVni ? network.Vni : null,
-        Mtu = network.Mtu,
-        Internal = network.Internal,
-        Encrypted = network.Encrypted,
-        AllowOverlap = network.AllowOverlap,
-        Labels = Labels(network.Labels),
-    };
+    public static NetworkCreateRequest Of(Network network) =>
+        Export(NetworkOptions.Set, network, new NetworkCreateRequest { Name = network.Name }) with
+        {
+            Gateway = Unusual(network.Gateway4, network.Subnet4),
+            Gateway6 = Unusual(network.Gateway6, network.Subnet6),
+            // From there on they are chosen by the registry, and another cluster may have others.
+            Vni = network.Vni < NetworkSettings.FirstAutomaticVni ? network.Vni : null,
+        };
 
-    public static ServiceCreateRequest Of(Snapshot snapshot, Service service) => new()
-    {
-        Name = service.Name,
-        Network = snapshot.Networks[service.NetworkId].Name,
-        Ports = List(service.Ports.Select(Port)),
-        EndpointMode = service.EndpointMode,
-        Vip = service.Vip4?.ToString(),
-        Vip6 = service.Vip6?.ToString(),
-        Aliases = List(service.Aliases),
-        Scheduler = service.Scheduler == "wrr" ? null : service.Scheduler,
-        AffinitySeconds = service.AffinitySeconds,
-        Balancer = service.Balancer,
-        PublishMode = service.Ports.FirstOrDefault()?.Mode ?? PublishMode.Ingress,
-        PublishPolicy = service.PublishPolicy,
-        DrainSeconds = service.DrainSeconds == 30 ? null : service.DrainSeconds,
-        SlowStartSeconds = service.SlowStartSeconds,
-        Health = HealthWords.Of(service.Health),
-        LostAfter = Seconds(service.Disconnect?.LostAfterSeconds),
-        OnReturn = service.Disconnect?.OnReturn is { } onReturn && onReturn != default ? onReturn : null,
-        StopOnClientAfter = Seconds(service.Disconnect?.StopOnClientAfterSeconds),
-        PublishNotReady = service.PublishNotReady ? true : null,
-        Backends = List(service.Backends.Select(backend => backend.Spec())),
-        Export = service.Peering is { ExportedTo: [_, ..] to } ? string.Join(',', to) : null,
-        Import = PeeringRules.ImportOf(service),
-        Failover = PeeringRules.FailoverOf(service),
-        Labels = Labels(service.Labels),
-    };
+    public static ServiceCreateRequest Of(Snapshot snapshot, Service service) =>
+        Export(ServiceOptions.Set, service, new ServiceCreateRequest
+        {
+            Name = service.Name,
+            Network = snapshot.Networks[service.NetworkId].Name,
+            Health = HealthWords.Of(service.Health),
+            Import = PeeringRules.ImportOf(service),
+            Failover = PeeringRules.FailoverOf(service),
+        });
 
     public static VipCreateRequest Of(Snapshot snapshot, FloatingVip vip)
     {
         var service = vip.ServiceId is { } id ? snapshot.Services.GetValueOrDefault(id) : null;
-        return new VipCreateRequest
+        var priorities = FloatingVipRules.PrioritySpecs(snapshot, vip).ToList();
+        if (priorities.Count == 1 || vip.NodeLabels.Count > 0)
+            priorities.Remove(Names.Text(VipOptions.Set.Defaults.Priority));
+        return Export(VipOptions.Set, vip, new VipCreateRequest
         {
             Name = vip.Name,
-            Addresses = [.. vip.Addresses],
-            Excluded = List(vip.Excluded),
-            Routes = List(vip.Routes),
-            Rules = List(vip.Rules),
             Vrid = vip.Vrid,
             Interface = vip.Interface,
-            Mode = vip.Mode,
-            Priorities = List(Priorities(snapshot, vip)),
-            NodeLabels = Labels(vip.NodeLabels),
-            AdvertMs = vip.AdvertMs,
-            Version = vip.Version,
-            // Partners make it so by themselves.
-            Unicast = vip.Unicast && vip.Partners.Count == 0,
-            Partners = List(vip.Partners.Select(partner => partner.ToString())),
-            AuthPass = vip.AuthPass,
-            MessageChecksum = vip.MessageChecksum ? true : null,
-            StartupDelayMs = vip.StartupDelayMs == 0 ? null : vip.StartupDelayMs,
-            AnnounceMs = vip.AnnounceMs == 0 ? null : vip.AnnounceMs,
-            Profile = vip.Profile,
-            StoreLoss = vip.StoreLoss,
-            Preempt = vip.Preempt,
-            PreemptDelayMs = vip.PreemptDelayMs,
-            SyncGroup = vip.SyncGroup,
-            Tracks = List(vip.Tracks.Select(Track)),
-            Notify = vip.Notify,
+            Priorities = priorities is [] ? null : priorities,
             NotifyStates = Labels(vip.NotifyStates),
-            ScriptUser = vip.ScriptUser,
-            Macvlan = vip.Macvlan,
             Service = service?.Name,
             Network = service is null ? null : snapshot.Networks[service.NetworkId].Name,
-            Ports = List(
-                vip.Ports.Select(
-                    port => $"{(port.Port == port.Target ? "" : $"{Names.Text(port.Port)}:")}{Names.Text(port.Target)}{Protocol(port.Protocol)}")),
-            Labels = Labels(vip.Labels),
-        };
+        });
     }
 
-    /// <summary>Everything that a request for a new service says, for one that is there: what it does not name gets its initial
-    /// value.</summary>
-    public static ServiceUpdateRequest Update(ServiceCreateRequest wanted, IReadOnlyDictionary<string, string> before) => new()
+    /// <summary>A request as an update of an existing object: it resets every setting that the request omits.</summary>
+    /// <param name="spec">A copy of the request, which this method changes.</param>
+    public static TSpec WithDefaults<T, TSpec>(OptionSet<T> options, TSpec spec) where T : class where TSpec : class
     {
-        Ports = wanted.Ports ?? [],
-        PublishMode = wanted.PublishMode,
-        EndpointMode = wanted.EndpointMode,
-        Vip = wanted.Vip,
-        Vip6 = wanted.Vip6,
-        Aliases = wanted.Aliases ?? [],
-        Scheduler = wanted.Scheduler ?? "",
-        AffinitySeconds = wanted.AffinitySeconds,
-        Balancer = wanted.Balancer,
-        PublishPolicy = wanted.PublishPolicy,
-        DrainSeconds = wanted.DrainSeconds ?? 30,
-        SlowStartSeconds = wanted.SlowStartSeconds,
-        Health = wanted.Health ?? ["none"],
-        PublishNotReady = wanted.PublishNotReady ?? false,
-        Backends = wanted.Backends ?? [],
-        Export = wanted.Export ?? "",
-        Import = wanted.Import ?? "",
-        Failover = wanted.Failover ?? "",
-        LostAfter = wanted.LostAfter ?? "0",
-        OnReturn = wanted.OnReturn ?? default(OnReturn),
-        StopOnClientAfter = wanted.StopOnClientAfter ?? "0",
-        Labels = WithSet(wanted.Labels, before.GetValueOrDefault(SetLabel)),
-    };
-
-    /// <inheritdoc cref="Update(ServiceCreateRequest, IReadOnlyDictionary{string, string})"/>
-    public static VipUpdateRequest Update(VipCreateRequest wanted, IReadOnlyDictionary<string, string> before) => new()
-    {
-        Addresses = wanted.Addresses,
-        Excluded = wanted.Excluded ?? [],
-        Routes = wanted.Routes ?? [],
-        Rules = wanted.Rules ?? [],
-        Priorities = wanted.Priorities ?? [],
-        NodeLabels = wanted.NodeLabels ?? [],
-        AdvertMs = wanted.AdvertMs,
-        Version = wanted.Version,
-        Unicast = wanted.Unicast || wanted.Partners is { Count: > 0 },
-        Partners = wanted.Partners ?? [],
-        AuthPass = wanted.AuthPass ?? "",
-        MessageChecksum = wanted.MessageChecksum ?? false,
-        StartupDelayMs = wanted.StartupDelayMs ?? 0,
-        AnnounceMs = wanted.AnnounceMs ?? 0,
-        Preempt = wanted.Preempt,
-        PreemptDelayMs = wanted.PreemptDelayMs,
-        Tracks = wanted.Tracks ?? [],
-        Notify = wanted.Notify ?? "",
-        NotifyStates = wanted.NotifyStates ?? [],
-        ScriptUser = wanted.ScriptUser ?? "",
-        Service = wanted.Service ?? "",
-        Network = wanted.Network,
-        Ports = wanted.Ports ?? [],
-        Labels = WithSet(wanted.Labels, before.GetValueOrDefault(SetLabel)),
-    };
+        foreach (var option in options.All.Where(one => one is { Use: OptionUse.CreateAndUpdate, IsAllocated: false }))
+        {
+            option.Set(spec, option.Get(spec) ?? (option.Type == OptionType.Labels ? new Dictionary<string, string>() : option.Initial)
+                ?? (option is { IsRepeatable: true, Load: null } ? new List<string>() : ""));
+        }
+        return spec;
+    }
 
     public static Dictionary<string, string> WithSet(Dictionary<string, string>? labels, string? set)
     {
@@ -180,34 +83,19 @@ internal static class WantedObjects
         labels.Where(label => label.Key != SetLabel).OrderBy(label => label.Key, StringComparer.Ordinal)
             .ToDictionary() is { Count: > 0 } own ? own : null;
 
-    private static List<string>? List(IEnumerable<string> items) => items.ToList() is { Count: > 0 } list ? list : null;
+    /// <summary>Adds to a request the declared options that differ from their defaults.</summary>
+    private static TSpec Export<T, TSpec>(OptionSet<T> options, T stored, TSpec spec) where T : class where TSpec : class
+    {
+        foreach (var option in options.All)
+        {
+            var value = option.Load?.Invoke(stored);
+            value = value is IReadOnlyDictionary<string, string> labels ? Labels(labels) : value;
+            if (!SpecOption.IsEmpty(value) && !value!.Equals(option.Initial))
+                option.Set(spec, value);
+        }
+        return spec;
+    }
 
     private static string? Unusual(IPAddress? gateway, IPNetwork? subnet) =>
         gateway is null || subnet is null || gateway.Equals(Prefixes.At(subnet.Value, 1)) ? null : gateway.ToString();
-
-    private static string? Seconds(int? seconds) => seconds is > 0 ? $"{Names.Text(seconds.Value)}s" : null;
-
-    private static string Port(ServicePort port) =>
-        $"{(port.Name is null ? "" : $"{port.Name}=")}{(port.Published == 0 ? "" : $"{Names.Text(port.Published)}:")}{Names.Text(port.Target)}{Protocol(port.Protocol)}";
-
-    private static string Protocol(PortProtocol protocol) => protocol == PortProtocol.Udp ? "/udp" : "";
-
-    private static IEnumerable<string> Priorities(Snapshot snapshot, FloatingVip vip)
-    {
-        var own = vip.Priorities.Where(entry => snapshot.Nodes.ContainsKey(entry.Key))
-            .Select(entry => (snapshot.Nodes[entry.Key].Name, Priority: entry.Value)).ToList();
-        foreach (var (name, priority) in own.OrderByDescending(entry => entry.Priority).ThenBy(entry => entry.Name, StringComparer.Ordinal))
-            yield return $"{name}={Names.Text(priority)}";
-        if (vip.Priority != (own.Count > 0 && vip.NodeLabels.Count == 0 ? 0 : 100))
-            yield return Names.Text(vip.Priority);
-    }
-
-    private static string Track(VipTrack track)
-    {
-        var usual = new VipTrack { Target = track.Target };
-        string Setting(string name, int value, int initial) =>
-            value == initial ? "" : string.Create(CultureInfo.InvariantCulture, $",{name}={value}");
-        return $"{track.Kind.ToString().ToLowerInvariant()}:{track.Target}{Setting("weight", track.Weight, usual.Weight)}{Setting("interval", track.IntervalMs, usual.IntervalMs)}"
-            + $"{Setting("timeout", track.TimeoutMs, usual.TimeoutMs)}{Setting("rise", track.Rise, usual.Rise)}{Setting("fall", track.Fall, usual.Fall)}";
-    }
 }

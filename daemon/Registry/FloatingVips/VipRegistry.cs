@@ -9,19 +9,20 @@ public sealed class VipRegistry(RegistryCore core)
     public async Task<Written<FloatingVip>> CreateAsync(VipCreateRequest request, string by = "local",
         CancellationToken cancel = default)
     {
-        var template = VipSpec.Parse(request, RegistryCore.NewId());
-        var written = await core.WriteAsync(draft => PlanVip(draft, template, request), cancel);
-        core.Record(Kinds.Vip, "create", template.Name, by, written.Revision,
-            $"{string.Join(", ", template.Addresses)}, VRID {template.Vrid} on {template.Interface}");
+        var defaults = VipOptions.Set.Defaults with { Id = RegistryCore.NewId(), Name = Names.Label("name", request.Name) };
+        var written = await core.WriteAsync(draft => draft.Snapshot.Vips.GetValueOrDefault(defaults.Id)
+            ?? Plan(draft, defaults with { CreatedAtUnixMs = draft.NowUnixMs }, request), cancel);
+        core.Record(Kinds.Vip, "create", defaults.Name, by, written.Revision,
+            $"{string.Join(", ", written.Value.Addresses)}, VRID {request.Vrid} on {request.Interface}");
         return written;
     }
 
     /// <summary>Changes what the request names; everything is checked as for a new VIP.</summary>
-    public async Task<Written<FloatingVip>> UpdateAsync(string reference, VipUpdateRequest request, string by = "local",
+    public async Task<Written<FloatingVip>> UpdateAsync(string reference, VipSpec spec, string by = "local",
         CancellationToken cancel = default, long? asOf = null)
     {
         var id = Resolve.Vip(core.Current, reference).Id;
-        var written = await core.WriteAsync(draft => PlanVipUpdate(draft, draft.Require(Kinds.Vip, id, reference, asOf), request), cancel);
+        var written = await core.WriteAsync(draft => Plan(draft, draft.Require(Kinds.Vip, id, reference, asOf), spec), cancel);
         core.Record(Kinds.Vip, "update", written.Value.Name, by, written.Revision, string.Join(", ", written.Value.Addresses));
         return written;
     }
@@ -39,21 +40,38 @@ public sealed class VipRegistry(RegistryCore core)
         return written;
     }
 
-    private FloatingVip PlanVip(Draft draft, FloatingVip template, VipCreateRequest request)
+    /// <param name="start">The stored floating VIP, or a new one with default settings: creating is updating the defaults.</param>
+    private static FloatingVip Plan(Draft draft, FloatingVip start, VipSpec spec)
     {
-        if (draft.Snapshot.Vips.TryGetValue(template.Id, out var existing))
-            return existing;
         var snapshot = draft.Snapshot;
-        var vip = template with { CreatedAtUnixMs = draft.NowUnixMs };
+        var isNew = !snapshot.Vips.ContainsKey(start.Id);
+        var vip = VipSettings.Apply(start, spec, isNew);
         NewCapabilities.Require(snapshot, vip);
-        vip = WithPriorities(snapshot, vip, request.Priorities ?? []);
-        if (request.Service is { } service)
+        if (isNew || spec.Priorities is not null || spec.NodeLabels is not null)
+            vip = WithPriorities(snapshot, vip, spec.Priorities ?? [.. FloatingVipRules.PrioritySpecs(snapshot, start)]);
+        if ((spec.Service ?? vip.ServiceId) is { Length: > 0 } service && (spec.Service ?? (object?)spec.Ports) is not null)
         {
-            var front = Resolve.Service(snapshot, service, request.Network);
+            var front = Resolve.Service(snapshot, service, spec.Network is "" ? null : spec.Network);
             vip = vip with { ServiceId = front.Id };
             CheckService(snapshot.Networks[front.NetworkId], front, vip);
             draft.GuardAlive(Kinds.Service.Key(front.Id));
         }
+        if (isNew)
+            ClaimNew(draft, vip);
+        else
+            vip = PlanChange(draft, start, vip);
+        if (vip.SyncGroup is { } group)
+        {
+            draft.GuardUnchanged(Keys.VipGroup(group));
+            draft.Mark(Keys.VipGroup(group), vip.Id);
+        }
+        draft.Put(vip);
+        return vip;
+    }
+
+    private static void ClaimNew(Draft draft, FloatingVip vip)
+    {
+        var snapshot = draft.Snapshot;
         if (snapshot.Find(Kinds.Vip, vip.Name).Candidates.Any(other => other.Name == vip.Name))
             throw Refuse.Conflict("name-taken", "name", vip.Name, "a floating VIP with this name already exists", "choose another name");
         if (snapshot.Vips.Values.FirstOrDefault(other => other.Interface == vip.Interface && other.Vrid == vip.Vrid) is { } rival)
@@ -62,52 +80,25 @@ public sealed class VipRegistry(RegistryCore core)
                 "choose another --vrid");
         foreach (var address in VipAddressClaims.AddressesOf(vip))
             VipAddressClaims.ClaimAddress(draft, vip, address);
-        if (vip.SyncGroup is { } group)
-        {
-            CheckGroup(snapshot, vip);
-            draft.GuardUnchanged(Keys.VipGroup(group));
-            draft.Mark(Keys.VipGroup(group), vip.Id);
-        }
-        draft.Put(vip);
+        CheckGroup(snapshot, vip);
         draft.Claim(Keys.VipName(vip.Name), vip.Id);
         draft.Claim(Keys.VipVrid(vip.Interface, vip.Vrid), vip.Id);
-        return vip;
     }
 
-    private static FloatingVip PlanVipUpdate(Draft draft, FloatingVip before, VipUpdateRequest request)
+    private static FloatingVip PlanChange(Draft draft, FloatingVip before, FloatingVip after)
     {
-        var snapshot = draft.Snapshot;
-        var id = before.Id;
-        var merged = VipChange.Merge(before, request);
-        var after = VipChange.Apply(before, VipSpec.Parse(merged, id), request);
-        if (request.Priorities is not null || request.NodeLabels is not null)
-            after = WithPriorities(snapshot, after, request.Priorities ?? VipChange.PrioritiesOf(snapshot, before));
-        if (merged.Service is { } service && (request.Service ?? (object?)request.Ports) is not null)
-        {
-            var front = Resolve.Service(snapshot, service, request.Network);
-            after = after with { ServiceId = front.Id };
-            CheckService(snapshot.Networks[front.NetworkId], front, after);
-            draft.GuardAlive(Kinds.Service.Key(front.Id));
-        }
-        NewCapabilities.Require(snapshot, after);
-        VipChange.RequireEverybody(snapshot, before, after);
+        VipChange.RequireEverybody(draft.Snapshot, before, after);
         after = VipAddressClaims.ChangeAddresses(draft, before, after);
-        draft.Put(after);
-        if (after.SyncGroup is { } group)
-        {
-            draft.GuardUnchanged(Keys.VipGroup(group));
-            draft.Mark(Keys.VipGroup(group), id);
-            // They move together, so these are the group's.
-            foreach (var other in FloatingVipRules.OfSet(snapshot, after.LeaseSet).Where(other => other.Id != id))
-                draft.Put(other with
-                {
-                    Preempt = after.Preempt,
-                    PreemptDelayMs = after.PreemptDelayMs,
-                    Priority = after.Priority,
-                    Priorities = after.Priorities,
-                    NodeLabels = after.NodeLabels,
-                });
-        }
+        // The members of a sync group move together, so they share these settings.
+        foreach (var other in FloatingVipRules.OfSet(draft.Snapshot, after.LeaseSet).Where(other => other.Id != after.Id))
+            draft.Put(other with
+            {
+                Preempt = after.Preempt,
+                PreemptDelayMs = after.PreemptDelayMs,
+                Priority = after.Priority,
+                Priorities = after.Priorities,
+                NodeLabels = after.NodeLabels,
+            });
         return after;
     }
 
@@ -115,7 +106,7 @@ public sealed class VipRegistry(RegistryCore core)
     {
         var own = new Dictionary<string, int>();
         int? common = null;
-        foreach (var (node, priority) in specs.Select(VipSpec.Priority))
+        foreach (var (node, priority) in specs.Select(VipSettings.Priority))
         {
             if (node is null)
                 common = priority;

@@ -7,16 +7,17 @@ using OverlayNet.Vip.Vrrp;
 
 namespace OverlayNet.Daemon.Registry;
 
-/// <summary>Reads a request for a floating VIP: everything that can be refused without knowing what else there is.</summary>
-internal static class VipSpec
+/// <summary>Applies a <see cref="VipSpec"/> to a floating VIP: parses the options that need it, and checks them together. Pure.</summary>
+internal static class VipSettings
 {
     private const int MaxLinkLocalPrefix = 64;
 
     /// <exception cref="RegistryException">Names the field, its value and the remedy.</exception>
-    public static FloatingVip Parse(VipCreateRequest request, string id)
+    public static FloatingVip Apply(FloatingVip before, VipSpec spec, bool isNew)
     {
-        var addresses = request.Addresses.Select(text => Address("addresses", text)).ToList();
-        var excluded = (request.Excluded ?? []).Select(text => Address("excluded", text)).ToList();
+        var vip = VipOptions.Set.Store(before, spec, isNew);
+        var addresses = (spec.Addresses ?? before.Addresses).Select(text => Address("addresses", text)).ToList();
+        var excluded = (spec.Excluded ?? before.Excluded).Select(text => Address("excluded", text)).ToList();
         if (addresses.Count == 0)
             throw Refuse.Invalid("missing-field", "addresses", null, "a floating VIP requires at least one address",
                 "give an address, such as --address 192.0.2.100/24");
@@ -26,56 +27,45 @@ internal static class VipSpec
         if (excluded.Concat(addresses).GroupBy(a => a.Address).FirstOrDefault(g => g.Count() > 1) is { } both)
             throw Refuse.Invalid("duplicate-address", "excluded", both.Key.ToString(), "the address is listed twice",
                 "list the address once, with --address or with --excluded-address");
-        if (request.Vrid is < 1 or > 255)
-            throw Refuse.Invalid("invalid-vrid", "vrid", Names.Text(request.Vrid),
-                request.Vrid == 0 ? "0 is reserved (RFC 9568 section 5.2.3)" : "the value is out of range",
+        if (vip.Vrid is < 1 or > 255)
+            throw Refuse.Invalid("invalid-vrid", "vrid", Names.Text(vip.Vrid),
+                vip.Vrid == 0 ? "0 is reserved (RFC 9568 section 5.2.3)" : "the value is out of range",
                 "choose a VRID from 1 to 255 that no other VRRP router on the network segment uses");
-        if (request.Mode == FloatingVipMode.Vrrp && request.StoreLoss != StoreLoss.Release)
-            throw Refuse.Invalid("invalid-field", "storeLoss", Word(request.StoreLoss),
+        if (vip.Mode == FloatingVipMode.Vrrp && vip.StoreLoss != StoreLoss.Release)
+            throw Refuse.Invalid("invalid-field", "storeLoss", Word(vip.StoreLoss),
                 "this setting applies only to fenced mode; plain VRRP does not depend on the managers",
                 "leave --store-loss out, or use --mode fenced");
-        var partners = (request.Partners ?? []).Select(text => Partner(text, addresses)).ToList();
-        var vip = new FloatingVip
+        if (vip.AnnounceMs is > 0 and < 1000)
+            throw Refuse.Invalid("invalid-field", "announceMs", Names.Text(vip.AnnounceMs),
+                "the interval is too short: every host on the segment has to process each gratuitous ARP",
+                "use 1000 ms or more, or 0 for none");
+        var partners = (spec.Partners ?? before.Partners.Select(known => $"{known}")).Select(text => Partner(text, addresses)).ToList();
+        if (spec is VipUpdateRequest { Unicast: false } && partners.Count > 0)
+            throw Refuse.Invalid("invalid-field", "unicast", "false",
+                "the floating VIP has partners (VRRP routers outside the cluster), which require unicast",
+                "remove the partners as well: --partner ''");
+        vip = vip with
         {
-            Id = id,
-            Name = Names.Label("name", request.Name),
             Addresses = [.. addresses.Select(a => a.ToString())],
             Excluded = [.. excluded.Select(a => a.ToString())],
-            Routes = [.. (request.Routes ?? []).Select(Route)],
-            Rules = [.. (request.Rules ?? []).Select(text => Routing("rules", text, VirtualRule.Parse).ToString())],
-            Vrid = request.Vrid,
-            Interface = Names.Interface(request.Interface),
-            Mode = request.Mode,
-            NodeLabels = Names.UserLabels(request.NodeLabels),
-            AdvertMs = request.AdvertMs,
-            Version = request.Version,
-            Unicast = request.Unicast || partners.Count > 0,
+            Routes = spec.Routes?.ConvertAll(Route) ?? before.Routes,
+            Rules = spec.Rules?.ConvertAll(text => Routing("rules", text, VirtualRule.Parse).ToString()) ?? before.Rules,
+            Interface = Names.Interface(vip.Interface),
+            // Partners imply unicast, which ends when they are removed.
+            Unicast = partners.Count > 0 || (spec.Unicast ?? (before.Unicast && before.Partners.Count == 0)),
             Partners = partners,
-            AuthPass = request.AuthPass,
-            MessageChecksum = request.MessageChecksum ?? false,
-            StartupDelayMs = Delay("startupDelayMs", request.StartupDelayMs ?? 0),
-            AnnounceMs = (request.AnnounceMs ?? 0) is var announce and (0 or >= 1000)
-                ? Delay("announceMs", announce)
-                : throw Refuse.Invalid(
-                    "invalid-field", "announceMs", Names.Text(request.AnnounceMs!.Value),
-                    "the interval is too short: every host on the segment has to process each gratuitous ARP",
-                    "use 1000 ms or more, or 0 for none"),
-            Profile = request.Profile,
-            StoreLoss = request.StoreLoss,
-            Preempt = request.Preempt,
-            PreemptDelayMs = Delay("preemptDelayMs", request.PreemptDelayMs),
-            SyncGroup = request.SyncGroup is null ? null : Names.Label("syncGroup", request.SyncGroup),
-            Tracks = [.. (request.Tracks ?? []).Select(Track)],
-            Notify = Program("notify", request.Notify),
-            NotifyStates = States(request),
-            ScriptUser = User(request.ScriptUser),
-            Macvlan = request.Macvlan,
-            Ports = [.. (request.Ports ?? []).Select(Port)],
-            Labels = Names.UserLabels(request.Labels),
+            SyncGroup = vip.SyncGroup is null ? null : Names.Label("syncGroup", vip.SyncGroup),
+            Tracks = spec.Tracks?.ConvertAll(Track) ?? before.Tracks,
+            Notify = spec.Notify is "" ? null : Program("notify", spec.Notify ?? before.Notify),
+            NotifyStates = spec.NotifyStates is null ? before.NotifyStates : States(vip.Mode, spec.NotifyStates),
+            ScriptUser = User(vip.ScriptUser),
+            ServiceId = spec.Service is "" ? null : before.ServiceId,
+            Ports = spec.Ports?.ConvertAll(Port) ?? (spec.Service is "" ? [] : before.Ports),
         };
         CheckPlain(vip);
         CheckWire(vip, addresses);
-        CheckPorts(vip, request);
+        CheckPorts(vip, hasService: !string.IsNullOrEmpty(spec.Service ?? before.ServiceId));
+        VipOptions.Set.CheckRanges(vip);
         return vip;
     }
 
@@ -128,9 +118,6 @@ internal static class VipSpec
             throw Refuse.Invalid("invalid-field", field, text, parts[0], parts[1]);
         }
     }
-
-    private static int Delay(string field, int milliseconds) => milliseconds is >= 0 and <= 3_600_000 ? milliseconds : throw Refuse.Invalid(
-        "invalid-field", field, Names.Text(milliseconds), "the value is out of range", "use 0 to 3600000 ms");
 
     private static IPAddress Partner(string text, IReadOnlyList<VirtualAddress> addresses)
     {
@@ -190,12 +177,12 @@ internal static class VipSpec
         }
     }
 
-    private static void CheckPorts(FloatingVip vip, VipCreateRequest request)
+    private static void CheckPorts(FloatingVip vip, bool hasService)
     {
-        if (request.Service is null && vip.Ports.Count > 0)
+        if (!hasService && vip.Ports.Count > 0)
             throw Refuse.Invalid("missing-field", "service", null, "ports of a floating VIP require a service to forward to",
                 "name the service with --service, or leave --port out");
-        if (request.Service is not null && vip.Ports.Count == 0)
+        if (hasService && vip.Ports.Count == 0)
             throw Refuse.Invalid("missing-field", "ports", null, "a floating VIP with a service requires at least one port",
                 "give the ports with --port, such as --port 80");
         if (vip.Ports.GroupBy(port => (port.Protocol, port.Port)).FirstOrDefault(group => group.Count() > 1) is { } twice)
@@ -225,18 +212,18 @@ internal static class VipSpec
             : throw Refuse.Invalid("invalid-user", "scriptUser", name, "expected a valid user name",
                 "name a user that exists on every node, such as keepalived_script");
 
-    private static Dictionary<string, string> States(VipCreateRequest request)
+    private static Dictionary<string, string> States(FloatingVipMode mode, Dictionary<string, string> programs)
     {
-        var states = request.Mode == FloatingVipMode.Fenced ? Enum.GetNames<FenceState>() : Enum.GetNames<VrrpState>();
+        var states = mode == FloatingVipMode.Fenced ? Enum.GetNames<FenceState>() : Enum.GetNames<VrrpState>();
         var words = states.Select(state => state.ToLowerInvariant()).ToList();
-        foreach (var (state, path) in request.NotifyStates ?? [])
+        foreach (var (state, path) in programs)
         {
             if (!words.Contains(state))
                 throw Refuse.Invalid("invalid-field", "notifyStates", state, "unknown floating VIP state",
                     $"use one of {string.Join(", ", words)}");
             Program("notifyStates", path);
         }
-        return request.NotifyStates ?? [];
+        return programs;
     }
 
     private static VipTrack Track(string spec)

@@ -9,7 +9,7 @@ public sealed class NetworkRegistry(RegistryCore core)
     public async Task<Written<Network>> CreateAsync(
         NetworkCreateRequest request, string by = "local", CancellationToken cancel = default)
     {
-        var wanted = NetworkSpec.From(request);
+        var wanted = NetworkSettings.Parse(request);
         var id = RegistryCore.NewId();
         var written = await core.WriteAsync(draft => PlanNetwork(draft, wanted, id), cancel);
         core.Record(Kinds.Network, "create", written.Value.Name, by, written.Revision,
@@ -19,28 +19,29 @@ public sealed class NetworkRegistry(RegistryCore core)
 
     /// <summary>Changes a network's labels and encryption, and the name of one that no container is on.</summary>
     public async Task<Written<Network>> UpdateAsync(
-        string reference, NetworkUpdateRequest request, string by = "local", CancellationToken cancel = default, long? asOf = null)
+        string reference, NetworkSpec request, string by = "local", CancellationToken cancel = default, long? asOf = null)
     {
         var id = Resolve.Network(core.Current, reference).Id;
-        var before = "";
+        var (before, wasEncrypted) = ("", false);
         var written = await core.WriteAsync(
             draft =>
             {
                 var network = draft.Require(Kinds.Network, id, reference, asOf);
-                before = network.Name;
-                if (request.Labels is not null)
-                {
-                    network = network with { Labels = Names.UserLabels(request.Labels) };
-                    draft.Put(network);
-                }
-                if (request.Encrypted is { } encrypted && encrypted != network.Encrypted)
-                    network = PlanEncryption(draft, network with { Encrypted = encrypted });
-                return PlanNetworkName(draft, network, request.Name is null ? before : Names.Label("name", request.Name));
+                (before, wasEncrypted) = (network.Name, network.Encrypted);
+                var after = NetworkOptions.Set.Store(network, request, isNew: false);
+                NetworkOptions.Set.CheckRanges(after);
+                if (after.Encrypted != network.Encrypted)
+                    CheckEncryption(draft, after);
+                if (after != network)
+                    draft.Put(after);
+                return request is NetworkUpdateRequest { Name: { } name }
+                    ? PlanNetworkName(draft, after, Names.Label("name", name)) : after;
             }, cancel);
         if (written.Value.Name != before || request.Labels is not null || request.Encrypted is not null)
             core.Record(Kinds.Network, "update", written.Value.Name, by, written.Revision,
                 written.Value.Name != before ? $"renamed from {before}"
-                : request.Encrypted switch { true => "encrypted", false => "encryption turned off", null => "labels" });
+                : written.Value.Encrypted == wasEncrypted ? "labels"
+                : wasEncrypted ? "encryption turned off" : "encrypted");
         return written;
     }
 
@@ -84,7 +85,7 @@ public sealed class NetworkRegistry(RegistryCore core)
     private static bool IsUnused(Snapshot snapshot, Network network) =>
         !snapshot.ServicesOf(network).Any() && snapshot.EndpointsOf(network).All(e => e.Kind == EndpointKind.Node);
 
-    private Network PlanNetwork(Draft draft, NetworkSpec wanted, string id)
+    private Network PlanNetwork(Draft draft, Network wanted, string id)
     {
         if (draft.Snapshot.Networks.TryGetValue(id, out var existing))
             return existing;
@@ -102,25 +103,17 @@ public sealed class NetworkRegistry(RegistryCore core)
         if (wanted.Encrypted)
             EncryptionRules.RequireTunnels(draft.Snapshot.Nodes.Values, "encrypted", "true", wanted.Subnet6 is not null);
         CheckMtu(draft.Snapshot, wanted.Mtu, wanted.Encrypted);
-        var vni = ChooseVni(draft, wanted.Vni);
+        var vni = ChooseVni(draft, wanted.Vni == 0 ? null : wanted.Vni);
         var gateway4 = subnet4 is null ? null : wanted.Gateway4 ?? Prefixes.At(subnet4.Value, 1);
         var gateway6 = wanted.Subnet6 is null ? null : wanted.Gateway6 ?? Prefixes.At(wanted.Subnet6.Value, 1);
-        var network = new Network
+        var network = wanted with
         {
             Id = id,
-            Name = wanted.Name,
             Vni = vni,
             Subnet4 = subnet4,
-            Subnet6 = wanted.Subnet6,
-            IpRange4 = wanted.IpRange4,
             Gateway4 = gateway4,
             Gateway6 = gateway6,
             GatewayMac = MacAddresses.Derive(id, (gateway4 ?? gateway6)!),
-            Mtu = wanted.Mtu,
-            Internal = wanted.Internal,
-            Encrypted = wanted.Encrypted,
-            AllowOverlap = wanted.AllowOverlap,
-            Labels = wanted.Labels,
             CreatedAtUnixMs = draft.NowUnixMs,
         };
         draft.Put(network);
@@ -128,7 +121,7 @@ public sealed class NetworkRegistry(RegistryCore core)
         draft.Claim(Keys.Vni(vni), id);
         draft.GuardUnchanged(Keys.Subnets);
         draft.Mark(Keys.Subnets, id);
-        if (wanted.Vni is null)
+        if (wanted.Vni == 0)
             draft.Mark(Keys.LastVni, Names.Text(vni));
         return network;
     }
@@ -165,8 +158,8 @@ public sealed class NetworkRegistry(RegistryCore core)
         // The next after the last, not the lowest free one: a node that lags behind may still carry a removed network's frames.
         for (var (tries, next) = (0, draft.State.LastVni + 1); tries <= taken.Count + 1; tries++, next++)
         {
-            if (next is < NetworkSpec.FirstAutomaticVni or > NetworkSpec.MaxVni)
-                next = NetworkSpec.FirstAutomaticVni;
+            if (next is < NetworkSettings.FirstAutomaticVni or > NetworkSettings.MaxVni)
+                next = NetworkSettings.FirstAutomaticVni;
             if (!taken.ContainsKey(next))
                 return next;
         }
@@ -186,7 +179,7 @@ public sealed class NetworkRegistry(RegistryCore core)
         }
     }
 
-    private static Network PlanEncryption(Draft draft, Network network)
+    private static void CheckEncryption(Draft draft, Network network)
     {
         var (nodes, value) = (draft.Snapshot.Nodes.Values, network.Encrypted ? "true" : "false");
         if (network.Encrypted)
@@ -196,8 +189,6 @@ public sealed class NetworkRegistry(RegistryCore core)
             throw Refuse.Conflict("node-not-ready", "encrypted", value,
                 $"node '{silent.Name}' is unreachable and would keep sending with the old encryption setting",
                 $"bring the node back, or remove it with 'overlaynet node rm {silent.Name}'");
-        draft.Put(network);
-        return network;
     }
 
     private static Network PlanNetworkName(Draft draft, Network network, string name)

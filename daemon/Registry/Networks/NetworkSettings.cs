@@ -3,15 +3,15 @@ using OverlayNet.Contracts;
 
 namespace OverlayNet.Daemon.Registry;
 
-/// <summary>A request for a network, read and checked as far as that goes without the registry.</summary>
-internal sealed record NetworkSpec
+/// <summary>Parses and checks a request for a new network. Pure.</summary>
+internal static class NetworkSettings
 {
     public const int FirstAutomaticVni = 4096;
     public const int MaxVni = (1 << 24) - 1;
 
     private const int MinMtu = 576;
     private const int MinMtu6 = 1280;
-    private const int MaxMtu = 65535;
+    private const int MaxMtu = 65485;
 
     // A gateway, a node's own address and a container's have to fit.
     private const int LongestPrefix4 = 29;
@@ -28,46 +28,30 @@ internal sealed record NetworkSpec
         IPNetwork.Parse("224.0.0.0/3"), IPNetwork.Parse("::/8"), IPNetwork.Parse("fe80::/10"), IPNetwork.Parse("ff00::/8"),
     ];
 
-    public required string Name { get; init; }
-    public IPNetwork? Subnet4 { get; init; }
-    public IPNetwork? Subnet6 { get; init; }
-    public IPNetwork? IpRange4 { get; init; }
-    public IPAddress? Gateway4 { get; init; }
-    public IPAddress? Gateway6 { get; init; }
-    public int? Vni { get; init; }
-    public int Mtu { get; init; }
-    public bool Internal { get; init; }
-    public bool Encrypted { get; init; }
-    public bool AllowOverlap { get; init; }
-    public required IReadOnlyDictionary<string, string> Labels { get; init; }
-
-    /// <exception cref="RegistryException">Something in it is wrong.</exception>
-    public static NetworkSpec From(NetworkCreateRequest request)
+    /// <returns>A network without what the registry allocates: its VNI is 0, and its subnet and gateways null, unless given.</returns>
+    /// <exception cref="RegistryException">Names the field, its value and the remedy.</exception>
+    public static Network Parse(NetworkCreateRequest request)
     {
-        var name = Names.Label("name", request.Name);
+        var network = NetworkOptions.Set.Store(NetworkOptions.Set.Defaults with { Name = Names.Label("name", request.Name) }, request,
+            isNew: true);
         var subnet4 = request.Subnet is null ? (IPNetwork?)null : Subnet("subnet", request.Subnet, 32);
         var subnet6 = request.Subnet6 is null ? (IPNetwork?)null : Subnet("subnet6", request.Subnet6, 128);
         if (request.Vni is < 1 or > MaxVni)
             throw Refuse.Invalid("invalid-vni", "vni", Names.Text(request.Vni.Value), "the value is out of range", $"use 1 to {MaxVni}");
-        var least = subnet6 is null ? MinMtu : MinMtu6;
-        if (request.Mtu != 0 && (request.Mtu < least || request.Mtu > MaxMtu))
-            throw Refuse.Invalid("invalid-mtu", "mtu", Names.Text(request.Mtu),
-                $"the MTU must be at least {least} for IPv{(subnet6 is null ? 4 : 6)}, and at most {MaxMtu}",
+        var min = subnet6 is null ? MinMtu : MinMtu6;
+        if (network.Mtu != 0 && (network.Mtu < min || network.Mtu > MaxMtu))
+            throw Refuse.Invalid("invalid-mtu", "mtu", Names.Text(network.Mtu),
+                $"the MTU must be at least {min} for IPv{(subnet6 is null ? 4 : 6)}, and at most {MaxMtu}",
                 "use 0 to derive the MTU from the underlay");
-        return new NetworkSpec
+        NetworkOptions.Set.CheckRanges(network);
+        return network with
         {
-            Name = name,
             Subnet4 = subnet4,
             Subnet6 = subnet6,
             IpRange4 = IpRange(request.IpRange, subnet4),
             Gateway4 = Gateway("gateway", request.Gateway, "subnet", subnet4, 32),
             Gateway6 = Gateway("gateway6", request.Gateway6, "subnet6", subnet6, 128),
-            Vni = request.Vni,
-            Mtu = request.Mtu,
-            Internal = request.Internal,
-            Encrypted = request.Encrypted,
-            AllowOverlap = request.AllowOverlap,
-            Labels = Names.UserLabels(request.Labels),
+            Vni = request.Vni ?? 0,
         };
     }
 

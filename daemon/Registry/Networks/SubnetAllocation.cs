@@ -12,13 +12,13 @@ internal static class SubnetAllocation
 
     public static IPNetwork NextSubnet(Snapshot snapshot)
     {
-        foreach (var subnet in NetworkSpec.AutomaticSubnets())
+        foreach (var subnet in NetworkSettings.AutomaticSubnets())
         {
             if (IsFree(snapshot, subnet))
                 return subnet;
         }
         throw Refuse.Conflict("subnet-exhausted", "subnet", null,
-            $"every /24 of {NetworkSpec.AutomaticRange} overlaps a network or a node's route", "give a subnet with --subnet");
+            $"every /24 of {NetworkSettings.AutomaticRange} overlaps a network or a node's route", "give a subnet with --subnet");
     }
 
     public static void CheckOverlap(Snapshot snapshot, IPNetwork subnet, bool allowOverlap)

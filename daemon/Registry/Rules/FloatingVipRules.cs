@@ -31,4 +31,15 @@ internal static class FloatingVipRules
     /// <summary>The VIPs of one lease set, in an order that is the same everywhere.</summary>
     public static IReadOnlyList<FloatingVip> OfSet(Snapshot snapshot, string set) =>
         [.. snapshot.Vips.Values.Where(vip => vip.LeaseSet == set).OrderBy(vip => vip.Id, StringComparer.Ordinal)];
+
+    /// <summary>The priorities as <c>--priority</c> takes them.</summary>
+    public static IEnumerable<string> PrioritySpecs(Snapshot snapshot, FloatingVip vip)
+    {
+        var own = vip.Priorities.Where(entry => snapshot.Nodes.ContainsKey(entry.Key))
+            .Select(entry => (snapshot.Nodes[entry.Key].Name, Priority: entry.Value)).ToList();
+        foreach (var (name, priority) in own.OrderByDescending(entry => entry.Priority).ThenBy(entry => entry.Name, StringComparer.Ordinal))
+            yield return $"{name}={Names.Text(priority)}";
+        if (vip.Priority > 0)
+            yield return Names.Text(vip.Priority);
+    }
 }

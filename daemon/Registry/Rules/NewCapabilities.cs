@@ -38,10 +38,10 @@ internal sealed record NewVipSetting(string Name, string Option, string Field, F
 /// </summary>
 internal static class NewCapabilities
 {
-    /// <summary>Among <see cref="Node.Features"/>: the node's daemon knows <see cref="VipSettings"/>.</summary>
+    /// <summary>Among <see cref="Node.Features"/>: the node's daemon knows <see cref="NewVipSettings"/>.</summary>
     public const string VipSettingsFeature = "vip-settings";
 
-    public static IReadOnlyList<NewVipSetting> VipSettings { get; } =
+    public static IReadOnlyList<NewVipSetting> NewVipSettings { get; } =
     [
         new("VRRP routers outside the cluster", "--partner", "partners", vip => vip.Partners.Count > 0,
             vip => string.Join(", ", vip.Partners)),
@@ -66,7 +66,7 @@ internal static class NewCapabilities
 
     public static IReadOnlyList<NewCapability> All { get; } =
     [
-        .. VipSettings.Select(setting => setting.Capability),
+        .. NewVipSettings.Select(setting => setting.Capability),
         new("Several services for one container", "detach the container, and attach it with one --service")
         {
             UsedBy = snapshot => snapshot.Endpoints.Values.Where(endpoint => endpoint.FurtherServices.Count > 0)
@@ -95,7 +95,7 @@ internal static class NewCapabilities
     /// <summary>Stored fields in the form of <see cref="NewCapability.Stores"/>.</summary>
     public static IReadOnlyList<string> Harmless { get; } =
         ["FloatingVip.announceMs", "FloatingVip.givenUp", "FloatingVip.startupDelayMs", "Node.retiredKey", "Node.session", "Node.tunnel",
-            "VipTrack.timeoutMs"];
+            "Service.publishMode", "VipTrack.timeoutMs"];
 
     /// <summary>What is in use of <paramref name="capabilities"/>.</summary>
     public static DowngradeReport Obstacles(IEnumerable<NewCapability> capabilities, Snapshot snapshot) => new()
@@ -113,7 +113,7 @@ internal static class NewCapabilities
     /// <exception cref="RegistryException">Names the field, the node and the remedy.</exception>
     public static void Require(Snapshot snapshot, FloatingVip vip)
     {
-        if (VipSettings.FirstOrDefault(setting => setting.Uses(vip)) is { } setting
+        if (NewVipSettings.FirstOrDefault(setting => setting.Uses(vip)) is { } setting
             && OlderNode(snapshot) is { } older)
             throw Refuse.Conflict("node-too-old", setting.Field, setting.Value(vip) is { Length: > 0 } value ? value : null,
                 $"node '{older.Name}' runs an earlier release, which would ignore this setting",

@@ -58,7 +58,7 @@ internal static class PeeringRules
         {
             Peering = peering,
             Ports = peering is { Imported: true, Remotes: [var remote] } && service.Ports.Count == 0
-                ? PortSpecs.Parse(ExportOf(snapshot, remote)?.Ports, PublishMode.Ingress)
+                ? PortSpecs.Parse(ExportOf(snapshot, remote)?.Ports, service.PublishMode)
                 : service.Ports,
         };
     }

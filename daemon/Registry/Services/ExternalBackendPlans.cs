@@ -8,12 +8,13 @@ namespace OverlayNet.Daemon.Registry;
 internal static class ExternalBackendPlans
 {
     /// <summary>The external backends that a request leaves a service with.</summary>
-    public static IReadOnlyList<ExternalBackend> PlanBackends(Service before, ServiceUpdateRequest request)
+    public static IReadOnlyList<ExternalBackend> PlanBackends(Service before, ServiceSpec spec)
     {
-        if ((request.Backends ?? request.AddBackends ?? request.RemoveBackends) is null)
+        var (add, remove) = spec is ServiceUpdateRequest update ? (update.AddBackends, update.RemoveBackends) : default;
+        if ((spec.Backends ?? add ?? remove) is null)
             return before.Backends;
-        var wanted = request.Backends is null ? [.. before.Backends] : BackendSpecs.Parse(request.Backends).ToList();
-        foreach (var gone in BackendSpecs.Parse(request.RemoveBackends))
+        var wanted = spec.Backends is null ? [.. before.Backends] : BackendSpecs.Parse(spec.Backends).ToList();
+        foreach (var gone in BackendSpecs.Parse(remove))
         {
             if (wanted.RemoveAll(backend => backend.Place() == gone.Place()) == 0)
                 throw Refuse.Invalid("unknown-backend", "removeBackends", gone.Place(),
@@ -22,7 +23,7 @@ internal static class ExternalBackendPlans
                         ? "check the service name; this service has no external backends"
                         : $"choose from: {Names.Some([.. before.Backends.Select(backend => backend.Place())])}");
         }
-        foreach (var added in BackendSpecs.Parse(request.AddBackends))
+        foreach (var added in BackendSpecs.Parse(add))
         {
             wanted.RemoveAll(backend => backend.Place() == added.Place());
             wanted.Add(added);
@@ -33,8 +34,9 @@ internal static class ExternalBackendPlans
     /// <summary>The service with what its backends need: known ones as they were, addresses as their own servers, a port at the
     /// VIP.</summary>
     /// <param name="before">Null: it is new.</param>
+    /// <param name="mayAddPort">A service without ports gets the port that all its backends have.</param>
     /// <exception cref="RegistryException">The service cannot have them.</exception>
-    public static Service WithBackends(Draft draft, Network network, Service service, Service? before)
+    public static Service WithBackends(Draft draft, Network network, Service service, Service? before, bool mayAddPort)
     {
         if (service.Backends.Count == 0)
             return service;
@@ -55,9 +57,9 @@ internal static class ExternalBackendPlans
             Backends = [.. service.Backends.Select(
                 backend => known.TryGetValue(backend.Place(), out var own) ? own with { Weight = backend.Weight } : New(backend))]
         };
-        if (before is null && service.Ports.Count == 0
+        if (mayAddPort && service.Ports.Count == 0
             && service.Backends.Select(backend => backend.Port).Distinct().ToList() is [not 0 and var port])
-            service = service with { Ports = PortSpecs.Parse([Names.Text(port)], PublishMode.Ingress) };
+            service = service with { Ports = PortSpecs.Parse([Names.Text(port)], service.PublishMode) };
         CheckBackendPorts(service);
         if (service.Health is { } check && !HealthTargets.NeedsPort(check.Kind))
             throw Refuse.Invalid("health-needs-container", "health", HealthSpecs.Describe(check),

@@ -1,4 +1,3 @@
-using System.Net;
 using OverlayNet.Contracts;
 
 namespace OverlayNet.Daemon.Registry;
@@ -9,47 +8,25 @@ public sealed class ServiceRegistry(RegistryCore core)
     public async Task<Written<Service>> CreateAsync(
         ServiceCreateRequest request, string by = "local", CancellationToken cancel = default)
     {
-        var name = Names.NewService("name", request.Name);
-        foreach (var alias in request.Aliases ?? [])
-            Names.NewService("aliases", alias);
-        var ports = PortSpecs.Parse(request.Ports, request.PublishMode);
-        var template = new Service
-        {
-            Id = RegistryCore.NewId(),
-            Name = name,
-            NetworkId = "",
-            EndpointMode = request.EndpointMode,
-            Ports = ports,
-            Aliases = Aliases(name, request.Aliases),
-            Scheduler = Names.Scheduler(request.Scheduler),
-            AffinitySeconds = Names.Seconds("affinitySeconds", request.AffinitySeconds),
-            Balancer = request.Balancer,
-            DrainSeconds = Names.Seconds("drainSeconds", request.DrainSeconds ?? 30),
-            SlowStartSeconds = Names.Seconds("slowStartSeconds", request.SlowStartSeconds),
-            PublishPolicy = request.PublishPolicy,
-            Health = HealthSpecs.Parse(request.Health, null),
-            Disconnect = Disconnection.Policy(null, request.LostAfter, request.OnReturn, request.StopOnClientAfter),
-            PublishNotReady = request.PublishNotReady ?? false,
-            Backends = BackendSpecs.Parse(request.Backends),
-            Labels = Names.UserLabels(request.Labels),
-        };
-        CheckMode(template);
-        HealthTargets.RequirePort(template);
-        var (vip4, vip6) = (Names.OptionalAddress("vip", request.Vip, 32), Names.OptionalAddress("vip6", request.Vip6, 128));
-        CheckVip(request.EndpointMode, vip4, vip6);
-        var written = await core.WriteAsync(draft => PlanService(draft, template, request, vip4, vip6), cancel);
+        var (id, name) = (RegistryCore.NewId(), Names.NewService("name", request.Name));
+        var written = await core.WriteAsync(
+            draft => draft.Snapshot.Services.GetValueOrDefault(id) ?? Plan(draft, ServiceOptions.Set.Defaults with
+            {
+                Id = id,
+                Name = name,
+                NetworkId = Resolve.Network(draft.Snapshot, request.Network).Id,
+                CreatedAtUnixMs = draft.NowUnixMs,
+            }, request), cancel);
         core.Record(Kinds.Service, "create", name, by, written.Revision, Vips(written.Value));
         return written;
     }
 
+    /// <param name="asOf">The revision after which the service must not have changed; null: any.</param>
     public async Task<Written<Service>> UpdateAsync(
-        string reference, string? network, ServiceUpdateRequest request, string by = "local", CancellationToken cancel = default,
-        long? asOf = null)
+        string reference, string? network, ServiceSpec spec, string by = "local", CancellationToken cancel = default, long? asOf = null)
     {
         var id = Resolve.Service(core.Current, reference, network).Id;
-        var (vip4, vip6) = (Names.OptionalAddress("vip", request.Vip, 32), Names.OptionalAddress("vip6", request.Vip6, 128));
-        var written = await core.WriteAsync(draft =>
-            PlanUpdate(draft, draft.Require(Kinds.Service, id, reference, asOf), request, vip4, vip6), cancel);
+        var written = await core.WriteAsync(draft => Plan(draft, draft.Require(Kinds.Service, id, reference, asOf), spec), cancel);
         core.Record(Kinds.Service, "update", written.Value.Name, by, written.Revision, Vips(written.Value));
         return written;
     }
@@ -75,103 +52,50 @@ public sealed class ServiceRegistry(RegistryCore core)
     public Service CheckRemoval(string reference, string? network, bool force) =>
         core.DryRun(draft => PlanServiceRemoval(draft, Resolve.Service(draft.Snapshot, reference, network), force).Service);
 
-    private static Service PlanService(Draft draft, Service template, ServiceCreateRequest request, IPAddress? vip4, IPAddress? vip6)
+    /// <param name="start">The stored service, or a new one with default settings: creating is updating the defaults.</param>
+    private static Service Plan(Draft draft, Service start, ServiceSpec spec)
     {
-        if (draft.Snapshot.Services.TryGetValue(template.Id, out var existing))
-            return existing;
-        var network = Resolve.Network(draft.Snapshot, request.Network);
-        template = PeeringRules.With(draft.Snapshot, network, template, request.Export, request.Import, request.Failover);
-        CheckNames(draft.Snapshot, network, template);
-        ServedNames.Check(draft, network, template, null);
-        CheckPublished(draft.Snapshot, template);
-        CheckWayIn(network, template);
-        var service = ExternalBackendPlans.WithBackends(draft, network,
-            template with { NetworkId = network.Id, CreatedAtUnixMs = draft.NowUnixMs }, null);
-        draft.GuardAlive(Kinds.Network.Key(network.Id));
-        if (service.EndpointMode == EndpointMode.Vip)
-        {
-            var (address4, address6) = draft.Allocate(network, Kinds.Service.Key(service.Id), vip4, vip6, "vip", "vip6");
-            service = service with { Vip4 = address4, Vip6 = address6 };
-        }
-        else
-        {
-            draft.TouchNetwork(network);
-        }
-        draft.Put(service);
-        foreach (var key in IndexKeys(service))
-            draft.Claim(key, service.Id);
-        return service;
-    }
-
-    private static Service PlanUpdate(Draft draft, Service before, ServiceUpdateRequest request, IPAddress? vip4,
-        IPAddress? vip6)
-    {
-        var id = before.Id;
-        var network = draft.Snapshot.Networks[before.NetworkId];
-        var publishMode = request.PublishMode ?? before.Ports.FirstOrDefault()?.Mode ?? PublishMode.Ingress;
-        var after = before with
-        {
-            Ports = request.Ports is not null ? PortSpecs.Parse(request.Ports, publishMode)
-                : request.PublishMode is { } mode && before.Ports.Any(port => port.Mode != mode)
-                    ? [.. before.Ports.Select(port => port with { Mode = mode })]
-                : before.Ports,
-            EndpointMode = request.EndpointMode ?? before.EndpointMode,
-            Aliases = request.Aliases is null ? before.Aliases : Aliases(before.Name, request.Aliases),
-            Scheduler = request.Scheduler is null ? before.Scheduler : Names.Scheduler(request.Scheduler),
-            AffinitySeconds = Names.Seconds("affinitySeconds", request.AffinitySeconds ?? before.AffinitySeconds),
-            Balancer = request.Balancer ?? before.Balancer,
-            DrainSeconds = Names.Seconds("drainSeconds", request.DrainSeconds ?? before.DrainSeconds),
-            SlowStartSeconds = Names.Seconds("slowStartSeconds", request.SlowStartSeconds ?? before.SlowStartSeconds),
-            PublishPolicy = request.PublishPolicy ?? before.PublishPolicy,
-            Health = HealthSpecs.Parse(request.Health, before.Health),
-            Disconnect = Disconnection.Policy(before.Disconnect, request.LostAfter, request.OnReturn, request.StopOnClientAfter),
-            PublishNotReady = request.PublishNotReady ?? before.PublishNotReady,
-            Backends = ExternalBackendPlans.PlanBackends(before, request),
-            Labels = request.Labels is null ? before.Labels : Names.UserLabels(request.Labels),
-        };
-        after = PeeringRules.With(draft.Snapshot, network, after, request.Export, request.Import, request.Failover);
-        CheckMode(after);
-        CheckVip(after.EndpointMode, vip4, vip6);
-        HealthTargets.RequirePort(after);
+        var (before, network) = (draft.Snapshot.Services.GetValueOrDefault(start.Id), draft.Snapshot.Networks[start.NetworkId]);
+        var after = ServiceSettings.Apply(draft.Snapshot, network, start, spec);
         CheckNames(draft.Snapshot, network, after);
         ServedNames.Check(draft, network, after, before);
         CheckPublished(draft.Snapshot, after);
-        if (request.Ports is not null)
-            CheckWayIn(network, after);
-        after = ExternalBackendPlans.WithBackends(draft, network, after, before);
-        if (after.EndpointMode != before.EndpointMode && after.EndpointMode == EndpointMode.Vip)
+        after = ExternalBackendPlans.WithBackends(draft, network, after, before, mayAddPort: before is null || spec.Ports is []);
+        after = WithVips(draft, network, after, spec);
+        if (before is null)
         {
-            var (address4, address6) = draft.Allocate(network, Kinds.Service.Key(id), vip4, vip6, "vip", "vip6");
-            after = after with { Vip4 = address4, Vip6 = address6 };
-        }
-        else if (after.EndpointMode != before.EndpointMode)
-        {
-            draft.Free(network.Id, before.Vip4);
-            draft.Free(network.Id, before.Vip6);
-            after = after with { Vip4 = null, Vip6 = null };
-        }
-        else if ((vip4 ?? vip6) is not null)
-        {
-            after = after with
-            {
-                Vip4 = draft.Move(network, Kinds.Service.Key(id), before.Vip4, vip4, "vip"),
-                Vip6 = draft.Move(network, Kinds.Service.Key(id), before.Vip6, vip6, "vip6"),
-            };
+            draft.GuardAlive(Kinds.Network.Key(network.Id));
+            draft.TouchNetwork(network);
         }
         draft.Put(after);
-        var (had, has) = (IndexKeys(before).ToHashSet(), IndexKeys(after).ToHashSet());
+        HashSet<string> had = before is null ? [] : [.. IndexKeys(before)], has = [.. IndexKeys(after)];
         foreach (var key in had.Except(has))
             draft.Release(key);
         foreach (var key in has.Except(had))
-            draft.Claim(key, id);
+            draft.Claim(key, after.Id);
         return after;
     }
 
-    private static void CheckVip(EndpointMode mode, IPAddress? vip4, IPAddress? vip6)
+    /// <summary>Allocates, replaces or frees the service VIPs.</summary>
+    private static Service WithVips(Draft draft, Network network, Service service, ServiceSpec spec)
     {
-        if (mode == EndpointMode.Dnsrr && (vip4 ?? vip6) is { } vip)
-            throw Refuse.Invalid("vip-without-vip-mode", vip4 is null ? "vip6" : "vip", vip.ToString(),
-                "a service in endpoint mode dnsrr has no service VIP", "leave the address out, or use --endpoint-mode vip");
+        var key = Kinds.Service.Key(service.Id);
+        var (vip4, vip6) = (Names.OptionalAddress("vip", spec.Vip, 32), Names.OptionalAddress("vip6", spec.Vip6, 128));
+        if (service.EndpointMode == EndpointMode.Dnsrr)
+        {
+            if ((vip4 ?? vip6) is { } vip)
+                throw Refuse.Invalid("vip-without-vip-mode", vip4 is null ? "vip6" : "vip", vip.ToString(),
+                    "a service in endpoint mode dnsrr has no service VIP", "leave the address out, or use --endpoint-mode vip");
+            draft.Free(network.Id, service.Vip4);
+            draft.Free(network.Id, service.Vip6);
+        }
+        else
+        {
+            (vip4, vip6) = (service.Vip4 ?? service.Vip6) is null
+                ? draft.Allocate(network, key, vip4, vip6, "vip", "vip6")
+                : (draft.Move(network, key, service.Vip4, vip4, "vip"), draft.Move(network, key, service.Vip6, vip6, "vip6"));
+        }
+        return service with { Vip4 = vip4, Vip6 = vip6 };
     }
 
     private static (Service Service, bool Done) PlanServiceRemoval(Draft draft, Service service, bool force)
@@ -207,18 +131,6 @@ public sealed class ServiceRegistry(RegistryCore core)
             yield return Keys.Published(port.Protocol, port.Published);
     }
 
-    private static IReadOnlyList<string> Aliases(string name, IReadOnlyList<string>? aliases) =>
-        [.. Names.Labels("aliases", aliases).Where(a => a != name)];
-
-    private static void CheckMode(Service service)
-    {
-        if (service.EndpointMode == EndpointMode.Dnsrr
-            && service.Ports.FirstOrDefault(p => p.Published != 0 && p.Mode == PublishMode.Ingress) is { } port)
-            throw Refuse.Invalid("publish-needs-vip", "ports", $"{port.Published}:{port.Target}",
-                "a service in endpoint mode dnsrr cannot publish a port on every node",
-                "use --endpoint-mode vip, or --publish-mode host");
-    }
-
     private static void CheckNames(Snapshot snapshot, Network network, Service service)
     {
         foreach (var other in snapshot.ServicesOf(network))
@@ -233,14 +145,6 @@ public sealed class ServiceRegistry(RegistryCore core)
                 throw Refuse.Conflict("name-taken", "aliases", alias,
                     $"service '{other.Name}' of network '{network.Name}' already has this name or alias", "choose another alias");
         }
-    }
-
-    private static void CheckWayIn(Network network, Service service)
-    {
-        if (network.Internal && service.Ports.FirstOrDefault(p => p.Published != 0) is { } port)
-            throw Refuse.Invalid("publish-on-internal", "ports", $"{port.Published}:{port.Target}",
-                $"network '{network.Name}' is internal, so its services cannot publish ports",
-                $"leave the published port out (--port {port.Target}), or put the service on a network that is not internal");
     }
 
     private static void CheckPublished(Snapshot snapshot, Service service)

@@ -91,10 +91,6 @@ internal static class Names
         ? value
         : throw Refuse.Invalid("invalid-weight", "weight", Text(value), "the value is out of range", "use 0 (drain) to 65535");
 
-    public static int Seconds(string field, int value) => value is >= 0 and <= 86400
-        ? value
-        : throw Refuse.Invalid("invalid-seconds", field, Text(value), "the value is out of range", "use 0 to 86400 seconds");
-
     /// <summary>Whole seconds of <c>90s</c>, <c>10m</c>, <c>2h</c>, <c>1d</c> or, as seconds, a plain number; 0 means never.</summary>
     public static int Duration(string field, string text, int least)
     {
@@ -113,14 +109,6 @@ internal static class Names
         throw Refuse.Invalid("invalid-duration", field, text, $"expected a duration from {Text(least)} s to 366 days",
             "write 90s, 10m, 2h or 1d, or 0 for never");
     }
-
-    public static string Scheduler(string? value) => value switch
-    {
-        null or "" => "wrr",
-        "rr" or "wrr" or "lc" or "wlc" or "sh" or "mh" or "sed" or "nq" => value,
-        _ => throw Refuse.Invalid("invalid-scheduler", "scheduler", value, "unknown load-balancing scheduler",
-            "use rr, wrr, lc, wlc, sh, mh, sed or nq"),
-    };
 
     /// <summary>A network interface's name as the kernel takes it (dev_valid_name).</summary>
     public static string Interface(string value)

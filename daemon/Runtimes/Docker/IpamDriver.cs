@@ -165,12 +165,12 @@ internal sealed class IpamDriver(DockerEndpoints endpoints, TimeProvider time)
 
     private IPNetwork NextFree(Snapshot snapshot)
     {
-        foreach (var subnet in NetworkSpec.AutomaticSubnets())
+        foreach (var subnet in NetworkSettings.AutomaticSubnets())
         {
             if (!_offered.ContainsKey(subnet) && SubnetAllocation.IsFree(snapshot, subnet))
                 return subnet;
         }
-        throw Refuse.Conflict("subnet-exhausted", "subnet", null, $"every /24 subnet of {NetworkSpec.AutomaticRange} is in use",
+        throw Refuse.Conflict("subnet-exhausted", "subnet", null, $"every /24 subnet of {NetworkSettings.AutomaticRange} is in use",
             "choose a subnet with --subnet");
     }
 

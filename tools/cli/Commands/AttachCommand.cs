@@ -73,9 +73,11 @@ internal sealed class AttachOptions
     private readonly Option<string?> _network, _name, _ip, _ip6, _mac, _interface;
     private readonly Option<string[]> _services, _aliases, _labels;
     private readonly Option<int?> _weight;
-    private readonly HealthOptions _health = new(
-        "Health check for this endpoint, overriding the service's check", "Default: the service's check.",
-        value => $"Default: as in the service's check, or {value} with --health.");
+    private readonly SpecFlags _health = new(
+        HealthOptions.For("Health check for this endpoint, overriding the service's check").Select(option => option with
+        {
+            Default = option.Flag == "--health" ? "the service's check" : $"as in the service's check, or {option.Default} with --health",
+        }), update: false);
 
     public AttachOptions(Shell shell)
     {
@@ -116,7 +118,7 @@ internal sealed class AttachOptions
         Mac = parsed.GetValue(_mac),
         Aliases = parsed.GetValue(_aliases) is { Length: > 0 } aliases ? [.. aliases] : null,
         Weight = parsed.GetValue(_weight),
-        Health = _health.Words(parsed),
+        Health = _health.Fill(new ServiceUpdateRequest(), parsed).Health,
         Interface = parsed.GetValue(_interface),
         WriteResolvConf = writeResolvConf,
         Labels = Inputs.LabelsOf(parsed.GetValue(_labels)),

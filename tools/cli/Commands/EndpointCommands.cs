@@ -121,8 +121,7 @@ internal static class EndpointCommands
     {
         var reference = Objects.Reference("ENDPOINT", "endpoint", ListPath, shell);
         var network = Network(shell);
-        var health = new HealthOptions("Health check for this endpoint ('none' restores the service's check)",
-            HealthOptions.Replaced, _ => HelpText.Unchanged);
+        var health = new SpecFlags(HealthOptions.For("Health check for this endpoint ('none' restores the service's check)"), update: true);
         var command = new CliCommand(
             "set-health", "Override the service's health check for one endpoint.", "endpoint set-health --health http:8080/ready web1",
             "endpoint set-health --health-interval 1s web1", "endpoint set-health --health none web1")
@@ -139,7 +138,7 @@ internal static class EndpointCommands
             (parsed, api, cancellation) =>
                 Objects.EachAsync(parsed, [parsed.GetValue(reference)!], May(api, parsed, network, cancellation), name =>
                     api.PatchAsync(Objects.PathOf(ListPath, name, parsed, network),
-                        new EndpointUpdateRequest { Health = health.Words(parsed) },
+                        new EndpointUpdateRequest { Health = health.Fill(new ServiceUpdateRequest(), parsed).Health },
                         OverlayNetJson.Default.EndpointUpdateRequest, cancellation)));
         return command;
     }

@@ -1,6 +1,8 @@
 using System.CommandLine;
 using System.CommandLine.Completions;
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+using OverlayNet.Contracts;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -44,6 +46,46 @@ internal static class Objects
         var result = Inputs.Texts(option, description, "NAME|ID");
         result.CompletionSources.Add(context => Names(context, listPath, shell));
         return result;
+    }
+
+    /// <summary>Makes a command create an object from a name and declared options.</summary>
+    /// <param name="request">A request with only the name.</param>
+    public static CliCommand Create<T, TRequest>(Shell shell, CliCommand command, string nameHelp, string path, OptionSet<T> options,
+        Func<string, TRequest> request, JsonTypeInfo<TRequest> requestType, JsonTypeInfo<T> type, Func<T, string> id)
+        where T : class where TRequest : class
+    {
+        var name = new Argument<string>("NAME") { Description = nameHelp };
+        var flags = Flags(shell, command, options.All, update: false);
+        command.Arguments.Add(name);
+        TRequest Read(ParseResult parsed) => flags.Fill(request(parsed.GetValue(name)!), parsed);
+        command.Creates = (flags, Read);
+        shell.Action(command, async (parsed, api, cancellation) =>
+            shell.WriteId(parsed, await api.PostAsync(path, Read(parsed), requestType, cancellation), type, id));
+        return command;
+    }
+
+    /// <summary>Makes a command update an object with declared options.</summary>
+    public static CliCommand Update<T, TRequest>(Shell shell, CliCommand command, string noun, string path, IEnumerable<SpecOption> options,
+        JsonTypeInfo<TRequest> requestType, JsonTypeInfo<T> type, Func<T, string> id, Option<string?>? network = null)
+        where TRequest : class, new()
+    {
+        var reference = Reference(noun.Split(' ')[^1].ToUpperInvariant(), noun, path, shell);
+        if (network is not null)
+            command.Options.Add(network);
+        var flags = Flags(shell, command, options, update: true);
+        command.Arguments.Add(reference);
+        shell.Action(command, async (parsed, api, cancellation) => shell.WriteId(parsed, await api.PatchAsync(
+            PathOf(path, parsed.GetValue(reference)!, parsed, network), flags.Fill(new TRequest(), parsed), requestType, cancellation),
+            type, id));
+        return command;
+    }
+
+    private static SpecFlags Flags(Shell shell, Command command, IEnumerable<SpecOption> options, bool update)
+    {
+        var flags = new SpecFlags(options, update, (option, help) => ReferenceOption(
+            option.Flag, help, option.Type == OptionType.NetworkName ? NetworkCommands.ListPath : ServiceCommands.ListPath, shell));
+        flags.AddTo(command);
+        return flags;
     }
 
     /// <summary>Prints the objects as a JSON array, as Docker's inspect does.</summary>

@@ -25,145 +25,25 @@ internal static class VipCommands
         Objects.Remove(shell, "floating VIP", ListPath, "Remove floating VIPs and release their addresses.", "vip rm front"),
     };
 
-    private static CliCommand Make(Shell shell)
-    {
-        var name = new Argument<string>("NAME") { Description = "Name of the floating VIP (a single DNS label)." };
-        var settings = new VipSettings(shell);
-        settings.Addresses.Required = true;
-        var vrid = Inputs.Number("--vrid", 0, 255, "", "VRID");
-        // The parser lets 0 through, so that the daemon explains why it is reserved; help gives the usable range.
-        vrid.Description = "VRRP virtual router ID, which must be unique on the network segment. Range: 1-255.";
-        vrid.Required = true;
-        var networkInterface = Inputs.Text("--interface",
-            "Network interface for the floating VIP. Every eligible node must have an interface with this name.", "NAME");
-        networkInterface.Required = true;
-        var mode = Inputs.Word("--mode",
-            "How the holder is elected: fenced requires a lease from the managers, which prevents split brain; vrrp is plain VRRP, as in " +
-                "keepalived. Default: fenced.", "fenced", "vrrp");
-        var profile = Inputs.Word("--profile",
-            "Failover time after the holder crashes: at most 4.5 s (default) or 1 s (fast). With fast, a daemon restart or the loss of " +
-                "the etcd leader also interrupts the floating VIP. Default: default.", "default", "fast");
-        var storeLoss = Inputs.Word("--store-loss",
-            "What the holder does when the managers lose quorum or are unreachable: release the floating VIP, keep it while all other " +
-                "eligible nodes agree (hold-all), or fall back to plain VRRP. Default: release.", "release", "hold-all", "vrrp");
-        var group = Inputs.Text("--sync-group",
-            "Sync group to join. Floating VIPs in the same group always move together. Default: none.", "NAME");
-        var macvlan = new Option<bool>("--macvlan")
-        {
-            Description = "Put the addresses on a macvlan interface with the VRRP virtual MAC address (keepalived's use_vmac).",
-        };
-        var command = new CliCommand(
-            "create", "Create a floating VIP.",
+    private static CliCommand Make(Shell shell) => Objects.Create(shell,
+        new CliCommand("create", "Create a floating VIP.",
             "vip create --address 192.0.2.100/24 --vrid 51 --interface eth0 front",
             "vip create --address 192.0.2.100/24 --address 2001:db8::100/64 --vrid 51 --interface eth0 --priority node1=150 --priority " +
                 "node2=100 front",
             "vip create --address 192.0.2.100/24 --vrid 52 --interface eth0 --service web --port 80 --profile fast web",
             "vip create --address 192.0.2.101/24 --vrid 53 --interface eth0 --mode vrrp --priority node1=150 --priority node2=100 " +
-                "--advert 100 plain")
-        {
-            vrid, networkInterface, mode, profile, storeLoss, group, macvlan,
-        };
-        settings.AddTo(command);
-        command.Arguments.Add(name);
-        shell.Creation(command, ListPath, parsed => new VipCreateRequest
-        {
-            Name = parsed.GetValue(name)!,
-            Addresses = [.. parsed.GetValue(settings.Addresses)!],
-            Vrid = parsed.GetValue(vrid) ?? 0,
-            Interface = parsed.GetValue(networkInterface)!,
-            Mode = Word<FloatingVipMode>(parsed.GetValue(mode)),
-            Priorities = [.. parsed.GetValue(settings.Priorities) ?? []],
-            NodeLabels = Inputs.LabelsOf(parsed.GetValue(settings.NodeLabels)),
-            AdvertMs = parsed.GetValue(settings.Advert) ?? 1000,
-            Version = parsed.GetValue(settings.Version) ?? 3,
-            Unicast = parsed.GetValue(settings.Unicast),
-            Partners = VipSettings.Given(parsed, settings.Partners),
-            AuthPass = parsed.GetValue(settings.Password),
-            Excluded = VipSettings.Given(parsed, settings.Excluded),
-            Routes = VipSettings.Given(parsed, settings.Routes),
-            Rules = VipSettings.Given(parsed, settings.Rules),
-            MessageChecksum = settings.MessageChecksum(parsed),
-            StartupDelayMs = parsed.GetValue(settings.StartupDelay),
-            AnnounceMs = parsed.GetValue(settings.Announce),
-            Profile = Word<FenceProfile>(parsed.GetValue(profile)),
-            StoreLoss = Word<StoreLoss>(parsed.GetValue(storeLoss)),
-            Preempt = !parsed.GetValue(settings.NoPreempt),
-            PreemptDelayMs = parsed.GetValue(settings.PreemptDelay) ?? 0,
-            SyncGroup = parsed.GetValue(group),
-            Tracks = [.. parsed.GetValue(settings.Tracks) ?? []],
-            Notify = settings.NotifyAlways(parsed),
-            NotifyStates = settings.NotifyStates(parsed),
-            ScriptUser = parsed.GetValue(settings.ScriptUser),
-            Macvlan = parsed.GetValue(macvlan),
-            Service = parsed.GetValue(settings.Service),
-            Network = parsed.GetValue(settings.Network),
-            Ports = [.. parsed.GetValue(settings.Ports) ?? []],
-            Labels = Inputs.LabelsOf(parsed.GetValue(settings.Labels)),
-        }, OverlayNetJson.Default.VipCreateRequest, OverlayNetJson.Default.FloatingVip, vip => vip.Id);
-        return command;
-    }
+                "--advert 100 plain"),
+        "Name of the floating VIP (a single DNS label).", ListPath, VipOptions.Set,
+        name => new VipCreateRequest { Name = name, Vrid = 0, Interface = "" }, OverlayNetJson.Default.VipCreateRequest,
+        OverlayNetJson.Default.FloatingVip, vip => vip.Id);
 
-    private static CliCommand Update(Shell shell)
-    {
-        var reference = Objects.Reference("VIP", "floating VIP", ListPath, shell);
-        var settings = new VipSettings(shell, update: true);
-        var preempt = new Option<bool>("--preempt")
-        {
-            Description = "Enable preemption: a node with a higher priority takes over the floating VIP from the current holder.",
-        };
-        var multicast = new Option<bool>("--no-unicast") { Description = "Send VRRP advertisements by multicast instead of unicast." };
-        var command = new CliCommand(
-            "update",
+    private static CliCommand Update(Shell shell) => Objects.Update(shell,
+        new CliCommand("update",
             "Update a floating VIP without moving it. Omitted options keep their current values; an empty value ('') clears a setting.",
             "vip update --priority node1=100 --priority node2=150 front",
-            "vip update --address 192.0.2.100/24 --address 192.0.2.101/24 front", "vip update --track process:haproxy --notify '' front")
-        {
-            preempt, multicast,
-        };
-        settings.AddTo(command);
-        command.Arguments.Add(reference);
-        shell.Action(command, async (parsed, api, cancellation) =>
-        {
-            var body = await api.PatchAsync($"{ListPath}/{Text.Escape(parsed.GetValue(reference)!)}", new VipUpdateRequest
-            {
-                Addresses = VipSettings.Given(parsed, settings.Addresses),
-                Excluded = VipSettings.Given(parsed, settings.Excluded),
-                Routes = VipSettings.Given(parsed, settings.Routes),
-                Rules = VipSettings.Given(parsed, settings.Rules),
-                Priorities = VipSettings.Given(parsed, settings.Priorities),
-                NodeLabels = Inputs.LabelsOf(parsed.GetValue(settings.NodeLabels)),
-                AdvertMs = parsed.GetValue(settings.Advert),
-                Version = parsed.GetValue(settings.Version),
-                Unicast = Switch(parsed, settings.Unicast, multicast),
-                Partners = VipSettings.Given(parsed, settings.Partners),
-                AuthPass = parsed.GetValue(settings.Password),
-                MessageChecksum = settings.MessageChecksum(parsed),
-                StartupDelayMs = parsed.GetValue(settings.StartupDelay),
-                AnnounceMs = parsed.GetValue(settings.Announce),
-                Preempt = Switch(parsed, preempt, settings.NoPreempt),
-                PreemptDelayMs = parsed.GetValue(settings.PreemptDelay),
-                Tracks = VipSettings.Given(parsed, settings.Tracks),
-                Notify = settings.NotifyAlways(parsed),
-                NotifyStates = settings.NotifyStates(parsed),
-                ScriptUser = parsed.GetValue(settings.ScriptUser),
-                Service = parsed.GetValue(settings.Service),
-                Network = parsed.GetValue(settings.Network),
-                Ports = VipSettings.Given(parsed, settings.Ports),
-                Labels = Inputs.LabelsOf(parsed.GetValue(settings.Labels)),
-            }, OverlayNetJson.Default.VipUpdateRequest, cancellation);
-            shell.WriteId(parsed, body, OverlayNetJson.Default.FloatingVip, vip => vip.Id);
-        });
-        return command;
-    }
-
-    private static bool? Switch(ParseResult parsed, Option<bool> on, Option<bool> off) => (parsed.GetValue(on), parsed.GetValue(off)) switch
-    {
-        (true, true) => throw new CommandFailure(ExitCodes.BadInput,
-            $"{on.Name} and {off.Name} cannot be used together", "use only one of the two options"),
-        (true, false) => true,
-        (false, true) => false,
-        _ => null,
-    };
+            "vip update --address 192.0.2.100/24 --address 192.0.2.101/24 front", "vip update --track process:haproxy --notify '' front"),
+        "floating VIP", ListPath, VipOptions.Set.All, OverlayNetJson.Default.VipUpdateRequest,
+        OverlayNetJson.Default.FloatingVip, vip => vip.Id);
 
     private static CliCommand List(Shell shell)
     {

@@ -155,7 +155,7 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
             Add(error, entry, given);
         if (Problems.Count > before)
             return;
-        var wanted = section.Wanted(section.Create.Request!(parsed));
+        var wanted = section.Wanted(section.Create.Creates!.Value.Request(parsed));
         if (!_seen.TryAdd((section.Kind, wanted.Service?.Network, name), entry.Place))
             Problems.Add(new Problem(entry.Place, $"{section.Kind} '{name}' is already defined in " +
                 $"{_seen[(section.Kind, wanted.Service?.Network, name)]}", "remove or rename one of the two definitions"));

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
-using OverlayNet.Tools.Parsing;
+using OverlayNet.Contracts;
 
 namespace OverlayNet.Tools.Files;
 
@@ -45,8 +45,8 @@ internal static class FileSchema
     private static JsonObject Object(FileSection section)
     {
         var properties = new JsonObject();
-        foreach (var (key, option) in section.Options)
-            properties[key] = Value(option);
+        foreach (var (option, flag) in section.Create.Creates!.Value.Flags.All)
+            properties[option.Key] = Value(option, flag);
         return new JsonObject
         {
             ["type"] = new JsonArray("object", "null"),
@@ -57,28 +57,16 @@ internal static class FileSchema
         };
     }
 
-    private static JsonObject Value(Option option)
+    private static JsonObject Value(SpecOption option, Option flag)
     {
-        var value = new JsonObject { ["description"] = option.Description };
-        if (FileSection.IsSwitch(option))
-            value["type"] = "boolean";
-        else if (option.ValueType == typeof(int?))
-            value["type"] = new JsonArray("integer", "string");
-        else if (!FileSection.IsList(option))
-            Words(option, value);
+        var value = new JsonObject { ["description"] = flag.Description };
+        if (option.Type == OptionType.Word)
+            value["enum"] = new JsonArray([.. option.Words.Select(word => (JsonNode?)word.Word)]);
         else
-            value["type"] = FileSection.IsNamed(option)
-                ? new JsonArray("array", "object", "string", "integer")
+            value["type"] = option.Type == OptionType.Switch ? "boolean"
+                : !option.IsRepeatable ? new JsonArray("string", "integer")
+                : FileSection.IsNamed(flag) ? new JsonArray("array", "object", "string", "integer")
                 : new JsonArray("array", "string", "integer");
         return value;
-    }
-
-    /// <summary>One of a few words where there are such; they are what shells complete.</summary>
-    private static void Words(Option option, JsonObject value)
-    {
-        if (option.HelpName == Inputs.WordHelp)
-            value["enum"] = new JsonArray([.. option.Description!.Split(": ")[^1].Split(", ").Select(word => (JsonNode?)word)]);
-        else
-            value["type"] = new JsonArray("string", "integer");
     }
 }

@@ -10,11 +10,9 @@ namespace OverlayNet.Tools.Files;
 /// <param name="Kind">network, service or vip.</param>
 internal sealed record FileSection(string Key, string Kind, CliCommand Create, Func<object, WantedObject> Wanted)
 {
-    // They may be given several times, and yet nobody would say it in the plural.
-    private static readonly HashSet<string> Singular = ["subnet", "notify"];
-
-    /// <summary>The options by the key that a file has for them.</summary>
-    public IReadOnlyDictionary<string, Option> Options { get; } = Create.Options.Where(option => !option.Hidden).ToDictionary(KeyOf);
+    /// <summary>The flags by their key in a file.</summary>
+    public IReadOnlyDictionary<string, Option> Options { get; } =
+        Create.Creates!.Value.Flags.All.ToDictionary(one => one.Option.Key, one => one.Flag);
 
     /// <param name="root">The program with all its commands.</param>
     public static IReadOnlyList<FileSection> All(Command root)
@@ -35,17 +33,9 @@ internal sealed record FileSection(string Key, string Kind, CliCommand Create, F
     /// <summary>It may be given several times.</summary>
     public static bool IsList(Option option) => option.ValueType == typeof(string[]);
 
-    public static bool IsSwitch(Option option) => option.ValueType == typeof(bool) || option.ValueType == typeof(bool?);
+    public static bool IsSwitch(Option option) => option.ValueType == typeof(bool?);
 
     /// <summary>Its values are <c>KEY=VALUE</c>, with or without a key.</summary>
     public static bool IsNamed(Option option) =>
         IsList(option) && option.HelpName?.Split(',')[0].Contains('=', StringComparison.Ordinal) == true;
-
-    private static string KeyOf(Option option)
-    {
-        var word = option.Name[2..];
-        if (!IsList(option) || Singular.Contains(word))
-            return word;
-        return word[^1] == 'y' ? $"{word[..^1]}ies" : word[^1] == 's' ? $"{word}es" : $"{word}s";
-    }
 }

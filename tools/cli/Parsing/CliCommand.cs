@@ -13,9 +13,8 @@ internal sealed class CliCommand : Command
     /// <summary>Without the program's name in front, unless it stands further back.</summary>
     public IReadOnlyList<string> Examples { get; }
 
-    /// <summary>What it asks the daemon for, where it makes an object: files that describe objects are read by it. Null: it makes
-    /// none.</summary>
-    public Func<ParseResult, object>? Request { get; set; }
+    /// <summary>For a create command: its flags, and the request that it makes of them. Cluster files are read with these.</summary>
+    public (SpecFlags Flags, Func<ParseResult, object> Request)? Creates { get; set; }
 
     /// <summary>An example as it is typed.</summary>
     public static string Typed(string example) =>

@@ -7,13 +7,6 @@ internal static class HelpText
 {
     public const string Repeatable = "Repeatable.", Unchanged = "Unchanged if omitted.";
 
-    /// <summary>What omitting an option means, for an option that both a create and an update command take.</summary>
-    public static string Default(bool update, object value) => update ? Unchanged : FormattableString.Invariant($"Default: {value}.");
-
-    /// <summary>The same for a repeatable option, whose values an update replaces as a whole.</summary>
-    public static string ListDefault(bool update, string value = "none") =>
-        update ? $"Replaces the current list. {Unchanged}" : Default(update, value);
-
     /// <summary>For example <c>-f, --file FILE</c>.</summary>
     public static string Syntax(Option option) =>
         string.Join(", ", option.Aliases.Append(option.Name)) + (option.HelpName is { } value ? $" {value}" : "");

@@ -14,7 +14,7 @@ namespace OverlayNet.Tools.Parsing;
 internal static class Inputs
 {
     /// <summary>What help shows for the value of <see cref="Word"/>.</summary>
-    public const string WordHelp = "WORD";
+    private const string WordHelp = "WORD";
 
     /// <summary>Joins both halves of a complaint for <see cref="SymbolResult.AddError"/>; <see cref="CommandLine"/> splits them.</summary>
     public static string Complaint(string message, string remedy) => $"{message}\n{remedy}";
@@ -96,7 +96,7 @@ internal static class Inputs
     }
 
     /// <summary>One word of a fixed set, compared without regard to case.</summary>
-    /// <remarks>The description must end with the words: the file schema and the compatibility test read them from there.</remarks>
+    /// <remarks>The description must end with the words: the compatibility test reads them from there.</remarks>
     public static Option<string?> Word(string name, string description, params string[] words)
     {
         var option = new Option<string?>(name) { Description = $"{description} One of: {string.Join(", ", words)}", HelpName = WordHelp };
@@ -110,12 +110,12 @@ internal static class Inputs
     }
 
     /// <summary><c>[NAME=][PUB:]TARGET[/PROTO]</c>, any number.</summary>
-    public static Option<string[]> Ports(string description)
+    public static Option<string[]> Ports(string description, bool removable)
     {
         var option = Texts("--port", description, "[NAME=][PUB:]TARGET[/PROTO]", "-p");
         option.Validators.Add(result => Each(result, value =>
         {
-            if (!IsPort(value))
+            if (!IsPort(value) && !(removable && value.Length == 0 && result.Tokens.Count == 1))
                 result.AddError(Complaint($"--port '{value}' is not in the form [NAME=][PUB:]TARGET[/PROTO]",
                     "use ports in the range 1-65535 and the protocol tcp or udp, such as 80, 8080:80 or dns=53/udp"));
         }));

@@ -70,16 +70,6 @@ internal sealed class Shell
                 render(parsed, body);
         });
 
-    /// <summary>A command that makes an object of what its words say.</summary>
-    public void Creation<TRequest, T>(
-        CliCommand command, string path, Func<ParseResult, TRequest> request, JsonTypeInfo<TRequest> requestType, JsonTypeInfo<T> type,
-        Func<T, string> id) where TRequest : class
-    {
-        command.Request = request;
-        Action(command, async (parsed, api, cancellation) =>
-            WriteId(parsed, await api.PostAsync(path, request(parsed), requestType, cancellation), type, id));
-    }
-
     /// <summary>The end of a command that makes or changes an object: the daemon's own JSON when asked for, else the object's id.</summary>
     public void WriteId<T>(ParseResult parsed, byte[] body, JsonTypeInfo<T> type, Func<T, string> id)
     {

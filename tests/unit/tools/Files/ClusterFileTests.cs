@@ -63,7 +63,7 @@ public sealed class ClusterFileTests
 
         Assert.Equal(expected is null ? 1 : 0, file.Problems.Count);
         if (expected is not null)
-            Assert.Contains(expected, file.Objects[0].Wanted.Vip!.Tracks!.Concat(file.Objects[0].Wanted.Vip!.Partners ?? []));
+            Assert.Contains(expected, file.Objects[0].Wanted.Vip!.Tracks ?? file.Objects[0].Wanted.Vip!.Partners!);
     }
 
     [Theory]

@@ -1,0 +1,85 @@
+using System.Net;
+using System.Text.Json.Serialization;
+
+namespace OverlayNet.Contracts;
+
+/// <summary>An overlay network.</summary>
+public sealed record Network
+{
+    private const int EncryptedBit = 1 << 24;
+
+    public required string Id { get; init; }
+    public required string Name { get; init; }
+
+    /// <summary>VXLAN network identifier, 1..2^24-1; allocated from 4096 when not asked for.</summary>
+    [JsonIgnore]
+    public int Vni { get; set; }
+
+    /// <summary>
+    /// In JSON an encrypted network's VNI has bit 24 set. A daemon that does not know <see cref="Encrypted"/> would carry the network in
+    /// the clear; this way its kernel refuses the VXLAN device.
+    /// </summary>
+    [JsonPropertyName("vni"), JsonRequired]
+    public int StoredVni
+    {
+        get => Encrypted ? Vni | EncryptedBit : Vni;
+        set => Vni = value & ~EncryptedBit;
+    }
+
+    /// <summary>Carried between nodes by WireGuard.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Encrypted { get; init; }
+    public IPNetwork? Subnet4 { get; init; }
+    public IPNetwork? Subnet6 { get; init; }
+
+    /// <summary>The part of <see cref="Subnet4"/> that addresses are handed out from; null: all of it.</summary>
+    public IPNetwork? IpRange4 { get; init; }
+    public IPAddress? Gateway4 { get; init; }
+    public IPAddress? Gateway6 { get; init; }
+
+    /// <summary>MAC of the gateway, the same on every node, colon-separated hex.</summary>
+    public required string GatewayMac { get; init; }
+
+    /// <summary>MTU inside the network in bytes; 0: the underlay's less 50 (IPv4 underlay) or 70 (IPv6).</summary>
+    public int Mtu { get; init; }
+
+    /// <summary>No way to the outside: no default route, no egress NAT.</summary>
+    public bool Internal { get; init; }
+    public bool AllowOverlap { get; init; }
+    public IReadOnlyDictionary<string, string> Labels { get; set; } = NoLabels.Instance;
+    public long CreatedAtUnixMs { get; init; }
+
+    /// <inheritdoc cref="UnreadFields"/>
+    [JsonExtensionData]
+    public UnreadFields? Unread { get; set; }
+}
+
+/// <summary>The settings that an update can change; null leaves one as it is. <see cref="NetworkOptions"/> describes them.</summary>
+public abstract record NetworkSpec
+{
+    public bool? Encrypted { get; set; }
+    public Dictionary<string, string>? Labels { get; set; }
+}
+
+public sealed record NetworkCreateRequest : NetworkSpec
+{
+    // Exports have always contained these fields.
+    public NetworkCreateRequest() => (Mtu, Internal, Encrypted, AllowOverlap) = (0, false, false, false);
+
+    public required string Name { get; set; }
+    public string? Subnet { get; set; }
+    public string? Subnet6 { get; set; }
+    public string? IpRange { get; set; }
+    public string? Gateway { get; set; }
+    public string? Gateway6 { get; set; }
+    public int? Vni { get; set; }
+    public int? Mtu { get; set; }
+    public bool? Internal { get; set; }
+    public bool? AllowOverlap { get; set; }
+}
+
+public sealed record NetworkUpdateRequest : NetworkSpec
+{
+    /// <summary>Only while no container is on the network: kernel objects carry the name.</summary>
+    public string? Name { get; set; }
+}

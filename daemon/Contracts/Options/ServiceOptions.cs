@@ -1,0 +1,93 @@
+using static OverlayNet.Contracts.OptionType;
+
+namespace OverlayNet.Contracts;
+
+/// <summary>The options of a service. docs/internals/architecture.md shows how to add one.</summary>
+public static class ServiceOptions
+{
+    public static OptionSet<Service> Set { get; } = new(new Service { Id = "", Name = "", NetworkId = "" },
+    [
+        new("--network", nameof(ServiceCreateRequest.Network), NetworkName, "Network to create the service in.")
+        { Use = OptionUse.CreateOnly, Required = true },
+        new SpecOption("--port", nameof(ServiceSpec.Ports), Ports,
+            "Port to load-balance. TARGET is the port on the service VIP and on the backends. PUB also publishes the port on the nodes: " +
+            "8080:80 opens port 8080 on every node, while the service VIP stays on port 80. PROTO is tcp (if omitted) or udp. NAME names " +
+            "the DNS SRV record.")
+        { Default = "all ports, none published" }.Stored((Service service) => service.Ports.Select(port => port.Spec()).ToList()),
+        new SpecOption("--backend", nameof(ServiceSpec.Backends), List,
+            "External backend: a server outside the cluster, given by IP address or DNS name.")
+        { ValueName = "HOST[:PORT][,weight=N]" }.Stored((Service service) => service.Backends.Select(backend => backend.Spec()).ToList()),
+        new("--backend-add", nameof(ServiceUpdateRequest.AddBackends), List,
+            "Add an external backend, or change the weight of an existing external backend.")
+        { Use = OptionUse.UpdateOnly, ValueName = "HOST[:PORT][,weight=N]" },
+        new("--backend-rm", nameof(ServiceUpdateRequest.RemoveBackends), List, "Remove an external backend.")
+        { Use = OptionUse.UpdateOnly, ValueName = "HOST[:PORT]" },
+        new SpecOption("--export", nameof(ServiceSpec.Export), Text,
+            "Comma-separated list of the peer clusters that may use the service; '' means none.")
+        { ValueName = "PEERS" }.Stored((Service service) => string.Join(',', service.Peering?.ExportedTo ?? [])),
+        new("--import", nameof(ServiceSpec.Import), Text,
+            "Forward the service's connections to this service of a peer cluster; '' means no import.")
+        { ValueName = "PEER:NETWORK/SERVICE" },
+        new("--failover", nameof(ServiceSpec.Failover), Text,
+            "Peer clusters to fail over to when no local backend is healthy: a comma-separated list, 'nearest', or '' for no failover.")
+        { ValueName = "PEERS|nearest", Default = "no failover" },
+        SpecOption.Of<EndpointMode>("--endpoint-mode", nameof(ServiceSpec.EndpointMode),
+            "Whether the service name resolves to the service VIP (vip) or directly to the backends (dnsrr, DNS round robin).")
+            .Stored((Service service) => service.EndpointMode, (service, value) => service with { EndpointMode = value }),
+        new SpecOption("--vip", nameof(ServiceSpec.Vip), Address4, "IPv4 address of the service VIP.")
+        { Default = "the next free address in the subnet", IsAllocated = true }.Stored((Service service) => service.Vip4?.ToString()),
+        new SpecOption("--vip6", nameof(ServiceSpec.Vip6), Address6, "IPv6 address of the service VIP.")
+        { Default = "the next free address in the subnet", IsAllocated = true }.Stored((Service service) => service.Vip6?.ToString()),
+        new SpecOption("--alias", nameof(ServiceSpec.Aliases), List, "Additional DNS name for the service.")
+            .Stored((Service service) => service.Aliases.ToList()),
+        new SpecOption("--scheduler", nameof(ServiceSpec.Scheduler), Word,
+            "Load-balancing algorithm: round robin (rr, wrr), least connections (lc, wlc), source or Maglev hash of the client address " +
+            "(sh, mh), shortest expected delay (sed) or never queue (nq).")
+        { Words = [.. "rr wrr lc wlc sh mh sed nq".Split(' ').Select(word => (word, word))] }
+            .Stored((Service service) => service.Scheduler),
+        new SpecOption("--affinity", nameof(ServiceSpec.AffinitySeconds), Seconds,
+            "Session affinity: keep sending a client to the same backend for this many seconds; 0 turns affinity off.")
+        { Range = (0, 86400) }
+            .Stored((Service service) => service.AffinitySeconds, (service, value) => service with { AffinitySeconds = value }),
+        SpecOption.Of<BalancerKind>("--balancer", nameof(ServiceSpec.Balancer),
+            "Kernel load balancer that implements the service VIP; auto follows each node's vip.balancer setting and kernel support.")
+            .Stored((Service service) => service.Balancer, (service, value) => service with { Balancer = value }),
+        SpecOption.Of<PublishMode>("--publish-mode", nameof(ServiceSpec.PublishMode),
+            "Whether published ports are open on every node (ingress) or only on nodes that run a backend (host).")
+            .Stored((Service service) => service.PublishMode, (service, mode) =>
+                service with { PublishMode = mode, Ports = [.. service.Ports.Select(port => port with { Mode = mode })] }),
+        SpecOption.Of<PublishPolicy>("--publish-policy", nameof(ServiceSpec.PublishPolicy),
+            "Whether a published port forwards to backends on all nodes (cluster) or only on the receiving node (local, which preserves " +
+            "the client address).")
+            .Stored((Service service) => service.PublishPolicy, (service, value) => service with { PublishPolicy = value }),
+        new SpecOption("--drain", nameof(ServiceSpec.DrainSeconds), Seconds,
+            "Drain timeout: how long to wait for a drained backend's open connections to end, in seconds.")
+        { Range = (0, 86400) }
+            .Stored((Service service) => service.DrainSeconds, (service, value) => service with { DrainSeconds = value }),
+        new SpecOption("--slow-start", nameof(ServiceSpec.SlowStartSeconds), Seconds,
+            "Time for a newly healthy backend to ramp up to its full weight, in seconds; 0 turns slow start off.")
+        { Range = (0, 86400) }
+            .Stored((Service service) => service.SlowStartSeconds, (service, value) => service with { SlowStartSeconds = value }),
+        .. HealthOptions.For("Health check for the service's backends"),
+        new SpecOption("--lost-after", nameof(ServiceSpec.LostAfter), Text,
+            "Treat an endpoint as lost after it and its node have been unreachable for this long (with a unit: 90s, 10m, 2h); 0 means " +
+            "never. See --on-return.")
+        { ValueName = "DURATION" }.Stored((Service service) => Duration(service.Disconnect?.LostAfterSeconds)),
+        SpecOption.Of<OnReturn>("--on-return", nameof(ServiceSpec.OnReturn),
+            "Whether a lost endpoint (see --lost-after) is removed to free its name and address (replace) or rejoins when its node " +
+            "returns (reconcile).")
+            .Stored((Service service) => service.Disconnect?.OnReturn ?? default),
+        new SpecOption("--stop-on-client-after", nameof(ServiceSpec.StopOnClientAfter), Text,
+            "Stop the service on any node that has been cut off from the managers for this long (with a unit: 90s, 10m, 2h); 0 means " +
+            "never.")
+        { ValueName = "DURATION" }.Stored((Service service) => Duration(service.Disconnect?.StopOnClientAfterSeconds)),
+        new SpecOption("--publish-not-ready", nameof(ServiceSpec.PublishNotReady), Switch,
+            "Include starting and unhealthy endpoints in DNS answers for tasks.NAME; --publish-not-ready=false excludes them.")
+        { Default = "excluded" }
+            .Stored((Service service) => service.PublishNotReady, (service, value) => service with { PublishNotReady = value }),
+        new SpecOption("--label", nameof(ServiceSpec.Labels), Labels, "Label to set.")
+            .Stored((Service service) => service.Labels, (service, value) => service with { Labels = value }),
+    ]);
+
+    private static string Duration(int? seconds) => seconds > 0 ? $"{seconds}s" : "0";
+}

@@ -1,0 +1,60 @@
+using OverlayNet.Contracts;
+
+namespace OverlayNet.Daemon.Registry;
+
+/// <summary>Applies a <see cref="ServiceSpec"/> to a service: parses the options that need it, and checks them together. Pure.</summary>
+internal static class ServiceSettings
+{
+    /// <exception cref="RegistryException">Names the field, its value and the remedy.</exception>
+    public static Service Apply(Snapshot snapshot, Network network, Service before, ServiceSpec spec)
+    {
+        var after = ServiceOptions.Set.Store(before, spec, isNew: false);
+        after = after with
+        {
+            Ports = spec.Ports is null ? after.Ports : PortSpecs.Parse(spec.Ports, after.PublishMode),
+            PublishMode = after.PublishMode,
+            Aliases = spec.Aliases is null ? before.Aliases : Aliases(before, spec.Aliases),
+            Scheduler = spec.Scheduler is null ? before.Scheduler : Scheduler(spec.Scheduler),
+            Health = HealthSpecs.Parse(spec.Health, before.Health),
+            Disconnect = Disconnection.Policy(before.Disconnect, spec.LostAfter, spec.OnReturn, spec.StopOnClientAfter),
+            Backends = ExternalBackendPlans.PlanBackends(before, spec),
+        };
+        after = PeeringRules.With(snapshot, network, after, spec.Export, spec.Import, spec.Failover);
+        ServiceOptions.Set.CheckRanges(after);
+        CheckMode(after);
+        HealthTargets.RequirePort(after);
+        if (spec.Ports is not null)
+            CheckIngress(network, after);
+        return after;
+    }
+
+    private static IReadOnlyList<string> Aliases(Service service, IReadOnlyList<string> aliases) =>
+    [
+        .. Names.Labels("aliases", aliases).Where(alias => alias != service.Name)
+            .Select(alias => service.Aliases.Contains(alias) ? alias : Names.NewService("aliases", alias)),
+    ];
+
+    private static string Scheduler(string name)
+    {
+        var known = ServiceOptions.Set.All.Single(option => option.Flag == "--scheduler").Words.Select(word => word.Word).ToList();
+        return name.Length == 0 ? ServiceOptions.Set.Defaults.Scheduler : known.Contains(name) ? name : throw Refuse.Invalid(
+            "invalid-scheduler", "scheduler", name, "unknown load-balancing scheduler", $"use one of {string.Join(", ", known)}");
+    }
+
+    private static void CheckMode(Service service)
+    {
+        if (service.EndpointMode == EndpointMode.Dnsrr
+            && service.Ports.FirstOrDefault(p => p.Published != 0 && p.Mode == PublishMode.Ingress) is { } port)
+            throw Refuse.Invalid("publish-needs-vip", "ports", $"{port.Published}:{port.Target}",
+                "a service in endpoint mode dnsrr cannot publish a port on every node",
+                "use --endpoint-mode vip, or --publish-mode host");
+    }
+
+    private static void CheckIngress(Network network, Service service)
+    {
+        if (network.Internal && service.Ports.FirstOrDefault(p => p.Published != 0) is { } port)
+            throw Refuse.Invalid("publish-on-internal", "ports", $"{port.Published}:{port.Target}",
+                $"network '{network.Name}' is internal, so its services cannot publish ports",
+                $"leave the published port out (--port {port.Target}), or put the service on a network that is not internal");
+    }
+}
