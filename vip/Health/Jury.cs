@@ -38,6 +38,10 @@ public static class Jury
         // A distrusted owner that fails says nothing; whoever reaches the endpoint is a witness in any case.
         if (!ownerFails && ballot.OwnerTrusted)
             return Ruling.Keep;
+        // The verdict stays Failing until several checks have passed. If other nodes kept the endpoint in service during the timeouts,
+        // the first of those passes is no reason to withdraw it.
+        if (ownerFails && RiseFall.IsSuccess(ballot.OwnerOutcome))
+            return Ruling.Keep;
         if (ownerFails && ballot.OwnerOutcome != ProbeOutcome.NoAnswer && !confirm)
             return Ruling.Withdraw;
         var answered = ballot.PeersPassing + ballot.PeersFailing;

@@ -87,6 +87,8 @@ public sealed class HealthRuleTests
     [InlineData(Verdict.Failing, ProbeOutcome.NoAnswer, false, 2, 2, 0, false, false, Ruling.OneSided)]
     [InlineData(Verdict.Unknown, ProbeOutcome.NoAnswer, false, 2, 0, 2, false, false, Ruling.Withdraw)]
     [InlineData(Verdict.Unknown, ProbeOutcome.NoAnswer, false, 2, 2, 0, false, false, Ruling.Keep)]
+    [InlineData(Verdict.Failing, ProbeOutcome.Pass, true, 0, 0, 0, false, false, Ruling.Keep)]
+    [InlineData(Verdict.Failing, ProbeOutcome.Warn, true, 0, 0, 0, false, true, Ruling.Keep)]
     public void Verdicts_are_combined(Verdict owner, ProbeOutcome outcome, bool trusted, int asked, int passing, int failing, bool overdue,
         bool confirm, Ruling ruling) =>
             Assert.Equal(ruling, Jury.Judge(new Ballot(owner, outcome, trusted, asked, passing, failing, overdue), confirm));

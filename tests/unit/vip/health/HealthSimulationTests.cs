@@ -1,5 +1,3 @@
-using FsCheck;
-using FsCheck.Fluent;
 using OverlayNet.Vip.Health;
 
 namespace OverlayNet.UnitTests.Vip.Health;
@@ -11,6 +9,9 @@ namespace OverlayNet.UnitTests.Vip.Health;
 public sealed class HealthSimulationTests
 {
     private const int Steps = 4000, StepMs = 250, IntervalMs = 1000, Failures = 3, Successes = 2;
+
+    // A healthy endpoint loses three replies in a row while other nodes reach it. Its next passed check must not withdraw it.
+    private const int ThreeLostReplies = 2034157823;
     private static readonly HealthTimes Times = new(HoldMs: 2000, RampMs: 12_000);
 
     [Fact]
@@ -62,9 +63,8 @@ public sealed class HealthSimulationTests
 
     private static void Check(Func<World, int, string?> violated)
     {
-        for (var seed = 1; seed <= 40; seed++)
+        foreach (var seed in Enumerable.Range(1, 140).Append(ThreeLostReplies))
             Run(seed);
-        Prop.ForAll(Gen.Choose(1000, int.MaxValue).ToArbitrary(), Run).QuickCheckThrowOnFailure();
 
         void Run(int seed)
         {
