@@ -19,6 +19,12 @@ public sealed partial class HouseStyleTests
         Assert.Empty(wide);
     }
 
+    [Fact]
+    public void EveryPropertyTestIsSeeded() => Assert.Empty(
+        from file in Directory.EnumerateFiles(Path.Combine(FilePromises.Root, "tests"), "*.cs", SearchOption.AllDirectories)
+        where UnseededProperty().IsMatch(QuotedText().Replace(File.ReadAllText(file), ""))
+        select $"{Path.GetRelativePath(FilePromises.Root, file)}: give the property a Config with WithReplay");
+
     // Text in quotes counts nothing: there is not always a place to break it.
     private static IEnumerable<string> WideLines(string file) =>
         RawText().Replace(File.ReadAllText(file), text => new string('\n', text.Value.Count(c => c == '\n')))
@@ -44,6 +50,9 @@ public sealed partial class HouseStyleTests
 
     [GeneratedRegex("(?<quotes>\"{3,}).*?\\k<quotes>", RegexOptions.Singleline)]
     private static partial Regex RawText();
+
+    [GeneratedRegex(@"\.(Quick|Verbose)Check\w*\(|\bCheck\.(Quick|Verbose)|\[Property\b|\bConfig\.(Quick|Verbose)(?![^;]*WithReplay)")]
+    private static partial Regex UnseededProperty();
 
     [GeneratedRegex("\".*\"")]
     private static partial Regex QuotedText();

@@ -57,7 +57,7 @@ public sealed class ExpositionTests
             return read == label && rest.StartsWith("} ", StringComparison.Ordinal) && rest[^1] == '\n' && rest.Count(c => c == '\n') == 1
                 && double.Parse(rest[2..^1].Replace("+Inf", "Infinity", StringComparison.Ordinal).Replace("-Inf", "-Infinity",
                     StringComparison.Ordinal), System.Globalization.CultureInfo.InvariantCulture).Equals(number);
-        }).QuickCheckThrowOnFailure();
+        }).Check(Config.QuickThrowOnFailure.WithReplay(20, 21));
 
     [Fact]
     public void Instruments_are_read_by_Prometheus_rules()

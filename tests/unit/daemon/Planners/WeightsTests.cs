@@ -44,7 +44,7 @@ public class WeightsTests
                 seen.Add(
                     Weights.Ramp(since, TimeSpan.FromSeconds(window), DateTimeOffset.FromUnixTimeMilliseconds(since + window * 10L * i)));
             return seen[0] == 2 && seen[^1] == 8 && seen.SequenceEqual(seen.Order()) && seen.Distinct().Count() == 7;
-        }).QuickCheckThrowOnFailure();
+        }).Check(Config.QuickThrowOnFailure.WithReplay(20, 21));
 
     [Fact]
     public void The_plan_has_the_service_s_window_and_publish_policy()

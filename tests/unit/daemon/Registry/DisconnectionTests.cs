@@ -52,7 +52,7 @@ public sealed class DisconnectionTests
             && !Disconnection.IsLost(registry, registry.Endpoints["alone"], Now)
             && Disconnection.ToReplace(registry, Now).Select(
                 e => e.Id).SequenceEqual(lost && world.OnReturn == OnReturn.Replace ? ["e1"] : []);
-    }).QuickCheckThrowOnFailure();
+    }).Check(Config.QuickThrowOnFailure.WithReplay(20, 21));
 
     [Fact]
     public void WhatIsLostStaysLostAndWhatIsStoppedStaysStoppedAsTimeGoesOn() => Prop.ForAll(Worlds(), world =>
@@ -63,7 +63,7 @@ public sealed class DisconnectionTests
             || Disconnection.IsLost(later, later.Endpoints["e1"], Now))
             && stopped == (world.StopAfter > 0 && world.CutOff >= world.StopAfter ? 1 : 0)
             && Disconnection.ToStop(later, TimeSpan.FromSeconds(world.CutOff + 1)).Count >= stopped;
-    }).QuickCheckThrowOnFailure();
+    }).Check(Config.QuickThrowOnFailure.WithReplay(20, 21));
 
     [Fact]
     public void APolicyThatIsAcceptedNeverReplacesWhatMayStillRun() => Prop.ForAll(Worlds(), world =>
@@ -83,7 +83,7 @@ public sealed class DisconnectionTests
             ? world is { LostAfter: 0, StopAfter: 0, OnReturn: OnReturn.Reconcile }
             : policy.LostAfterSeconds == 0 || policy.StopOnClientAfterSeconds == 0
                 || policy.LostAfterSeconds > policy.StopOnClientAfterSeconds;
-    }).QuickCheckThrowOnFailure();
+    }).Check(Config.QuickThrowOnFailure.WithReplay(20, 21));
 
     [Theory]
     [InlineData("90s", 90)]

@@ -59,7 +59,7 @@ public sealed class TimeMergeTests
     public void Every_packet_comes_once_and_in_order()
     {
         var events = Gen.Choose(0, 2).SelectMany(source => Gen.Choose(0, 3).Select(step => (Source: source, Step: step))).ListOf();
-        Check.QuickThrowOnFailure(Prop.ForAll(events.ToArbitrary(), list =>
+        Check.One(Config.QuickThrowOnFailure.WithReplay(20, 21), Prop.ForAll(events.ToArbitrary(), list =>
         {
             var handed = new List<(string Point, long TimeNs)>();
             var merge = new TimeMerge(3, record => handed.Add((record.Point, record.TimeNs)));

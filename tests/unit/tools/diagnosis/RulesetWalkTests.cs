@@ -128,7 +128,7 @@ public sealed class RulesetWalkTests
 
     /// <summary>Whatever the port, the rule for one port stops that port and no other.</summary>
     [Fact]
-    public void A_port_is_stopped_by_its_own_rule_only() => Check.QuickThrowOnFailure(Prop.ForAll(
+    public void A_port_is_stopped_by_its_own_rule_only() => Check.One(Config.QuickThrowOnFailure.WithReplay(20, 21), Prop.ForAll(
         ArbMap.Default.ArbFor<ushort>(), ArbMap.Default.ArbFor<ushort>(),
         (one, other) => RulesetWalk.Stops(
             Rules("accept",

@@ -39,7 +39,7 @@ public sealed class OutlierTests
             var without = Math.Min(members, out_);
             var room = Outliers.Room(members, without, percent);
             return room >= 0 && (room == 0 || (without + room) * 100 <= members * Math.Min(percent, Outliers.MostPercent));
-        }).QuickCheckThrowOnFailure();
+        }).Check(Config.QuickThrowOnFailure.WithReplay(20, 21));
 
     [Fact]
     public void Over_long_histories_a_service_keeps_nine_tenths_and_whoever_is_well_comes_back() => Prop.ForAll(
@@ -69,7 +69,7 @@ public sealed class OutlierTests
                     ejectedAt.Remove(id);
             }
             return true;
-        }).QuickCheckThrowOnFailure();
+        }).Check(Config.QuickThrowOnFailure.WithReplay(20, 21));
 
     private static PassiveSight Sight(string node, string id, int flows, int troubled) => new(node, id, flows, troubled);
 }
