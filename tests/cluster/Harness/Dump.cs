@@ -29,6 +29,15 @@ public static partial class Dump
         return text.ToString();
     }
 
+    /// <summary>The lines that only one of two dumps has, each after the namespace that it is from.</summary>
+    public static string Difference(IEnumerable<string> before, IEnumerable<string> after)
+    {
+        static List<string> Lines(IEnumerable<string> dumps) => [.. dumps.SelectMany(dump => dump.Split("### "))
+            .Select(part => part.Split('\n')).SelectMany(lines => lines.Select(line => $"{lines[0]}: {line}"))];
+        var (old, now) = (Lines(before), Lines(after));
+        return string.Join('\n', old.Except(now).Select(line => $"- {line}").Concat(now.Except(old).Select(line => $"+ {line}")));
+    }
+
     /// <summary>Without what moves by itself: bridge timers, and the queue state of a device.</summary>
     private static string Steady(string line) => Moving().Replace(line, "");
 

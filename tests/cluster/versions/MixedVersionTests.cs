@@ -55,7 +55,8 @@ public sealed class MixedVersionTests(WebCluster web, OtherRelease next) : IClas
             Assert.Null(result.HeldError);
             Assert.Equal(3, result.Backends.Count);
         }
-        Wait.Until("the last endpoint is gone everywhere", () => before.SequenceEqual(web.Cluster.Nodes.Select(node => node.KernelDump())));
+        var after = web.Cluster.Nodes.Select(node => node.KernelDump());
+        Wait.Until("the last endpoint is gone everywhere", () => before.SequenceEqual(after), seen: () => Dump.Difference(before, after));
     }
 
     [Fact]
