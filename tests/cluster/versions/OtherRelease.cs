@@ -47,7 +47,9 @@ public sealed class OtherRelease : IDisposable
         foreach (var file in new[] { "Directory.Build.props", "Directory.Packages.props" })
             File.Copy(Path.Combine(Tree.Root, file), Path.Combine(_directory, file));
         var news = 0;
-        foreach (var file in Directory.EnumerateFiles(Path.Combine(Tree.Root, "daemon", "Contracts")))
+        var contracts = Path.Combine(Tree.Root, "daemon", "Contracts");
+        foreach (var file in Directory.EnumerateFiles(contracts, "*", SearchOption.AllDirectories)
+            .Where(file => Path.GetRelativePath(contracts, file).Split('/')[0] is not ("bin" or "obj")))
         {
             var text = File.ReadAllText(file);
             text = Regex.Replace(text, @"int Version => (\d+);",
