@@ -105,7 +105,7 @@ public sealed record BackupFile(BackupHeader Header, IReadOnlyList<Put> Content)
             var state = new RegistryState();
             state.Load(
                 new StoreIdentity(Header.ClusterId, Header.Incarnation),
-                new RangePage([.. Content.Select(put => new StoredValue(put.Key, put.Value, 1, 1, 0))], Header.Revision, More: false));
+                new RangePage([.. Content.Select(put => new StoredValue(put.Key, put.Value, 1, 1))], Header.Revision, More: false));
             return state.Snapshot;
         }
         catch (Exception e) when (e is ArgumentException or JsonException or FormatException)

@@ -5,10 +5,7 @@ namespace OverlayNet.Daemon.Registry.Store;
 /// sees the revisions in that order without a gap. Commits of several callers at once may share one, where none of them
 /// touches what another one writes. Keys are printable ASCII, ordered by their bytes.
 /// </summary>
-/// <remarks>
-/// Leases are for liveness and clean-up only; nothing may rely on their timing for safety (see docs/internals/registry.md).
-/// Every member throws <see cref="RegistryStoreException"/> when the store itself fails.
-/// </remarks>
+/// <remarks>Every member throws <see cref="RegistryStoreException"/> when the store itself fails.</remarks>
 public interface IRegistryStore : IAsyncDisposable
 {
     StoreIdentity Identity { get; }
@@ -35,16 +32,6 @@ public interface IRegistryStore : IAsyncDisposable
     /// </summary>
     /// <exception cref="CompactedException">Batches that were asked for are gone: read the range again and watch from there.</exception>
     IAsyncEnumerable<WatchBatch> WatchAsync(string prefix, long fromRevision, CancellationToken cancel = default);
-
-    /// <returns>The lease's number, never 0.</returns>
-    ValueTask<long> GrantAsync(TimeSpan ttl, CancellationToken cancel = default);
-
-    /// <summary>Gives a lease its whole time again.</summary>
-    /// <exception cref="LeaseNotFoundException">It has expired or was revoked.</exception>
-    ValueTask RenewAsync(long lease, CancellationToken cancel = default);
-
-    /// <summary>Ends a lease and deletes the keys attached to it, at one revision.</summary>
-    ValueTask RevokeAsync(long lease, CancellationToken cancel = default);
 
     /// <summary>Forgets what was overwritten or deleted up to a revision.</summary>
     ValueTask CompactAsync(long revision, CancellationToken cancel = default);

@@ -14,8 +14,7 @@ public readonly record struct StoreIdentity(string ClusterId, long Incarnation)
 /// <summary>A key with its value.</summary>
 /// <param name="CreateRevision">When the key came into being (again).</param>
 /// <param name="ModRevision">When it was last put.</param>
-/// <param name="Lease">The lease whose end deletes the key; 0: none.</param>
-public sealed record StoredValue(string Key, ReadOnlyMemory<byte> Value, long CreateRevision, long ModRevision, long Lease);
+public sealed record StoredValue(string Key, ReadOnlyMemory<byte> Value, long CreateRevision, long ModRevision);
 
 /// <param name="Revision">The revision of the store that the page shows.</param>
 /// <param name="More">There are keys after the last one of the page.</param>
@@ -39,8 +38,7 @@ public readonly record struct Guard(string Key, GuardField Field, long Revision)
     public static Guard Alive(string key, long createRevision) => new(key, GuardField.CreateRevision, createRevision);
 }
 
-/// <param name="Lease">0: none.</param>
-public readonly record struct Put(string Key, ReadOnlyMemory<byte> Value, long Lease = 0);
+public readonly record struct Put(string Key, ReadOnlyMemory<byte> Value);
 
 /// <summary>What is written together. A key may occur once among puts and deletes.</summary>
 public sealed record Transaction
@@ -95,6 +93,3 @@ public sealed class CompactedException(long asked, long minimum)
     /// <summary>The oldest revision that can still be watched from.</summary>
     public long Minimum { get; } = minimum;
 }
-
-public sealed class LeaseNotFoundException(long lease)
-    : RegistryStoreException($"lease {lease} does not exist: it has expired or was revoked");

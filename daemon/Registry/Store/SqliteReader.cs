@@ -7,12 +7,12 @@ namespace OverlayNet.Daemon.Registry.Store;
 internal sealed class SqliteReader(string path)
 {
     private const string Present = """
-        SELECT kv.key AS key, value, kv.create_rev, mod_rev, kv.lease FROM kv JOIN history ON rev = mod_rev AND history.key = kv.key
+        SELECT kv.key AS key, value, kv.create_rev, mod_rev FROM kv JOIN history ON rev = mod_rev AND history.key = kv.key
         """;
 
     /// <summary>The version that each later row replaced, unless that is a later one itself.</summary>
     private const string ReplacedSince = """
-        SELECT old.key AS key, old.value, old.create_rev, old.rev, old.lease FROM history AS since
+        SELECT old.key AS key, old.value, old.create_rev, old.rev FROM history AS since
         JOIN history AS old ON old.rev = since.prev_rev AND old.key = since.key
         WHERE since.rev > $at AND since.prev_rev BETWEEN 1 AND $at
         """;
@@ -65,7 +65,7 @@ internal sealed class SqliteReader(string path)
         if (fromRevision <= compacted)
             throw new CompactedException(fromRevision, compacted + 1);
         using var command = connection.CreateCommand();
-        command.CommandText = "SELECT key, value, create_rev, rev, lease FROM history WHERE rev >= $from ORDER BY rev, key";
+        command.CommandText = "SELECT key, value, create_rev, rev FROM history WHERE rev >= $from ORDER BY rev, key";
         command.Parameters.AddWithValue("$from", fromRevision);
         var batches = new List<WatchBatch>();
         var batch = new List<KeyChange>();
@@ -133,5 +133,5 @@ internal sealed class SqliteReader(string path)
     }
 
     private static StoredValue Value(Microsoft.Data.Sqlite.SqliteDataReader reader) => new(
-        reader.GetString(0), (byte[])reader.GetValue(1), reader.GetInt64(2), reader.GetInt64(3), reader.GetInt64(4));
+        reader.GetString(0), (byte[])reader.GetValue(1), reader.GetInt64(2), reader.GetInt64(3));
 }

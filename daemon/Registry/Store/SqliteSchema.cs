@@ -17,6 +17,7 @@ internal static class SqliteSchema
     /// A value is written once, to <c>history</c>, whose rows come in the order of their revisions: a group of commits fills a few
     /// pages instead of changing one for each value. <c>kv</c> says which revision of a key is the present one. <c>prev_rev</c> is
     /// that of the version which a row replaced, 0 when there was none: what was present at an older revision is found by it.
+    /// The <c>lease</c> columns and table are unused; they stay because earlier releases query them after a downgrade.
     /// </summary>
     private const string Tables = """
         CREATE TABLE kv (

@@ -47,14 +47,12 @@ public sealed partial class SqliteStore : IRegistryStore
     private readonly SqliteReader _reader;
     private readonly BlockingCollection<WriteRequest> _queue = [];
     private readonly RecentLog<WatchBatch> _recent;
-    private readonly LeaseClock _leases;
     private readonly ITimer _maintenance;
     private readonly Thread _thread;
     private readonly Queue<(long Timestamp, long Revision)> _ages = new();
     private Task? _compaction;
     private long _compactTo;
     private long _revision;
-    private long _nextLease;
     private string _failure = "";
     private int _disposed;
 
@@ -69,13 +67,6 @@ public sealed partial class SqliteStore : IRegistryStore
         Identity = ReadIdentity(connection);
         _recent = new RecentLog<WatchBatch>(options.RecentRevisions);
         _recent.Start(_revision);
-        // A lease gets its whole time again after a start: nobody could renew it meanwhile.
-        _leases = new LeaseClock(options.Time, lease => _queue.TryAddUnlessCompleted(new RevokeRequest(lease)));
-        foreach (var (id, ttlMs) in _writer.Leases())
-        {
-            _leases.Add(id, TimeSpan.FromMilliseconds(ttlMs));
-            _nextLease = Math.Max(_nextLease, id);
-        }
         _thread = Supervisor.Thread("registry-writer", Write, () => _queue.IsCompleted);
         _thread.Start();
         _maintenance = Supervisor.Timer("registry maintenance", Maintain, MaintenancePeriod, options.Time);
@@ -139,7 +130,7 @@ public sealed partial class SqliteStore : IRegistryStore
     public async ValueTask<CommitResult> CommitAsync(Transaction transaction, CancellationToken cancel = default)
     {
         KeyRange.Check(transaction);
-        return await EnqueueAsync(new CommitRequest(transaction, Identity.Incarnation, _leases.Exists), cancel);
+        return await EnqueueAsync(new CommitRequest(transaction, Identity.Incarnation), cancel);
     }
 
     public async IAsyncEnumerable<WatchBatch> WatchAsync(
@@ -170,28 +161,6 @@ public sealed partial class SqliteStore : IRegistryStore
                     yield return seen;
             }
         }
-    }
-
-    public async ValueTask<long> GrantAsync(TimeSpan ttl, CancellationToken cancel = default)
-    {
-        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(ttl, TimeSpan.Zero);
-        var lease = Interlocked.Increment(ref _nextLease);
-        _leases.Add(lease, ttl);
-        return await EnqueueAsync(new GrantRequest(lease, ttl), cancel);
-    }
-
-    public ValueTask RenewAsync(long lease, CancellationToken cancel = default)
-    {
-        if (!_leases.Renew(lease))
-            throw new LeaseNotFoundException(lease);
-        return ValueTask.CompletedTask;
-    }
-
-    public async ValueTask RevokeAsync(long lease, CancellationToken cancel = default)
-    {
-        if (!_leases.Remove(lease))
-            throw new LeaseNotFoundException(lease);
-        await EnqueueAsync(new RevokeRequest(lease), cancel);
     }
 
     public async ValueTask CompactAsync(long revision, CancellationToken cancel = default)
@@ -251,7 +220,6 @@ public sealed partial class SqliteStore : IRegistryStore
         if (Interlocked.Exchange(ref _disposed, 1) != 0)
             return;
         await _maintenance.DisposeAsync();
-        await _leases.DisposeAsync();
         _queue.CompleteAdding();
         Task? compaction;
         lock (_ages)
@@ -283,8 +251,14 @@ public sealed partial class SqliteStore : IRegistryStore
 
     private Task<T> EnqueueAsync<T>(WriteRequest<T> request, CancellationToken cancel)
     {
-        if (!_queue.TryAddUnlessCompleted(request))
+        try
+        {
+            _queue.Add(request, CancellationToken.None);
+        }
+        catch (InvalidOperationException)
+        {
             throw new RegistryStoreException("the cluster database is closed");
+        }
         return request.Done.WaitAsync(cancel);
     }
 

@@ -20,11 +20,11 @@ internal sealed class SqliteWriter : IDisposable
         _connection = connection;
         _begin = new SqliteStatement(connection, "BEGIN IMMEDIATE");
         _find = new SqliteStatement(connection, "SELECT create_rev, mod_rev FROM kv WHERE key = ?1");
-        _insert = new SqliteStatement(connection, "INSERT INTO kv VALUES (?1, ?2, ?2, ?3)");
-        _update = new SqliteStatement(connection, "UPDATE kv SET mod_rev = ?2, lease = ?3 WHERE key = ?1");
+        _insert = new SqliteStatement(connection, "INSERT INTO kv VALUES (?1, ?2, ?2, 0)");
+        _update = new SqliteStatement(connection, "UPDATE kv SET mod_rev = ?2 WHERE key = ?1");
         _delete = new SqliteStatement(connection, "DELETE FROM kv WHERE key = ?1");
         _record = new SqliteStatement(connection,
-            "INSERT INTO history (key, rev, value, create_rev, lease, prev_rev) VALUES (?1, ?2, ?3, ?4, ?5, ?6)");
+            "INSERT INTO history (key, rev, value, create_rev, lease, prev_rev) VALUES (?1, ?2, ?3, ?4, 0, ?5)");
         _commit = new SqliteStatement(connection, "COMMIT");
         _rollback = new SqliteStatement(connection, "ROLLBACK");
     }
@@ -62,11 +62,10 @@ internal sealed class SqliteWriter : IDisposable
         var store = replaced == 0 ? _insert : _update;
         store.Bind(1, put.Key);
         store.Bind(2, revision);
-        store.Bind(3, put.Lease);
         store.Run();
         _record.Bind(3, put.Value.Span);
-        Record(put.Key, revision, created, put.Lease, replaced);
-        return new StoredValue(put.Key, put.Value, created, revision, put.Lease);
+        Record(put.Key, revision, created, replaced);
+        return new StoredValue(put.Key, put.Value, created, revision);
     }
 
     /// <returns>False when the key is absent.</returns>
@@ -78,7 +77,7 @@ internal sealed class SqliteWriter : IDisposable
         _delete.Bind(1, key);
         _delete.Run();
         _record.BindNull(3);
-        Record(key, revision, 0, 0, deleted);
+        Record(key, revision, 0, deleted);
         return true;
     }
 
@@ -104,16 +103,6 @@ internal sealed class SqliteWriter : IDisposable
 
     public void ReadSeal() => Sealed = Query("SELECT value FROM meta WHERE name = 'sealed'").Count > 0;
 
-    public void AddLease(long id, long ttlMs) => Execute("INSERT INTO lease VALUES ($1, $2)", id, ttlMs);
-
-    public void RemoveLease(long id) => Execute("DELETE FROM lease WHERE id = $1", id);
-
-    public List<(long Id, long TtlMs)> Leases() =>
-        [.. Query("SELECT id, ttl_ms FROM lease").Select(r => ((long)r[0], (long)r[1]))];
-
-    public List<string> KeysOf(long lease) =>
-        [.. Query("SELECT key FROM kv WHERE lease = $1 AND lease <> 0", lease).Select(r => (string)r[0])];
-
     /// <summary>
     /// Removes what was superseded or deleted up to a revision. The newest version of each key stays, so that the registry
     /// can be read as it was at any later revision.
@@ -138,13 +127,12 @@ internal sealed class SqliteWriter : IDisposable
             statement.Dispose();
     }
 
-    private void Record(string key, long revision, long created, long lease, long replaced)
+    private void Record(string key, long revision, long created, long replaced)
     {
         _record.Bind(1, key);
         _record.Bind(2, revision);
         _record.Bind(4, created);
-        _record.Bind(5, lease);
-        _record.Bind(6, replaced);
+        _record.Bind(5, replaced);
         _record.Run();
     }
 
@@ -165,9 +153,9 @@ internal sealed class SqliteWriter : IDisposable
         command.ExecuteNonQuery();
     }
 
-    private List<object[]> Query(string sql, params object[] values)
+    private List<object[]> Query(string sql)
     {
-        using var command = Command(sql, values);
+        using var command = Command(sql, []);
         using var reader = command.ExecuteReader();
         var rows = new List<object[]>();
         while (reader.Read())

@@ -55,12 +55,6 @@ public sealed class StoreSwitch(IRegistryStore first) : IRegistryStore
         }
     }
 
-    public ValueTask<long> GrantAsync(TimeSpan ttl, CancellationToken cancel = default) => Current.GrantAsync(ttl, cancel);
-
-    public ValueTask RenewAsync(long lease, CancellationToken cancel = default) => Current.RenewAsync(lease, cancel);
-
-    public ValueTask RevokeAsync(long lease, CancellationToken cancel = default) => Current.RevokeAsync(lease, cancel);
-
     public ValueTask CompactAsync(long revision, CancellationToken cancel = default) => Current.CompactAsync(revision, cancel);
 
     public Task BackupAsync(Stream destination, CancellationToken cancel = default) => Current.BackupAsync(destination, cancel);

@@ -17,51 +17,29 @@ internal abstract class WriteRequest
 internal abstract class WriteRequest<T> : WriteRequest
 {
     private readonly TaskCompletionSource<T> _done = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private Exception? _refusal;
     private T? _result;
 
     public Task<T> Done => _done.Task;
 
     public sealed override WatchBatch? Run(SqliteWriter writer, long revision)
     {
-        (_result, _refusal) = (default, null);
-        try
-        {
-            (_result, var batch) = Execute(writer, revision);
-            return batch;
-        }
-        catch (LeaseNotFoundException e)
-        {
-            _refusal = e;
-            return null;
-        }
+        (_result, var batch) = Execute(writer, revision);
+        return batch;
     }
 
-    public sealed override void Complete()
-    {
-        if (_refusal is null)
-            _done.TrySetResult(_result!);
-        else
-            _done.TrySetException(_refusal);
-    }
+    public sealed override void Complete() => _done.TrySetResult(_result!);
 
     public sealed override void Fail(Exception error) => _done.TrySetException(error);
 
-    /// <exception cref="LeaseNotFoundException">Refuses this request alone; must be thrown before anything is written.</exception>
     protected abstract (T Result, WatchBatch? Batch) Execute(SqliteWriter writer, long revision);
 }
 
-internal sealed class CommitRequest(Transaction transaction, long incarnation, Func<long, bool> leaseExists) : WriteRequest<CommitResult>
+internal sealed class CommitRequest(Transaction transaction, long incarnation) : WriteRequest<CommitResult>
 {
     protected override (CommitResult Result, WatchBatch? Batch) Execute(SqliteWriter writer, long revision)
     {
         if (writer.Sealed || (transaction.Incarnation != 0 && transaction.Incarnation != incarnation))
             return (new CommitResult(CommitOutcome.OtherIncarnation, revision), null);
-        foreach (var put in transaction.Puts)
-        {
-            if (put.Lease != 0 && !leaseExists(put.Lease))
-                throw new LeaseNotFoundException(put.Lease);
-        }
         foreach (var guard in transaction.Guards)
         {
             var (create, mod) = writer.Find(guard.Key);
@@ -80,33 +58,6 @@ internal sealed class CommitRequest(Transaction transaction, long incarnation, F
         return changes.Count == 0
             ? (new CommitResult(CommitOutcome.Committed, revision), null)
             : (new CommitResult(CommitOutcome.Committed, next), new WatchBatch(next, changes));
-    }
-}
-
-internal sealed class GrantRequest(long id, TimeSpan ttl) : WriteRequest<long>
-{
-    protected override (long Result, WatchBatch? Batch) Execute(SqliteWriter writer, long revision)
-    {
-        writer.AddLease(id, (long)ttl.TotalMilliseconds);
-        return (id, null);
-    }
-}
-
-internal sealed class RevokeRequest(long lease) : WriteRequest<long>
-{
-    protected override (long Result, WatchBatch? Batch) Execute(SqliteWriter writer, long revision)
-    {
-        if (writer.Sealed)
-            return (lease, null);
-        var next = revision + 1;
-        var changes = new List<KeyChange>();
-        foreach (var key in writer.KeysOf(lease))
-        {
-            writer.Delete(key, next);
-            changes.Add(new KeyChange(key, null));
-        }
-        writer.RemoveLease(lease);
-        return (lease, changes.Count == 0 ? null : new WatchBatch(next, changes));
     }
 }
 

@@ -90,7 +90,7 @@ internal sealed partial class RegistryReplica
             .. transaction.Puts.Select(put =>
             {
                 var created = State.Key(put.Key).Create;
-                return new KeyChange(put.Key, new StoredValue(put.Key, put.Value, created == 0 ? revision : created, revision, put.Lease));
+                return new KeyChange(put.Key, new StoredValue(put.Key, put.Value, created == 0 ? revision : created, revision));
             }),
             .. transaction.Deletes.Select(key => new KeyChange(key, null)),
         ]));

@@ -19,9 +19,6 @@ public sealed class EtcdStoreConformance(OneEtcd one) : StoreConformance, IClass
 
     protected override async Task<IRegistryStore> OpenAsync() => await EtcdStore.CreateAsync(
         one.Etcd.Options(), new StoreIdentity("test", 1), [], $"/t{Interlocked.Increment(ref _count)}/");
-
-    // A lease of etcd's ends by its own clock; watchers are told a moment later.
-    protected override Task ExpireAsync(TimeSpan ttl) => Task.Delay(ttl + TimeSpan.FromSeconds(2));
 }
 
 public sealed class EtcdStoreTests(OneEtcd one) : IClassFixture<OneEtcd>
@@ -53,6 +50,19 @@ public sealed class EtcdStoreTests(OneEtcd one) : IClassFixture<OneEtcd>
         Assert.Contains("max-request-bytes", refused.Message, StringComparison.Ordinal);
         await using var store = await EtcdStore.CreateAsync(one.Etcd.Options(), new StoreIdentity("c", 2), large, prefix);
         Assert.Equal(large.Select(put => put.Key), (await store.RangeAsync("")).Items.Select(item => item.Key));
+    }
+
+    [Fact]
+    public async Task A_refused_commit_fails_alone_among_concurrent_commits()
+    {
+        await using var store = await EtcdStore.CreateAsync(one.Etcd.Options(), new StoreIdentity("c", 1), [], "/alone/");
+        var commits = Enumerable.Range(0, 40)
+            .Select(i => store.CommitAsync(Put($"k/{i}", new string('x', i == 20 ? 1_600_000 : 1))).AsTask())
+            .ToList();
+        await Assert.ThrowsAsync<TooLargeException>(() => commits[20]);
+        commits.RemoveAt(20);
+        Assert.All(await Task.WhenAll(commits), result => Assert.Equal(CommitOutcome.Committed, result.Outcome));
+        Assert.Equal(39, (await store.RangeAsync("k/")).Items.Count);
     }
 
     [Fact]

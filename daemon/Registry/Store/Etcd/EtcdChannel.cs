@@ -6,7 +6,7 @@ using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Registry.Store.Etcd;
 
-/// <summary>gRPC to one etcd member. Watches and leases have a connection of their own, so that no bulk read delays them.</summary>
+/// <summary>gRPC to one etcd member. Watches have a connection of their own, so that no bulk read delays them.</summary>
 internal sealed class EtcdChannel : IDisposable
 {
     // Without it a member that has lost the others answers a watch with silence.
@@ -27,27 +27,16 @@ internal sealed class EtcdChannel : IDisposable
     /// <summary>One request, one answer.</summary>
     /// <exception cref="GrpcException">Refused, or no answer within the time.</exception>
     public async Task<TAnswer> CallAsync<TRequest, TAnswer>(
-        string method, TRequest request, MessageParser<TAnswer> parser, TimeSpan timeout, CancellationToken cancel, bool stream = false,
-        bool needsLeader = true)
+        string method, TRequest request, MessageParser<TAnswer> parser, TimeSpan timeout, CancellationToken cancel, bool needsLeader = true)
         where TRequest : class, IMessage
         where TAnswer : class, IMessage<TAnswer>
     {
         var options = new CallOptions(needsLeader ? NeedsLeader : null, DateTime.UtcNow + timeout, cancel);
         try
         {
-            if (!stream)
-            {
-                using var call = _calls.CreateCallInvoker().AsyncUnaryCall(Method<TRequest, TAnswer>(MethodType.Unary, method, parser),
-                    null, options, request);
-                return await call.ResponseAsync;
-            }
-            using var talk = _streams.CreateCallInvoker().AsyncDuplexStreamingCall(
-                Method<TRequest, TAnswer>(MethodType.DuplexStreaming, method, parser), null, options);
-            await talk.RequestStream.WriteAsync(request, cancel);
-            await talk.RequestStream.CompleteAsync();
-            return await talk.ResponseStream.MoveNext(cancel)
-                ? talk.ResponseStream.Current
-                : throw new GrpcException(Address.Authority, GrpcCode.Unavailable, "the response is empty", sent: true);
+            using var call = _calls.CreateCallInvoker().AsyncUnaryCall(
+                Method<TRequest, TAnswer>(MethodType.Unary, method, parser), null, options, request);
+            return await call.ResponseAsync;
         }
         catch (Exception e) when (e is RpcException or OperationCanceledException or IOException)
         {

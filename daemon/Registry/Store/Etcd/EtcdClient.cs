@@ -186,7 +186,7 @@ internal sealed partial class EtcdClient : IAsyncDisposable
     /// <summary>What a member says of itself.</summary>
     /// <exception cref="GrpcException">It does not answer.</exception>
     public Task<StatusResponse> StatusAsync(Uri member, CancellationToken cancel) =>
-        Channel(member).CallAsync(EtcdMethods.Status, new StatusRequest(), StatusResponse.Parser, AttemptTimeout, cancel, stream: false,
+        Channel(member).CallAsync(EtcdMethods.Status, new StatusRequest(), StatusResponse.Parser, AttemptTimeout, cancel,
             needsLeader: false);
 
     /// <summary>Leaves a member that has failed a call for another.</summary>
@@ -366,9 +366,6 @@ internal static class EtcdMethods
     public const string DeleteRange = "/etcdserverpb.KV/DeleteRange";
     public const string Compact = "/etcdserverpb.KV/Compact";
     public const string Watch = "/etcdserverpb.Watch/Watch";
-    public const string LeaseGrant = "/etcdserverpb.Lease/LeaseGrant";
-    public const string LeaseRevoke = "/etcdserverpb.Lease/LeaseRevoke";
-    public const string LeaseKeepAlive = "/etcdserverpb.Lease/LeaseKeepAlive";
     public const string MemberAdd = "/etcdserverpb.Cluster/MemberAdd";
     public const string MemberRemove = "/etcdserverpb.Cluster/MemberRemove";
     public const string MemberList = "/etcdserverpb.Cluster/MemberList";

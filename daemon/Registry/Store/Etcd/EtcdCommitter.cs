@@ -189,7 +189,7 @@ internal sealed class EtcdCommitter(EtcdClient client, Compare identity, TimePro
         }
         catch (GrpcException e) when (group.Count > 1 && !e.IsTransient)
         {
-            // One of them was refused (its lease has ended, say) and all with it: each for itself.
+            // One refused commit (too large, for example) fails the whole group, so each is retried alone.
             foreach (var commit in group)
                 await SendAsync([commit]);
         }

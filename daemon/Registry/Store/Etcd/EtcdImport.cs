@@ -73,7 +73,7 @@ internal sealed class EtcdImport(EtcdClient client, string prefix)
             yield return group;
     }
 
-    private static RequestOp PutOp(string key, ByteString value) =>
+    internal static RequestOp PutOp(string key, ByteString value) =>
         new() { RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = value } };
 
     private static RegistryStoreException HoldsOne() => new("etcd already contains the state of an OverlayNet cluster");

@@ -156,7 +156,7 @@ public sealed partial class EtcdStore : IRegistryStore
         KeyRange.Check(transaction);
         if (transaction.Incarnation != 0 && transaction.Incarnation != Identity.Incarnation)
             return new CommitResult(CommitOutcome.OtherIncarnation, 0);
-        var operations = transaction.Puts.Select(put => PutOp(_prefix + put.Key, ByteString.CopyFrom(put.Value.Span), put.Lease))
+        var operations = transaction.Puts.Select(put => EtcdImport.PutOp(_prefix + put.Key, ByteString.CopyFrom(put.Value.Span)))
             .Concat(transaction.Deletes.Select(key => new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = Key(key) } }));
         var commit = new EtcdCommit(transaction, [.. transaction.Guards.Select(Compared)], [.. operations]);
         if (commit.Guards.Count >= MaxOperations || commit.Operations.Count > MaxOperations)
@@ -167,10 +167,6 @@ public sealed partial class EtcdStore : IRegistryStore
             if (await _committer.CommitAsync(commit).WaitAsync(cancel) is not { } known)
                 return new CommitResult(CommitOutcome.Unknown, 0);
             answer = known;
-        }
-        catch (GrpcException e) when (e.Code == GrpcCode.NotFound)
-        {
-            throw new LeaseNotFoundException(transaction.Puts.FirstOrDefault(put => put.Lease != 0).Lease);
         }
         catch (GrpcException e) when (e.IsOutOfSpace)
         {
@@ -238,39 +234,6 @@ public sealed partial class EtcdStore : IRegistryStore
         }
     }
 
-    public async ValueTask<long> GrantAsync(TimeSpan ttl, CancellationToken cancel = default)
-    {
-        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(ttl, TimeSpan.Zero);
-        // A grant that may have happened is not harmful: a lease without keys runs out by itself.
-        var answer = await _client.WriteAsync(
-            EtcdMethods.LeaseGrant, new LeaseGrantRequest { TTL = (long)Math.Ceiling(ttl.TotalSeconds) }, LeaseGrantResponse.Parser,
-            cancel);
-        return answer?.ID ?? throw new RegistryStoreException("etcd did not confirm that it granted the lease; try again");
-    }
-
-    public async ValueTask RenewAsync(long lease, CancellationToken cancel = default)
-    {
-        var answer = await _client.Channel(_client.Home).CallAsync(
-            EtcdMethods.LeaseKeepAlive, new LeaseKeepAliveRequest { ID = lease }, LeaseKeepAliveResponse.Parser, EtcdClient.AttemptTimeout,
-            cancel, stream: true);
-        if (answer.TTL <= 0)
-            throw new LeaseNotFoundException(lease);
-    }
-
-    public async ValueTask RevokeAsync(long lease, CancellationToken cancel = default)
-    {
-        try
-        {
-            if (await _client.WriteAsync(EtcdMethods.LeaseRevoke, new LeaseRevokeRequest { ID = lease }, LeaseRevokeResponse.Parser,
-                cancel) is null)
-                throw new RegistryStoreException("etcd did not confirm that it revoked the lease; the lease will expire automatically");
-        }
-        catch (GrpcException e) when (e.Code == GrpcCode.NotFound)
-        {
-            throw new LeaseNotFoundException(lease);
-        }
-    }
-
     public async ValueTask CompactAsync(long revision, CancellationToken cancel = default)
     {
         try
@@ -333,11 +296,6 @@ public sealed partial class EtcdStore : IRegistryStore
 
     private ByteString End(string prefix) => ByteString.CopyFromUtf8(KeyRange.End(_prefix + prefix)!);
 
-    private static RequestOp PutOp(string key, ByteString value, long lease) => new()
-    {
-        RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = value, Lease = lease },
-    };
-
     private Compare Compared(Guard guard) => guard.Field == GuardField.CreateRevision
         ? new Compare { Key = Key(guard.Key), Target = Compare.Types.CompareTarget.Create, CreateRevision = guard.Revision }
         : new Compare { Key = Key(guard.Key), Target = Compare.Types.CompareTarget.Mod, ModRevision = guard.Revision };
@@ -349,7 +307,7 @@ public sealed partial class EtcdStore : IRegistryStore
     }
 
     private StoredValue Value(KeyValue value) => new(
-        value.Key.ToStringUtf8()[_prefix.Length..], value.Value.Memory, value.CreateRevision, value.ModRevision, value.Lease);
+        value.Key.ToStringUtf8()[_prefix.Length..], value.Value.Memory, value.CreateRevision, value.ModRevision);
 
     private KeyChange Change(Event change) => new(
         change.Kv.Key.ToStringUtf8()[_prefix.Length..], change.Type == Event.Types.EventType.Delete ? null : Value(change.Kv));

@@ -111,12 +111,6 @@ public sealed class LateCommitTests
             }
         }
 
-        public ValueTask<long> GrantAsync(TimeSpan ttl, CancellationToken cancel = default) => store.GrantAsync(ttl, cancel);
-
-        public ValueTask RenewAsync(long lease, CancellationToken cancel = default) => store.RenewAsync(lease, cancel);
-
-        public ValueTask RevokeAsync(long lease, CancellationToken cancel = default) => store.RevokeAsync(lease, cancel);
-
         public ValueTask CompactAsync(long revision, CancellationToken cancel = default) => store.CompactAsync(revision, cancel);
 
         public Task BackupAsync(Stream destination, CancellationToken cancel = default) => store.BackupAsync(destination, cancel);

@@ -14,12 +14,6 @@ public sealed class SqliteStoreConformance : StoreConformance, IDisposable
     // A short memory makes watchers read the history on disk too.
     protected override Task<IRegistryStore> OpenAsync() => Task.FromResult<IRegistryStore>(SqliteStore.Open(
         new SqliteStoreOptions { Path = _directory.File("registry.db"), Time = _time, RecentRevisions = 16 }));
-
-    protected override Task ExpireAsync(TimeSpan ttl)
-    {
-        _time.Advance(ttl + TimeSpan.FromSeconds(1));
-        return Task.CompletedTask;
-    }
 }
 
 public sealed class SqliteStoreTests : IDisposable
@@ -36,8 +30,8 @@ public sealed class SqliteStoreTests : IDisposable
         HistoryRevisions = historyRevisions,
     });
 
-    private static Transaction Put(string key, string value, long lease = 0) =>
-        new() { Puts = [new Put(key, Encoding.UTF8.GetBytes(value), lease)] };
+    private static Transaction Put(string key, string value) =>
+        new() { Puts = [new Put(key, Encoding.UTF8.GetBytes(value))] };
 
     [Fact]
     public async Task EverythingSurvivesAReopening()
@@ -66,24 +60,21 @@ public sealed class SqliteStoreTests : IDisposable
     }
 
     [Fact]
-    public async Task ALeaseGetsItsWholeTimeAgainAfterAReopening()
+    public async Task TheDatabaseKeepsTheLeaseColumnsThatEarlierReleasesQuery()
     {
-        var ttl = TimeSpan.FromSeconds(30);
-        await using (var store = Open())
-            await store.CommitAsync(Put("l", "", await store.GrantAsync(ttl)));
-        _time.Advance(TimeSpan.FromHours(1));
         await using (var store = Open())
         {
-            _time.Advance(ttl - TimeSpan.FromSeconds(1));
-            Assert.Single((await store.RangeAsync("l")).Items);
-            Assert.NotEqual(1, await store.GrantAsync(ttl));
-            _time.Advance(TimeSpan.FromSeconds(2));
-            await foreach (var batch in store.WatchAsync("l", 2))
-            {
-                Assert.Null(batch.Changes[0].Value);
-                break;
-            }
+            await store.CommitAsync(Put("a", "1"));
+            await store.CommitAsync(Put("a", "2"));
         }
+        using var connection = new SqliteConnection($"Data Source={_directory.File("registry.db")};Pooling=False");
+        connection.Open();
+        using var command = connection.CreateCommand();
+        command.CommandText = """
+            SELECT (SELECT user_version FROM pragma_user_version) || ' ' || (SELECT count(id + ttl_ms) FROM lease) || ' ' ||
+                (SELECT group_concat(lease) FROM kv) || ' ' || (SELECT group_concat(lease) FROM history)
+            """;
+        Assert.Equal("2 0 0 0,0", command.ExecuteScalar());
     }
 
     [Fact]
@@ -134,9 +125,9 @@ public sealed class SqliteStoreTests : IDisposable
             Assert.Equal(new StoreIdentity("c", 3), store.Identity);
             var page = await store.RangeAsync("");
             Assert.Equal(6, page.Revision);
-            Assert.Equal(["a 4 5 5 7", "b 1 2 2 0"], page.Items.Select(Describe));
-            Assert.Equal(["a 2 1 3 0", "b 1 2 2 0"], (await store.RangeAsync("", atRevision: 3)).Items.Select(Describe));
-            Assert.Equal(["b 1 2 2 0"], (await store.RangeAsync("", atRevision: 4)).Items.Select(Describe));
+            Assert.Equal(["a 4 5 5", "b 1 2 2"], page.Items.Select(Describe));
+            Assert.Equal(["a 2 1 3", "b 1 2 2"], (await store.RangeAsync("", atRevision: 3)).Items.Select(Describe));
+            Assert.Equal(["b 1 2 2"], (await store.RangeAsync("", atRevision: 4)).Items.Select(Describe));
         }
         await using (var store = Open())
         {
@@ -147,7 +138,7 @@ public sealed class SqliteStoreTests : IDisposable
         }
         await using (var store = Open())
         {
-            Assert.Equal(["a 5 5 7 0", "b 1 2 2 0"], (await store.RangeAsync("")).Items.Select(Describe));
+            Assert.Equal(["a 5 5 7", "b 1 2 2"], (await store.RangeAsync("")).Items.Select(Describe));
             Assert.Equal(8, (await store.CommitAsync(Put("d", "1"))).Revision);
         }
     }
@@ -182,7 +173,7 @@ public sealed class SqliteStoreTests : IDisposable
     }
 
     private static string Describe(StoredValue item) =>
-        $"{item.Key} {Encoding.UTF8.GetString(item.Value.Span)} {item.CreateRevision} {item.ModRevision} {item.Lease}";
+        $"{item.Key} {Encoding.UTF8.GetString(item.Value.Span)} {item.CreateRevision} {item.ModRevision}";
 
     [Fact]
     public void AFileThatIsNoDatabaseIsRefusedWithTheWayOut()

@@ -11,10 +11,7 @@ public abstract class StoreConformance
     /// <summary>An empty store.</summary>
     protected abstract Task<IRegistryStore> OpenAsync();
 
-    /// <summary>Lets a lease of the given time run out.</summary>
-    protected abstract Task ExpireAsync(TimeSpan ttl);
-
-    private static Put Put(string key, string value, long lease = 0) => new(key, Encoding.UTF8.GetBytes(value), lease);
+    private static Put Put(string key, string value) => new(key, Encoding.UTF8.GetBytes(value));
 
     private static Transaction Puts(params Put[] puts) => new() { Puts = puts };
 
@@ -295,27 +292,6 @@ public abstract class StoreConformance
     }
 
     [Fact]
-    public async Task AnEndedLeaseRefusesNoneButItsOwnOfManyAtOnce()
-    {
-        await using var store = await OpenAsync();
-        var lease = await store.GrantAsync(TimeSpan.FromMinutes(5));
-        await store.RevokeAsync(lease);
-        var results = await Task.WhenAll(Enumerable.Range(0, 40).Select(w => Task.Run(async () =>
-        {
-            try
-            {
-                return (await store.CommitAsync(Puts(Put($"l/{w}", "", w % 5 == 0 ? lease : 0)))).Outcome.ToString();
-            }
-            catch (LeaseNotFoundException)
-            {
-                return "no lease";
-            }
-        })));
-        Assert.Equal(Enumerable.Range(0, 40).Select(w => w % 5 == 0 ? "no lease" : "Committed"), results);
-        Assert.Equal(32, (await store.RangeAsync("l/")).Items.Count);
-    }
-
-    [Fact]
     public async Task AnyRevisionSinceTheCompactionReadsAsItWas()
     {
         await using var store = await OpenAsync();
@@ -342,35 +318,6 @@ public abstract class StoreConformance
         foreach (var (revision, expected) in at.Where(pair => pair.Key >= compacted))
             Assert.Equal(expected, (await store.RangeAsync("r/", atRevision: revision)).Items.Select(item => $"{item.Key}={Text(item)}"));
         Assert.Equal(at[at.Keys.Max()], (await store.RangeAsync("r/")).Items.Select(item => $"{item.Key}={Text(item)}"));
-    }
-
-    [Fact]
-    public async Task TheEndOfALeaseDeletesItsKeysAtOneRevision()
-    {
-        await using var store = await OpenAsync();
-        var ttl = TimeSpan.FromSeconds(5);
-        var lease = await store.GrantAsync(ttl);
-        var rev = await Commit(store, Puts(Put("l/1", "", lease), Put("l/2", "", lease), Put("l/3", "")));
-        Assert.Equal(lease, (await store.RangeAsync("l/1")).Items[0].Lease);
-        await store.RenewAsync(lease);
-        var watching = Take(store, "l/", rev + 1, 1);
-        await ExpireAsync(ttl);
-        Assert.Equal(["l/1", "l/2"], Assert.Single(await watching).Changes.Select(c => c.Key).Order());
-        await Assert.ThrowsAsync<LeaseNotFoundException>(async () => await store.RenewAsync(lease));
-        await Assert.ThrowsAsync<LeaseNotFoundException>(async () => await store.CommitAsync(Puts(Put("l/4", "", lease))));
-        Assert.Equal(["l/3"], (await store.RangeAsync("l/")).Items.Select(i => i.Key));
-    }
-
-    [Fact]
-    public async Task RevokingALeaseSparesKeysThatWerePutAgainWithoutIt()
-    {
-        await using var store = await OpenAsync();
-        var lease = await store.GrantAsync(TimeSpan.FromMinutes(5));
-        await Commit(store, Puts(Put("l/1", "", lease), Put("l/2", "", lease)));
-        await Commit(store, Puts(Put("l/2", "mine")));
-        await store.RevokeAsync(lease);
-        Assert.Equal(["l/2"], (await store.RangeAsync("l/")).Items.Select(i => i.Key));
-        await Assert.ThrowsAsync<LeaseNotFoundException>(async () => await store.RevokeAsync(lease));
     }
 
     [Fact]
