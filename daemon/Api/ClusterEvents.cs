@@ -23,6 +23,9 @@ internal static class ClusterEvents
             throw Refuse.Invalid("invalid-query", "since", since,
                 "event sequence numbers are per node and cannot select cluster-wide events",
                 "give a duration, such as 10m");
+        // Managers of earlier releases read only a number with one of s, m, h and d.
+        if (Durations.Parse(since, null) is { Ticks: >= 0 } duration)
+            since = FormattableString.Invariant($"{duration.TotalSeconds:0.###}s");
         var agent = daemon.RequireAgent();
         var response = call.Context.Response;
         response.ContentType = "application/x-ndjson";

@@ -45,7 +45,7 @@ internal static class EventStream
             return events.Since(0);
         if (long.TryParse(since, NumberStyles.None, CultureInfo.InvariantCulture, out var sequence))
             return events.Since(sequence);
-        return Duration(since) is { } duration
+        return Durations.Parse(since, null) is { Ticks: >= 0 } duration
             ? events.Since(TimeProvider.System.GetUtcNow() - duration)
             : throw Refuse.Invalid("invalid-query", "since", since, "it is neither a sequence number nor a duration",
                 "give an event's sequence number, or a duration such as 30s, 10m, 2h or 1d");
@@ -54,21 +54,4 @@ internal static class EventStream
     internal static async Task LineAsync(HttpResponse response, ClusterEvent entry, CancellationToken cancellation) =>
         await response.Body.WriteAsync(
             new ReadOnlyMemory<byte>([.. JsonSerializer.SerializeToUtf8Bytes(entry, Default.ClusterEvent), (byte)'\n']), cancellation);
-
-    private static TimeSpan? Duration(string text)
-    {
-        if (text.Length < 2 || !double.TryParse(text[..^1], NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var count))
-            return null;
-        // Nothing is older than a century, and a span of time has its limits.
-        const double century = 100 * 365 * 86400.0;
-        int? unit = text[^1] switch
-        {
-            's' => 1,
-            'm' => 60,
-            'h' => 3600,
-            'd' => 86400,
-            _ => null,
-        };
-        return unit is { } seconds && count >= 0 ? TimeSpan.FromSeconds(Math.Min(count * seconds, century)) : null;
-    }
 }

@@ -33,7 +33,7 @@ internal static class HealthRoutes
         new(Get, "/v1/endpoints/{ref}/drain", Access.Read, "Show the progress of an endpoint's drain", DrainAsync, null,
             Default.DrainReport,
             Query: [new("network", "network name or id; required if the name exists on several networks"),
-                new("wait", "seconds to wait for the drain to finish, at most 30; default: 0")]),
+                new("wait", "time to wait for the drain to finish, in seconds or with a unit, at most 30s; default: 0")]),
     ];
 
     public static IReadOnlyList<ApiRoute> Node(ILocalNode daemon) =>
@@ -116,7 +116,7 @@ internal static class HealthRoutes
     private static async Task DrainAsync(ApiCall call)
     {
         var until = call.Services.Time.GetTimestamp() +
-            (long)(Math.Clamp(call.Number("wait") ?? 0, 0, (long)MostWait.TotalSeconds) * call.Services.Time.TimestampFrequency);
+            (long)(Math.Clamp(call.Duration("wait")?.TotalSeconds ?? 0, 0, MostWait.TotalSeconds) * call.Services.Time.TimestampFrequency);
         var desk = call.Desk;
         while (true)
         {

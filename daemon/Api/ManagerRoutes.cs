@@ -42,7 +42,8 @@ internal static class ManagerRoutes
             Query: [InNetwork, new("force", "true: remove the service even if it has backends; they stay attached", IsFlag: true)]),
         new(Post, "/v1/services/gc", Access.Manage, "Remove endpoints that have long been unreachable on nodes that send no " +
             "heartbeats, and list them", CollectGarbageAsync,
-            null, Default.ListEndpoint, Query: [new("after", "minimum seconds that an endpoint has been unreachable; default: 3600"),
+            null, Default.ListEndpoint, Query: [new("after",
+                "minimum time that an endpoint has been unreachable, in seconds or with a unit; default: 1h"),
                 new("dry-run", "true: list the endpoints without removing them", IsFlag: true),
                 new("service", "only this service, by name or id; default: all"),
                 new("network", "only this network, by name or id; default: all")]),
@@ -192,13 +193,13 @@ internal static class ManagerRoutes
 
     private static async Task CollectGarbageAsync(ApiCall call)
     {
-        var after = call.Number("after") ?? 3600;
-        if (after < 0)
-            throw Refuse.Invalid("invalid-query", "after", Names.Text(after), "the time must not be negative",
-                "give seconds, such as 3600");
+        var after = call.Duration("after") ?? TimeSpan.FromHours(1);
+        if (after < TimeSpan.Zero)
+            throw Refuse.Invalid("invalid-query", "after", call.Query("after"), "the time must not be negative",
+                "give a duration, such as 1h");
         var network = call.Query("network") is { } inNetwork ? Resolve.Network(call.Current, inNetwork) : null;
         var service = call.Query("service") is { } name ? Resolve.Service(call.Current, name, network?.Id) : null;
-        var residual = ResidualEndpoints.Of(call.Current, network, service, TimeSpan.FromSeconds(after), call.Services.Time.GetUtcNow());
+        var residual = ResidualEndpoints.Of(call.Current, network, service, after, call.Services.Time.GetUtcNow());
         foreach (var endpoint in call.Flag("dry-run") ? [] : residual)
             await call.Registry.Endpoints.RemoveAsync(endpoint.Id, null, call.By, call.Aborted);
         await call.AnswerAsync([.. residual], Default.ListEndpoint);

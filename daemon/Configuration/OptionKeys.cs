@@ -34,9 +34,9 @@ public static class OptionKeys
         new("tunnel.address", "IP address at which other nodes reach this node's WireGuard ports, for example through NAT; " +
             "default: node.address", (o, v) => o.TunnelAddress = Address(v)),
         new("tunnel.userspace", "use wireguard-go if the kernel has no WireGuard: true or false; default: false",
-            (o, v) => o.TunnelUserspace = Values.Switch(v)),
-        new("tunnel.rotate", "age at which this node replaces its WireGuard key, such as 30d, or off; default: off", (o, v) =>
-            o.TunnelRotation = v == "off" ? TimeSpan.Zero : Values.Duration(v, 60, 366 * 86400)),
+            (o, v) => o.TunnelUserspace = Switch(v)),
+        Duration("tunnel.rotate", "age at which this node replaces its WireGuard key, or off", "off",
+            new("1m", "366d") { AllowsZero = true }, (o, v) => o.TunnelRotation = v),
         new("dns.upstreams", "upstream DNS servers for external names, in order of preference, as ADDRESS or ADDRESS:PORT; " +
             "default: the servers in dns.resolvConf",
             (o, v) => o.Upstreams = [.. List(v).Select(EndPoint)]),
@@ -51,23 +51,21 @@ public static class OptionKeys
         new("dns.dnstapEvery", "write one in every N DNS responses to the dnstap file; default: 1",
             (o, v) => o.DnstapEvery = Math.Max(1, Count(v))),
         new("dns.inKernel", "answer repeated DNS queries for cluster names in the kernel (eBPF): true or false; " +
-            "dns.logEvery and dns.dnstap turn this off; default: true", (o, v) => o.DnsInKernel = Values.Switch(v)),
+            "dns.logEvery and dns.dnstap turn this off; default: true", (o, v) => o.DnsInKernel = Switch(v)),
         new("dns.domains", "upstream DNS servers for specific domains, as a list of DOMAIN=SERVER, such as corp.example=10.0.0.53; " +
             "default: none", (o, v) => o.DomainUpstreams = Domains(v)),
-        new("agent.heartbeat", "seconds between this node's heartbeats to the managers; default: 1",
-            (o, v) => o.HeartbeatInterval = Seconds(v, 0.1)),
-        new("agent.resync", "seconds between resyncs, which compare the kernel with the desired state and repair differences; default: 3",
-            (o, v) => o.ResyncInterval = Seconds(v, 0.1)),
-        new("manager.unmanagedAfter", "seconds without a heartbeat after which a node is shown as unmanaged (its daemon is not " +
-            "responding); default: 30",
-            (o, v) => o.UnmanagedAfter = Seconds(v, 1)),
+        Duration("agent.heartbeat", "time between this node's heartbeats to the managers", "1s",
+            new("100ms", "1d"), (o, v) => o.HeartbeatInterval = v),
+        Duration("agent.resync", "time between resyncs, which compare the kernel with the desired state and repair differences", "3s",
+            new("100ms", "1d"), (o, v) => o.ResyncInterval = v),
+        Duration("manager.unmanagedAfter", "time without a heartbeat after which a node is shown as unmanaged because its daemon is not " +
+            "responding", "30s", new("1s", "1d"), (o, v) => o.UnmanagedAfter = v),
         new("manager.etcdClientPort", "TCP client port of the managers' etcd, the same on every manager; default: 7379",
             (o, v) => o.EtcdClientPort = Port(v)),
         new("manager.etcdPeerPort", "TCP peer port of the managers' etcd, the same on every manager; default: 7380",
             (o, v) => o.EtcdPeerPort = Port(v)),
-        new("manager.deadAfter",
-            "seconds after which an unreachable manager is removed from etcd, provided that a majority remains; default: 3600",
-            (o, v) => o.ManagerDeadAfter = Seconds(v, 10)),
+        Duration("manager.deadAfter", "time after which an unreachable manager is removed from etcd, provided that a majority remains",
+            "1h", new("10s", "1d"), (o, v) => o.ManagerDeadAfter = v),
         new("store", "external etcd that stores the cluster state, as etcd://HOST:PORT,HOST:PORT,..., the same on every manager; " +
             "default: the managers run their own database", (o, v) => o.Store = Members(v)),
         new("etcd.ca", "PEM file with the CA certificates of the external etcd; default: none (connect without TLS)",
@@ -75,14 +73,13 @@ public static class OptionKeys
         new("etcd.cert", "PEM file with this manager's client certificate for the external etcd; default: none",
             (o, v) => o.StoreCertificate = Absolute(v)),
         new("etcd.key", "PEM file with the private key for etcd.cert; default: none", (o, v) => o.StoreKey = Absolute(v)),
-        new("manager.certificateLife", "validity period of the node certificates that this manager signs, such as 90d, 12h, 30m or 60s; " +
-            "default: 730d", (o, v) => o.CertificateLife = Life(v)),
+        Duration("manager.certificateLife", "validity period of the node certificates that this manager signs", "730d",
+            new("15s", "7300d") { BareUnit = null }, (o, v) => o.CertificateLife = v),
         new("manager.storeQuota", "size limit of the managers' etcd database including history, in bytes or with a unit such as 512M; a " +
             "full database is compacted; the same on every manager; default: 4G",
             (o, v) => o.StoreQuota = Values.Bytes(v, 16 << 20, 8L << 30)),
-        new("backup.interval", "seconds between a manager's automatic backups of the cluster state; 0 turns them off; " +
-            "default: 21600 (6 hours)",
-            (o, v) => o.BackupInterval = v == "0" ? TimeSpan.Zero : Seconds(v, 1)),
+        Duration("backup.interval", "time between a manager's automatic backups of the cluster state; 0 turns them off", "6h",
+            new("1s", "1d") { AllowsZero = true }, (o, v) => o.BackupInterval = v),
         new("backup.keep", "number of automatic backups to keep; default: 14",
             (o, v) => o.BackupKeep = int.TryParse(v, NumberStyles.None, CultureInfo.InvariantCulture, out var keep)
                 && keep is > 0 and < 10000 ? keep : throw new FormatException("give a number from 1 to 9999")),
@@ -103,12 +100,12 @@ public static class OptionKeys
         new("consul.listen", "ADDRESS:PORT of the Consul-compatible API (catalog reads, and registration of this node's containers), " +
             "served without authentication; default: off", (o, v) => o.ConsulListen = Listen(v)),
         new("consul.scriptChecks", "allow script checks (Args) through the Consul API, which lets anyone who can reach consul.listen run " +
-            "commands as root: true or false; default: false", (o, v) => o.ConsulScriptChecks = Values.Switch(v)),
+            "commands as root: true or false; default: false", (o, v) => o.ConsulScriptChecks = Switch(v)),
         new("otlp.endpoint", "URL of an OpenTelemetry collector (OTLP over HTTP) that receives traces of cluster changes; default: off",
             (o, v) => o.OtlpEndpoint = Collector(v)),
         new("log.level", "minimum level of log messages: trace, debug, info, warn or error; default: info",
             (o, v) => o.LogLevel = Values.Level(v)),
-        new("log.json", "write logs as JSON, one object per line: true or false; default: false", (o, v) => o.LogJson = Values.Switch(v)),
+        new("log.json", "write logs as JSON, one object per line: true or false; default: false", (o, v) => o.LogJson = Switch(v)),
     ];
 
     private static string Absolute(string value) => Path.IsPathRooted(value) ? value : throw new FormatException("give an absolute path");
@@ -121,17 +118,20 @@ public static class OptionKeys
     private static IPAddress Address(string value) =>
         Prefixes.ParseAddress(value) ?? throw new FormatException("give an IPv4 or IPv6 address");
 
-    private static int Port(string value) =>
-        int.TryParse(value, NumberStyles.None, CultureInfo.InvariantCulture, out var port) && port is > 0 and < 65536
-            ? port
-            : throw new FormatException("give a port from 1 to 65535");
+    private static int Port(string value) => PortSyntax.Number(value) ?? throw new FormatException("give a port from 1 to 65535");
+
+    private static bool Switch(string value) => Booleans.Parse(value) ?? throw new FormatException("use true or false");
 
     private static int Count(string value) =>
         int.TryParse(value, NumberStyles.None, CultureInfo.InvariantCulture, out var count)
             ? count
             : throw new FormatException("give a whole number, 0 or greater");
 
-    private static TimeSpan Seconds(string value, double least) => Values.Duration(value, least, 86400);
+    /// <summary>A setting that takes a duration. Where 0 turns something off, so does "off".</summary>
+    private static OptionKey Duration(string key, string meaning, string initial, DurationRange range,
+        Action<DaemonOptions, TimeSpan> set) =>
+        new(key, $"{meaning} ({range.Help}); default: {initial}",
+            (o, v) => set(o, range.Parse(v == "off" ? "0" : v) ?? throw new FormatException(range.Remedy)));
 
     private static List<Uri> Members(string value)
     {
@@ -142,16 +142,6 @@ public static class OptionKeys
             member => Uri.TryCreate($"http://{member}", UriKind.Absolute, out var uri) && uri.Port != 80 && uri.AbsolutePath == "/"
                 ? uri
                 : throw new FormatException($"etcd member '{member}' must have the form HOST:PORT"))];
-    }
-
-    private static TimeSpan Life(string value)
-    {
-        var unit = value.Length > 1 ? value[^1] : ' ';
-        var seconds = unit switch { 's' => 1, 'm' => 60, 'h' => 3600, 'd' => 86400, _ => 0 };
-        return seconds > 0 && int.TryParse(value[..^1], NumberStyles.None, CultureInfo.InvariantCulture, out var count)
-            && count > 0 && (long)count * seconds is >= 15 and <= 20L * 365 * 86400
-            ? TimeSpan.FromSeconds((double)count * seconds)
-            : throw new FormatException("give a duration from 15s to 7300d");
     }
 
     private static string Label(string value)
@@ -167,14 +157,14 @@ public static class OptionKeys
             ? word
             : throw new FormatException($"use one of {string.Join(", ", Enum.GetNames<T>()).ToLowerInvariant()}");
 
-    private static IPEndPoint EndPoint(string value)
-    {
-        if (Prefixes.ParseAddress(value) is { } address)
-            return new IPEndPoint(address, 53);
-        return IPEndPoint.TryParse(value, out var endPoint) && endPoint.Port != 0
-            ? endPoint
-            : throw new FormatException($"'{value}' must be an IP address, or have the form ADDRESS:PORT");
-    }
+    private static IPEndPoint EndPoint(string value) => Prefixes.ParseAddress(value) is { } address
+        ? new IPEndPoint(address, 53)
+        : AddressAndPort(value) ?? throw new FormatException($"'{value}' must be an IP address, or have the form ADDRESS:PORT");
+
+    private static IPEndPoint? AddressAndPort(string value) =>
+        PortSyntax.SplitHost(value, out _) is (var host, > 0 and var port) && IPAddress.TryParse(host, out var address)
+            ? new IPEndPoint(address, port)
+            : null;
 
     private static Uri? Collector(string value) => value == "off" ? null
         : Uri.TryCreate(value, UriKind.Absolute, out var url) && url.Scheme is "http" or "https"
@@ -182,9 +172,7 @@ public static class OptionKeys
             : throw new FormatException("give a URL, such as http://192.0.2.9:4318, or off");
 
     private static IPEndPoint? Listen(string value) => value == "off" ? null
-        : IPEndPoint.TryParse(value, out var endPoint) && endPoint.Port != 0
-            ? endPoint
-            : throw new FormatException("give address:port, such as 127.0.0.1:7376 or [::1]:7376, or off");
+        : AddressAndPort(value) ?? throw new FormatException("give address:port, such as 127.0.0.1:7376 or [::1]:7376, or off");
 
     private static List<DnsDomainUpstreams> Domains(string value)
     {

@@ -28,28 +28,6 @@ internal static class Values
         ? level
         : throw new FormatException("use trace, debug, info, warn, error, critical or none");
 
-    /// <summary>YAML 1.1, which most editors and people go by, has all of these.</summary>
-    public static bool Switch(string value) => value.ToLowerInvariant() switch
-    {
-        "true" or "yes" or "on" or "1" => true,
-        "false" or "no" or "off" or "0" => false,
-        _ => throw new FormatException("use true or false"),
-    };
-
-    /// <summary>Seconds, or a number with its unit: <c>500ms</c>, <c>30s</c>, <c>5m</c>, <c>2h</c>, <c>1d</c>.</summary>
-    /// <param name="least">In seconds.</param>
-    /// <param name="most">In seconds.</param>
-    public static TimeSpan Duration(string value, double least, double most)
-    {
-        var (number, unit) = Split(value);
-        var scale = unit switch { "" or "s" or "sec" => 1, "ms" => 0.001, "m" or "min" => 60, "h" => 3600, "d" => 86400, _ => double.NaN };
-        var seconds = number * scale;
-        return seconds >= least && seconds <= most
-            ? TimeSpan.FromSeconds(seconds)
-            : throw new FormatException(string.Create(CultureInfo.InvariantCulture, $"give seconds from {least} to {most}, or a duration " +
-                $"such as 500ms, 30s, 5m or 2h"));
-    }
-
     /// <summary>Bytes, or a number with its unit: <c>512M</c>, <c>4GiB</c>; units are powers of 1024.</summary>
     public static long Bytes(string value, long least, long most)
     {

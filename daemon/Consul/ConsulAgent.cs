@@ -112,12 +112,7 @@ internal sealed class ConsulAgent(NodeAgent agent, bool scripts = false)
     public async Task MaintainAsync(string id, HttpContext context)
     {
         var endpoint = Require(id);
-        var enable = context.Request.Query["enable"].FirstOrDefault() switch
-        {
-            "true" or "1" => true,
-            "false" or "0" => false,
-            var other => throw Bad($"enable: '{other}' is neither true nor false"),
-        };
+        var enable = QueryFlag("enable", context.Request.Query["enable"].FirstOrDefault());
         if (enable != (endpoint.State == EndpointState.Maintenance))
             await ChangeAsync(endpoint, null, null, enable
                 ? EndpointState.Maintenance

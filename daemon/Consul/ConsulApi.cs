@@ -48,7 +48,7 @@ internal sealed partial class ConsulApi(ILocalNode daemon, bool scripts, TimePro
                 ? view.Json(node, ConsulJson.Default.ConsulNodeServices)
                 : "null"u8.ToArray());
         Read(app, "/v1/health/service/{name}", (call, view) =>
-            view.Json(view.Catalog.Instances(Route(call, "name"), Tags(call), call.Request.Query.ContainsKey("passing")),
+            view.Json(view.Catalog.Instances(Route(call, "name"), Tags(call), OnlyPassing(call)),
                 ConsulJson.Default.ListConsulEntry));
         Read(app, "/v1/health/node/{name}",
             (call, view) => view.Json(view.Catalog.ChecksOnNode(Route(call, "name")), ConsulJson.Default.ListConsulCheck));
@@ -118,7 +118,7 @@ internal sealed partial class ConsulApi(ILocalNode daemon, bool scripts, TimePro
     {
         var query = context.Request.Query;
         var wait = query["wait"].FirstOrDefault() is { Length: > 0 } text
-            ? ConsulCatalog.Duration(text)
+            ? Durations.ParseGo(text)
                 ?? throw new ConsulException(StatusCodes.Status400BadRequest, $"wait: '{text}' is not a duration; write it as 30s or 5m")
             : UsualWait;
         wait = wait <= TimeSpan.Zero ? UsualWait : wait > MostWait ? MostWait : wait;
@@ -192,6 +192,10 @@ internal sealed partial class ConsulApi(ILocalNode daemon, bool scripts, TimePro
         context.Response.ContentType = "text/plain; charset=utf-8";
         return context.Response.WriteAsync(text, context.RequestAborted);
     }
+
+    // As in Consul, ?passing without a value is true.
+    private static bool OnlyPassing(HttpContext context) =>
+        context.Request.Query["passing"] is [var text, ..] && (text is "" || ConsulBody.QueryFlag("passing", text));
 
     private static long Index(string text) => long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var index)
         ? index

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using OverlayNet.Contracts;
 using OverlayNet.Daemon.Http;
 
 namespace OverlayNet.Daemon.Consul;
@@ -32,9 +33,12 @@ internal static class ConsulBody
         var other => throw Bad($"{name}: {other.ToJsonString()} is not a number from 0 to 65535"),
     };
 
-    public static string Milliseconds(string name, string text) => ConsulCatalog.Duration(text) is { } duration && duration > TimeSpan.Zero
+    public static string Milliseconds(string name, string text) => Durations.ParseGo(text) is { } duration && duration > TimeSpan.Zero
         ? ((long)duration.TotalMilliseconds).ToString(CultureInfo.InvariantCulture)
         : throw Bad($"{name}: '{text}' is not a duration; write it as 10s or 1m");
+
+    public static bool QueryFlag(string name, string? text) =>
+        Booleans.Parse(text) ?? throw Bad($"{name}: '{text}' is neither true nor false");
 
     public static ConsulException Bad(string text) => new(StatusCodes.Status400BadRequest, text);
 

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Planners;
@@ -263,43 +262,4 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
     }
 
     private static string MetaKey(string key) => string.Concat(key.Select(c => IsOfMetaKey(c) ? c : '_'));
-
-    /// <summary>A wait as clients write it, in Go's form: <c>30s</c>, <c>5m</c>, <c>1m30s</c>, <c>100ms</c>.</summary>
-    /// <returns>Null: it is none.</returns>
-    public static TimeSpan? Duration(string text)
-    {
-        var total = TimeSpan.Zero;
-        var rest = text.AsSpan();
-        if (rest.IsEmpty)
-            return null;
-        while (!rest.IsEmpty)
-        {
-            var digits = 0;
-            while (digits < rest.Length && (char.IsAsciiDigit(rest[digits]) || rest[digits] == '.'))
-                digits++;
-            if (!double.TryParse(rest[..digits], NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var number))
-                return null;
-            rest = rest[digits..];
-            var letters = 0;
-            while (letters < rest.Length && char.IsAsciiLetter(rest[letters]))
-                letters++;
-            double? seconds = rest[..letters] switch
-            {
-                "ms" => 0.001,
-                "s" => 1,
-                "m" => 60,
-                "h" => 3600,
-                "us" => 0.000001,
-                "ns" => 0.000000001,
-                // Clients write no wait at all as a bare 0.
-                "" when number == 0 => 0,
-                _ => null,
-            };
-            if (seconds is null || number * seconds > TimeSpan.FromDays(365).TotalSeconds)
-                return null;
-            total += TimeSpan.FromSeconds(number * seconds.Value);
-            rest = rest[letters..];
-        }
-        return total;
-    }
 }

@@ -33,7 +33,11 @@ internal sealed class ApiCall(HttpContext context, ApiServices services, CallerI
     public string? Query(string name) => Context.Request.Query[name] is [{ Length: > 0 } value, ..] ? value : null;
 
     /// <summary>The value of a parameter that its route declares with <see cref="QueryParameter.IsFlag"/>.</summary>
-    public bool Flag(string name) => Query(name) == "true";
+    public bool Flag(string name) => Booleans.Parse(Query(name)) is true;
+
+    /// <summary>A duration, which can be negative; a number without a unit is seconds.</summary>
+    public TimeSpan? Duration(string name) => Query(name) is not { } text ? null : Durations.Parse(text, Durations.Second)
+        ?? throw Refuse.Invalid("invalid-query", name, text, "it is not a duration", $"write ?{name}=30s");
 
     public long? Number(string name)
     {

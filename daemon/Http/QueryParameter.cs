@@ -2,5 +2,5 @@ namespace OverlayNet.Daemon.Http;
 
 /// <summary>A query parameter that a route accepts.</summary>
 /// <param name="Meaning">For the OpenAPI document.</param>
-/// <param name="IsFlag">Its value must be <c>true</c> or <c>false</c>.</param>
+/// <param name="IsFlag">Its value must be a boolean.</param>
 internal sealed record QueryParameter(string Name, string Meaning, bool IsFlag = false);

@@ -14,7 +14,8 @@ internal static class QueryValidation
     /// <exception cref="RegistryException">400: a parameter is unknown or repeated, or a flag is neither true nor false.</exception>
     public static void Check(ApiRoute route, ApiCall call)
     {
-        foreach (var (name, values) in call.Context.Request.Query)
+        var request = call.Context.Request;
+        foreach (var (name, values) in request.Query)
         {
             // ASP.NET Core looks parameters up without regard to case.
             var parameter = route.Query.FirstOrDefault(known => known.Name.Equals(name, StringComparison.OrdinalIgnoreCase));
@@ -26,9 +27,12 @@ internal static class QueryValidation
                     Remedy(route, name));
             if (values.Count > 1)
                 throw Refuse.Invalid("invalid-query", parameter.Name, values.ToString(), "the query parameter is repeated", "give it once");
-            if (parameter.IsFlag && values.ToString() is not ("true" or "false"))
-                throw Refuse.Invalid("invalid-query", parameter.Name, values.ToString(), "it is neither true nor false",
-                    $"write ?{parameter.Name}=true or ?{parameter.Name}=false");
+            if (!parameter.IsFlag || values.ToString() is "true" or "false")
+                continue;
+            var isOn = Booleans.Parse(values) ?? throw Refuse.Invalid("invalid-query", parameter.Name, values.ToString(),
+                "it is neither true nor false", $"write ?{parameter.Name}=true or ?{parameter.Name}=false");
+            // The request may be forwarded to a manager of an earlier release, which takes every word but "true" for false.
+            request.QueryString = QueryString.Create(request.Query.Where(other => other.Key != name)).Add(name, Booleans.Format(isOn));
         }
     }
 

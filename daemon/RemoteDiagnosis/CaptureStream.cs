@@ -21,8 +21,9 @@ internal sealed class CaptureStream(string socket, string state)
 
     /// <summary>The most at once, of all callers.</summary>
     public const int Most = 4;
-    public const int LongestSeconds = 3600, DefaultMegabytes = 256, MostMegabytes = 4096;
+    public const int DefaultMegabytes = 256, MostMegabytes = 4096;
     private const int LongestFrame = 262144, LeastSnap = 64, LongestText = 2000, Chunk = 1 << 16;
+    private static readonly DurationRange Duration = new("1s", "1h") { WholeSeconds = true };
     private static readonly string[] Objects = ["service", "endpoint", "network", "node", "vip"];
     private readonly SemaphoreSlim _places = new(Most, Most);
 
@@ -34,7 +35,7 @@ internal sealed class CaptureStream(string socket, string state)
                 $"the object whose packets are captured; give only one of {string.Join(", ", Objects)} (default: all " +
                     "VXLAN and VRRP packets)")),
         new("filter", "capture filter in pcap-filter syntax"), new("seconds",
-            "maximum duration in seconds (default: 3600)"), new("megabytes", "maximum size in megabytes (default: 256)"),
+            "maximum duration in seconds or with a unit (default: 1h)"), new("megabytes", "maximum size in megabytes (default: 256)"),
         new("snap", "bytes to keep of each packet (snapshot length)"),
     ];
 
@@ -80,9 +81,11 @@ internal sealed class CaptureStream(string socket, string state)
     /// <exception cref="RegistryException">400: a value that is none.</exception>
     internal static List<string> Arguments(Func<string, string?> query)
     {
+        var duration = Duration.Parse(query("seconds") ?? "1h")
+            ?? throw Refuse.Invalid("invalid-query", "seconds", query("seconds"), "the value is out of range", Duration.Remedy);
         List<string> arguments =
         [
-            $"--duration={Text(Limit("seconds", query("seconds"), 1, LongestSeconds, LongestSeconds))}",
+            $"--duration={Text((int)duration.TotalSeconds)}",
             $"--snap={Text(Limit("snap", query("snap"), LeastSnap, LongestFrame, LongestFrame))}",
         ];
         foreach (var name in (string[])[.. Objects, "filter"])

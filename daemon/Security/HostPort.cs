@@ -14,21 +14,11 @@ public sealed record HostPort(string Host, int Port)
     /// <returns>Null: malformed.</returns>
     public static HostPort? Parse(string text)
     {
-        if (IPAddress.TryParse(text, out var bare) && bare.AddressFamily == AddressFamily.InterNetworkV6 && text[0] != '[')
-            return new HostPort(bare.ToString(), DefaultPort);
-        var colon = text.LastIndexOf(':');
-        var hasPort = colon >= 0 && !text.EndsWith(']');
-        var host = hasPort ? text[..colon] : text;
-        var port = DefaultPort;
-        if (hasPort && (!int.TryParse(text.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out port)
-            || port is < 1 or > ushort.MaxValue))
+        if (PortSyntax.SplitHost(text, out _) is not var (host, port))
             return null;
-        if (host.StartsWith('[') && host.EndsWith(']'))
-        {
-            return IPAddress.TryParse(host[1..^1], out var address) && address.AddressFamily == AddressFamily.InterNetworkV6
-                ? new HostPort(address.ToString(), port)
-                : null;
-        }
+        port = port == 0 ? DefaultPort : port;
+        if (IPAddress.TryParse(host, out var address) && address.AddressFamily == AddressFamily.InterNetworkV6)
+            return new HostPort(address.ToString(), port);
         return Uri.CheckHostName(host) is UriHostNameType.Dns or UriHostNameType.IPv4 ? new HostPort(host, port) : null;
     }
 

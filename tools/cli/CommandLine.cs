@@ -14,7 +14,7 @@ internal static class CommandLine
     public static async Task<int> RunAsync(string[] args, TextWriter output, TextWriter error, CancellationToken cancellation)
     {
         var root = Root();
-        var parsed = root.Parse(FirstWords.Understand(root, args));
+        var parsed = SwitchValues.Parse(root, FirstWords.Understand(root, args), out var wrongSwitch);
         if (args.Length == 0)
         {
             await root.Parse("--help").InvokeAsync(new InvocationConfiguration { Output = error }, cancellation);
@@ -22,7 +22,7 @@ internal static class CommandLine
         }
         // A shell that asks for suggestions has half a command, which is no mistake.
         var isQuestion = parsed.Action is HelpWithExamples || args[0].StartsWith("[suggest", StringComparison.Ordinal);
-        if (!isQuestion && ParseComplaint.Of(parsed) is { } complaint)
+        if (!isQuestion && (wrongSwitch ?? ParseComplaint.Of(parsed)) is { } complaint)
         {
             Complain(error, complaint.Message, complaint.Remedy);
             return ExitCodes.BadInput;

@@ -67,21 +67,21 @@
 # Answer repeated DNS queries for cluster names in the kernel (eBPF). dns.logEvery and dns.dnstap turn this off.
 #dns.inKernel: true
 
-# Seconds between this node's heartbeats to the managers.
-#agent.heartbeat: 1
+# Time between this node's heartbeats to the managers.
+#agent.heartbeat: 1s
 
-# Seconds between resyncs, which compare the kernel with the desired state and repair differences.
-#agent.resync: 3
+# Time between resyncs, which compare the kernel with the desired state and repair differences.
+#agent.resync: 3s
 
-# Managers only: seconds without a heartbeat after which a node is shown as unmanaged.
-#manager.unmanagedAfter: 30
+# Managers only: time without a heartbeat after which a node is shown as unmanaged.
+#manager.unmanagedAfter: 30s
 
 # Managers only: TCP client and peer ports of the etcd that two or more managers run. Use the same values on every manager.
 #manager.etcdClientPort: 7379
 #manager.etcdPeerPort: 7380
 
-# Managers only: seconds after which an unreachable manager is removed from etcd, provided that a majority remains.
-#manager.deadAfter: 3600
+# Managers only: time after which an unreachable manager is removed from etcd, provided that a majority remains.
+#manager.deadAfter: 1h
 
 # Managers only: an external etcd for the registry (the cluster state), and the PEM files for mutual TLS with it.
 # Use the same etcd on every manager. Default: the managers run their own store.
@@ -98,9 +98,9 @@
 # Use the same value on every manager.
 #manager.storeQuota: 4294967296
 
-# Managers only: seconds between automatic backups of the registry (0 turns them off), and the number of backups to keep.
+# Managers only: time between automatic backups of the registry (0 turns them off), and the number of backups to keep.
 # Backups are written to backups/ in the state directory.
-#backup.interval: 21600
+#backup.interval: 6h
 #backup.keep: 14
 
 # Load balancer for services that do not select one: auto, ipvs, nft or ebpf.

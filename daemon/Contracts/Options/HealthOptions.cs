@@ -9,6 +9,10 @@ public static class HealthOptions
     private static readonly string[] WithOwnFlag = ["interval", "timeout", "failures", "successes"];
     private static readonly HealthCheck Defaults = new();
 
+    public static DurationRange Interval { get; } = new("50ms", "1h");
+
+    public static DurationRange Timeout { get; } = new("10ms", "1h");
+
     /// <param name="subject">Whose check it is: the beginning of the help text.</param>
     public static SpecOption[] For(string subject)
     {
@@ -23,8 +27,8 @@ public static class HealthOptions
                 Initial = new List<string> { "none" },
                 UpdateHelp = $"{help} A new check resets the other --health-* settings to their defaults. Unchanged if omitted.",
             }.Converted((ServiceSpec spec, string check) => (spec.Health ??= []).Insert(0, check), spec => spec.Health?.FirstOrDefault()),
-            Setting("interval", "Time between health checks (with a unit: 200ms, 5s, 1m).", $"{Defaults.IntervalMs / 1000}s"),
-            Setting("timeout", "Timeout of each health check (with a unit: 200ms, 5s, 1m).", $"{Defaults.TimeoutMs / 1000}s"),
+            Setting("interval", "Time between health checks.", $"{Defaults.IntervalMs / 1000}s") with { Duration = Interval },
+            Setting("timeout", "Timeout of each health check.", $"{Defaults.TimeoutMs / 1000}s") with { Duration = Timeout },
             Count("failures", "Number of consecutive failed health checks that mark a backend unhealthy.", Defaults.Failures),
             Count("successes", "Number of consecutive successful health checks that mark a backend healthy.", Defaults.Successes),
             new SpecOption("--health-option", Property, List,
@@ -46,7 +50,7 @@ public static class HealthOptions
         Setting(name, help, $"{initial}") with { Type = Number, ValueName = "COUNT", Range = (1, 100) };
 
     private static SpecOption Setting(string name, string help, string initial) =>
-        new SpecOption($"--health-{name}", Property, Text, help) { ValueName = "DURATION", Default = initial }.Converted(
+        new SpecOption($"--health-{name}", Property, Text, help) { Default = initial }.Converted(
             (ServiceSpec spec, object value) => (spec.Health ??= []).Add($"{name}={value}"),
             spec => spec.Health?.Skip(1).LastOrDefault(word => word.StartsWith($"{name}=", StringComparison.Ordinal))?.Split('=', 2)[1]);
 }

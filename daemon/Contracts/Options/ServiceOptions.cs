@@ -5,6 +5,9 @@ namespace OverlayNet.Contracts;
 /// <summary>The options of a service. docs/internals/architecture.md shows how to add one.</summary>
 public static class ServiceOptions
 {
+    /// <summary>Of --lost-after and --stop-on-client-after. With less, a missed heartbeat or an election would trigger them.</summary>
+    public static DurationRange DisconnectTime { get; } = new("10s", "366d") { WholeSeconds = true, AllowsZero = true };
+
     public static OptionSet<Service> Set { get; } = new(new Service { Id = "", Name = "", NetworkId = "" },
     [
         new("--network", nameof(ServiceCreateRequest.Network), NetworkName, "Network to create the service in.")
@@ -46,7 +49,7 @@ public static class ServiceOptions
         { Words = [.. "rr wrr lc wlc sh mh sed nq".Split(' ').Select(word => (word, word))] }
             .Stored((Service service) => service.Scheduler),
         new SpecOption("--affinity", nameof(ServiceSpec.AffinitySeconds), Seconds,
-            "Session affinity: keep sending a client to the same backend for this many seconds; 0 turns affinity off.")
+            "Session affinity: keep sending a client to the same backend for this long; 0 turns affinity off.")
         { Range = (0, 86400) }
             .Stored((Service service) => service.AffinitySeconds, (service, value) => service with { AffinitySeconds = value }),
         SpecOption.Of<BalancerKind>("--balancer", nameof(ServiceSpec.Balancer),
@@ -61,26 +64,24 @@ public static class ServiceOptions
             "the client address).")
             .Stored((Service service) => service.PublishPolicy, (service, value) => service with { PublishPolicy = value }),
         new SpecOption("--drain", nameof(ServiceSpec.DrainSeconds), Seconds,
-            "Drain timeout: how long to wait for a drained backend's open connections to end, in seconds.")
+            "Drain timeout: how long to wait for a drained backend's open connections to end.")
         { Range = (0, 86400) }
             .Stored((Service service) => service.DrainSeconds, (service, value) => service with { DrainSeconds = value }),
         new SpecOption("--slow-start", nameof(ServiceSpec.SlowStartSeconds), Seconds,
-            "Time for a newly healthy backend to ramp up to its full weight, in seconds; 0 turns slow start off.")
+            "Time for a newly healthy backend to ramp up to its full weight; 0 turns slow start off.")
         { Range = (0, 86400) }
             .Stored((Service service) => service.SlowStartSeconds, (service, value) => service with { SlowStartSeconds = value }),
         .. HealthOptions.For("Health check for the service's backends"),
         new SpecOption("--lost-after", nameof(ServiceSpec.LostAfter), Text,
-            "Treat an endpoint as lost after it and its node have been unreachable for this long (with a unit: 90s, 10m, 2h); 0 means " +
-            "never. See --on-return.")
-        { ValueName = "DURATION" }.Stored((Service service) => Duration(service.Disconnect?.LostAfterSeconds)),
+            "Treat an endpoint as lost after it and its node have been unreachable for this long; 0 means never. See --on-return.")
+        { Duration = DisconnectTime }.Stored((Service service) => Duration(service.Disconnect?.LostAfterSeconds)),
         SpecOption.Of<OnReturn>("--on-return", nameof(ServiceSpec.OnReturn),
             "Whether a lost endpoint (see --lost-after) is removed to free its name and address (replace) or rejoins when its node " +
             "returns (reconcile).")
             .Stored((Service service) => service.Disconnect?.OnReturn ?? default),
         new SpecOption("--stop-on-client-after", nameof(ServiceSpec.StopOnClientAfter), Text,
-            "Stop the service on any node that has been cut off from the managers for this long (with a unit: 90s, 10m, 2h); 0 means " +
-            "never.")
-        { ValueName = "DURATION" }.Stored((Service service) => Duration(service.Disconnect?.StopOnClientAfterSeconds)),
+            "Stop the service on any node that has been cut off from the managers for this long; 0 means never.")
+        { Duration = DisconnectTime }.Stored((Service service) => Duration(service.Disconnect?.StopOnClientAfterSeconds)),
         new SpecOption("--publish-not-ready", nameof(ServiceSpec.PublishNotReady), Switch,
             "Include starting and unhealthy endpoints in DNS answers for tasks.NAME; --publish-not-ready=false excludes them.")
         { Default = "excluded" }

@@ -70,6 +70,20 @@ public sealed record SpecOption(string Flag, string Property, OptionType Type, s
 
     public (int Min, int Max)? Range { get; init; }
 
+    /// <summary>
+    /// The durations that the flag accepts; null: it takes none. A <see cref="OptionType.Text"/> sets this, and is sent as it was typed.
+    /// </summary>
+    public DurationRange? Duration
+    {
+        get => field ?? (Type, Range) switch
+        {
+            (OptionType.Seconds, var (min, max)) => new($"{min}s", $"{max}s") { WholeSeconds = true },
+            (OptionType.Milliseconds, var (min, max)) => new($"{min}ms", $"{max}ms") { BareUnit = Durations.Millisecond },
+            _ => null,
+        };
+        init;
+    }
+
     /// <summary>The words that a <see cref="OptionType.Word"/> takes, and the property's value for each.</summary>
     public (string Word, object Value)[] Words { get; init; } = [];
 
@@ -123,7 +137,7 @@ public sealed record SpecOption(string Flag, string Property, OptionType Type, s
     public string Text(object? value) => value switch
     {
         null => "none",
-        bool isOn when Type == OptionType.Switch => isOn ? "true" : "false",
+        bool isOn when Type == OptionType.Switch => Booleans.Format(isOn),
         _ => Array.Find(Words, word => word.Value.Equals(value)).Word ?? $"{value}",
     };
 

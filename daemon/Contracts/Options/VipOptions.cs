@@ -47,13 +47,13 @@ public static class VipOptions
             .Stored((FloatingVip vip) => vip.Preempt, (vip, value) => vip with { Preempt = value })
             .Converted((VipSpec spec, bool isOn) => spec.Preempt = !isOn, spec => spec.Preempt is false ? true : null),
         new SpecOption("--preempt-delay", nameof(VipSpec.PreemptDelayMs), Milliseconds,
-            "Time that a node with a higher priority waits before it takes over the floating VIP, in milliseconds.")
+            "Time that a node with a higher priority waits before it takes over the floating VIP.")
         { Range = (0, 3_600_000) }.Stored((FloatingVip vip) => vip.PreemptDelayMs, (vip, value) => vip with { PreemptDelayMs = value }),
         new SpecOption("--track", nameof(VipSpec.Tracks), List,
             "Condition that a node must meet to hold the floating VIP: interface:NAME, process:NAME, script:PATH, route:PREFIX or " +
-            "file:PATH. Append ,weight=N to adjust the node's priority instead of disqualifying the node; ,interval=MS (milliseconds, " +
-            $"{Track.IntervalMs} if omitted) and ,timeout=MS to time a script; ,rise=N and ,fall=N for the consecutive results needed " +
-            $"({Track.Rise} if omitted).")
+            "file:PATH. Append ,weight=N to adjust the node's priority instead of disqualifying the node; ,interval=DURATION " +
+            $"({Track.IntervalMs / 1000}s if omitted) and ,timeout=DURATION to time a script, where a number without a unit is " +
+            $"milliseconds; ,rise=N and ,fall=N for the consecutive results needed ({Track.Rise} if omitted).")
         { ValueName = "KIND:TARGET" }.Stored((FloatingVip vip) => vip.Tracks.Select(track => track.Spec()).ToList()),
         new SpecOption("--notify", nameof(VipSpec.Notify), List,
             "Program to run on every state change of the floating VIP, or with STATE= only on entering that state. The program receives " +
@@ -89,7 +89,7 @@ public static class VipOptions
             "eligible nodes agree (hold-all), or fall back to plain VRRP.")
             .Stored((FloatingVip vip) => vip.StoreLoss, (vip, value) => vip with { StoreLoss = value }) with { Use = OptionUse.CreateOnly },
         new SpecOption("--advert", nameof(VipSpec.AdvertMs), Milliseconds,
-            "VRRP advertisement interval, in milliseconds (a multiple of 10).")
+            "VRRP advertisement interval (a multiple of 10ms).")
         { Range = (10, 255000) }.Stored((FloatingVip vip) => vip.AdvertMs, (vip, value) => vip with { AdvertMs = value }),
         new SpecOption("--vrrp-version", nameof(VipSpec.Version), Number, "VRRP protocol version.")
         { ValueName = "N", Range = (2, 3) }.Stored((FloatingVip vip) => vip.Version, (vip, value) => vip with { Version = value }),
@@ -110,10 +110,10 @@ public static class VipOptions
         { Words = [("pseudo-header", false), ("message", true)] }
             .Stored((FloatingVip vip) => vip.MessageChecksum, (vip, value) => vip with { MessageChecksum = value }),
         new SpecOption("--startup-delay", nameof(VipSpec.StartupDelayMs), Milliseconds,
-            "Time after startup during which a node does not take over the floating VIP, in milliseconds. Only for --mode vrrp.")
+            "Time after startup during which a node does not take over the floating VIP. Only for --mode vrrp.")
         { Range = (0, 3_600_000) }.Stored((FloatingVip vip) => vip.StartupDelayMs, (vip, value) => vip with { StartupDelayMs = value }),
         new SpecOption("--announce-every", nameof(VipSpec.AnnounceMs), Milliseconds,
-            "Interval between repeated gratuitous ARP and neighbour advertisements, in milliseconds (at least 1000); 0 sends them only " +
+            "Interval between repeated gratuitous ARP and neighbour advertisements (at least 1s); 0 sends them only " +
             "after a change.")
         { Range = (0, 3_600_000) }.Stored((FloatingVip vip) => vip.AnnounceMs, (vip, value) => vip with { AnnounceMs = value }),
         new SpecOption("--macvlan", nameof(VipCreateRequest.Macvlan), Switch,

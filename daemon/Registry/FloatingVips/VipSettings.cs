@@ -11,6 +11,8 @@ namespace OverlayNet.Daemon.Registry;
 internal static class VipSettings
 {
     private const int MaxLinkLocalPrefix = 64;
+    private static readonly DurationRange TrackInterval = new("100ms", "1h") { BareUnit = Durations.Millisecond },
+        TrackTimeout = new("10ms", "1h") { BareUnit = Durations.Millisecond };
 
     /// <exception cref="RegistryException">Names the field, its value and the remedy.</exception>
     public static FloatingVip Apply(FloatingVip before, VipSpec spec, bool isNew)
@@ -38,7 +40,7 @@ internal static class VipSettings
         if (vip.AnnounceMs is > 0 and < 1000)
             throw Refuse.Invalid("invalid-field", "announceMs", Names.Text(vip.AnnounceMs),
                 "the interval is too short: every host on the segment has to process each gratuitous ARP",
-                "use 1000 ms or more, or 0 for none");
+                "use 1s to 1h, or 0 for none");
         var partners = (spec.Partners ?? before.Partners.Select(known => $"{known}")).Select(text => Partner(text, addresses)).ToList();
         if (spec is VipUpdateRequest { Unicast: false } && partners.Count > 0)
             throw Refuse.Invalid("invalid-field", "unicast", "false",
@@ -228,8 +230,8 @@ internal static class VipSettings
 
     private static VipTrack Track(string spec)
     {
-        const string remedy = "write KIND:TARGET[,weight=N][,interval=MS][,timeout=MS][,rise=N][,fall=N], such as interface:eth1, " +
-            "process:haproxy,weight=-20, script:/usr/bin/check, route:0.0.0.0/0 or file:/run/drain";
+        const string remedy = "write KIND:TARGET[,weight=N][,interval=DURATION][,timeout=DURATION][,rise=N][,fall=N], such as " +
+            "interface:eth1, process:haproxy,weight=-20, script:/usr/bin/check, route:0.0.0.0/0 or file:/run/drain";
         var colon = spec.IndexOf(':', StringComparison.Ordinal);
         if (colon < 1 || !Enum.TryParse<VipTrackKind>(spec[..colon], ignoreCase: true, out var kind) || !Enum.IsDefined(kind))
             throw Refuse.Invalid("invalid-track", "tracks", spec, "expected the prefix interface:, process:, script:, route: or file:",
@@ -238,18 +240,19 @@ internal static class VipSettings
         var track = new VipTrack { Kind = kind, Target = parts[0] };
         foreach (var part in parts.Skip(1))
         {
-            var pair = part.Split('=', 2);
-            if (pair.Length != 2 || !int.TryParse(pair[1], NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number))
-                throw Refuse.Invalid("invalid-track", "tracks", spec, $"'{part}' must have the form NAME=NUMBER", remedy);
-            track = (pair[0], number) switch
+            var (name, value) = part.Split('=', 2) is [var left, var right] ? (left, right) : (part, "");
+            int? number = int.TryParse(value, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var parsed) ? parsed : null;
+            int Milliseconds(DurationRange range) => (int)Durations.Milliseconds(range.Parse(value)
+                ?? throw Refuse.Invalid("invalid-track", "tracks", spec, $"'{value}' is not a valid {name}", range.Remedy));
+            track = (name, number) switch
             {
-                ("weight", >= -253 and <= 253) => track with { Weight = number },
-                ("interval", >= 100 and <= 3_600_000) => track with { IntervalMs = number },
-                ("timeout", >= 10 and <= 3_600_000) when kind == VipTrackKind.Script => track with { TimeoutMs = number },
-                ("rise", >= 1 and <= 100) => track with { Rise = number },
-                ("fall", >= 1 and <= 100) => track with { Fall = number },
-                _ => throw Refuse.Invalid("invalid-track", "tracks", spec, $"'{part}' is unknown or out of range; allowed are " +
-                    "weight -253 to 253, interval 100 to 3600000, timeout 10 to 3600000 (scripts only), rise and fall 1 to 100", remedy),
+                ("weight", >= -253 and <= 253) => track with { Weight = parsed },
+                ("interval", _) => track with { IntervalMs = Milliseconds(TrackInterval) },
+                ("timeout", _) when kind == VipTrackKind.Script => track with { TimeoutMs = Milliseconds(TrackTimeout) },
+                ("rise", >= 1 and <= 100) => track with { Rise = parsed },
+                ("fall", >= 1 and <= 100) => track with { Fall = parsed },
+                _ => throw Refuse.Invalid("invalid-track", "tracks", spec, $"'{part}' is unknown or out of range; allowed are weight " +
+                    $"-253 to 253, interval {TrackInterval}, timeout {TrackTimeout} (scripts only), rise and fall 1 to 100", remedy),
             };
         }
         switch (kind)

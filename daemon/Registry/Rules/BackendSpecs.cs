@@ -32,7 +32,8 @@ internal static class BackendSpecs
     public static ExternalBackend Parse(string? spec)
     {
         var words = (spec ?? "").Split(',');
-        var (host, port) = Place(spec, words[0]);
+        var (host, port) = PortSyntax.SplitHost(words[0], out var problem) ?? throw Malformed(spec, problem);
+        host = Prefixes.ParseAddress(host)?.ToString() ?? Name(spec, host);
         var weight = 1;
         foreach (var word in words.Skip(1))
         {
@@ -41,27 +42,6 @@ internal static class BackendSpecs
                 throw Malformed(spec, $"'{word}' is not a weight from 0 to {Names.Text(Names.MaxWeight)}");
         }
         return new ExternalBackend { Host = host, Port = port, Weight = weight };
-    }
-
-    private static (string Host, int Port) Place(string? spec, string text)
-    {
-        // A bare IPv6 address has colons of its own.
-        if (Prefixes.ParseAddress(text) is { } bare)
-            return (bare.ToString(), 0);
-        var colon = text.LastIndexOf(':');
-        var host = colon < 0 || text.EndsWith(']') ? text : text[..colon];
-        var port = 0;
-        if (host.Length < text.Length
-            && (!int.TryParse(text.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out port)
-                || port is < 1 or > ushort.MaxValue))
-            throw Malformed(spec, $"'{text[(colon + 1)..]}' is not a port number (1-65535)");
-        if (host.StartsWith('[') && host.EndsWith(']'))
-        {
-            return Prefixes.ParseAddress(host[1..^1]) is { AddressFamily: AddressFamily.InterNetworkV6 } address
-                ? (address.ToString(), port)
-                : throw Malformed(spec, $"'{host}' is not an IPv6 address");
-        }
-        return (Prefixes.ParseAddress(host)?.ToString() ?? Name(spec, host), port);
     }
 
     private static string Name(string? spec, string host)

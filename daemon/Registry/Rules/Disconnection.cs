@@ -8,9 +8,6 @@ namespace OverlayNet.Daemon.Registry;
 /// </summary>
 public static class Disconnection
 {
-    /// <summary>Below this a short gap between heartbeats, or an election, would already decide. In seconds.</summary>
-    public const int Least = 10;
-
     /// <summary>The policy after a request; what it does not name stays. Null: none.</summary>
     /// <exception cref="RegistryException">400: a duration that is none, or a replacement that could run beside what it
     /// replaces.</exception>
@@ -19,11 +16,11 @@ public static class Disconnection
         var policy = before ?? new DisconnectPolicy();
         policy = policy with
         {
-            LostAfterSeconds = lostAfter is null ? policy.LostAfterSeconds : Names.Duration("lostAfter", lostAfter, Least),
+            LostAfterSeconds = lostAfter is null ? policy.LostAfterSeconds : Seconds("lostAfter", lostAfter),
             OnReturn = onReturn ?? policy.OnReturn,
             StopOnClientAfterSeconds = stopOnClientAfter is null
                 ? policy.StopOnClientAfterSeconds
-                : Names.Duration("stopOnClientAfter", stopOnClientAfter, Least),
+                : Seconds("stopOnClientAfter", stopOnClientAfter),
         };
         if (policy is { LostAfterSeconds: > 0, StopOnClientAfterSeconds: > 0 }
             && policy.LostAfterSeconds <= policy.StopOnClientAfterSeconds)
@@ -58,4 +55,8 @@ public static class Disconnection
             service => service.Disconnect is { StopOnClientAfterSeconds: > 0 and var after } && cutOff >= TimeSpan.FromSeconds(after))
             .OrderBy(service => service.Id, StringComparer.Ordinal),
     ];
+
+    private static int Seconds(string field, string text) => (int?)ServiceOptions.DisconnectTime.Parse(text)?.TotalSeconds
+        ?? throw Refuse.Invalid("invalid-duration", field, text, "the duration is malformed or out of range",
+            ServiceOptions.DisconnectTime.Remedy);
 }

@@ -11,7 +11,8 @@ namespace OverlayNet.Daemon.Registry;
 /// </summary>
 public static class HealthSpecs
 {
-    private const int LeastInterval = 50, MostInterval = 3_600_000, MostTtl = 7 * 24 * 3_600_000, MostCount = 100;
+    private const int MostCount = 100;
+    private static readonly DurationRange Ttl = new("50ms", "7d"), HoldOrRamp = new("0", "1h");
 
     private const string CheckRemedy =
         "write http:/path, https:/path, tcp, grpc, udp, exec:COMMAND, ttl:30s or none; a port goes in front, as in http:8080/path or " +
@@ -155,7 +156,7 @@ public static class HealthSpecs
                 return new HealthCheck
                 {
                     Kind = CheckKind.Ttl,
-                    IntervalMs = rest.Length == 0 ? 30_000 : Duration(word, rest, LeastInterval, MostTtl),
+                    IntervalMs = rest.Length == 0 ? 30_000 : Duration(word, rest, Ttl),
                     Failures = 1,
                     Successes = 1,
                 };
@@ -174,21 +175,18 @@ public static class HealthSpecs
         switch (key)
         {
             case "interval":
-                return check with
-                {
-                    IntervalMs = Duration(word, value, LeastInterval),
-                    TimeoutMs = Math.Min(check.TimeoutMs, Duration(word, value, LeastInterval)),
-                };
+                var interval = Duration(word, value, HealthOptions.Interval);
+                return check with { IntervalMs = interval, TimeoutMs = Math.Min(check.TimeoutMs, interval) };
             case "timeout":
-                return check with { TimeoutMs = Duration(word, value, 10) };
+                return check with { TimeoutMs = Duration(word, value, HealthOptions.Timeout) };
             case "failures":
                 return check with { Failures = Number(word, value, 1, MostCount) };
             case "successes":
                 return check with { Successes = Number(word, value, 1, MostCount) };
             case "hold":
-                return check with { HoldMs = Duration(word, value, 0) };
+                return check with { HoldMs = Duration(word, value, HoldOrRamp) };
             case "ramp":
-                return check with { RampMs = Duration(word, value, 0) };
+                return check with { RampMs = Duration(word, value, HoldOrRamp) };
             case "panic":
                 return check with { PanicPercent = Number(word, value.TrimEnd('%'), 0, 100) };
             case "shrink":
@@ -210,16 +208,8 @@ public static class HealthSpecs
             case "body" when isHttp:
                 return check with { Body = value.Length == 0 ? null : value };
             case "verify" when check.Kind == CheckKind.Https:
-                return check with
-                {
-                    Verify = value switch
-                    {
-                        "yes" => true,
-                        "no" => false,
-                        _ =>
-                    throw Wrong(word, "the value must be yes or no", "write verify=yes")
-                    }
-                };
+                var verify = Booleans.Parse(value) ?? throw Wrong(word, "the value must be yes or no", "write verify=yes");
+                return check with { Verify = verify };
             case "send" when check.Kind == CheckKind.Udp:
                 _ = Bytes(value);
                 return check with { Send = value };
@@ -238,7 +228,8 @@ public static class HealthSpecs
         return (Port(word, port), slash < 0 ? "" : rest[slash..]);
     }
 
-    private static int Port(string word, string text) => text.Length == 0 ? 0 : Number(word, text, 1, ushort.MaxValue);
+    private static int Port(string word, string text) =>
+        text.Length == 0 ? 0 : PortSyntax.Number(text) ?? throw Wrong(word, PortSyntax.NotANumber(text), "give a port from 1 to 65535");
 
     private static string CheckPath(string word, string path) => path.AsSpan().IndexOfAnyExceptInRange('!', '~') < 0
         ? path
@@ -284,18 +275,9 @@ public static class HealthSpecs
             ? number
             : throw Wrong(word, $"'{text}' is not a number from {least} to {most}", $"give a whole number from {least} to {most}");
 
-    /// <summary>Milliseconds of <c>200ms</c>, <c>5s</c>, <c>1m</c> or, as seconds, a plain number.</summary>
-    private static int Duration(string word, string text, int least, int most = MostInterval)
-    {
-        var (number, unit) = text.EndsWith("ms", StringComparison.Ordinal) ? (text[..^2], 1)
-            : text.EndsWith('s') ? (text[..^1], 1000)
-            : text.EndsWith('m') ? (text[..^1], 60_000)
-            : (text, 1000);
-        if (!double.TryParse(number, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var count)
-            || count * unit < least || count * unit > most)
-            throw Wrong(word, $"'{text}' is not a duration from {least} ms to {most / 60_000} min", "write 200ms, 5s or 1m");
-        return (int)Math.Round(count * unit);
-    }
+    private static int Duration(string word, string text, DurationRange range) => range.Parse(text) is { } duration
+        ? (int)Durations.Milliseconds(duration)
+        : throw Wrong(word, $"'{text}' is not a valid duration for this setting", range.Remedy);
 
     private static RegistryException Wrong(string word, string problem, string remedy) =>
         Refuse.Invalid("invalid-health", "health", word, problem, remedy);

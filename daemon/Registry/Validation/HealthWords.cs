@@ -1,5 +1,6 @@
 using System.Globalization;
 using OverlayNet.Contracts;
+using static OverlayNet.Contracts.Durations;
 
 namespace OverlayNet.Daemon.Registry;
 
@@ -11,7 +12,8 @@ internal static class HealthWords
     {
         if (check is null)
             return null;
-        var words = new List<string> { check.Kind == CheckKind.Ttl ? $"ttl:{Duration(check.IntervalMs)}" : HealthSpecs.Describe(check) };
+        var words = new List<string> { check.Kind == CheckKind.Ttl
+            ? $"ttl:{FormatPortable(check.IntervalMs)}" : HealthSpecs.Describe(check) };
         void Add(string setting, string? value, string? usual)
         {
             if (value != usual)
@@ -19,8 +21,8 @@ internal static class HealthWords
         }
         var usual = HealthSpecs.Parse(words, null)!;
         if (check.Kind != CheckKind.Ttl)
-            Add("interval", Duration(check.IntervalMs), Duration(usual.IntervalMs));
-        Add("timeout", Duration(check.TimeoutMs), Duration(Math.Min(usual.TimeoutMs, check.IntervalMs)));
+            Add("interval", FormatPortable(check.IntervalMs), FormatPortable(usual.IntervalMs));
+        Add("timeout", FormatPortable(check.TimeoutMs), FormatPortable(Math.Min(usual.TimeoutMs, check.IntervalMs)));
         Add("failures", Number(check.Failures), Number(usual.Failures));
         Add("successes", Number(check.Successes), Number(usual.Successes));
         Add("method", check.Method, usual.Method);
@@ -31,17 +33,14 @@ internal static class HealthWords
         Add("verify", check.Verify ? "yes" : "no", usual.Verify ? "yes" : "no");
         Add("send", check.Send, usual.Send);
         Add("expect", check.Expect, usual.Expect);
-        Add("hold", Duration(check.HoldMs), Duration(usual.HoldMs));
-        Add("ramp", Duration(check.RampMs), Duration(usual.RampMs));
+        Add("hold", FormatPortable(check.HoldMs), FormatPortable(usual.HoldMs));
+        Add("ramp", FormatPortable(check.RampMs), FormatPortable(usual.RampMs));
         Add("panic", Number(check.PanicPercent), Number(usual.PanicPercent));
         Add("shrink", Number(check.ShrinkPercent), Number(usual.ShrinkPercent));
         Add("eject", Number(check.EjectPercent), Number(usual.EjectPercent));
         Add("peers", Number(check.Peers), Number(usual.Peers));
         return words;
     }
-
-    private static string Duration(int milliseconds) =>
-        milliseconds % 1000 == 0 ? $"{Number(milliseconds / 1000)}s" : $"{Number(milliseconds)}ms";
 
     private static string Number(int value) => value.ToString(CultureInfo.InvariantCulture);
 }

@@ -91,25 +91,6 @@ internal static class Names
         ? value
         : throw Refuse.Invalid("invalid-weight", "weight", Text(value), "the value is out of range", "use 0 (drain) to 65535");
 
-    /// <summary>Whole seconds of <c>90s</c>, <c>10m</c>, <c>2h</c>, <c>1d</c> or, as seconds, a plain number; 0 means never.</summary>
-    public static int Duration(string field, string text, int least)
-    {
-        const int most = 366 * 86400;
-        var (number, unit) = text.Length == 0 ? ("", 0L) : text[^1] switch
-        {
-            's' => (text[..^1], 1L),
-            'm' => (text[..^1], 60L),
-            'h' => (text[..^1], 3600L),
-            'd' => (text[..^1], 86400L),
-            _ => (text, 1L),
-        };
-        if (int.TryParse(number, NumberStyles.None, CultureInfo.InvariantCulture, out var count)
-            && count * unit is var seconds && (seconds == 0 || (seconds >= least && seconds <= most)))
-            return (int)seconds;
-        throw Refuse.Invalid("invalid-duration", field, text, $"expected a duration from {Text(least)} s to 366 days",
-            "write 90s, 10m, 2h or 1d, or 0 for never");
-    }
-
     /// <summary>A network interface's name as the kernel takes it (dev_valid_name).</summary>
     public static string Interface(string value)
     {

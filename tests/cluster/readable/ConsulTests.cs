@@ -76,6 +76,9 @@ public sealed class ConsulTests(ReadableCluster readable)
 
             Assert.Equal(["web1", "web3"], after.Json.AsArray().Select(entry => (string)entry!["Service"]!["Meta"]!["endpoint"]!));
             Assert.True(after.Index > before.Index);
+            Assert.Equal(2, readable.Consul(worker, "/v1/health/service/web?passing=1").Json.AsArray().Count);
+            Assert.Equal(3, readable.Consul(worker, "/v1/health/service/web?passing=false").Json.AsArray().Count);
+            Assert.Equal(400, readable.Consul(worker, "/v1/health/service/web?passing=maybe").Status);
         }
         finally
         {

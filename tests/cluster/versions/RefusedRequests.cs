@@ -84,7 +84,7 @@ internal sealed class RefusedRequests : IDisposable
     {
         yield return ("is already set in line", StartWith("log.level: debug"));
         yield return ("a second YAML document begins here", StartWith("---", "log.json: true"));
-        yield return ("give seconds from", StartWith("agent.resync: 1e1"));
+        yield return ("give a duration from", StartWith("agent.resync: 1e1"));
     }
 
     private IEnumerable<(string, CommandResult)> Addresses()

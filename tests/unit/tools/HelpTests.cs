@@ -12,9 +12,7 @@ public sealed partial class HelpTests
     // A value's placeholder, and what the description of such a value must contain.
     private static readonly Dictionary<string, string> Units = new()
     {
-        ["SECONDS"] = @"\bseconds\b",
-        ["MS"] = @"\bmilliseconds\b",
-        ["DURATION"] = @"with a unit: \d+m?s, \d+",
+        ["DURATION"] = @"Range: \w+ to \w+.*; a number without a unit is (milli)?seconds|sequence number.*with a unit: \d+s",
         ["BYTES"] = @"\bbytes\b",
         ["MB"] = @"\bmegabytes\b",
     };

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Globalization;
 using System.Net;
 using System.Text.Json;
 using OverlayNet.Contracts;
@@ -50,8 +49,8 @@ internal static class CaptureCommand
         write.Aliases.Add("-w");
         var count = Inputs.Number("--count", 1, int.MaxValue, "Stop after this many packets. Default: no limit.", "N");
         count.Aliases.Add("-c");
-        var seconds = Inputs.Number("--duration", 1, 86400,
-            "Stop after this many seconds. Default: run until interrupted (at most one hour on remote nodes).", "SECONDS");
+        var duration = new DurationOption("--duration", new("100ms", "1d"),
+            "Stop after this long. Default: run until interrupted (at most one hour on remote nodes).");
         var snap = Inputs.Number("--snap", LeastSnap, LongestFrame,
             $"Maximum number of bytes to capture from each packet (snapshot length). Default: {LongestFrame}.", "BYTES");
         var size = Inputs.Number("--file-size", 1, 1_000_000,
@@ -68,7 +67,7 @@ internal static class CaptureCommand
             "capture --endpoint web1 --duration 10 --write web1.pcapng", "capture --vip 192.0.2.100",
             "capture --read node1.pcapng --read node2.pcapng",
             "capture --network app --filter 'tcp port 80' --file-size 100 --files 10 -w ring.pcapng")
-        { service, endpoint, network, node, vip, on, nodeLimit, withoutApi, filter, read, write, count, seconds, snap, size, files, quiet,
+        { service, endpoint, network, node, vip, on, nodeLimit, withoutApi, filter, read, write, count, duration, snap, size, files, quiet,
             state };
         command.Validators.Add(result =>
         {
@@ -101,7 +100,7 @@ internal static class CaptureCommand
                 Filter = parsed.GetValue(filter) ?? "",
                 Write = parsed.GetValue(write),
                 MostPackets = parsed.GetValue(count),
-                Duration = parsed.GetValue(seconds) is { } s ? TimeSpan.FromSeconds(s) : null,
+                Duration = duration.ValueIn(parsed),
                 SnapLength = parsed.GetValue(snap) ?? LongestFrame,
                 FileOctets = parsed.GetValue(size) is { } mb ? mb * 1_000_000L : null,
                 Files = parsed.GetValue(files),

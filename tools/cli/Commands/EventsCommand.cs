@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Text.Json;
-using System.Text.RegularExpressions;
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -9,7 +8,7 @@ using OverlayNet.Tools.Parsing;
 namespace OverlayNet.Tools.Commands;
 
 /// <summary><c>overlaynet events</c>: what happened, kept across restarts of the daemon.</summary>
-internal static partial class EventsCommand
+internal static class EventsCommand
 {
     public static Command Create(Shell shell)
     {
@@ -18,7 +17,7 @@ internal static partial class EventsCommand
                 "events.", "SEQ|DURATION");
         since.Validators.Add(result =>
         {
-            if (result.Tokens is [var token] && !Since().IsMatch(token.Value))
+            if (result.Tokens is [var token] && !IsSequence(token.Value) && Durations.Parse(token.Value, null) is not { Ticks: >= 0 })
                 result.AddError(Inputs.Complaint($"--since '{token.Value}' is neither a sequence number nor a duration",
                     "give a number such as 120, or a duration such as 30s, 10m, 2h or 1d"));
         });
@@ -30,7 +29,7 @@ internal static partial class EventsCommand
             "events --cluster --follow", "events --follow --json") { since, follow, cluster };
         command.Validators.Add(result =>
         {
-            if (result.GetValue(cluster) && result.GetValue(since) is { } number && char.IsAsciiDigit(number[^1]))
+            if (result.GetValue(cluster) && result.GetValue(since) is { } number && IsSequence(number))
                 result.AddError(
                     Inputs.Complaint(
                         $"--since '{number}' is a per-node sequence number and cannot be used with --cluster",
@@ -59,6 +58,5 @@ internal static partial class EventsCommand
             $"{item.Time.ToLocalTime():yyyy-MM-dd HH:mm:ss.fff} #{item.Sequence} {item.Node} {item.Kind} {item.Action} {item.Object}{message}");
     }
 
-    [GeneratedRegex("^[0-9]+[smhd]?$")]
-    private static partial Regex Since();
+    private static bool IsSequence(string text) => text.Length > 0 && text.All(char.IsAsciiDigit);
 }

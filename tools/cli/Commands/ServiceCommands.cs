@@ -35,18 +35,18 @@ internal static class ServiceCommands
             Arity = ArgumentArity.ZeroOrOne,
         };
         var network = Network(shell);
-        var after = Inputs.Number("--after", 0, 366 * 86400,
-            "Remove only endpoints that have been unreachable for at least this many seconds. Default: 3600.", "SECONDS");
+        var after = new DurationOption("--after", new("0", "366d") { WholeSeconds = true },
+            "Remove only endpoints that have been unreachable for at least this long. Default: 1h.");
         var dry = new Option<bool>("--dry-run") { Description = "List the endpoints that would be removed, without removing them." };
         var command = new CliCommand("gc",
             "Remove long-unreachable endpoints on nodes that have stopped sending heartbeats.",
-            "service gc --dry-run", "service gc --after 600 web") { network, after, dry, service };
+            "service gc --dry-run", "service gc --after 10m web") { network, after, dry, service };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var body = await api.PostAsync("/v1/services/gc" + Text.Query(
                 ("service", parsed.GetValue(service)), ("network", parsed.GetValue(network)), ("after",
-                    parsed.GetValue(after) is { } seconds
-                        ? Text.Number(seconds)
+                    after.ValueIn(parsed) is { } time
+                        ? Text.Number((long)time.TotalSeconds)
                         : null), ("dry-run", parsed.GetValue(dry) ? "true" : null)), cancellation);
             if (shell.WantsJson(parsed))
             {

@@ -53,16 +53,16 @@ internal static class TokenCommand
     private static CliCommand Further(Shell shell)
     {
         var role = Role("Role of the nodes that join with the token: worker or manager.", ArgumentArity.ExactlyOne);
-        var ttl = Inputs.Number("--ttl", 1, 366 * 86400, "Lifetime of the token, in seconds. Default: 3600.", "SECONDS");
+        var ttl = new DurationOption("--ttl", new("1s", "366d") { WholeSeconds = true }, "Lifetime of the token. Default: 1h.");
         var once = new Option<bool>("--once") { Description = "Make the token single-use: only one node can join with it." };
         var command = new CliCommand("create", "Create a temporary join token. The token is displayed only once.",
-            "token create worker", "token create --once --ttl 600 manager") { role, ttl, once };
+            "token create worker", "token create --once --ttl 10m manager") { role, ttl, once };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var body = await api.PostAsync("/v1/tokens", new TokenCreateRequest
             {
                 Role = parsed.GetValue(role) == "manager" ? NodeRole.Manager : NodeRole.Worker,
-                TtlSeconds = parsed.GetValue(ttl) ?? 0,
+                TtlSeconds = (long)(ttl.ValueIn(parsed)?.TotalSeconds ?? 0),
                 Once = parsed.GetValue(once),
             }, OverlayNetJson.Default.TokenCreateRequest, cancellation);
             var output = parsed.InvocationConfiguration.Output;

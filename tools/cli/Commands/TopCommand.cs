@@ -21,18 +21,17 @@ internal static class TopCommand
     public static Command Create(Shell shell)
     {
         var once = new Option<bool>("--once") { Description = "Print one sample and exit." };
-        var interval = Inputs.Number("--interval", 1, 3600, $"Refresh interval, in seconds. Default: {DefaultSeconds}.",
-            "SECONDS");
+        var interval = new DurationOption("--interval", new("100ms", "1h"), $"Refresh interval. Default: {DefaultSeconds}s.");
         var state = StatusCommand.StateOption();
         var command = new CliCommand(
             "top",
             "Show live statistics for this node: network traffic, packet drops, connections per backend, and the sync lag of other nodes.",
-            "top", "top --interval 5", "top --once --json")
+            "top", "top --interval 5s", "top --once --json")
         { once, interval, state };
         command.SetAction(async (parsed, cancellation) =>
         {
             var output = parsed.InvocationConfiguration.Output;
-            var pause = TimeSpan.FromSeconds(parsed.GetValue(interval) ?? DefaultSeconds);
+            var pause = interval.ValueIn(parsed) ?? TimeSpan.FromSeconds(DefaultSeconds);
             // A stream of objects for scripts, a page for a terminal.
             var page = !parsed.GetValue(once) && !shell.WantsJson(parsed) && !Console.IsOutputRedirected;
             var watch = Stopwatch.StartNew();

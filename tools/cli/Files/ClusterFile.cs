@@ -174,7 +174,7 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
                         $"write '{setting.Key}: {option.HelpName ?? "true"}'"));
             else if (!FileSection.IsSwitch(option))
                 words.Add($"{option.Name}={prefix}{(text.IsNothing ? "" : text.Text)}");
-            else if (Switch(text.Text) is { } isOn)
+            else if (Booleans.Parse(text.Text) is { } isOn)
                 words.Add($"{option.Name}={isOn}");
             else
                 Problems.Add(
@@ -218,14 +218,6 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
             .Select(entry => $",{entry.Key}={((TextNode)entry.Value).Text}");
         return new TextNode(main.Value.Place, text + string.Concat(settings));
     }
-
-    /// <summary>YAML 1.1, which most editors and people go by, has all of these.</summary>
-    private static string? Switch(string text) => text.ToLowerInvariant() switch
-    {
-        "true" or "yes" or "on" or "y" => "true",
-        "false" or "no" or "off" or "n" => "false",
-        _ => null,
-    };
 
     private void Add(ParseError error, MapEntry item, Dictionary<Option, MapEntry> given)
     {

@@ -64,7 +64,7 @@ internal static class FileSchema
             value["enum"] = new JsonArray([.. option.Words.Select(word => (JsonNode?)word.Word)]);
         else
             value["type"] = option.Type == OptionType.Switch ? "boolean"
-                : !option.IsRepeatable ? new JsonArray("string", "integer")
+                : !option.IsRepeatable ? new JsonArray("string", option.Duration is null ? "integer" : "number")
                 : FileSection.IsNamed(flag) ? new JsonArray("array", "object", "string", "integer")
                 : new JsonArray("array", "string", "integer");
         return value;

@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using OverlayNet.Contracts;
 using OverlayNet.Tools.Files;
 
 namespace OverlayNet.Tools.Import;
@@ -9,7 +10,7 @@ internal static partial class ContainerCheck
     public static List<Setting?> Of(MapNode? check, Imported into)
     {
         var test = check?["test"];
-        if (check is null || test is null || check.Text("disable") is "true" or "yes")
+        if (check is null || test is null || into.IsTrue(check["disable"]))
             return [];
         var words = test is ListNode list ? list.Items.OfType<TextNode>().Select(item => item.Text).ToList() : [((TextNode)test).Text];
         var command = string.Join(' ', words is ["CMD" or "CMD-SHELL", ..] ? words.Skip(1) : words);
@@ -25,8 +26,8 @@ internal static partial class ContainerCheck
         [
             new("health", kind),
             // Docker's are for a program that starts each time.
-            Imported.One("health-interval", Duration(check.Text("interval"))),
-            Imported.One("health-timeout", Duration(check.Text("timeout"))),
+            Imported.One("health-interval", Duration(check["interval"], into)),
+            Imported.One("health-timeout", Duration(check["timeout"], into)),
             Imported.One("health-failures", check.Text("retries")),
         ];
     }
@@ -47,17 +48,16 @@ internal static partial class ContainerCheck
         };
     }
 
-    /// <summary>Ours have one unit each: <c>1m30s</c> is <c>90s</c>.</summary>
-    private static string? Duration(string? text)
+    /// <returns>Null: absent, or 0, which selects Docker's default.</returns>
+    private static string? Duration(FileNode? value, Imported into)
     {
-        if (text is null)
+        if (value is not TextNode { IsNothing: false, Text: not "0" and var text })
             return null;
-        var seconds = Parts().Matches(text).Sum(
-            part => double.Parse(part.Groups[1].Value, System.Globalization.CultureInfo.InvariantCulture)
-                * part.Groups[2].Value switch { "h" => 3600, "m" => 60, "s" => 1, "ms" => 0.001, "us" => 0.000_001, _ => 0.000_000_001 });
-        return seconds <= 0
-            ? null
-            : seconds % 1 == 0 ? $"{Output.Text.Number((long)seconds)}s" : $"{Output.Text.Number((long)Math.Ceiling(seconds * 1000))}ms";
+        if (Durations.Parse(text, null) is { Ticks: >= 0 } duration)
+            return duration == TimeSpan.Zero ? null : Durations.FormatPortable(Durations.Milliseconds(duration));
+        into.Note(value.Place, $"'{text}' is not a duration, so this setting is not imported",
+            "write it with a unit, such as 30s or 1m30s");
+        return null;
     }
 
     [GeneratedRegex(@"(https?)://(?:localhost|127\.0\.0\.1|\[::1\]|0\.0\.0\.0)(?::(\d+))?(/[^\s""'|&;]*)?")]
@@ -65,7 +65,4 @@ internal static partial class ContainerCheck
 
     [GeneratedRegex(@"\bnc\b.*\s(?:localhost|127\.0\.0\.1|0\.0\.0\.0)\s+(\d+)")]
     private static partial Regex Netcat();
-
-    [GeneratedRegex(@"([0-9.]+)(h|ms|m|s|us|ns)")]
-    private static partial Regex Parts();
 }

@@ -1,3 +1,4 @@
+using OverlayNet.Contracts;
 using OverlayNet.Tools.Files;
 
 namespace OverlayNet.Tools.Import;
@@ -47,6 +48,17 @@ internal sealed class Imported
         values.Count > 0 ? new Setting(key, Named: values) : null;
 
     public static Setting? Switch(string key, bool isOn) => isOn ? new Setting(key, "true") : null;
+
+    /// <summary>A boolean of the other program; false if it is absent. An unknown word gets a note.</summary>
+    public bool IsTrue(FileNode? value)
+    {
+        if (value is not TextNode { IsNothing: false, Text: var text })
+            return false;
+        var isTrue = Booleans.Parse(text);
+        if (isTrue is null)
+            Note(value.Place, $"'{text}' is neither true nor false, so this setting is not imported", "write true or false");
+        return isTrue is true;
+    }
 
     /// <summary>The nearest of our schedulers, with a word about those that are not here.</summary>
     public string? Scheduler(Place place, string? word)

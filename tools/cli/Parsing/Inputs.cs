@@ -3,6 +3,7 @@ using System.CommandLine.Parsing;
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
+using OverlayNet.Contracts;
 using OverlayNet.Tools.Output;
 
 namespace OverlayNet.Tools.Parsing;
@@ -115,21 +116,10 @@ internal static class Inputs
         var option = Texts("--port", description, "[NAME=][PUB:]TARGET[/PROTO]", "-p");
         option.Validators.Add(result => Each(result, value =>
         {
-            if (!IsPort(value) && !(removable && value.Length == 0 && result.Tokens.Count == 1))
-                result.AddError(Complaint($"--port '{value}' is not in the form [NAME=][PUB:]TARGET[/PROTO]",
-                    "use ports in the range 1-65535 and the protocol tcp or udp, such as 80, 8080:80 or dns=53/udp"));
+            if (PortSyntax.Mapping(value, out var problem) is null && !(removable && value.Length == 0 && result.Tokens.Count == 1))
+                result.AddError(Complaint($"--port '{value}': {problem}", PortSyntax.MappingRemedy));
         }));
         return option;
-    }
-
-    internal static bool IsPort(string value)
-    {
-        var name = value.IndexOf('=');
-        var rest = value[(name + 1)..];
-        var slash = rest.IndexOf('/');
-        var protocol = slash < 0 ? "tcp" : rest[(slash + 1)..];
-        var ports = (slash < 0 ? rest : rest[..slash]).Split(':');
-        return name != 0 && protocol is "tcp" or "udp" && ports.Length <= 2 && ports.All(port => IsNumber(port, 1, 65535, out _));
     }
 
     /// <summary>Strict: the runtime's parser also takes the historic short forms (10.1 for 10.0.0.1).</summary>

@@ -59,6 +59,9 @@ internal sealed class SpecFlags
     {
         Option<bool?> isOn => parsed.GetValue(isOn),
         Option<int?> number => parsed.GetValue(number),
+        DurationOption duration when option.Type != OptionType.Text => duration.ValueIn(parsed) is { } value
+            ? (int)(option.Type == OptionType.Seconds ? value.TotalSeconds : Durations.Milliseconds(value))
+            : null,
         Option<string[]> labels when option.Type == OptionType.Labels => Inputs.LabelsOf(parsed.GetValue(labels)),
         Option<string[]> list => parsed.GetValue(list) switch { [""] => [], [_, ..] all => all.ToList(), _ => null },
         _ => parsed.GetValue((Option<string?>)flag) is var text && option.Type == OptionType.Word
@@ -71,11 +74,10 @@ internal sealed class SpecFlags
         var (name, help, (min, max)) = (option.Flag, HelpOf(option), option.Range ?? default);
         return option.Type switch
         {
+            _ when option.Duration is { } range => new DurationOption(name, range, help),
             OptionType.Text => Inputs.Text(name, help, option.ValueName),
             OptionType.Switch => new Option<bool?>(name) { Description = help },
             OptionType.Number => Inputs.Number(name, min, max, help, option.ValueName),
-            OptionType.Seconds => Inputs.Number(name, min, max, help, "SECONDS"),
-            OptionType.Milliseconds => Inputs.Number(name, min, max, help, "MS"),
             OptionType.Word => Inputs.Word(name, help, [.. option.Words.Select(word => word.Word)]),
             OptionType.List => Inputs.Texts(name, help, option.ValueName),
             OptionType.Labels => Inputs.Labels(name, help, removable: _update),
@@ -96,8 +98,12 @@ internal sealed class SpecFlags
         if (option is { Type: OptionType.Switch, Default: null } || (option.Required && !_update))
             return option.Help;
         if (!_update)
-            return $"{option.Help} Default: {option.Default ?? option.Text(SpecOption.IsEmpty(option.Initial) ? null : option.Initial)}.";
+            return $"{option.Help} Default: {option.Default ?? DefaultOf(option)}.";
         var replaces = option is { IsRepeatable: true, Use: OptionUse.CreateAndUpdate, FromFlag: null };
         return $"{option.Help} {(replaces ? "Replaces the current list. " : "")}{HelpText.Unchanged}";
     }
+
+    private static string DefaultOf(SpecOption option) => option is { Initial: int count, Duration.BareUnit: { } unit }
+        ? Durations.Format(count * unit)
+        : option.Text(SpecOption.IsEmpty(option.Initial) ? null : option.Initial);
 }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net;
+using Microsoft.AspNetCore.Http;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Api;
 using OverlayNet.Daemon.Http;
@@ -30,14 +31,16 @@ public sealed class QueryValidationTests
     [InlineData("DELETE", "/v1/services/web?dry-run=true", "unknown-parameter", "/removal")]
     [InlineData("DELETE", "/v1/services/web?force=true&dryRun", "unknown-parameter", "/removal")]
     [InlineData("DELETE", "/v1/services/web?colour=red", "unknown-parameter", "takes network, force")]
-    [InlineData("DELETE", "/v1/services/web?force=1", "invalid-query", "?force=true")]
+    [InlineData("DELETE", "/v1/services/web?force=2", "invalid-query", "?force=true")]
     [InlineData("DELETE", "/v1/services/web?network=net&network=spare", "invalid-query", "once")]
     [InlineData("POST", "/v1/networks/prune?dry-run=true", "unknown-parameter", "nothing was changed")]
     [InlineData("POST", "/v1/services/gc?dryRun=true", "unknown-parameter", "did you mean ?dry-run=")]
-    [InlineData("POST", "/v1/services/gc?dry-run=yes", "invalid-query", "?dry-run=true")]
+    [InlineData("POST", "/v1/services/gc?dry-run=maybe", "invalid-query", "?dry-run=true")]
+    [InlineData("POST", "/v1/services/gc?after=soon", "invalid-query", "?after=30s")]
+    [InlineData("POST", "/v1/services/gc?after=-1h", "invalid-query", "such as 1h")]
     [InlineData("POST", "/v1/services/gc?dry-run", "invalid-query", "?dry-run=true")]
     [InlineData("POST", "/v1/services/gc?dry-run=false&Dry-Run=true", "invalid-query", "once")]
-    [InlineData("GET", "/v1/managers/events?follow=yes", "invalid-query", "?follow=true")]
+    [InlineData("GET", "/v1/managers/events?follow=always", "invalid-query", "?follow=true")]
     public async Task A_query_that_would_not_be_honoured_is_refused_with_a_remedy(string method, string path, string code, string remedy)
     {
         await using var api = await StartAsync();
@@ -53,6 +56,8 @@ public sealed class QueryValidationTests
     [Theory]
     [InlineData("POST", "/v1/services/gc?dry-run=true&after=0")]
     [InlineData("DELETE", "/v1/services/web?Force=false&network=")]
+    [InlineData("POST", "/v1/services/gc?dry-run=yes&after=1h30m")]
+    [InlineData("POST", "/v1/services/gc?after=99999999999999999999")]
     [InlineData("GET", "/v1/services?")]
     public async Task Declared_parameters_are_accepted(string method, string path)
     {
@@ -95,6 +100,20 @@ public sealed class QueryValidationTests
 
         Assert.Null((await ApiFixture.TryAsync(newer, "GET", "/v1/services?future=1", null)).Error);
         Assert.Equal("unknown-parameter", (await ApiFixture.TryAsync(newer, "DELETE", "/v1/services/web?future=1", null)).Error?.Code);
+    }
+
+    /// <summary>A manager of an earlier release would take ?dry-run=yes for false, and remove the endpoints.</summary>
+    [Theory]
+    [InlineData("?dry-run=YES&network=a%26b", "?network=a%26b&dry-run=true", true)]
+    [InlineData("?dry-run=0", "?dry-run=false", false)]
+    public void A_flag_is_forwarded_as_true_or_false(string query, string forwarded, bool value)
+    {
+        var context = new DefaultHttpContext { Request = { QueryString = new QueryString(query) } };
+        var call = new ApiCall(context, null!, null!);
+
+        QueryValidation.Check(ManagerRoutes.All.Single(route => route.Path == "/v1/services/gc"), call);
+
+        Assert.Equal((forwarded, value), (context.Request.QueryString.Value, call.Flag("dry-run")));
     }
 
     private static async Task<ApiFixture> StartAsync()

@@ -80,7 +80,7 @@ public sealed class ConfigurationLoaderTests : IDisposable
     [InlineData("node.name: a\nnode: {name: b}", "line 2: node.name is already set in line 1")]
     [InlineData("node.name: a\n---\nnode.name: b", "line 3: a second YAML document")]
     [InlineData("node.name: a\nnode.adress: 192.0.2.1", "did you mean node.address?")]
-    [InlineData("agent.heartbeat: 2 weeks", "such as 500ms")]
+    [InlineData("agent.heartbeat: 2 weeks", "from 100ms to 1d")]
     [InlineData("node: {nmae: x}", "node.nmae")]
     [InlineData("listen: {port: 70000}", "70000")]
     [InlineData("node: {address: 10.0.0}", "10.0.0")]

@@ -23,7 +23,7 @@ public sealed class ConsulCatalogTests
     [InlineData("1y", -1)]
     [InlineData("99999999999999h", -1)]
     public void Waits_are_read_as_Go_writes_them(string text, long milliseconds) =>
-        Assert.Equal(milliseconds < 0 ? null : TimeSpan.FromMilliseconds(milliseconds), ConsulCatalog.Duration(text));
+        Assert.Equal(milliseconds < 0 ? null : TimeSpan.FromMilliseconds(milliseconds), Durations.ParseGo(text));
 
     [Theory]
     [InlineData(EndpointState.Healthy, "passing", "service:one")]

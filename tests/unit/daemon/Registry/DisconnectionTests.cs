@@ -90,21 +90,24 @@ public sealed class DisconnectionTests
     [InlineData("10m", 600)]
     [InlineData("2h", 7200)]
     [InlineData("1d", 86400)]
+    [InlineData("1.5h", 5400)]
+    [InlineData("10500ms", 11)]
     [InlineData("45", 45)]
     [InlineData("0", 0)]
-    public void DurationsAreReadAsPeopleWriteThem(string text, int seconds) => Assert.Equal(seconds, Names.Duration("lostAfter", text, 10));
+    public void DurationsAreReadAsPeopleWriteThem(string text, int seconds) =>
+        Assert.Equal(seconds, Disconnection.Policy(null, text, null, null)?.LostAfterSeconds ?? 0);
 
     [Theory]
     [InlineData("")]
     [InlineData("9s")]
     [InlineData("-1m")]
     [InlineData("soon")]
-    [InlineData("1.5h")]
+    [InlineData("500ms")]
     [InlineData("400d")]
     [InlineData("99999999999999d")]
     public void OthersAreRefusedWithFieldValueAndRemedy(string text)
     {
-        var refused = Assert.Throws<RegistryException>(() => Names.Duration("lostAfter", text, 10));
+        var refused = Assert.Throws<RegistryException>(() => Disconnection.Policy(null, text, null, null));
         Assert.Equal((400, "lostAfter", text), (refused.Status, refused.Error.Field, refused.Error.Value));
         Assert.NotNull(refused.Error.Remedy);
     }

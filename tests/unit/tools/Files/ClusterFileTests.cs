@@ -40,6 +40,16 @@ public sealed class ClusterFileTests
         """;
 
     [Fact]
+    public void Durations_and_booleans_have_the_spellings_of_the_command_line()
+    {
+        var file = Read(Sample.Replace("affinity: \"60\"", "affinity: 1m", StringComparison.Ordinal)
+            .Replace("internal: no", "internal: 0", StringComparison.Ordinal));
+
+        Assert.Empty(file.Problems);
+        Assert.Equal(Json(Read(Sample)), Json(file));
+    }
+
+    [Fact]
     public void A_file_says_what_the_command_line_would()
     {
         var file = Read(Sample);
@@ -106,7 +116,7 @@ public sealed class ClusterFileTests
     [InlineData("services:\n  web:\n    port: 80", "2:3", "has no 'network'", "add this required setting")]
     [InlineData("services:\n  web:\n    network: app\n    ports: [80, http]", "4:17", "port 'http'", "1-65535")]
     [InlineData("services:\n  web:\n    network: app\n    scheduler: fast", "4:16", "scheduler 'fast' is unknown", "wrr")]
-    [InlineData("services:\n  web:\n    network: app\n    affinity: 1 h", "4:15", "affinity '1 h'", "whole number")]
+    [InlineData("services:\n  web:\n    network: app\n    affinity: 2 d", "4:15", "affinity '2 d'", "from 0 to 1d")]
     [InlineData("services:\n  web:\n    network: [app, db]", "3:14", "takes one value", "network:")]
     [InlineData("networks:\n  app:\n    internal: maybe", "3:15", "neither true nor false", "true")]
     [InlineData("networks:\n  app:\n    subnet: 10.1.0.7/24", "3:13", "bits set beyond", "10.1.0.0/24")]

@@ -124,6 +124,27 @@ public sealed class ComposeImportTests : IDisposable
         Assert.Contains("ports: [\"80:80\", \"443:443\"]", written, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void Booleans_and_durations_are_read_or_get_a_note()
+    {
+        var (written, notes) = Import(
+            """
+            networks:
+              front: {internal: True}
+              back: {internal: maybe}
+            services:
+              web:
+                networks: [front, back]
+                healthcheck: {test: pg_isready, interval: 1h0.5s, timeout: "30"}
+            """);
+
+        Assert.Single(written.Split('\n'), line => line.Contains("internal: true", StringComparison.Ordinal));
+        Assert.Contains("health-interval: 3600500ms", written, StringComparison.Ordinal);
+        Assert.DoesNotContain("health-timeout", written, StringComparison.Ordinal);
+        Assert.All(["'maybe' is neither true nor false", "'30' is not a duration"],
+            text => Assert.Contains(notes, note => note.ToString().Contains(text, StringComparison.Ordinal)));
+    }
+
     private (string Written, List<Problem> Notes) Import(string text, params string[] more)
     {
         File.WriteAllText(_folder.File("compose.yaml"), text);

@@ -38,7 +38,7 @@ internal sealed class ComposeImport(Imported into)
     {
         var map = entry.Value as MapNode ?? new MapNode(entry.Place, []);
         var name = NameOf(entry.Key, map, file);
-        if (map["external"] is TextNode { Text: "true" or "yes" or "on" } or MapNode)
+        if (map["external"] is MapNode || into.IsTrue(map["external"]))
         {
             into.Note(entry.Place, $"the network '{name}' is external and is not imported",
                 "check that the network exists with 'overlaynet network ls'");
@@ -46,7 +46,7 @@ internal sealed class ComposeImport(Imported into)
         }
         var (pools, options) = (map.Map("ipam")?.List("config").OfType<MapNode>().ToList() ?? [], map.Map("driver_opts"));
         MapNode? Pool(bool isSix) => pools.FirstOrDefault(pool => pool.Text("subnet")?.Contains(':', StringComparison.Ordinal) == isSix);
-        if (map["enable_ipv6"] is TextNode { Text: "true" } and { Place: var place } && Pool(true) is null)
+        if (map["enable_ipv6"] is { Place: var place } ipv6 && into.IsTrue(ipv6) && Pool(true) is null)
             into.Note(place, "IPv6 subnets are not assigned automatically", "specify one, for example 'subnet6: fd00:10::/64'");
         if (map.Text("driver") is { } driver and not ("overlay" or "bridge" or "default"))
             into.Note(map["driver"]!.Place, $"network driver {driver} is not supported, so the network is imported as an overlay",
@@ -60,7 +60,7 @@ internal sealed class ComposeImport(Imported into)
             Imported.One("gateway6", Pool(true)?.Text("gateway")),
             Imported.One("mtu", options?.Text("com.docker.network.driver.mtu") ?? options?.Text("mtu")),
             Imported.Switch("encrypted", options?.Entries.Any(option => option.Key == "encrypted") == true),
-            Imported.Switch("internal", map.Text("internal") is "true" or "yes" or "on"),
+            Imported.Switch("internal", into.IsTrue(map["internal"])),
             Imported.Named("labels", Labels(map)),
         ]);
     }

@@ -1,4 +1,4 @@
-using System.Globalization;
+using OverlayNet.Contracts;
 using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Output;
 
@@ -94,12 +94,8 @@ internal static class ComposePorts
     private static List<int> Range(string text)
     {
         var ends = text.Split('-');
-        return ends.Length <= 2 && Port(ends[0]) is { } first && Port(ends[^1]) is { } last && last >= first
+        return ends.Length <= 2 && PortSyntax.Number(ends[0]) is { } first && PortSyntax.Number(ends[^1]) is { } last && last >= first
             ? [.. Enumerable.Range(first, last - first + 1)]
             : [];
-        static int? Port(string text) =>
-            int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var port) && port is > 0 and <= ushort.MaxValue
-                ? port
-                : null;
     }
 }

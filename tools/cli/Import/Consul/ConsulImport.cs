@@ -143,7 +143,7 @@ internal sealed partial class ConsulImport(Imported into, string? network, strin
                     .Select(value => $"header={header.Key}: {value.Text}"));
             options.Add("status=200-299");
             var isSecure = url.Groups[1].Value == "https";
-            if (isSecure && Text(check, "tlsskipverify") != "true")
+            if (isSecure && !into.IsTrue(Find(check, "tlsskipverify")))
                 options.Add("verify=yes");
             if (!IPAddress.TryParse(url.Groups[2].Value.Trim('[', ']'), out _) && url.Groups[2].Value != "localhost")
                 options.Add($"host={url.Groups[2].Value}");

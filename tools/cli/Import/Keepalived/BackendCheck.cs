@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using OverlayNet.Contracts;
 using OverlayNet.Tools.Files;
 
 namespace OverlayNet.Tools.Import.Keepalived;
@@ -32,8 +33,8 @@ internal static class BackendCheck
         return
         [
             new("health", kind),
-            new("health-interval", Duration(interval)),
-            new("health-timeout", Duration(timeout)),
+            new("health-interval", Durations.FormatPortable(interval)),
+            new("health-timeout", Durations.FormatPortable(timeout)),
             new("health-failures", Output.Text.Number(Math.Clamp(retries + 1, 1, 100))),
             new("health-successes", "1"),
             Imported.Several("health-options", options),
@@ -110,9 +111,6 @@ internal static class BackendCheck
     private static string Hex(Statement line) =>
         string.Concat(line.Words.Skip(1).SelectMany(word => (word.Length % 2 == 0 ? word : "0" + word).Chunk(2))
             .Select(pair => $@"\x{new string(pair)}"));
-
-    private static string Duration(int milliseconds) =>
-        milliseconds % 1000 == 0 ? $"{Output.Text.Number(milliseconds / 1000)}s" : $"{Output.Text.Number(milliseconds)}ms";
 
     private static string Text(Statement statement) =>
         $"{string.Join(' ', statement.Words)} {{{string.Concat(statement.Block.Select(Text))}}}";

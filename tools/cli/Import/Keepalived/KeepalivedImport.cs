@@ -1,4 +1,4 @@
-using System.Globalization;
+using OverlayNet.Contracts;
 using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Output;
 
@@ -71,10 +71,10 @@ internal sealed class KeepalivedImport(Imported into)
         _ => "OverlayNet has no equivalent setting",
     };
 
-    /// <summary>Seconds with a fraction as milliseconds.</summary>
+    /// <summary>keepalived's times are seconds with an optional fraction, and never have a unit.</summary>
     public static int? Milliseconds(string? seconds) =>
-        double.TryParse(seconds, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var number) && number < 1_000_000
-            ? (int)Math.Round(number * 1000)
+        Durations.Parse(seconds, Durations.Second) is { TotalSeconds: >= 0 and < 1_000_000 } time && !seconds!.Any(char.IsLetter)
+            ? (int)Durations.Milliseconds(time)
             : null;
 
     public static string? Number(int? number) => number is { } value ? Text.Number(value) : null;

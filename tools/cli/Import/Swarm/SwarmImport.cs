@@ -25,7 +25,7 @@ internal sealed class SwarmImport(Imported into)
     public void Finish()
     {
         var wanted = _services.SelectMany(service => Attachments(service)).Select(attachment => attachment.Text("Target")).ToHashSet();
-        foreach (var network in _networks.Where(network => network.Text("Driver") == "overlay" && network.Text("Ingress") != "true"))
+        foreach (var network in _networks.Where(network => network.Text("Driver") == "overlay" && !into.IsTrue(network["Ingress"])))
             Network(network);
         foreach (var service in _services)
             Service(service);
@@ -51,7 +51,7 @@ internal sealed class SwarmImport(Imported into)
             Imported.One("gateway6", Pool(true)?.Text("Gateway")),
             Imported.One("mtu", options?.Text("com.docker.network.driver.mtu")),
             Imported.Switch("encrypted", options?.Entries.Any(option => option.Key == "encrypted") == true),
-            Imported.Switch("internal", network.Text("Internal") == "true"),
+            Imported.Switch("internal", into.IsTrue(network["Internal"])),
             Imported.Named("labels", Labels(network)),
         ]);
     }
