@@ -79,8 +79,14 @@ internal static class AddressFilter
         ];
         // Some kernels keep the chain of a port that has gone with its container, and others do not.
         var chains = kernel.Chains(Layout.Table).Select(info => info.Chain.Name).ToHashSet();
-        if (!WithPorts(port => links.Contains(port) || chains.Contains(port)).IsIn(kernel))
-            account.Mend(network.Name, $"set {Layout.Table}", () => WithPorts(links.Contains).Replace(kernel));
+        var wanted = WithPorts(port => links.Contains(port) || chains.Contains(port));
+        if (wanted.IsIn(kernel))
+            return;
+        account.Mend(network.Name, $"set {Layout.Table}", () =>
+        {
+            if (!wanted.TryUpdate(kernel))
+                WithPorts(links.Contains).Replace(kernel);
+        });
 
         OwnedTable WithPorts(Func<string, bool> has)
         {

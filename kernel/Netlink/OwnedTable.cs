@@ -103,6 +103,35 @@ public sealed record OwnedTable(NfTable Table, string? Comment = null)
     /// <summary>Makes the kernel's table this one, with <see cref="Elements"/> and nothing else in it.</summary>
     public void Replace(NfTables kernel) => Commit(kernel, 0, make: true, [.. Elements], []);
 
+    /// <summary>Adds and deletes whole chains and <see cref="Elements"/>, and leaves the rest of the table and its counters alone.</summary>
+    /// <returns>False: the table is missing or differs in more than that, so it has to be replaced.</returns>
+    public bool TryUpdate(NfTables kernel)
+    {
+        var there = kernel.Chains(Table).Select(info => info.Chain.Name).ToHashSet();
+        OwnedTable Part(bool isThere) => this with
+        {
+            Chains = [.. Chains.Where(chain => there.Contains(chain.Name) == isThere)],
+            Rules = [.. Rules.Where(rule => there.Contains(rule.Chain) == isThere)],
+        };
+        try
+        {
+            foreach (var chain in there.Except(Chains.Select(chain => chain.Name)))
+                RemoveChain(kernel, Table, chain);
+            if (Part(isThere: true).Read(kernel) is not { } elements)
+                return false;
+            List<NfElement> added = [.. Elements.Except(elements)], deleted = [.. elements.Except(Elements)];
+            if (added.Count + deleted.Count > 0)
+                Change(kernel, added, deleted);
+            if (Part(isThere: false) is { Chains.Count: > 0 } missing)
+                missing.AddChains(kernel);
+            return true;
+        }
+        catch (NetlinkException)
+        {
+            return false;
+        }
+    }
+
     /// <summary>Changes what the sets hold, without reading them.</summary>
     /// <exception cref="NetlinkException">The table, a set or an element to delete is missing; nothing was changed.</exception>
     public void Change(NfTables kernel, List<NfElement> added, List<NfElement> deleted) => Commit(kernel, 0, make: false, added, deleted);

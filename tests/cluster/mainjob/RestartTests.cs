@@ -38,6 +38,26 @@ public sealed class RestartTests(WebCluster web)
         Assert.Equal(before, web.Cluster.Nodes.Select(n => n.KernelDump()));
     }
 
+    // A resync that finds a container added or removed must change only that, as an incremental update does.
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public void A_container_that_ends_while_the_daemon_is_down_leaves_the_kernel_as_it_was(int containerNode)
+    {
+        var node = web.Cluster.Nodes[1];
+        Settle();
+        string[] before = [node.KernelDump()];
+        var container = web.Cluster.Attach($"meanwhile{containerNode}", web.Cluster.Nodes[containerNode], WebCluster.Network);
+
+        node.Kill();
+        container.Remove();
+        node.Start();
+
+        Wait.Until("the kernel is as it was", () => node.KernelDump() == before[0], seen: () =>
+            Dump.Difference(before, [node.KernelDump()]));
+        Settle();
+    }
+
     [Fact]
     public void Names_asked_for_before_are_answered_by_the_kernel_while_no_daemon_runs()
     {
