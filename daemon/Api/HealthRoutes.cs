@@ -2,7 +2,6 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Health;
 using OverlayNet.Daemon.Http;
-using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 using static OverlayNet.Contracts.OverlayNetJson;
 
@@ -51,31 +50,29 @@ internal static class HealthRoutes
     {
         var (current, views) = (call.Current, call.Manager.HealthViews);
         var service = Resolve.Service(current, call.Route("ref"), call.Query("network"));
-        var panic = PanicMode.On(current, service);
-        var backends = current.ServersOf(service).OrderBy(e => e.Name, StringComparer.Ordinal)
-            .Select(endpoint => (Endpoint: endpoint, Node: current.Nodes.GetValueOrDefault(endpoint.NodeId)))
-            .Select(e => (e.Endpoint, e.Node,
-                Balanced: Weights.Balanced(PanicMode.Seen(e.Endpoint, panic), e.Node, service, call.Services.Time.GetUtcNow()))).ToList();
-        var total = backends.Sum(e => (long)e.Balanced);
+        var backends = current.BackendsOf(service, call.Manager.PeerRoutes?.Invoke());
+        var now = call.Services.Time.GetUtcNow();
+        var total = backends.All.Sum(backend => (long)backends.WeightOf(backend, now));
         var flows = call.Manager.Flows?.Invoke(service.Id).ToLookup(entry => entry.EndpointId);
         return call.AnswerAsync(
-            [.. backends.Select(e => new BackendReport
+            [.. backends.All.OrderBy(backend => backend.Name, StringComparer.Ordinal).Select(backend => new BackendReport
             {
-                Endpoint = e.Endpoint.Name,
-                Node = e.Node?.Name ?? e.Endpoint.NodeId,
-                Address4 = e.Endpoint.Address4,
-                Address6 = e.Endpoint.Address6,
-                State = Weights.StateOf(e.Endpoint, e.Node),
-                Weight = e.Endpoint.Weight,
-                Share = total == 0 ? 0 : (double)e.Balanced / total,
-                LiveFlows = flows?[Snapshot.EndpointIdOf(e.Endpoint.Id)].Sum(entry => entry.LiveFlows),
-                Connections = Counted(flows?[Snapshot.EndpointIdOf(e.Endpoint.Id)].Select(entry => entry.Connections)),
-                Balanced = e.Balanced,
-                Check = HealthTargets.CheckOf(current, e.Endpoint) is { } check ? HealthSpecs.Describe(check) : null,
-                Probers = views?.Probers(e.Endpoint.Id) ?? [],
-                Held = panic && e.Endpoint.State is EndpointState.Unhealthy or EndpointState.Unreachable
+                Endpoint = backend.Name,
+                Node = backend.NodeName,
+                Origin = backend.Origin,
+                Address4 = backend.Address4,
+                Address6 = backend.Address6,
+                State = backend.Health,
+                Weight = backend.Weight,
+                Share = total == 0 ? 0 : (double)backends.WeightOf(backend, now) / total,
+                LiveFlows = flows?[backend.Endpoint.Id].Sum(entry => entry.LiveFlows),
+                Connections = Counted(flows?[backend.Endpoint.Id].Select(entry => entry.Connections)),
+                Balanced = backends.WeightOf(backend, now),
+                Check = HealthTargets.CheckOf(current, backend) is { } check ? HealthSpecs.Describe(check) : null,
+                Probers = views?.Probers(backend.Id) ?? [],
+                Held = backends.IsForced(backend)
                     ? "panic mode: too few backends pass their health checks, so all backends receive traffic"
-                    : views?.Held(e.Endpoint.Id),
+                    : views?.Held(backend.Id),
             })],
             Default.ListBackendReport);
     }

@@ -36,9 +36,9 @@ internal sealed class ConsulAgent(NodeAgent agent, bool scripts = false)
                 "but OverlayNet supports one check per instance; register only the check that decides whether the instance gets traffic");
         var check = checks.FirstOrDefault();
         var endpoint = EndpointAt(Text(body, "Address"), context.Connection.RemoteIpAddress);
-        if (Find(id) is { } other && Snapshot.EndpointIdOf(other.Id) != endpoint.Id)
+        if (Find(id) is { } other && other.Endpoint.Id != endpoint.Id)
             throw Bad(
-                $"ID: {id} is registered for {other.Name} ({other.Address4 ?? other.Address6}); deregister it first, or choose another ID");
+                $"ID: {id} is registered for {other.Name} ({other.Address}); deregister it first, or choose another ID");
         var spec = check is null ? null : ConsulChecks.Spec(check, scripts);
         var labels = new Dictionary<string, string> { [ConsulCatalog.IdLabel] = id };
         if (Texts(body, "Tags") is { Count: > 0 } tags)
@@ -98,7 +98,7 @@ internal sealed class ConsulAgent(NodeAgent agent, bool scripts = false)
     public async Task DeregisterAsync(string id, CancellationToken cancellation)
     {
         var server = Require(id);
-        var endpoint = Current.Endpoints[Snapshot.EndpointIdOf(server.Id)];
+        var endpoint = server.Endpoint;
         await UpdateAsync(endpoint.Id, new EndpointUpdateRequest
         {
             // Managers of the release before this one know no further services.
@@ -113,10 +113,9 @@ internal sealed class ConsulAgent(NodeAgent agent, bool scripts = false)
     {
         var endpoint = Require(id);
         var enable = QueryFlag("enable", context.Request.Query["enable"].FirstOrDefault());
+        var resumed = HealthTargets.CheckOf(Current, endpoint) is null ? EndpointState.Healthy : EndpointState.Starting;
         if (enable != (endpoint.State == EndpointState.Maintenance))
-            await ChangeAsync(endpoint, null, null, enable
-                ? EndpointState.Maintenance
-                : HealthTargets.IsChecked(Current, endpoint) ? EndpointState.Starting : EndpointState.Healthy, context.RequestAborted);
+            await ChangeAsync(endpoint, null, null, enable ? EndpointState.Maintenance : resumed, context.RequestAborted);
     }
 
     public async Task RegisterCheckAsync(HttpContext context)
@@ -218,9 +217,9 @@ internal sealed class ConsulAgent(NodeAgent agent, bool scripts = false)
     }
 
     /// <summary>Changes a registration where it is: at the endpoint itself, or at one of its further services.</summary>
-    private Task ChangeAsync(Endpoint server, List<string>? health, Dictionary<string, string>? labels, EndpointState? state,
+    private Task ChangeAsync(Backend server, List<string>? health, Dictionary<string, string>? labels, EndpointState? state,
         CancellationToken cancellation) =>
-            Snapshot.EndpointIdOf(server.Id) is var id && id == server.Id
+            server.Endpoint.Id is var id && id == server.Id
                 ? UpdateAsync(id, new EndpointUpdateRequest { Health = health, Labels = labels, State = state }, cancellation)
                 : UpdateAsync(id, new EndpointUpdateRequest
                 {
@@ -228,7 +227,7 @@ internal sealed class ConsulAgent(NodeAgent agent, bool scripts = false)
                     {
                         Service = server.ServiceId!,
                         Health = health,
-                        Labels = labels?.Where(label => IsRegistration(label.Key)).ToDictionary(label => label.Key, label => label.Value),
+                        Labels = labels?.Where(label => Backend.IsRegistrationLabel(label.Key)).ToDictionary(),
                         State = state,
                     },
                 }, cancellation);
@@ -253,28 +252,23 @@ internal sealed class ConsulAgent(NodeAgent agent, bool scripts = false)
         var wanted = address is null ? caller is { IsIPv4MappedToIPv6: true } ? caller.MapToIPv4() : caller
             : IPAddress.TryParse(address, out var parsed) ? parsed
             : throw Bad($"Address: '{address}' is not an IP address; give the container's address on its overlay network");
-        return Containers().FirstOrDefault(endpoint => Equals(endpoint.Address4, wanted) || Equals(endpoint.Address6, wanted))
+        return Own().FirstOrDefault(backend => backend.Addresses.Contains(wanted))?.Endpoint
             ?? throw Bad($"Address: no container on node {agent.Membership.NodeName} has address {wanted} on an overlay network; " +
                 "attach the container first (overlaynet attach), then register its overlay address on the node where it runs");
     }
 
-    private IEnumerable<Endpoint> Containers() =>
-        Current.Nodes.TryGetValue(agent.Membership.NodeId, out var node)
-            ? Current.EndpointsOf(node).Where(endpoint => endpoint.Kind == EndpointKind.Container)
-            : [];
-
     /// <summary>What this node's containers serve.</summary>
-    private IEnumerable<Endpoint> Own() => Containers().SelectMany(Current.ServersOf);
+    private IEnumerable<Backend> Own() => Current.BackendsOn(agent.Membership.NodeId);
 
-    private Endpoint? Find(string id) =>
+    private Backend? Find(string id) =>
         Own().FirstOrDefault(endpoint => endpoint.ServiceId is not null && ConsulCatalog.IdOf(endpoint) == id);
 
-    private Endpoint Require(string id) => Find(id)
+    private Backend Require(string id) => Find(id)
         ?? throw new ConsulException(StatusCodes.Status404NotFound,
             $"Unknown service ID \"{id}\". Ensure that the service ID is passed, not the service name, to the agent of the instance's " +
                 $"own node.");
 
-    private Endpoint RequireCheck(string id)
+    private Backend RequireCheck(string id)
     {
         // Several checks of one registration are numbered: service:ID:1.
         return Own().FirstOrDefault(
@@ -287,9 +281,7 @@ internal sealed class ConsulAgent(NodeAgent agent, bool scripts = false)
 
     /// <summary>Its labels without those that a registration here has made.</summary>
     private static Dictionary<string, string> WithoutRegistration(Endpoint endpoint) =>
-        endpoint.Labels.Where(label => !IsRegistration(label.Key)).ToDictionary(label => label.Key, label => label.Value);
-
-    private static bool IsRegistration(string label) => label.StartsWith(ServedServices.Registration, StringComparison.Ordinal);
+        endpoint.Labels.Where(label => !Backend.IsRegistrationLabel(label.Key)).ToDictionary(label => label.Key, label => label.Value);
 
     private string NetworkOf(Endpoint endpoint) => Current.Networks.GetValueOrDefault(endpoint.NetworkId)?.Name ?? endpoint.NetworkId;
 }

@@ -24,7 +24,7 @@ internal sealed partial class ConsulApi(ILocalNode daemon, bool scripts, TimePro
     {
         Read(app, "/v1/agent/self", (_, view) => view.Json(Self(view), ConsulJson.Default.ConsulSelf));
         Read(app, "/v1/agent/members",
-            (_, view) => view.Json(view.Catalog.Nodes.Select(Member).ToList(), ConsulJson.Default.ListConsulMember));
+            (_, view) => view.Json(view.Catalog.Members.Select(Member).ToList(), ConsulJson.Default.ListConsulMember));
         Read(app, "/v1/agent/services",
             (_, view) => view.Json(view.Catalog.ServicesOn(view.NodeId), ConsulJson.Default.DictionaryStringConsulService));
         Read(app, "/v1/agent/service/{id}",
@@ -239,12 +239,11 @@ internal sealed partial class ConsulApi(ILocalNode daemon, bool scripts, TimePro
         {
             var snapshot = agent.Follower.Current;
             var dc = query["dc"].FirstOrDefault() is { Length: > 0 } asked ? asked : null;
-            var shown = dc is not null && snapshot.PeerNamed(dc) is { } peer ? ImportedCatalog.Of(snapshot, peer) : snapshot;
-            if (dc is not null && shown.Nodes.Values.All(node => node.Dc != dc))
+            if (dc is not null && snapshot.PeerNamed(dc) is null && snapshot.Nodes.Values.All(node => node.Dc != dc))
                 throw new ConsulException(StatusCodes.Status500InternalServerError, "No path to datacenter");
             var network = query["ns"].FirstOrDefault() is { Length: > 0 } ns && ns is not ("default" or "*") ? ns : null;
             var age = agent.Follower.SinceContact ?? TimeSpan.FromDays(1);
-            return new View(snapshot, new ConsulCatalog(shown, dc, network), agent.Membership.NodeId, age,
+            return new View(snapshot, new ConsulCatalog(snapshot, dc, network, agent.PeerProber.Ways), agent.Membership.NodeId, age,
                 age < Contact && !agent.Follower.Stale);
         }
 

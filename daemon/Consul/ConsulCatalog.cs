@@ -1,15 +1,15 @@
 using System.Text.Json;
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.Daemon.Consul;
 
 /// <summary>
-/// The registry as a Consul client sees it: nodes are Consul's nodes, container endpoints of services are instances, states are checks.
+/// The registry as a Consul client sees it: nodes are Consul's nodes, backends are instances, states are checks.
 /// Pure, and the same for the same registry, so that who waits for a change is not woken by nothing.
 /// </summary>
-internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string? network = null)
+/// <param name="dc">A peer's name shows the services imported from it, under the names that they have there.</param>
+internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string? network = null, IPeerRoutes? routes = null)
 {
     /// <summary>Labels of endpoints that an application registered here.</summary>
     public const string IdLabel = RuntimeLabels.ConsulId,
@@ -17,6 +17,8 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
     public const string CheckNameLabel = CheckLabel + "-name", CheckNotesLabel = CheckLabel + "-notes", ExpiryLabel = CheckLabel +
         "-expiry";
     private const string Passing = "passing", Critical = "critical";
+    private readonly Peer? _peer = dc is null ? null : snapshot.PeerNamed(dc);
+    private readonly string _dc = dc ?? snapshot.Nodes.Values.Select(node => node.Dc).Min(StringComparer.Ordinal) ?? "";
 
     public IReadOnlyList<string> Datacenters =>
     [
@@ -24,8 +26,16 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
         .. snapshot.Peers.Values.Select(peer => peer.Name).Order(StringComparer.Ordinal),
     ];
 
-    public IEnumerable<Node> Nodes =>
-        snapshot.Nodes.Values.Where(node => dc is null || node.Dc == dc).OrderBy(node => node.Name, StringComparer.Ordinal);
+    public IEnumerable<Node> Members => _peer is not null ? [ConsulInstances.NodeOf(_peer, _dc)]
+        : snapshot.Nodes.Values.Where(node => dc is null || node.Dc == dc).OrderBy(node => node.Name, StringComparer.Ordinal);
+
+    public IEnumerable<Node> Nodes => Members
+        .UnionBy(Outside.Select(instances => instances.First().Node).OrderBy(node => node.Name, StringComparer.Ordinal), node => node.Id);
+
+    /// <summary>The instances that are not on a node of this cluster, by the id of their Consul node.</summary>
+    private ILookup<string, ConsulInstance> Outside => field ??= snapshot.Services.Values
+        .Where(service => service.Peering is { Imported: true } || snapshot.ExternalsOf(service.Id).Count > 0)
+        .SelectMany(InstancesOf).Where(instance => instance.Backend.Node is null).ToLookup(instance => instance.Node.Id);
 
     /// <summary>Every service with all tags of its instances. A service without instances is there too: whoever follows it should not take
     /// it for gone.</summary>
@@ -34,16 +44,16 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
         var services = new SortedDictionary<string, List<string>>(StringComparer.Ordinal) { ["consul"] = [] };
         foreach (var service in snapshot.Services.Values.Where(IsAsked))
         {
-            var tags = snapshot.ServersOf(service).Where(IsInstance).SelectMany(endpoint => TagsOf(service, endpoint));
-            services[service.Name] =
-                [.. services.GetValueOrDefault(service.Name, []).Concat(tags).Distinct().Order(StringComparer.Ordinal)];
+            var tags = InstancesOf(service).SelectMany(instance => TagsOf(service, instance.Backend));
+            services[NameOf(service)] =
+                [.. services.GetValueOrDefault(NameOf(service), []).Concat(tags).Distinct().Order(StringComparer.Ordinal)];
         }
         return services;
     }
 
     public List<ConsulEntry> Instances(string service, IReadOnlyList<string> tags, bool onlyPassing) =>
     [
-        .. snapshot.Services.Values.Where(one => one.Name == service && IsAsked(one)).SelectMany(EntriesOf)
+        .. snapshot.Services.Values.Where(one => NameOf(one) == service).SelectMany(InstancesOf).Select(Entry)
             .Where(entry => tags.All(entry.Service.Tags.Contains) && (!onlyPassing || entry.Checks.All(check => check.Status == Passing)))
             .OrderBy(entry => entry.Node.Node, StringComparer.Ordinal).ThenBy(entry => entry.Service.ID, StringComparer.Ordinal),
     ];
@@ -101,16 +111,15 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
     };
 
     /// <summary>The instance's id for Consul: the one it was registered by, else the endpoint's.</summary>
-    public static string IdOf(Endpoint endpoint) => endpoint.Labels.GetValueOrDefault(IdLabel) ?? endpoint.Id;
+    public static string IdOf(Backend backend) => backend.Labels.GetValueOrDefault(IdLabel) ?? backend.Id;
 
-    public static string CheckIdOf(Endpoint endpoint) => endpoint.Labels.GetValueOrDefault(CheckLabel) ?? $"service:{IdOf(endpoint)}";
+    public static string CheckIdOf(Backend backend) => backend.Labels.GetValueOrDefault(CheckLabel) ?? $"service:{IdOf(backend)}";
 
     /// <summary>Tags of an instance: those it was registered with, and the labels of service and endpoint, as <c>key=value</c>.</summary>
-    public static IReadOnlyList<string> TagsOf(Service service, Endpoint endpoint) =>
+    public static IReadOnlyList<string> TagsOf(Service service, Backend backend) =>
     [
-        .. ReadTags(endpoint.Labels.GetValueOrDefault(TagsLabel) ?? service.Labels.GetValueOrDefault(TagsLabel) ?? "")
-            .Concat(service.Labels.Concat(endpoint.Labels).Where(
-                label => !label.Key.StartsWith(ServedServices.Registration, StringComparison.Ordinal))
+        .. ReadTags(backend.Labels.GetValueOrDefault(TagsLabel) ?? service.Labels.GetValueOrDefault(TagsLabel) ?? "")
+            .Concat(service.Labels.Concat(backend.Labels).Where(label => !Backend.IsRegistrationLabel(label.Key))
                 .OrderBy(label => label.Key, StringComparer.Ordinal).Select(
                     label => label.Value.Length == 0 ? label.Key : $"{label.Key}={label.Value}"))
             .Distinct(),
@@ -144,59 +153,55 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
 
     private Node? Find(string reference) => Nodes.FirstOrDefault(node => node.Name == reference || node.Id == reference);
 
-    private bool IsAsked(Service service) => network is null || snapshot.Networks.GetValueOrDefault(service.NetworkId)?.Name == network;
+    private bool IsAsked(Service service) => (network is null || snapshot.Networks.GetValueOrDefault(service.NetworkId)?.Name == network)
+        && (_peer is null || (service.Peering is { Imported: true } && PeeringRules.Concerns(service, _peer.Name)));
 
-    private bool IsInstance(Endpoint endpoint) =>
-        endpoint.Kind == EndpointKind.Container && snapshot.Nodes.TryGetValue(endpoint.NodeId, out var node)
-            && (dc is null || node.Dc == dc);
+    private string NameOf(Service service) =>
+        _peer is not null && service.Peering is { Remotes: [var remote] } ? remote.Export.Split('/')[1] : service.Name;
 
-    private IEnumerable<ConsulEntry> EntriesOf(Service service)
+    private IEnumerable<ConsulInstance> InstancesOf(Service service) => !IsAsked(service) ? []
+        : ConsulInstances.Of(snapshot, snapshot.BackendsOf(service, routes), _dc)
+            .Where(instance => _peer is not null ? instance.Node.Id == _peer.Id : dc is null || instance.Node.Dc == dc);
+
+    private IEnumerable<ConsulEntry> EntriesOn(Node node) => (!snapshot.Nodes.ContainsKey(node.Id) ? Outside[node.Id]
+        : snapshot.EndpointsOf(node).SelectMany(endpoint => endpoint.Served()).Distinct().Select(snapshot.Services.GetValueOrDefault)
+            .OfType<Service>().SelectMany(InstancesOf).Where(instance => instance.Node.Id == node.Id))
+        .OrderBy(instance => instance.Backend.Id, StringComparer.Ordinal).Select(Entry);
+
+    private ConsulEntry Entry(ConsulInstance instance)
     {
-        var panic = PanicMode.On(snapshot, service);
-        return snapshot.ServersOf(service).Where(IsInstance).Select(endpoint => Entry(service, endpoint, panic));
-    }
-
-    private IEnumerable<ConsulEntry> EntriesOn(Node node) => snapshot.ServersOf(node)
-        .Where(endpoint => IsInstance(endpoint) && endpoint.ServiceId is not null
-            && snapshot.Services.TryGetValue(endpoint.ServiceId, out var service) && IsAsked(service))
-        .OrderBy(endpoint => endpoint.Id, StringComparer.Ordinal)
-        .Select(endpoint => Entry(snapshot.Services[endpoint.ServiceId!], endpoint,
-            PanicMode.On(snapshot, snapshot.Services[endpoint.ServiceId!])));
-
-    private ConsulEntry Entry(Service service, Endpoint endpoint, bool panic)
-    {
-        var node = snapshot.Nodes[endpoint.NodeId];
-        var port = service.Ports.FirstOrDefault()?.Target ?? 0;
+        var (service, backend, node, _) = instance;
+        var port = backend.PortFor(service.Ports.FirstOrDefault()?.Target ?? 0);
         var addresses = new Dictionary<string, ConsulAddress>();
-        if (endpoint.Address4 is { } four)
+        if (backend.Address4 is { } four)
             addresses["lan_ipv4"] = new ConsulAddress(four.ToString(), port);
-        if (endpoint.Address6 is { } six)
+        if (backend.Address6 is { } six)
             addresses["lan_ipv6"] = new ConsulAddress(six.ToString(), port);
-        var on = snapshot.Networks.GetValueOrDefault(endpoint.NetworkId)?.Name ?? endpoint.NetworkId;
-        var meta = new Dictionary<string, string> { ["network"] = on, ["endpoint"] = endpoint.Name };
-        foreach (var (key, value) in service.Labels.Concat(endpoint.Labels))
+        var on = snapshot.Networks.GetValueOrDefault(backend.Endpoint.NetworkId)?.Name ?? backend.Endpoint.NetworkId;
+        var meta = new Dictionary<string, string> { ["network"] = on, ["endpoint"] = backend.Name };
+        foreach (var (key, value) in service.Labels.Concat(backend.Labels))
         {
             if (key.StartsWith(MetaLabel, StringComparison.Ordinal))
                 meta[MetaKey(key[MetaLabel.Length..])] = value;
-            else if (!key.StartsWith(ServedServices.Registration, StringComparison.Ordinal))
+            else if (!Backend.IsRegistrationLabel(key))
                 meta[MetaKey(key)] = value;
         }
         // Not more than its configured weight: a ramp would wake everybody who waits for a change.
         return new ConsulEntry(Of(node), new ConsulService
         {
-            ID = IdOf(endpoint),
-            Service = service.Name,
-            Tags = TagsOf(service, endpoint),
+            ID = IdOf(backend),
+            Service = NameOf(service),
+            Tags = TagsOf(service, backend),
             Meta = meta,
-            Address = (endpoint.Address4 ?? endpoint.Address6)?.ToString() ?? "",
+            Address = backend.Address?.ToString() ?? "",
             TaggedAddresses = addresses,
             Port = port,
-            Weights = new ConsulWeights(endpoint.Weight, 1),
+            Weights = new ConsulWeights(backend.Weight, 1),
             Namespace = on,
             Datacenter = node.Dc,
-            CreateIndex = Math.Max(1, endpoint.CreatedAtUnixMs),
-            ModifyIndex = Math.Max(1, Math.Max(endpoint.CreatedAtUnixMs, endpoint.StateSinceUnixMs)),
-        }, [.. NodeChecks(node), Check(service, endpoint, node, panic)]);
+            CreateIndex = Math.Max(1, backend.Endpoint.CreatedAtUnixMs),
+            ModifyIndex = Math.Max(1, Math.Max(backend.Endpoint.CreatedAtUnixMs, backend.StateSinceUnixMs)),
+        }, [.. NodeChecks(node), Check(instance)]);
     }
 
     /// <summary>
@@ -204,6 +209,8 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
     /// </summary>
     private static IEnumerable<ConsulCheck> NodeChecks(Node node)
     {
+        if (ConsulInstances.IsExternal(node))
+            yield break;
         yield return new ConsulCheck
         {
             Node = node.Name,
@@ -228,12 +235,12 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
             };
     }
 
-    private static ConsulCheck Check(Service service, Endpoint endpoint, Node node, bool panic)
+    private ConsulCheck Check(ConsulInstance instance)
     {
-        var (status, output) = PanicMode.Seen(endpoint, panic).State switch
+        var (service, backend, node, forced) = instance;
+        var (status, output) = backend.State switch
         {
-            EndpointState.Healthy when endpoint.State != EndpointState.Healthy =>
-                (Passing, "too few backends pass their health checks, so all backends get traffic (panic mode)"),
+            _ when forced => (Passing, "too few backends pass their health checks, so all backends get traffic (panic mode)"),
             EndpointState.Healthy => (Passing, "healthy"),
             EndpointState.Recovering => (Passing, "recovering: the backend's share of traffic is increasing (slow start)"),
             EndpointState.Draining => (Critical, "draining: the backend gets no new connections"),
@@ -242,22 +249,22 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
             EndpointState.Unreachable => (Critical, "unreachable"),
             _ => (Critical, "the backend is failing its health check"),
         };
-        var maintained = endpoint.State is EndpointState.Draining or EndpointState.Maintenance;
-        var id = IdOf(endpoint);
+        var maintained = backend.State is EndpointState.Draining or EndpointState.Maintenance;
+        var id = IdOf(backend);
         return new ConsulCheck
         {
             Node = node.Name,
-            CheckID = maintained ? $"_service_maintenance:{id}" : CheckIdOf(endpoint),
+            CheckID = maintained ? $"_service_maintenance:{id}" : CheckIdOf(backend),
             Name = maintained
                 ? "Service Maintenance Mode"
-                : endpoint.Labels.GetValueOrDefault(CheckNameLabel) ?? $"Service '{service.Name}' check",
-            Notes = maintained ? "" : endpoint.Labels.GetValueOrDefault(CheckNotesLabel) ?? "",
+                : backend.Labels.GetValueOrDefault(CheckNameLabel) ?? $"Service '{NameOf(service)}' check",
+            Notes = maintained ? "" : backend.Labels.GetValueOrDefault(CheckNotesLabel) ?? "",
             Status = status,
             Output = output,
             ServiceID = id,
-            ServiceName = service.Name,
-            ServiceTags = TagsOf(service, endpoint),
-            Type = (endpoint.Health ?? service.Health)?.Kind.ToString().ToLowerInvariant() ?? "",
+            ServiceName = NameOf(service),
+            ServiceTags = TagsOf(service, backend),
+            Type = (backend.OwnCheck ?? service.Health)?.Kind.ToString().ToLowerInvariant() ?? "",
         };
     }
 

@@ -29,15 +29,12 @@ internal sealed class ConsulExpiry(Func<NodeAgent?> agent, TimeProvider time)
         }
     }, stop, time);
 
-    internal static List<Endpoint> Due(Snapshot snapshot, string nodeId, DateTimeOffset now) =>
+    internal static List<Backend> Due(Snapshot snapshot, string nodeId, DateTimeOffset now) =>
     [
-        .. snapshot.Nodes.TryGetValue(nodeId, out var node) ? snapshot.ServersOf(node).Where(endpoint => endpoint is
-        {
-            ServiceId: not null,
-            State: EndpointState.Starting or EndpointState.Unhealthy or EndpointState.Unreachable,
-        }
-            && long.TryParse(endpoint.Labels.GetValueOrDefault(ConsulCatalog.ExpiryLabel), NumberStyles.None, CultureInfo.InvariantCulture,
+        .. snapshot.BackendsOn(nodeId).Where(backend => backend.ServiceId is not null
+            && (backend.IsFailing || backend.State == EndpointState.Starting)
+            && long.TryParse(backend.Labels.GetValueOrDefault(ConsulCatalog.ExpiryLabel), NumberStyles.None, CultureInfo.InvariantCulture,
                 out var after)
-            && now.ToUnixTimeMilliseconds() - endpoint.StateSinceUnixMs >= Math.Max(after, Least.TotalMilliseconds)) : [],
+            && now.ToUnixTimeMilliseconds() - backend.StateSinceUnixMs >= Math.Max(after, Least.TotalMilliseconds)),
     ];
 }

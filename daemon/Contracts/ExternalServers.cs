@@ -2,18 +2,17 @@ using System.Net.Sockets;
 
 namespace OverlayNet.Contracts;
 
-/// <summary>External backends as real servers: the same record as containers, so that whoever balances, checks or names those has them too.
-/// Pure.</summary>
+/// <summary>The backends that the addresses of a service's <see cref="ExternalBackend"/> entries stand for.</summary>
 public static class ExternalServers
 {
     // In no id that a person may choose.
     private const char Separator = '@';
 
     /// <summary>One for each address; two backends that stand for the same are one.</summary>
-    public static IReadOnlyList<Endpoint> Of(Service service) =>
+    public static IReadOnlyList<Backend> Of(Service service) =>
         service.Backends.Count == 0
             ? []
-            : [.. service.Backends.SelectMany(backend => backend.Servers.Select(server => Of(service, backend, server)))
+            : [.. service.Backends.SelectMany(backend => backend.Servers.Select(server => new Backend(Of(service, backend, server))))
                 .DistinctBy(server => server.Id)];
 
     /// <summary>The service of a server's id; null: it is no external one's.</summary>

@@ -89,9 +89,6 @@ public sealed record ServicePeering
     /// <summary>Each node orders the remotes by round-trip time.</summary>
     public bool Nearest { get; init; }
 
-    /// <summary>What lists count as the backends of an import.</summary>
-    public IReadOnlyList<PeerServer> ImportedServers() => Imported ? Remotes[0].Servers : [];
-
     /// <summary>Fields of a later release.</summary>
     [JsonExtensionData]
     public UnreadFields? Unread { get; set; }

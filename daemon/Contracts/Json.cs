@@ -25,7 +25,7 @@ namespace OverlayNet.Contracts;
         typeof(CamelCaseEnumConverter<CheckOutcome>), typeof(CamelCaseEnumConverter<FloatingVipMode>),
         typeof(CamelCaseEnumConverter<FenceProfile>), typeof(CamelCaseEnumConverter<StoreLoss>),
         typeof(CamelCaseEnumConverter<VipTrackKind>), typeof(CamelCaseEnumConverter<VipLeaseOutcome>),
-        typeof(CamelCaseEnumConverter<OnReturn>)])]
+        typeof(CamelCaseEnumConverter<OnReturn>), typeof(CamelCaseEnumConverter<BackendOrigin>)])]
 [JsonSerializable(typeof(Node))]
 [JsonSerializable(typeof(Network))]
 [JsonSerializable(typeof(Service))]

@@ -90,7 +90,7 @@ public enum EndpointKind
     Container,
     Node,
 
-    /// <summary>Never stored: an address of an <see cref="ExternalBackend"/>, seen as a real server of its service.</summary>
+    /// <summary>Never stored: the stand-in for a <see cref="Backend"/> that is not a container.</summary>
     External,
 }
 
@@ -248,11 +248,6 @@ public sealed record Endpoint
         ServiceId is { } first ? FurtherServices.Select(further => further.ServiceId).Prepend(first) : [];
 
     public bool Serves(string serviceId) => ServiceId == serviceId || FurtherServices.Any(further => further.ServiceId == serviceId);
-
-    /// <summary>Its state behind one of its services. What an operator decided is about the container as a whole.</summary>
-    public EndpointState StateFor(string serviceId) =>
-        State is not (EndpointState.Draining or EndpointState.Maintenance)
-            && FurtherServices.FirstOrDefault(further => further.ServiceId == serviceId) is { } further ? further.State : State;
 }
 
 /// <summary>An empty label set, shared so that records without labels compare equal cheaply.</summary>

@@ -88,6 +88,7 @@ public sealed record ServiceStatus
     /// <summary>Why this balancer was chosen.</summary>
     public string Why { get; set; } = "";
     public int Healthy { get; init; }
+    public int Failing { get; init; }
     public int Total { get; init; }
 }
 
@@ -134,6 +135,9 @@ public sealed record BackendReport
 {
     public required string Endpoint { get; init; }
     public required string Node { get; init; }
+
+    /// <summary>Null: the daemon is of an older release.</summary>
+    public BackendOrigin? Origin { get; init; }
     public IPAddress? Address4 { get; init; }
     public IPAddress? Address6 { get; init; }
     public EndpointState State { get; init; }

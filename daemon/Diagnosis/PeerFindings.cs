@@ -29,26 +29,27 @@ internal static class PeerFindings
             Detail = $"exports {peer.Offers.Count} services; {peer.Ways.Count - Lost(peer).Count} of {peer.Ways.Count} nodes reachable",
         };
 
-    public static IEnumerable<Finding> Of(NodeAgent agent)
-    {
-        var snapshot = agent.Follower.Current;
-        var remotes =
-            from service in snapshot.Services.Values
-            from remote in service.Peering?.Remotes ?? []
-            where !PeerPlanner.Servers(snapshot, remote, agent.PeerProber.Ways).Exists(server => server.Weight > 0)
-            let isImport = service.Peering!.Imported
-            select new Finding
-            {
-                Severity = isImport ? "error" : "warning",
-                Check = isImport ? "service.down" : "peer.failover",
-                Object = service.Name,
-                Message = $"service {service.Name} {(isImport ? "is down" : "cannot fail over")}: " +
-                    $"service {remote.Export} of peer cluster {remote.Peer} " +
-                    (PeeringRules.ExportOf(snapshot, remote) is null ? "is no longer exported" : "has no reachable backend"),
-                Remedy = $"check 'overlaynet peer ls', and run 'overlaynet doctor' in cluster {remote.Peer}",
-            };
-        return remotes.Concat(Reports(agent).SelectMany(Of));
-    }
+    public static IEnumerable<Finding> Of(NodeAgent agent) =>
+        OfServices(agent.Follower.Current, agent.PeerProber.Ways).Concat(Reports(agent).SelectMany(Of));
+
+    /// <summary>Imported and failover services without a healthy backend in a peer cluster.</summary>
+    internal static IEnumerable<Finding> OfServices(Snapshot snapshot, IPeerRoutes routes) =>
+        from service in snapshot.Services.Values
+        from remote in service.Peering?.Remotes ?? []
+        let backends = snapshot.BackendsOf(service, routes).All.Where(backend => backend.Remote == remote && backend.IsCandidate).ToList()
+        where !backends.Exists(backend => backend.IsHealthy)
+        let isImport = service.Peering!.Imported
+        select new Finding
+        {
+            Severity = isImport ? "error" : "warning",
+            Check = isImport ? "service.down" : "peer.failover",
+            Object = service.Name,
+            Message = $"service {service.Name} {(isImport ? "is down" : "cannot fail over")}: " +
+                $"service {remote.Export} of peer cluster {remote.Peer} " +
+                (PeeringRules.ExportOf(snapshot, remote) is null ? "is no longer exported"
+                    : backends.Count > 0 ? "has too few healthy backends (panic mode)" : "has no reachable backend"),
+            Remedy = $"check 'overlaynet peer ls', and run 'overlaynet doctor' in cluster {remote.Peer}",
+        };
 
     private static IEnumerable<Finding> Of(PeerReport peer)
     {

@@ -76,7 +76,7 @@ internal static class StatusBuilder
             Networks = [.. snapshot.Networks.Values.OrderBy(network => network.Name, StringComparer.Ordinal)
                 .Select(network => OfNetwork(agent, snapshot, network))],
             Services = [.. snapshot.Services.Values.OrderBy(service => service.Name, StringComparer.Ordinal)
-                .Select(service => OfService(snapshot, service, paths[service.Id].FirstOrDefault()))],
+                .Select(service => OfService(snapshot, service, agent.PeerProber.Ways, paths[service.Id].FirstOrDefault()))],
             Missing = [.. agent.Features.Where(feature => !feature.Present).Select(feature => $"{feature.Name}: {feature.Otherwise}")],
         };
     }
@@ -98,24 +98,12 @@ internal static class StatusBuilder
         };
     }
 
-    private static ServiceStatus OfService(Snapshot snapshot, Service service, ServicePath? path)
-    {
-        var endpoints = snapshot.ServersOf(service).ToList();
-        var imported = service.Peering?.ImportedServers() ?? [];
-        return new ServiceStatus
+    internal static ServiceStatus OfService(Snapshot snapshot, Service service, IPeerRoutes routes, ServicePath? path) =>
+        snapshot.BackendsOf(service, routes).ToStatus(snapshot.Networks.GetValueOrDefault(service.NetworkId)) with
         {
-            Name = service.Name,
-            Network = snapshot.Networks.GetValueOrDefault(service.NetworkId)?.Name ?? service.NetworkId,
-            Vip = service.EndpointMode == EndpointMode.Dnsrr
-                ? "dnsrr"
-                : string.Join(", ", new[] { service.Vip4, service.Vip6 }.OfType<System.Net.IPAddress>()),
             Balancer = path is null ? "-" : string.Join("+", path.Balancers),
             Why = path?.Reason ?? (service.EndpointMode == EndpointMode.Dnsrr
                 ? "DNS round robin: the name resolves to the backends"
                 : "this node has no endpoint on the network"),
-            Healthy = endpoints.Count(endpoint => endpoint.State is EndpointState.Healthy or EndpointState.Recovering)
-                + imported.Count(server => server.Weight > 0),
-            Total = endpoints.Count + imported.Count,
         };
-    }
 }

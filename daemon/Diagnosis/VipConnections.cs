@@ -64,15 +64,17 @@ internal static class VipConnections
         var services = snapshot.ServicesOf(network).SelectMany(
             service => new[] { service.Vip4, service.Vip6 }.OfType<IPAddress>().Select(vip => (vip, service)))
             .ToDictionary(pair => pair.vip, pair => pair.service);
-        var endpoints = snapshot.EndpointsOf(network).Concat(snapshot.ServicesOf(network).SelectMany(snapshot.ExternalsOf)).SelectMany(
-            endpoint => new[] { endpoint.Address4, endpoint.Address6 }.OfType<IPAddress>().Select(address => (address, endpoint)))
-            .GroupBy(pair => pair.address).ToDictionary(group => group.Key, group => group.First().endpoint);
+        // A connection outlives its container's membership of the service.
+        var backends = snapshot.EndpointsOf(network).SelectMany(snapshot.BackendsOf)
+            .Concat(snapshot.ServicesOf(network).SelectMany(service => snapshot.BackendsOf(service).All))
+            .SelectMany(backend => backend.Addresses, (backend, address) => (backend, address))
+            .ToLookup(pair => pair.address, pair => pair.backend);
         var connections = new List<VipConnection>();
         foreach (var one in all)
         {
             if (!services.TryGetValue(one.Vip.Address, out var service))
                 continue;
-            var server = endpoints.GetValueOrDefault(one.Server.Address);
+            var server = backends[one.Server.Address].FirstOrDefault(backend => backend.PortFor(one.Server.Port) == one.Server.Port);
             connections.Add(new VipConnection
             {
                 Protocol = one.Protocol == Tcp ? PortProtocol.Tcp : PortProtocol.Udp,
@@ -84,9 +86,7 @@ internal static class VipConnections
                 Server = one.Server.Address,
                 ServerPort = one.Server.Port,
                 Endpoint = server?.Name,
-                Node = server is null or { Kind: EndpointKind.External }
-                    ? null
-                    : snapshot.Nodes.GetValueOrDefault(server.NodeId)?.Name ?? server.NodeId,
+                Node = server is { NodeName.Length: > 0 } ? server.NodeName : null,
                 Live = one.Live,
             });
         }

@@ -55,23 +55,23 @@ internal static class Offers
         return new PeerOffer(site,
             [.. services.Select((service, place) => IsSame(service) ? last!.Value.Offer.Services[place] : Offered(service))]);
 
+        // External backends are offered by whichever nodes have an endpoint on the network.
         bool IsSame(Service service) =>
-            touched?.Contains(service.Id) == false && service.SlowStartSeconds == 0 && snapshot.ExternalsOf(service).Count == 0;
+            touched?.Contains(service.Id) == false && service.SlowStartSeconds == 0 && snapshot.ExternalsOf(service.Id).Count == 0;
 
         string NameOf(Service service) => $"{snapshot.Networks[service.NetworkId].Name}/{service.Name}";
 
         OfferedService Offered(Service service)
         {
-            var panic = PanicMode.On(snapshot, service);
-            var weights = snapshot.ServersOf(service).Select(server => PanicMode.Seen(server, panic)).Where(Weights.IsRealServer).ToLookup(
-                server => server.Kind == EndpointKind.External ? "" : server.NodeId,
-                server => (long)Weights.Balanced(server, snapshot.Nodes.GetValueOrDefault(server.NodeId), service, now));
-            // External backends are reached by every node of the network.
+            var backends = snapshot.BackendsOf(service).Own;
+            var weights = backends.All.Where(backends.IsListed)
+                .ToLookup(backend => backend.Endpoint.NodeId, backend => (long)backends.WeightOf(backend, now));
+            // External backends have no node id: every node of the network reaches them.
             return new OfferedService(NameOf(service), [.. nodes
                 .Where(node => weights.Contains(node.Id)
                     || (weights.Contains("") && snapshot.NodeEndpoint(node.Id, service.NetworkId) is not null))
                 .Select(node => new PeerServer(peer.NodeNumbers[node.Id],
-                    (int)Math.Min(weights[node.Id].Sum() + weights[""].Sum(), Names.MaxWeight)))], panic);
+                    (int)Math.Min(weights[node.Id].Sum() + weights[""].Sum(), Names.MaxWeight)))], backends.InPanic);
         }
     }
 

@@ -1,4 +1,3 @@
-using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Health.Probers;
 using OverlayNet.Daemon.Registry;
@@ -12,59 +11,49 @@ public static class CheckPlan
     public static IReadOnlyDictionary<string, PlannedCheck> Of(Snapshot snapshot, string nodeId, IReadOnlyList<ProbeTask> tasks)
     {
         var checks = new Dictionary<string, PlannedCheck>();
-        if (snapshot.Nodes.GetValueOrDefault(nodeId) is not { } node)
+        if (!snapshot.Nodes.ContainsKey(nodeId))
             return checks;
-        foreach (var endpoint in snapshot.ServersOf(node))
+        foreach (var backend in snapshot.BackendsOn(nodeId))
         {
-            if (endpoint.Kind != EndpointKind.Container)
-                continue;
-            var check = HealthTargets.CheckOf(snapshot, endpoint);
             // Without a check of its own it is only looked at on its way back from a failure of its node.
-            if (check is null && endpoint.State is EndpointState.Unreachable or EndpointState.Unhealthy or EndpointState.Recovering)
-                Add(checks, snapshot, nodeId, endpoint, HealthTargets.Reach(ServiceOf(snapshot, endpoint)), reach: true);
-            else if (check is not null)
-                Add(checks, snapshot, nodeId, endpoint, check, reach: false);
+            var check = HealthTargets.CheckOf(snapshot, backend);
+            if (check is not null || backend.IsFailing || backend.State == EndpointState.Recovering)
+                Add(checks, snapshot, nodeId, backend, check);
         }
         foreach (var task in tasks)
         {
-            if (snapshot.Server(task.EndpointId) is not { } endpoint || endpoint.NodeId == nodeId)
+            if (snapshot.FindBackend(task.EndpointId) is not { } backend || backend.Endpoint.NodeId == nodeId)
                 continue;
-            var check = HealthTargets.CheckOf(snapshot, endpoint);
-            var reach = task.Reach || check is null || !HealthTargets.NeedsPort(check.Kind);
-            Add(checks, snapshot, nodeId, endpoint, reach ? HealthTargets.Reach(ServiceOf(snapshot, endpoint)) : check!, reach);
+            var check = HealthTargets.CheckOf(snapshot, backend);
+            Add(checks, snapshot, nodeId, backend, !task.Reach && check is not null && HealthTargets.NeedsPort(check.Kind) ? check : null);
         }
-        foreach (var server in snapshot.Externals)
+        foreach (var backend in snapshot.Externals)
         {
-            if (HealthTargets.CheckOf(snapshot, server) is { } check && HealthTargets.AddressOf(server) is { } address
-                && ExternalProbers.Of(snapshot, server).Any(prober => prober.Id == nodeId))
+            if (HealthTargets.CheckOf(snapshot, backend) is { } check
+                && ExternalProbers.Of(snapshot, backend).Any(node => node.Id == nodeId))
             {
-                var service = ServiceOf(snapshot, server);
-                checks[server.Id] = new PlannedCheck(
-                    server.Id, check, address, HealthTargets.PortOf(server, service, check), Netns: "", Source: null, TaskNetns: "",
-                    service!.Name,
-                    Own: true, server.State is EndpointState.Healthy or EndpointState.Recovering,
-                    Eager: server.State == EndpointState.Starting, Reach: false);
+                var service = snapshot.Services[backend.ServiceId!];
+                var port = check.Port != 0 ? check.Port : backend.PortFor(HealthTargets.PortOf(service, check));
+                checks[backend.Id] = new PlannedCheck(backend.Id, check, backend.Address!, port, Netns: "", Source: null, TaskNetns: "",
+                    service.Name, Own: true, backend.IsPassing, Eager: backend.State == EndpointState.Starting, Reach: false);
             }
         }
         return checks;
     }
 
-    private static void Add(Dictionary<string, PlannedCheck> checks, Snapshot snapshot, string nodeId, Endpoint endpoint, HealthCheck check,
-        bool reach)
+    /// <param name="wanted">Null: only test whether the container is reachable.</param>
+    private static void Add(Dictionary<string, PlannedCheck> checks, Snapshot snapshot, string nodeId, Backend backend, HealthCheck? wanted)
     {
-        if (snapshot.NodeEndpoint(nodeId, endpoint.NetworkId) is not { } own
-            || snapshot.Networks.GetValueOrDefault(endpoint.NetworkId) is not { } network
-            || HealthTargets.AddressOf(endpoint) is not { } address)
+        var container = backend.Endpoint;
+        if (snapshot.NodeEndpoint(nodeId, container.NetworkId) is not { } own
+            || snapshot.Networks.GetValueOrDefault(container.NetworkId) is not { } network || backend.Address is not { } address)
             return;
-        var service = ServiceOf(snapshot, endpoint);
-        var isOwn = endpoint.NodeId == nodeId;
-        checks[endpoint.Id] = new PlannedCheck(
-            endpoint.Id, check, address, HealthTargets.PortOf(service, check), ObjectNames.Netns(nodeId, network),
-            address.Equals(endpoint.Address4) ? own.Address4 : own.Address6, isOwn ? endpoint.Netns : "", service?.Name ?? endpoint.Name,
-            isOwn, endpoint.State is EndpointState.Healthy or EndpointState.Recovering, !isOwn
-                || endpoint.State is EndpointState.Starting or EndpointState.Unreachable, reach);
+        var service = snapshot.Services.GetValueOrDefault(backend.ServiceId ?? "");
+        var check = wanted ?? HealthTargets.Reach(service);
+        var isOwn = container.NodeId == nodeId;
+        checks[backend.Id] = new PlannedCheck(
+            backend.Id, check, address, HealthTargets.PortOf(service, check), ObjectNames.Netns(nodeId, network),
+            address.Equals(backend.Address4) ? own.Address4 : own.Address6, isOwn ? container.Netns : "", service?.Name ?? backend.Name,
+            isOwn, backend.IsPassing, !isOwn || backend.State is EndpointState.Starting or EndpointState.Unreachable, wanted is null);
     }
-
-    private static Service? ServiceOf(Snapshot snapshot, Endpoint endpoint) =>
-        endpoint.ServiceId is { } id ? snapshot.Services.GetValueOrDefault(id) : null;
 }

@@ -83,13 +83,13 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
             _ => throw Refuse.Invalid("invalid-status", "status", word.Status, "not a known health status", "use pass, warn or fail"),
         };
         var endpoint = _follower.Current.Find(Kinds.Endpoint,
-            Snapshot.EndpointIdOf(reference)).Candidates.FirstOrDefault(e => e.NodeId == _nodeId && e.Kind == EndpointKind.Container)
+            Backend.EndpointIdOf(reference)).Candidates.FirstOrDefault(e => e.NodeId == _nodeId && e.Kind == EndpointKind.Container)
             ?? throw Refuse.NotFound("endpoint", reference, "the endpoint is not on this node",
                 "run the command on the endpoint's own node; see 'overlaynet endpoint ls'");
         // The container's own word is about all that it serves; Consul's clients speak of one registration.
-        var servers = _follower.Current.Server(reference) is { } one && one.Id != endpoint.Id
+        var servers = _follower.Current.FindBackend(reference) is { } one && one.Id != endpoint.Id
             ? [one]
-            : _follower.Current.ServersOf(endpoint).ToList();
+            : _follower.Current.BackendsOf(endpoint).ToList();
         if (servers.Count(
             server => _prober.Say(server.Id, outcome,
                 word.Note ?? (word.Status == "fail" ? "the application reported a failure" : ""))) == 0)
@@ -139,8 +139,9 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
             var checks = CheckPlan.Of(snapshot, _nodeId,
                 [.. Volatile.Read(ref _tasks).Tasks, .. _follower.Held.Keys.Select(id => new ProbeTask { EndpointId = id, Reach = true })]);
             var built = _reconciler.AppliedRevision;
-            _prober.Apply(checks.Where(entry => snapshot.Server(entry.Key)!.State != EndpointState.Starting || snapshot.Revision <= built)
-                .ToDictionary(entry => entry.Key, entry => entry.Value));
+            _prober.Apply(checks
+                .Where(entry => snapshot.FindBackend(entry.Key)!.State != EndpointState.Starting || snapshot.Revision <= built)
+                .ToDictionary());
             foreach (var check in checks.Values.Where(
                 check => check is { Own: true, InUse: true, Reach: false } && check.TaskNetns.Length > 0))
                 _processes.Expect(check);

@@ -24,7 +24,7 @@ internal sealed partial class HealthDesk
             Question(cases, snapshot, now);
             var changes = new List<HealthChange>();
             var held = new Dictionary<string, string>();
-            foreach (var of in cases.Values.GroupBy(c => c.Endpoint.ServiceId ?? ""))
+            foreach (var of in cases.Values.GroupBy(c => c.Backend.ServiceId ?? ""))
                 Supervisor.Guard(Name, of.Key, () => DecideService(snapshot, [.. of], now, changes, held));
             PostTasks(snapshot, cases);
             SayHeld(snapshot, held);
@@ -37,7 +37,8 @@ internal sealed partial class HealthDesk
     {
         var cases = new Dictionary<string, Case>();
         var outliers = OutliersOf(snapshot, now);
-        var suspects = snapshot.Ailing.Concat(outliers.Keys.Select(snapshot.Server).OfType<Endpoint>()).ToLookup(server => server.NodeId);
+        var suspects = snapshot.Ailing.Concat(outliers.Keys.Select(snapshot.FindBackend).OfType<Backend>())
+            .ToLookup(backend => backend.Endpoint.NodeId);
         var hearsMost =
             snapshot.Nodes.Values.Count(node =>
                 _registry.Heartbeats.SinceHeard(node.Id) < _options.SilentAfter) * 2 >= snapshot.Nodes.Count;
@@ -52,29 +53,28 @@ internal sealed partial class HealthDesk
             else if (reports is not { Standings.Count: > 0 } && !suspects.Contains(node.Id))
                 continue;
             // On a node that is heard, nothing follows for what is healthy or starting unless a check or a client says something.
-            var reported = reports?.Standings.Keys.Select(snapshot.Server).OfType<Endpoint>().Where(server => server.NodeId == node.Id);
-            foreach (var endpoint in silent ? snapshot.ServersOf(node) : suspects[node.Id].Concat(reported ?? []))
+            var reported = reports?.Standings.Keys.Select(snapshot.FindBackend).OfType<Backend>().Where(one => one.Node?.Id == node.Id);
+            foreach (var backend in silent ? snapshot.BackendsOn(node.Id) : suspects[node.Id].Concat(reported ?? []))
             {
-                if (endpoint.Kind != EndpointKind.Container || Phase(endpoint.State) is not { } phase)
+                if (backend.Endpoint.Kind != EndpointKind.Container || Phase(backend.State) is not { } phase)
                     continue;
-                var check = HealthTargets.CheckOf(snapshot, endpoint);
+                var check = HealthTargets.CheckOf(snapshot, backend);
                 if (silent ? phase == HealthPhase.Starting : check is null && phase == HealthPhase.Healthy)
                     continue;
-                var heard = reports?.Standings.GetValueOrDefault(endpoint.Id);
+                var heard = reports?.Standings.GetValueOrDefault(backend.Id);
                 if (heard is not null && _time.GetElapsedTime(heard.At, now) > _options.ReportsGoodFor)
                     heard = null;
                 // Most are well, or nothing is known of them: nothing follows.
-                var outlier = outliers.TryGetValue(endpoint.Id, out var found) ? found : (Outlier?)null;
+                var outlier = outliers.TryGetValue(backend.Id, out var found) ? found : (Outlier?)null;
                 if (phase == HealthPhase.Healthy && !silent
                     && outlier is null && (heard is null || RiseFall.IsSuccess((ProbeOutcome)heard.Standing.Outcome)))
                     continue;
-                cases[endpoint.Id] = new Case
+                cases[backend.Id] = new Case
                 {
-                    Endpoint = endpoint,
-                    Node = node,
+                    Backend = backend,
                     Check = check ?? HealthTargets.Reach(null),
                     Checked = check is not null,
-                    Status = new HealthStatus(phase, endpoint.StateSinceUnixMs, endpoint.RampEighths),
+                    Status = new HealthStatus(phase, backend.StateSinceUnixMs, backend.RampEighths),
                     Own = silent ? null : heard?.Standing,
                     Silent = silent,
                     Silence = silence,
@@ -90,7 +90,7 @@ internal sealed partial class HealthDesk
                 continue;
             cases[server.Id] = new Case
             {
-                Endpoint = server,
+                Backend = server,
                 Check = check,
                 Checked = true,
                 Status = new HealthStatus(phase, server.StateSinceUnixMs, server.RampEighths),
@@ -109,7 +109,7 @@ internal sealed partial class HealthDesk
     }
 
     /// <summary>Asked for with each look, and another only when nodes change.</summary>
-    private IReadOnlyList<Node> ProbersOf(Snapshot snapshot, Endpoint external)
+    private IReadOnlyList<Node> ProbersOf(Snapshot snapshot, Backend external)
     {
         if (!ReferenceEquals(_probersAmong, snapshot.Nodes))
         {
@@ -156,12 +156,12 @@ internal sealed partial class HealthDesk
     private List<string> Peers(Snapshot snapshot, Case c, long now) =>
     [
         .. snapshot.Nodes.Values
-            .Where(node => node.Id != c.Endpoint.NodeId && node.State == NodeState.Ready
-                && snapshot.NodeEndpoint(node.Id, c.Endpoint.NetworkId) is not null
+            .Where(node => node.Id != c.Backend.Endpoint.NodeId && node.State == NodeState.Ready
+                && snapshot.NodeEndpoint(node.Id, c.Backend.Endpoint.NetworkId) is not null
                 && (_registry.Heartbeats.SinceHeard(node.Id) ?? TimeSpan.MaxValue) < _options.SilentAfter
                 && _nodes.GetValueOrDefault(node.Id) is { Distrusted: false } reports
                 && _time.GetElapsedTime(reports.At, now) < _options.ReportsGoodFor)
-            .OrderBy(node => CheckSchedule.First($"{c.Endpoint.Id}/{node.Id}", TimeSpan.FromDays(1)))
+            .OrderBy(node => CheckSchedule.First($"{c.Backend.Id}/{node.Id}", TimeSpan.FromDays(1)))
             .Take(c.Silent ? Math.Max(1, c.Check.Peers) : c.Check.Peers)
             .Select(node => node.Id),
     ];
@@ -169,14 +169,14 @@ internal sealed partial class HealthDesk
     private void DecideService(Snapshot snapshot, List<Case> cases, long now, List<HealthChange> changes, Dictionary<string, string> held)
     {
         var nowUnixMs = _time.GetUtcNow().ToUnixTimeMilliseconds();
-        var service = cases[0].Endpoint.ServiceId is { } id ? snapshot.Services.GetValueOrDefault(id) : null;
+        var service = cases[0].Backend.ServiceId is { } id ? snapshot.Services.GetValueOrDefault(id) : null;
         foreach (var c in cases)
             c.Ruling = Judge(c, confirm: false);
         Eject(snapshot, service, cases);
         var questioned = Questioned(snapshot, service, cases, nowUnixMs);
         foreach (var c in cases)
         {
-            var subset = questioned.GetValueOrDefault(c.Endpoint.Id);
+            var subset = questioned.GetValueOrDefault(c.Backend.Id);
             // What is ejected has been confirmed, and is a tenth of the service at most.
             if (subset is not null && c is { Ruling: Ruling.Withdraw, Ejected: false })
             {
@@ -187,13 +187,13 @@ internal sealed partial class HealthDesk
                     c.Ruling = Ruling.Wait;
             }
             if (WhyHeld(c, subset) is { } why)
-                held[c.Endpoint.Id] = why;
+                held[c.Backend.Id] = why;
             var passing = c.Silent ? c.PeersPassing > 0 : c.Own?.Passing == true;
             var times = Times(c, service);
             var next = HealthMachine.Next(c.Status, c.Ruling, passing, c.Silent, c.Own?.Outcome == CheckOutcome.Gone && subset is null,
                 times, nowUnixMs);
             if (next != c.Status)
-                changes.Add(new HealthChange(c.Endpoint.Id, c.Endpoint.State, State(next.Phase), next.Eighths, next.SinceUnixMs,
+                changes.Add(new HealthChange(c.Backend.Id, c.Backend.State, State(next.Phase), next.Eighths, next.SinceUnixMs,
                     Reason(c, next), c.Ejected && !next.Serves));
         }
     }
@@ -201,11 +201,11 @@ internal sealed partial class HealthDesk
     private Ruling Judge(Case c, bool confirm)
     {
         // A node that is silent only just now is wondered about, no more.
-        if (c.Silent && c.Silence < _options.WithdrawAfter && c.Node?.State == NodeState.Ready)
+        if (c.Silent && c.Silence < _options.WithdrawAfter && c.Backend.Node?.State == NodeState.Ready)
             return Ruling.Wait;
         // Nobody can be asked, and its lease is over: that decides, while most others are heard (else it is this manager that
         // hears nothing) and while it would not empty the service.
-        if (c is { Silent: true, PeersAsked: 0, Node.State: NodeState.Unmanaged or NodeState.Down } && c.HearsMost && !confirm)
+        if (c is { Silent: true, PeersAsked: 0, Backend.Node.State: NodeState.Unmanaged or NodeState.Down } && c.HearsMost && !confirm)
             return Ruling.Withdraw;
         // What an application says of itself, or a command finds inside its container, is no question of who reaches it.
         if (c.OwnWord)
@@ -223,20 +223,18 @@ internal sealed partial class HealthDesk
         foreach (var c in cases)
         {
             if (c.Ruling == Ruling.Withdraw && c.Status.Serves)
-                leaving.Add(c.Endpoint.Id);
+                leaving.Add(c.Backend.Id);
         }
         if (leaving.Count == 0 || service is null)
             return new Dictionary<string, string>();
         var members = new List<GuardedMember>();
-        foreach (var endpoint in snapshot.ServersOf(service))
+        foreach (var backend in snapshot.BackendsOf(service).Own.All)
         {
-            var justGone = endpoint.State is EndpointState.Unhealthy or EndpointState.Unreachable
-                && nowUnixMs - endpoint.StateSinceUnixMs < _options.ShrinkWindow.TotalMilliseconds;
+            var justGone = backend.IsFailing && nowUnixMs - backend.StateSinceUnixMs < _options.ShrinkWindow.TotalMilliseconds;
             if (justGone)
-                leaving.Add(endpoint.Id);
-            members.Add(new GuardedMember(
-                endpoint.Id, justGone || endpoint.State is EndpointState.Healthy or EndpointState.Recovering,
-                [.. SubsetLabels.Where(endpoint.Labels.ContainsKey).Select(label => $"{label}={endpoint.Labels[label]}")]));
+                leaving.Add(backend.Id);
+            members.Add(new GuardedMember(backend.Id, justGone || backend.IsPassing,
+                [.. SubsetLabels.Where(backend.Labels.ContainsKey).Select(label => $"{label}={backend.Labels[label]}")]));
         }
         return ShrinkGuard.Questioned(members, leaving, service.Health?.ShrinkPercent ?? 50);
     }
@@ -316,7 +314,7 @@ internal sealed partial class HealthDesk
             // Every manager holds it; the one that its node is at home with says so.
             if (!begins || !Speaks(snapshot, id))
                 continue;
-            var name = snapshot.Server(id)?.Name ?? id;
+            var name = snapshot.FindBackend(id)?.Name ?? id;
             HealthMetrics.Held.Add(1);
             Log.Held(_logger, id, name, why);
             _events?.Append("endpoint", "held", name, why, snapshot.Revision);
@@ -324,7 +322,7 @@ internal sealed partial class HealthDesk
         foreach (var id in _held.Keys.Where(id => !held.ContainsKey(id)).ToList())
         {
             _held.Remove(id);
-            if (snapshot.Server(id) is { } endpoint && Speaks(snapshot, id))
+            if (snapshot.FindBackend(id) is { } endpoint && Speaks(snapshot, id))
                 _events?.Append("endpoint", "released", endpoint.Name,
                     "the backend is no longer kept in use despite a suspected failure", snapshot.Revision);
         }
@@ -332,7 +330,8 @@ internal sealed partial class HealthDesk
 
     /// <summary>Without a word of its node, which manager heard it last says nothing: then each speaks.</summary>
     private bool Speaks(Snapshot snapshot, string endpointId) =>
-        snapshot.Server(endpointId) is not { } endpoint || _nodes.GetValueOrDefault(endpoint.NodeId) is not { Direct: false };
+        snapshot.FindBackend(endpointId)?.Endpoint is not { } endpoint
+            || _nodes.GetValueOrDefault(endpoint.NodeId) is not { Direct: false };
 
     private static HealthPhase? Phase(EndpointState state) => state switch
     {
@@ -357,10 +356,7 @@ internal sealed partial class HealthDesk
     /// <summary>One endpoint while it is decided on.</summary>
     private sealed class Case
     {
-        public required Endpoint Endpoint { get; init; }
-
-        /// <summary>Null: it is external.</summary>
-        public Node? Node { get; init; }
+        public required Backend Backend { get; init; }
         public required HealthCheck Check { get; init; }
 
         /// <summary>Its service asks for checks; otherwise only its node's death matters.</summary>
@@ -390,7 +386,7 @@ internal sealed partial class HealthDesk
         public bool Confirmed => OwnFailed || PeersFailing > PeersPassing;
 
         /// <summary>Its check is one that only its own node can do, or several nodes have been heard already.</summary>
-        public bool OwnWord => Checked && !Silent && (Node is null || !HealthTargets.NeedsPort(Check.Kind));
+        public bool OwnWord => Checked && !Silent && (Backend.Origin == BackendOrigin.External || !HealthTargets.NeedsPort(Check.Kind));
 
         /// <summary>In use, and somebody finds silence: others are asked.</summary>
         public bool Doubtful => Status.Serves

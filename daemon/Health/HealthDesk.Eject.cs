@@ -13,7 +13,7 @@ internal sealed partial class HealthDesk
         var outliers = new Dictionary<string, Outlier>();
         foreach (var service in PassiveSigns.Services(snapshot))
         {
-            var members = snapshot.ServersOf(service).Select(endpoint => endpoint.Id).ToHashSet();
+            var members = snapshot.BackendsOf(service).Own.All.Select(backend => backend.Id).ToHashSet();
             var sights = _nodes.Where(entry => _time.GetElapsedTime(entry.Value.At, now) < _options.SignsGoodFor)
                 .SelectMany(entry => entry.Value.Signs.Where(sign => members.Contains(sign.EndpointId))
                     .Select(sign => new PassiveSight(entry.Key, sign.EndpointId, sign.Flows, sign.Troubled)));
@@ -28,15 +28,12 @@ internal sealed partial class HealthDesk
     {
         if (service?.Health is not { EjectPercent: > 0 } check || cases.All(c => c.Outlier is null))
             return;
-        var members = snapshot.ServersOf(service).Where(endpoint => Phase(endpoint.State) is not null and not HealthPhase.Starting)
-            .ToList();
+        var members = snapshot.BackendsOf(service).Own.All.Where(backend => backend.IsPassing || backend.IsFailing).ToList();
         var leaving = cases.Count(c => c.Status.Serves && c.Ruling == Ruling.Withdraw);
-        var room = Outliers.Room(members.Count,
-            members.Count(endpoint => endpoint.State is EndpointState.Unhealthy or EndpointState.Unreachable) + leaving,
-            check.EjectPercent);
+        var room = Outliers.Room(members.Count, members.Count(backend => backend.IsFailing) + leaving, check.EjectPercent);
         var confirmed = cases.Where(
             c => c is { Outlier: not null, Confirmed: true, Status.Serves: true, Silent: false } && c.Ruling != Ruling.Withdraw)
-            .OrderByDescending(c => (double)c.Outlier!.Value.Troubled / c.Outlier.Value.Flows).ThenBy(c => c.Endpoint.Id,
+            .OrderByDescending(c => (double)c.Outlier!.Value.Troubled / c.Outlier.Value.Flows).ThenBy(c => c.Backend.Id,
                 StringComparer.Ordinal);
         foreach (var c in confirmed.Take(room))
             (c.Ruling, c.Ejected) = (Ruling.Withdraw, true);

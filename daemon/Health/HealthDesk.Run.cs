@@ -1,5 +1,4 @@
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Telemetry;
@@ -45,8 +44,8 @@ internal sealed partial class HealthDesk
                 if (change.Ejected)
                     HealthMetrics.Ejections.Add(1);
                 if (change.To != change.From)
-                    Log.Changed(_logger, change.EndpointId, _registry.Current.Server(change.EndpointId)?.Name ?? "", change.From, change.To,
-                        change.Reason.Length > 0 ? change.Reason : "no fault reported");
+                    Log.Changed(_logger, change.EndpointId, _registry.Current.FindBackend(change.EndpointId)?.Name ?? "", change.From,
+                        change.To, change.Reason.Length > 0 ? change.Reason : "no fault reported");
             }
         }
         SayPanics(_registry.Current);
@@ -76,7 +75,7 @@ internal sealed partial class HealthDesk
             concerned.UnionWith(_panics);
         foreach (var service in concerned.Select(snapshot.Services.GetValueOrDefault).OfType<Service>())
         {
-            var on = PanicMode.On(snapshot, service);
+            var on = snapshot.BackendsOf(service) is { InPanic: true, ActiveRemote: null };
             lock (_gate)
             {
                 if (on ? !_panics.Add(service.Id) : !_panics.Remove(service.Id))

@@ -68,7 +68,7 @@ internal sealed partial class HealthDesk : IHealthViews, IAsyncDisposable
     public IReadOnlyList<ProberView> Probers(string endpointId)
     {
         var snapshot = _registry.Current;
-        var owner = snapshot.Server(endpointId)?.NodeId;
+        var owner = snapshot.FindBackend(endpointId)?.Endpoint.NodeId;
         lock (_gate)
         {
             return [.. _nodes.Where(entry => entry.Value.Standings.ContainsKey(endpointId))
@@ -115,7 +115,7 @@ internal sealed partial class HealthDesk : IHealthViews, IAsyncDisposable
                 Waiting = waiting,
                 Flows = flows,
                 DeadlinePassed = passed,
-                Done = Weights.Balanced(endpoint, snapshot.Nodes.GetValueOrDefault(endpoint.NodeId), TimeSpan.Zero, _time.GetUtcNow()) == 0
+                Done = !snapshot.BackendsOf(endpoint).Any(backend => backend is { IsHealthy: true, Weight: > 0 })
                     && ((waiting.Count == 0 && flows.Count == 0) || (passed && acknowledged)),
             };
         }

@@ -26,14 +26,12 @@ internal static class PassiveSigns
     public static IReadOnlyList<PassiveSign> Read(Snapshot snapshot, string nodeId)
     {
         var targets = Targets(snapshot);
-        if (targets.Count == 0 || snapshot.Nodes.GetValueOrDefault(nodeId) is not { } node)
+        if (targets.Count == 0)
             return [];
         var signs = new Dictionary<string, (int Flows, int Troubled)>();
         NetworkNamespace.RunOnThread(() =>
         {
-            foreach (var path in snapshot.EndpointsOf(node).Where(
-                endpoint => endpoint.Kind == EndpointKind.Container && endpoint.Netns.Length > 0).Select(endpoint => endpoint.Netns)
-                .Distinct())
+            foreach (var path in snapshot.ContainersOn(nodeId).Select(endpoint => endpoint.Netns).Distinct())
             {
                 try
                 {
@@ -84,13 +82,15 @@ internal static class PassiveSigns
         }
     }
 
-    private static Dictionary<IPAddress, string> Targets(Snapshot snapshot)
+    internal static Dictionary<IPAddress, string> Targets(Snapshot snapshot)
     {
         var targets = new Dictionary<IPAddress, string>();
-        foreach (var endpoint in Services(snapshot).SelectMany(snapshot.EndpointsOf))
+        // Connections are counted by address, so a container with several such services is judged for one: preferably its first.
+        foreach (var backend in Services(snapshot).SelectMany(service => snapshot.BackendsOf(service).All)
+            .Where(backend => backend.Origin == BackendOrigin.Container).OrderBy(backend => backend.Id == backend.Endpoint.Id))
         {
-            foreach (var address in new[] { endpoint.Address4, endpoint.Address6 }.OfType<IPAddress>())
-                targets[address] = endpoint.Id;
+            foreach (var address in backend.Addresses)
+                targets[address] = backend.Id;
         }
         return targets;
     }

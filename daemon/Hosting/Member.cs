@@ -75,6 +75,7 @@ internal sealed partial class Member : IAsyncDisposable
             CopyIsStale = () => Agent.Follower.Stale || !(Agent.Follower.SinceContact < TimeSpan.FromSeconds(5)),
             Flows = Agent.Plane.ReadFlows,
             HealthViews = Agent.Health,
+            PeerRoutes = () => Agent.PeerProber.Ways,
             Starting = () => _manager?.Store.Trouble is { Length: > 0 } trouble ? trouble
                 : "the manager is still opening the cluster database",
             Time = time,

@@ -1,3 +1,4 @@
+using OverlayNet.Contracts;
 using OverlayNet.Daemon.Federation;
 using OverlayNet.Daemon.Health;
 using OverlayNet.Daemon.Http;
@@ -24,6 +25,9 @@ public sealed record ManagerApiServices(ClusterRegistry? Registry, ClusterSecret
 
     /// <summary>What this node knows of checks; null: nothing.</summary>
     public IHealthViews? HealthViews { get; init; }
+
+    /// <summary>This node's current routes to peer clusters.</summary>
+    public Func<IPeerRoutes>? PeerRoutes { get; init; }
 
     /// <summary>The other managers and the store's members; null on a worker.</summary>
     internal ManagerPart? Part { get; init; }

@@ -272,6 +272,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
                 Federation = federation,
                 PassToPeer = federation.PassOnAsync,
                 HealthViews = desk,
+                PeerRoutes = () => _agent.PeerProber.Ways,
                 Flows = _agent.Plane.ReadFlows,
                 PortHolder = (protocol, port) => PortHolder.Find(protocol, port, beyondLoopback: true),
                 Time = _time,

@@ -1,46 +1,23 @@
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.Daemon.Metrics;
 
-/// <summary>A snapshot's endpoints counted by state and by service, in one walk. Kept from scrape to scrape until it changes.</summary>
-internal sealed class CatalogCounts
+/// <summary>Containers counted by state, and backends by service. Cached between scrapes until the snapshot or the routes change.</summary>
+internal sealed class CatalogCounts(Snapshot snapshot, IPeerRoutes routes)
 {
-    private readonly WeakReference<Snapshot> _of;
+    private readonly WeakReference<Snapshot> _of = new(snapshot);
+    private readonly IPeerRoutes _routes = routes;
 
-    public CatalogCounts(Snapshot snapshot)
-    {
-        _of = new(snapshot);
-        var byService = new Dictionary<string, (int Servers, int Serving)>(snapshot.Services.Count);
-        foreach (var (_, endpoint) in snapshot.Endpoints)
-        {
-            if (endpoint.Kind == EndpointKind.Container)
-                Containers[(int)endpoint.State]++;
-            foreach (var server in snapshot.ServersOf(endpoint))
-                Count(server);
-        }
-        foreach (var server in snapshot.Externals)
-            Count(server);
-        Services = [.. snapshot.Services.Values.OrderBy(service => service.Id, StringComparer.Ordinal).Select(service =>
-        {
-            var (servers, serving) = byService.GetValueOrDefault(service.Id);
-            return (service, servers, serving, serving < servers && PanicMode.On(snapshot, service));
-        })];
+    public Dictionary<EndpointState, int> Containers { get; } =
+        snapshot.Endpoints.Values.Where(endpoint => endpoint.Kind == EndpointKind.Container).CountBy(one => one.State).ToDictionary();
 
-        void Count(Endpoint server)
-        {
-            if (server.ServiceId is not { } id)
-                return;
-            var (servers, serving) = byService.GetValueOrDefault(id);
-            byService[id] = (servers + 1, serving + (server.State is EndpointState.Healthy or EndpointState.Recovering ? 1 : 0));
-        }
-    }
+    public IReadOnlyList<(Service Service, int Total, int Healthy, bool Panic)> Services { get; } =
+    [
+        .. snapshot.Services.Values.OrderBy(service => service.Id, StringComparer.Ordinal)
+            .Select(service => snapshot.BackendsOf(service, routes)).Select(all => (all.Service, all.Total, all.Healthy, all.InPanic)),
+    ];
 
-    /// <summary>By <see cref="EndpointState"/>.</summary>
-    public int[] Containers { get; } = new int[Enum.GetValues<EndpointState>().Length];
-
-    public IReadOnlyList<(Service Service, int Servers, int Serving, bool Panic)> Services { get; }
-
-    public bool IsOf(Snapshot snapshot) => _of.TryGetTarget(out var counted) && counted == snapshot;
+    public bool IsOf(Snapshot current, IPeerRoutes currentRoutes) =>
+        _of.TryGetTarget(out var counted) && counted == current && ReferenceEquals(_routes, currentRoutes);
 }

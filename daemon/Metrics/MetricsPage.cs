@@ -36,7 +36,7 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
             return page.ToString();
         var snapshot = agent.Follower.Current;
         OfAgent(page, agent, snapshot);
-        OfCatalog(page, snapshot);
+        OfCatalog(page, snapshot, agent.PeerProber.Ways);
         OfTraffic(page, agent, snapshot);
         OfDns(page, agent);
         OfHealth(page, agent);
@@ -102,22 +102,23 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
             agent.Features.Select(feature => new Sample(feature.Present ? 1 : 0, ("feature", feature.Name))));
     }
 
-    private void OfCatalog(Exposition page, Snapshot snapshot)
+    internal void OfCatalog(Exposition page, Snapshot snapshot, IPeerRoutes routes)
     {
         page.Gauge("overlaynet_nodes", "Nodes in the cluster, by role and state",
             snapshot.Nodes.Values.GroupBy(node => (node.Role, node.State)).OrderBy(group => group.Key).Select(
                 group => new Sample(group.Count(), ("role", Word(group.Key.Role)), ("state", Word(group.Key.State)))));
         page.Gauge("overlaynet_networks", "Networks in the cluster", snapshot.Networks.Count);
         page.Gauge("overlaynet_services", "Services in the cluster", snapshot.Services.Count);
-        if (_counts is not { } counts || !counts.IsOf(snapshot))
-            _counts = counts = new CatalogCounts(snapshot);
+        if (_counts is not { } counts || !counts.IsOf(snapshot, routes))
+            _counts = counts = new CatalogCounts(snapshot, routes);
         page.Gauge("overlaynet_endpoints", "Endpoints (attached containers) in the cluster, by state",
-            Enum.GetValues<EndpointState>().Select(state => new Sample(counts.Containers[(int)state], ("state", Word(state)))));
+            Enum.GetValues<EndpointState>()
+                .Select(state => new Sample(counts.Containers.GetValueOrDefault(state), ("state", Word(state)))));
         var services = counts.Services.Select(count => (Labels: Labels(snapshot, count.Service), Count: count)).ToList();
         page.Gauge("overlaynet_service_endpoints", "Backends of a service, in any state",
-            services.Select(entry => new Sample(entry.Count.Servers, entry.Labels)));
+            services.Select(entry => new Sample(entry.Count.Total, entry.Labels)));
         page.Gauge("overlaynet_service_endpoints_serving", "Backends of a service that are healthy or recovering",
-            services.Select(entry => new Sample(entry.Count.Serving, entry.Labels)));
+            services.Select(entry => new Sample(entry.Count.Healthy, entry.Labels)));
         page.Gauge("overlaynet_service_panic", "1 if a service also uses its unhealthy backends because too few pass their health checks",
             services.Select(entry => new Sample(entry.Count.Panic ? 1 : 0, entry.Labels)));
     }
@@ -295,7 +296,7 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
     /// <summary>Empty: the registry does not know the service any more, so it has no name.</summary>
     private static (string Name, string Value)[] Labels(Snapshot snapshot, string serviceId, string endpointId, string balancer) =>
         snapshot.Services.TryGetValue(serviceId, out var service)
-            ? [.. Labels(snapshot, service), ("endpoint", snapshot.Server(endpointId)?.Name ?? endpointId), ("balancer", balancer)]
+            ? [.. Labels(snapshot, service), ("endpoint", snapshot.FindBackend(endpointId)?.Name ?? endpointId), ("balancer", balancer)]
             : [];
 
     private static string Word<T>(T value) where T : struct, Enum => value.ToString()!.ToLower(CultureInfo.InvariantCulture);

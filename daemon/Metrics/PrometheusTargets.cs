@@ -26,8 +26,8 @@ public static class PrometheusTargets
     private const string Meta = "__meta_overlaynet_";
 
     /// <summary>
-    /// One group for each container endpoint, whatever its state: what fails must be seen to fail, so states are labels. A service without
-    /// TCP ports and without <see cref="PortLabel"/> has nothing to scrape and is left out.
+    /// One group for each container and external backend, whatever its state: what fails must be seen to fail, so states are labels.
+    /// Backends in peer clusters have no address of their own, and a service without a TCP port or <see cref="PortLabel"/> has no port.
     /// </summary>
     /// <param name="service">Name; null: every service.</param>
     /// <param name="network">Name; null: every network.</param>
@@ -41,53 +41,53 @@ public static class PrometheusTargets
             if (!snapshot.Networks.TryGetValue(one.NetworkId, out var on)
                 || (service is { Length: > 0 } && one.Name != service) || (network is { Length: > 0 } && on.Name != network))
                 continue;
-            foreach (var endpoint in snapshot.ServersOf(one).Where(endpoint => endpoint.Kind == EndpointKind.Container)
-                .OrderBy(endpoint => endpoint.Name, StringComparer.Ordinal))
+            foreach (var backend in snapshot.BackendsOf(one).Own.All.OrderBy(backend => backend.Name, StringComparer.Ordinal))
             {
-                if ((endpoint.Address4 ?? endpoint.Address6) is { } address && PortOf(one, endpoint, port) is { } found)
-                    groups.Add(Group(snapshot, on, one, endpoint, address, found));
+                if (backend.Address is { } address && PortOf(one, backend, port) is { } found)
+                    groups.Add(Group(on, one, backend, address, found));
             }
         }
         return groups;
     }
 
-    private static (int Number, string? Name)? PortOf(Service service, Endpoint endpoint, string? wanted)
+    private static (int Number, string? Name)? PortOf(Service service, Backend backend, string? wanted)
     {
         if (wanted is not { Length: > 0 })
         {
-            if ((endpoint.Labels.GetValueOrDefault(PortLabel) ?? service.Labels.GetValueOrDefault(PortLabel)) is { } label)
+            if ((backend.Labels.GetValueOrDefault(PortLabel) ?? service.Labels.GetValueOrDefault(PortLabel)) is { } label)
                 return int.TryParse(label, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number is > 0 and < 65536
                     ? (number, null)
                     : null;
-            return service.Ports.FirstOrDefault(port => port.Protocol == PortProtocol.Tcp) is { } first ? (first.Target, first.Name) : null;
+            return service.Ports.FirstOrDefault(port => port.Protocol == PortProtocol.Tcp) is { } first
+                ? (backend.PortFor(first.Target), first.Name)
+                : null;
         }
         return service.Ports.FirstOrDefault(
             port => port.Protocol == PortProtocol.Tcp
                 && (port.Name == wanted || Text(port.Port) == wanted || Text(port.Target) == wanted)) is { } match
-            ? (match.Target, match.Name)
+            ? (backend.PortFor(match.Target), match.Name)
             : null;
     }
 
-    private static TargetGroup Group(Snapshot snapshot, Network network, Service service, Endpoint endpoint, IPAddress address,
-        (int Number, string? Name) port)
+    private static TargetGroup Group(Network network, Service service, Backend backend, IPAddress address, (int Number, string? Name) port)
     {
-        var node = snapshot.Nodes.GetValueOrDefault(endpoint.NodeId);
         var labels = new SortedDictionary<string, string>(StringComparer.Ordinal)
         {
             [Meta + "network"] = network.Name,
             [Meta + "service"] = service.Name,
             [Meta + "service_id"] = service.Id,
-            [Meta + "endpoint"] = endpoint.Name,
-            [Meta + "endpoint_id"] = endpoint.Id,
-            [Meta + "state"] = endpoint.State.ToString().ToLowerInvariant(),
+            [Meta + "endpoint"] = backend.Name,
+            [Meta + "endpoint_id"] = backend.Id,
+            [Meta + "state"] = backend.Health.ToString().ToLowerInvariant(),
+            [Meta + "origin"] = backend.Origin.ToString().ToLowerInvariant(),
             [Meta + "port_name"] = port.Name ?? "",
-            [Meta + "node"] = node?.Name ?? endpoint.NodeId,
-            [Meta + "node_address"] = node?.Address.ToString() ?? "",
-            [Meta + "dc"] = node?.Dc ?? "",
+            [Meta + "node"] = backend.NodeName,
+            [Meta + "node_address"] = backend.Node?.Address.ToString() ?? "",
+            [Meta + "dc"] = backend.Node?.Dc ?? "",
         };
         foreach (var (name, value) in service.Labels)
             labels[Meta + "service_label_" + Clean(name)] = value;
-        foreach (var (name, value) in endpoint.Labels)
+        foreach (var (name, value) in backend.Labels)
             labels[Meta + "label_" + Clean(name)] = value;
         return new TargetGroup { Targets = [new IPEndPoint(address, port.Number).ToString()], Labels = labels };
     }

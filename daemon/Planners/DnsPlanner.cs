@@ -58,8 +58,8 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
         var services = planned.ConvertAll(service => service.Planned);
         var alone = changed?.Any(IsAlone) == false
             ? before!.Alone
-            : PlanEndpoints(basis, basis.Snapshot.EndpointsOf(network).Where(endpoint => IsAlone(endpoint) && IsNamed(endpoint)),
-                before?.Alone, panic: false, slowStart: TimeSpan.Zero, now);
+            : PlanEndpoints(basis.Snapshot.EndpointsOf(network).Where(one => IsAlone(one) && !basis.Suppressed.Contains(one.Id))
+                .SelectMany(basis.Snapshot.BackendsOf), null, before?.Alone, now);
         var endpoints = alone.ConvertAll(endpoint => endpoint.Planned);
         if (ReferenceEquals(before?.Source, network)
             && before.Planned.Services.SequenceEqual(services, ReferenceEqualityComparer.Instance)
@@ -92,8 +92,9 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
     {
         if (before is not null && basis.IsSame(_basis, service))
             return before;
-        var members = PlanEndpoints(basis, basis.Snapshot.ServersOf(service).Where(e => IsNamed(e) || service.PublishNotReady),
-            before?.Members, PanicMode.On(basis.Snapshot, service), TimeSpan.FromSeconds(service.SlowStartSeconds), now);
+        // Backends in peer clusters are reachable only through the service VIP.
+        var backends = basis.Snapshot.BackendsOf(service, suppressed: basis.Suppressed).Own;
+        var members = PlanEndpoints(backends.All, backends, before?.Members, now);
         if (ReferenceEquals(before?.Source, service) && before.Members.SequenceEqual(members, ReferenceEqualityComparer.Instance))
             return before;
         return new PlannedService(service, members, new DnsService
@@ -118,43 +119,39 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
         });
     }
 
-    private static List<PlannedEndpoint> PlanEndpoints(PlanBasis basis, IEnumerable<Endpoint> endpoints, List<PlannedEndpoint>? before,
-        bool panic, TimeSpan slowStart, DateTimeOffset now)
+    /// <param name="service">Null: they are containers without a service.</param>
+    private static List<PlannedEndpoint> PlanEndpoints(IEnumerable<Backend> backends, ServiceBackends? service,
+        List<PlannedEndpoint>? before, DateTimeOffset now)
     {
-        var known = before?.ToLookup(endpoint => endpoint.Source.Id);
-        return [.. endpoints.Where(endpoint => !basis.Suppressed.Contains(Snapshot.EndpointIdOf(endpoint.Id)))
-            .OrderBy(endpoint => endpoint.Id, StringComparer.Ordinal)
-            .Select(endpoint => PlanEndpoint(basis.Snapshot, endpoint, known?[endpoint.Id].FirstOrDefault(), panic, slowStart, now))];
+        var known = before?.ToDictionary(endpoint => endpoint.Source.Id);
+        return [.. backends.Where(backend => backend.State != EndpointState.Starting || service?.Service.PublishNotReady == true)
+            .OrderBy(backend => backend.Endpoint.Id, StringComparer.Ordinal)
+            .Select(one => PlanEndpoint(one, service?.EighthsOf(one, now) ?? 0, known?.GetValueOrDefault(one.Endpoint.Id)))];
     }
 
-    private static PlannedEndpoint PlanEndpoint(Snapshot snapshot, Endpoint endpoint, PlannedEndpoint? before, bool panic,
-        TimeSpan slowStart, DateTimeOffset now)
+    private static PlannedEndpoint PlanEndpoint(Backend backend, int eighths, PlannedEndpoint? before)
     {
-        var node = snapshot.Nodes.GetValueOrDefault(endpoint.NodeId);
-        var seen = PanicMode.Seen(endpoint, panic);
-        var eighths = Weights.Eighths(seen, node, slowStart, now);
-        if (ReferenceEquals(before?.Source, endpoint) && ReferenceEquals(before.Node, node)
-            && before.Panic == panic && before.Eighths == eighths)
+        if (ReferenceEquals(before?.Source, backend.Endpoint) && ReferenceEquals(before.Node, backend.Node)
+            && before.Planned.Eighths == eighths)
             return before;
-        return new PlannedEndpoint(endpoint, node, panic, eighths, new DnsEndpoint
+        return new PlannedEndpoint(backend.Endpoint, backend.Node, new DnsEndpoint
         {
-            Id = Snapshot.EndpointIdOf(endpoint.Id),
-            Name = endpoint.Kind == EndpointKind.External ? LabelOf(endpoint) : endpoint.Name,
-            External = endpoint.Kind == EndpointKind.External,
-            Port = endpoint.Port,
-            Addresses = [.. new[] { endpoint.Address4, endpoint.Address6 }.OfType<IPAddress>()],
-            Weight = Math.Min(endpoint.Weight * SrvUnit, MostDnsWeight),
-            State = Weights.StateOf(seen, node) switch
+            Id = backend.Endpoint.Id,
+            Name = backend.Origin == BackendOrigin.External ? LabelOf(backend) : backend.Name,
+            External = backend.Origin == BackendOrigin.External,
+            Port = backend.Port,
+            Addresses = [.. backend.Addresses],
+            Weight = Math.Min(backend.Weight * SrvUnit, MostDnsWeight),
+            State = backend.Health switch
             {
-                EndpointState.Healthy => DnsEndpointState.Healthy,
                 EndpointState.Recovering => DnsEndpointState.Recovering,
                 EndpointState.Draining => DnsEndpointState.Draining,
-                _ => DnsEndpointState.Unhealthy,
+                // A failing backend has a share in panic mode.
+                _ => backend.IsHealthy || eighths > 0 ? DnsEndpointState.Healthy : DnsEndpointState.Unhealthy,
             },
-            // One without a share of its own (all are down: Serving names them all the same) counts whole.
-            Eighths = eighths == 0 ? 8 : eighths,
-            Aliases = endpoint.Aliases,
-            Node = node?.Name ?? endpoint.NodeId,
+            Eighths = eighths,
+            Aliases = backend.Endpoint.Aliases,
+            Node = backend.NodeName,
         });
     }
 
@@ -177,14 +174,12 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
     }
 
     /// <summary>A machine outside has no name here, and SRV needs one: its address as one label.</summary>
-    private static string LabelOf(Endpoint external) =>
+    private static string LabelOf(Backend external) =>
         external.Address4 is { } four ? four.ToString().Replace('.', '-') : Convert.ToHexStringLower(external.Address6!.GetAddressBytes());
 
     private static bool IsAlone(Endpoint endpoint) => endpoint is { Kind: EndpointKind.Container, ServiceId: null };
 
-    private static bool IsNamed(Endpoint endpoint) => endpoint.State != EndpointState.Starting;
-
-    private sealed record PlannedEndpoint(Endpoint Source, Node? Node, bool Panic, int Eighths, DnsEndpoint Planned);
+    private sealed record PlannedEndpoint(Endpoint Source, Node? Node, DnsEndpoint Planned);
 
     private sealed record PlannedService(Service Source, List<PlannedEndpoint> Members, DnsService Planned);
 

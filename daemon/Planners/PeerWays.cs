@@ -15,6 +15,7 @@ public sealed record GatewayWay(ushort Number, Node? Ours, PeerNode? Theirs);
 /// <param name="Chosen">By the ids of peer and node: the way's number, 0 for direct; null: none answers. Absent: not tried yet.</param>
 /// <param name="ByDistance">Names of peers, the nearest first.</param>
 public sealed record PeerWays(ImmutableDictionary<(string Peer, string Node), ushort?> Chosen, ImmutableList<string> ByDistance)
+    : IPeerRoutes
 {
     private const int MostGateways = 3;
 
@@ -22,6 +23,10 @@ public sealed record PeerWays(ImmutableDictionary<(string Peer, string Node), us
 
     /// <returns>Null: there is none.</returns>
     public ushort? To(Peer peer, PeerNode node) => Chosen.GetValueOrDefault((peer.Id, node.Id), (ushort)0);
+
+    public bool Reaches(Peer peer, PeerNode node) => To(peer, node) is not null;
+
+    public uint DistanceTo(string peer) => (uint)ByDistance.IndexOf(peer);
 
     public static string Word(ushort? way) => way switch { null => "none", 0 => "direct", _ => "gateway" };
 

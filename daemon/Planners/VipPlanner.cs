@@ -159,12 +159,15 @@ public static class VipPlanner
         {
             if (planned(service) is var known && known.FirstOrDefault()?.Fronts.SequenceEqual(fronts[service.Id]) == true)
                 return known;
-            var local = PlanService(snapshot, nodeId, service, suppressed, now);
-            var fresh =
-                PeerPlanner.WithRemotes(snapshot, service, local with { Fronts = [.. fronts[service.Id]] }, ways ?? PeerWays.Untried);
+            var backends = snapshot.BackendsOf(service, ways, suppressed);
+            var fresh = PlanService(backends, nodeId, now) with
+            {
+                Fronts = [.. fronts[service.Id]],
+                ReachesOutside = service.Peering is { Remotes.Count: > 0 },
+            };
             return own is null ? [OfIngressNodes(snapshot, fresh)]
-                : service.Peering is null ? [fresh]
-                : [fresh, .. PeerPlanner.Exports(snapshot, nodeId, service, local)];
+                : service.Peering is not { ExportedTo.Count: > 0 } ? [fresh]
+                : [fresh, .. PeerPlanner.Exports(snapshot, nodeId, service, PlanService(backends.Own, nodeId, now))];
         }
     }
 
@@ -210,8 +213,10 @@ public static class VipPlanner
             server => server.External || IngressNodes.IsOne(snapshot, snapshot.Endpoints[server.EndpointId].NodeId))],
     };
 
-    private static VipService PlanService(Snapshot snapshot, string nodeId, Service service, IReadOnlySet<string> suppressed,
-        DateTimeOffset now) => new()
+    private static VipService PlanService(ServiceBackends backends, string nodeId, DateTimeOffset now)
+    {
+        var service = backends.Service;
+        return new VipService
         {
             Id = service.Id,
             Name = service.Name,
@@ -232,27 +237,24 @@ public static class VipPlanner
             DrainSeconds = service.DrainSeconds,
             RealServers =
             [
-                .. Seen(snapshot, service)
-                    .Where(endpoint => Weights.IsRealServer(endpoint) && !suppressed.Contains(Snapshot.EndpointIdOf(endpoint.Id)))
-                    .OrderBy(endpoint => endpoint.Id, StringComparer.Ordinal)
-                    .Select(endpoint => new RealServer
+                .. backends.All.Where(backends.IsListed)
+                    .OrderBy(backend => backend.Remote is not null)
+                    .ThenBy(backend => backend.Remote is null ? backend.Endpoint.Id : "", StringComparer.Ordinal)
+                    .Select(backend => new RealServer
                     {
-                        EndpointId = Snapshot.EndpointIdOf(endpoint.Id),
-                        Address4 = endpoint.Address4,
-                        Address6 = endpoint.Address6,
-                        Mac = endpoint.Kind == EndpointKind.External ? default : MacAddress.Parse(endpoint.Mac),
-                        Weight = Weights.Balanced(endpoint, snapshot.Nodes.GetValueOrDefault(endpoint.NodeId), service, now),
-                        Local = endpoint.NodeId == nodeId,
-                        External = endpoint.Kind == EndpointKind.External,
+                        EndpointId = backend.Endpoint.Id,
+                        Address4 = backend.Address4,
+                        Address6 = backend.Address6,
+                        Mac = backend.Origin == BackendOrigin.Container ? MacAddress.Parse(backend.Endpoint.Mac) : default,
+                        Weight = backends.WeightOf(backend, now),
+                        Local = backend.Endpoint.NodeId == nodeId,
+                        External = backend.Origin != BackendOrigin.Container,
+                        // Connections made during a failover outlive it.
+                        Standby = backend.Remote is not null && !backends.IsEligible(backend),
                         // What every port of the service leads to anyway needs no translation of its own.
-                        Port = service.Ports.All(port => port.Target == endpoint.Port) ? (ushort)0 : (ushort)endpoint.Port,
+                        Port = service.Ports.All(port => port.Target == backend.Port) ? (ushort)0 : (ushort)backend.Port,
                     }),
             ],
         };
-
-    private static IEnumerable<Endpoint> Seen(Snapshot snapshot, Service service)
-    {
-        var panic = PanicMode.On(snapshot, service);
-        return snapshot.ServersOf(service).Select(endpoint => PanicMode.Seen(endpoint, panic));
     }
 }

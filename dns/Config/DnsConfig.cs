@@ -136,7 +136,7 @@ public sealed record DnsEndpoint
 
     public DnsEndpointState State { get; init; }
 
-    /// <summary>How many eighths of its weight it has: 8, less while it recovers or starts slowly.</summary>
+    /// <summary>How many eighths of its weight it has: 8, less while it recovers or starts slowly, 0 if it must get no clients.</summary>
     public int Eighths { get; init; } = 8;
 
     public IReadOnlyList<string> Aliases { get; init; } = [];

@@ -137,7 +137,7 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
             yield break;
         foreach (var endpoint in service.Endpoints)
         {
-            if (endpoint.State == DnsEndpointState.Unhealthy && endpoint.Weight > 0)
+            if (endpoint.State == DnsEndpointState.Unhealthy && endpoint.Weight > 0 && endpoint.Eighths > 0)
                 yield return endpoint;
         }
     }

@@ -66,7 +66,8 @@ internal static class EndpointUpdate
     /// <summary>With a check, its first successes make an endpoint healthy, not that its path is there: an application that is not up yet
     /// gets no traffic.</summary>
     private static EndpointState NextState(Snapshot snapshot, Endpoint before, EndpointState wanted) =>
-        before.State == EndpointState.Starting && wanted == EndpointState.Healthy && HealthTargets.IsChecked(snapshot, before)
+        before.State == EndpointState.Starting && wanted == EndpointState.Healthy
+            && HealthTargets.CheckOf(snapshot, new Backend(before)) is not null
             ? before.State
             : wanted;
 

@@ -29,20 +29,19 @@ public sealed class HealthRegistry(RegistryCore core)
                     var services = new Dictionary<string, Service>();
                     foreach (var change in chunk)
                     {
-                        if (draft.Snapshot.Server(change.EndpointId) is not { } server || server.State != change.From
+                        if (draft.Snapshot.FindBackend(change.EndpointId) is not { } server || server.State != change.From
                             // Another manager has seen the same, or already more of a ramp.
                             || (server.State == change.To && server.RampEighths >= change.RampEighths))
                             continue;
                         applied.Add(change);
-                        if (server.Kind == EndpointKind.External)
+                        if (server.Origin == BackendOrigin.External)
                         {
                             services[server.ServiceId!] = ExternalBackendPlans.After(
                                 services.GetValueOrDefault(server.ServiceId!)
                                     ?? draft.Snapshot.Services[server.ServiceId!], server, change);
                             continue;
                         }
-                        var id = Snapshot.EndpointIdOf(server.Id);
-                        changed[id] = After(changed.GetValueOrDefault(id) ?? draft.Snapshot.Endpoints[id], server, change);
+                        changed[server.Endpoint.Id] = After(changed.GetValueOrDefault(server.Endpoint.Id, server.Endpoint), server, change);
                     }
                     foreach (var endpoint in changed.Values)
                         draft.Put(endpoint);
@@ -52,8 +51,8 @@ public sealed class HealthRegistry(RegistryCore core)
                 }, cancel);
             foreach (var change in written.Value.Where(change => change.From != change.To))
             {
-                core.Record(Kinds.Endpoint, "health", core.Current.Server(change.EndpointId)?.Name ?? change.EndpointId, "health checks",
-                    written.Revision,
+                core.Record(Kinds.Endpoint, "health", core.Current.FindBackend(change.EndpointId)?.Name ?? change.EndpointId,
+                    "health checks", written.Revision,
                     $"{change.From} to {change.To}".ToLowerInvariant() + (change.Reason.Length > 0 ? $": {change.Reason}" : ""));
             }
             done.AddRange(written.Value);
@@ -61,7 +60,7 @@ public sealed class HealthRegistry(RegistryCore core)
         return done;
     }
 
-    private static Endpoint After(Endpoint endpoint, Endpoint server, HealthChange change) => server.Id == endpoint.Id
+    private static Endpoint After(Endpoint endpoint, Backend server, HealthChange change) => server.Id == endpoint.Id
         ? endpoint with { State = change.To, RampEighths = change.RampEighths, StateSinceUnixMs = change.SinceUnixMs }
         : endpoint with
         {

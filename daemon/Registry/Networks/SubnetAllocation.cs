@@ -45,8 +45,8 @@ internal static class SubnetAllocation
             yield return subnet6;
     }
 
-    private static Endpoint? FindBackend(Snapshot snapshot, IPNetwork subnet) =>
-        snapshot.Externals.FirstOrDefault(server => subnet.Contains(HealthTargets.AddressOf(server)!));
+    private static Backend? FindBackend(Snapshot snapshot, IPNetwork subnet) =>
+        snapshot.Externals.FirstOrDefault(server => subnet.Contains(server.Address!));
 
     private static (Network Network, IPNetwork Subnet)? FindOverlap(Snapshot snapshot, IPNetwork subnet)
     {

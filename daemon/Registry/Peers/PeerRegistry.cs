@@ -96,7 +96,7 @@ public sealed class PeerRegistry(RegistryCore core, ServiceRegistry serviceRegis
     private async Task ForgetPeerAsync(string name, string by, CancellationToken cancel)
     {
         foreach (var import in core.Current.Services.Values.Where(service => service.Peering is { Imported: true }
-            && PeeringRules.Concerns(service, name) && !core.Current.ServersOf(service).Any()))
+            && PeeringRules.Concerns(service, name) && core.Current.BackendsOf(service).Own.All.Count == 0))
             await serviceRegistry.RemoveAsync(import.Id, null, force: false, by, cancel);
         await ChangePeeringsAsync(peering =>
         {

@@ -1,4 +1,3 @@
-using System.Net;
 using OverlayNet.Contracts;
 
 namespace OverlayNet.Daemon.Registry;
@@ -6,14 +5,9 @@ namespace OverlayNet.Daemon.Registry;
 /// <summary>Which endpoints are checked, where, and how often while they start. Pure.</summary>
 public static class HealthTargets
 {
-    /// <summary>Whether a service decides by checks when this endpoint gets traffic.</summary>
-    public static bool IsChecked(Snapshot snapshot, Endpoint endpoint) => CheckOf(snapshot, endpoint) is not null;
-
-    /// <summary>An endpoint's own check, or else its service's; null: none.</summary>
-    public static HealthCheck? CheckOf(Snapshot snapshot, Endpoint endpoint) =>
-        endpoint is { Kind: EndpointKind.Container or EndpointKind.External, ServiceId: { } service }
-            ? endpoint.Health ?? snapshot.Services.GetValueOrDefault(service)?.Health
-            : null;
+    /// <summary>A backend's own check, or else its service's; null: none. Peers check their backends themselves.</summary>
+    public static HealthCheck? CheckOf(Snapshot snapshot, Backend backend) =>
+        backend is { Remote: null, ServiceId: { } id } ? backend.OwnCheck ?? snapshot.Services.GetValueOrDefault(id)?.Health : null;
 
     public static bool NeedsPort(CheckKind kind) => kind is not (CheckKind.Exec or CheckKind.Ttl);
 
@@ -25,14 +19,6 @@ public static class HealthTargets
         var protocol = check.Kind == CheckKind.Udp ? PortProtocol.Udp : PortProtocol.Tcp;
         return service.Ports.FirstOrDefault(port => port.Protocol == protocol)?.Target ?? 0;
     }
-
-    /// <summary>The port at which a real server is checked: an external one may have a port of its own.</summary>
-    /// <inheritdoc cref="PortOf(Service?, HealthCheck)"/>
-    public static int PortOf(Endpoint server, Service? service, HealthCheck check) =>
-        check.Port == 0 && server.Port != 0 ? server.Port : PortOf(service, check);
-
-    /// <summary>The address a check goes to: the family that comes first for clients too.</summary>
-    public static IPAddress? AddressOf(Endpoint endpoint) => endpoint.Address4 ?? endpoint.Address6;
 
     /// <summary>
     /// Whether the endpoint's kernel answers at all, for endpoints whose service asks for no check: a connection to a port of

@@ -101,7 +101,7 @@ internal static class ExternalBackendPlans
         };
 
     /// <summary>What health decided about an external server.</summary>
-    public static Service After(Service service, Endpoint server, HealthChange change) => service with
+    public static Service After(Service service, Backend server, HealthChange change) => service with
     {
         Backends = [.. service.Backends.Select(backend => backend with
         {

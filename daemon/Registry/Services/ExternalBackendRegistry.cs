@@ -65,7 +65,7 @@ public sealed class ExternalBackendRegistry(RegistryCore core)
         var written = await core.WriteAsync(
             draft =>
             {
-                if (draft.Snapshot.Server(found.Id) is not { } server
+                if (draft.Snapshot.FindBackend(found.Id)?.Endpoint is not { } server
                     || !draft.Snapshot.Services.TryGetValue(server.ServiceId!, out var service))
                     throw Refuse.NotFound(Kinds.Endpoint, reference);
                 draft.Put(
@@ -89,7 +89,7 @@ public sealed class ExternalBackendRegistry(RegistryCore core)
                     });
                 return server;
             }, cancel);
-        var after = core.Current.Server(found.Id) ?? written.Value;
+        var after = core.Current.FindBackend(found.Id)?.Endpoint ?? written.Value;
         core.Record(Kinds.Endpoint, "update", after.Name, by, written.Revision, $"{after.State}, weight {after.Weight}".ToLowerInvariant());
         return written with { Value = after };
     }

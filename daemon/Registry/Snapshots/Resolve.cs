@@ -44,7 +44,7 @@ public static class Resolve
         if (!reference.Contains('.', StringComparison.Ordinal) && !reference.Contains(':', StringComparison.Ordinal))
             return null;
         var on = network is null ? null : Network(snapshot, network).Id;
-        var found = snapshot.Externals.Where(server => (on is null || server.NetworkId == on)
+        var found = snapshot.Externals.Where(server => (on is null || server.Endpoint.NetworkId == on)
             && (server.Id == reference || server.Name == reference || server.Id.EndsWith("@" + reference, StringComparison.Ordinal)
                 || snapshot.Services[server.ServiceId!].Backends.Any(
                     backend => backend.Place() == reference && backend.Servers.Any(
@@ -52,7 +52,7 @@ public static class Resolve
         return found.DistinctBy(server => server.ServiceId).Count() > 1
             ? throw Refuse.Ambiguous(Kinds.Endpoint, reference,
                 found.Select(server => $"{server.Id} of service {snapshot.Services[server.ServiceId!].Name}"), "give the id")
-            : found.FirstOrDefault();
+            : found.FirstOrDefault()?.Endpoint;
     }
 
     private static string NetworkName(Snapshot snapshot, string id) => snapshot.Networks.GetValueOrDefault(id)?.Name ?? id;

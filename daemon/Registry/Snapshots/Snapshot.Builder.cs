@@ -21,7 +21,6 @@ public sealed partial class Snapshot
             ClusterId = from.ClusterId;
             ClusterDomain = from.ClusterDomain;
             Incarnation = from.Incarnation;
-            FurtherServers = from._furtherServers.ToBuilder();
             ExternalServers = from._externalServers.ToBuilder();
             ByName = from._byName.ToBuilder();
             ServiceEndpoints = new(from._serviceEndpoints);
@@ -39,13 +38,9 @@ public sealed partial class Snapshot
         public long Incarnation { get; init; }
         public long Revision { get; init; }
 
-        /// <summary>Endpoints as their further services see them, by the real server's id.</summary>
-        public ImmutableDictionary<string, Endpoint>.Builder FurtherServers { get; } =
-            ImmutableDictionary.CreateBuilder<string, Endpoint>();
-
         /// <summary>By service; absent: it has none.</summary>
-        public ImmutableDictionary<string, IReadOnlyList<Endpoint>>.Builder ExternalServers { get; } =
-            ImmutableDictionary.CreateBuilder<string, IReadOnlyList<Endpoint>>();
+        public ImmutableDictionary<string, IReadOnlyList<Backend>>.Builder ExternalServers { get; } =
+            ImmutableDictionary.CreateBuilder<string, IReadOnlyList<Backend>>();
         public ImmutableDictionary<NameKey, Ids>.Builder ByName { get; } = ImmutableDictionary.CreateBuilder<NameKey, Ids>();
         public IndexBuilder ServiceEndpoints { get; } = new();
         public IndexBuilder NetworkEndpoints { get; } = new();
@@ -101,13 +96,8 @@ public sealed partial class Snapshot
             NodeEndpoints.Add(endpoint.NodeId, endpoint.Id);
             if (Ails(endpoint.State) || endpoint.FurtherServices.Any(further => Ails(further.State)))
                 Ailing.Add(endpoint.Id);
-            if (endpoint.ServiceId is not null)
-                ServiceEndpoints.Add(endpoint.ServiceId, endpoint.Id);
-            foreach (var further in endpoint.FurtherServices)
-            {
-                FurtherServers[ServerId(endpoint, further)] = Seen(endpoint, further);
-                ServiceEndpoints.Add(further.ServiceId, ServerId(endpoint, further));
-            }
+            foreach (var serviceId in endpoint.Served())
+                ServiceEndpoints.Add(serviceId, endpoint.Id);
         }
 
         private void RemoveFromIndexes(object value)
@@ -122,33 +112,11 @@ public sealed partial class Snapshot
             NetworkEndpoints.Remove(endpoint.NetworkId, endpoint.Id);
             NodeEndpoints.Remove(endpoint.NodeId, endpoint.Id);
             Ailing.Remove(endpoint.Id);
-            if (endpoint.ServiceId is not null)
-                ServiceEndpoints.Remove(endpoint.ServiceId, endpoint.Id);
-            foreach (var further in endpoint.FurtherServices)
-            {
-                FurtherServers.Remove(ServerId(endpoint, further));
-                ServiceEndpoints.Remove(further.ServiceId, ServerId(endpoint, further));
-            }
+            foreach (var serviceId in endpoint.Served())
+                ServiceEndpoints.Remove(serviceId, endpoint.Id);
         }
 
         private static bool Ails(EndpointState state) => state is not (EndpointState.Healthy or EndpointState.Starting);
-
-        private static Endpoint Seen(Endpoint endpoint, FurtherService further)
-        {
-            var state = endpoint.StateFor(further.ServiceId);
-            return endpoint with
-            {
-                Id = ServerId(endpoint, further),
-                ServiceId = further.ServiceId,
-                FurtherServices = [],
-                State = state,
-                StateSinceUnixMs = state == further.State ? further.StateSinceUnixMs : endpoint.StateSinceUnixMs,
-                RampEighths = further.RampEighths,
-                Weight = further.Weight ?? endpoint.Weight,
-                Health = further.Health,
-                Labels = ServedServices.LabelsFor(endpoint, further),
-            };
-        }
 
         /// <summary>The same endpoint with what it has in common with others held once: there may be many, and each comes with copies of
         /// its own.</summary>

@@ -19,8 +19,7 @@ public sealed partial class Snapshot
     // An ImmutableDictionary for each kind, at ObjectKind.Index.
     private readonly object[] _tables;
     private readonly ImmutableDictionary<NameKey, Ids> _byName;
-    private readonly ImmutableDictionary<string, Endpoint> _furtherServers;
-    private readonly ImmutableDictionary<string, IReadOnlyList<Endpoint>> _externalServers;
+    private readonly ImmutableDictionary<string, IReadOnlyList<Backend>> _externalServers;
     private readonly ImmutableDictionary<string, ImmutableHashSet<string>> _serviceEndpoints;
     private readonly ImmutableDictionary<string, ImmutableHashSet<string>> _networkEndpoints;
     private readonly ImmutableDictionary<string, ImmutableHashSet<string>> _networkServices;
@@ -39,7 +38,6 @@ public sealed partial class Snapshot
         Revision = from.Revision;
         _tables = from.Freeze();
         _byName = from.ByName.ToImmutable();
-        _furtherServers = from.FurtherServers.ToImmutable();
         _externalServers = from.ExternalServers.ToImmutable();
         _serviceEndpoints = from.ServiceEndpoints.ToImmutable();
         _networkEndpoints = from.NetworkEndpoints.ToImmutable();
@@ -170,50 +168,34 @@ public sealed partial class Snapshot
             : Lookup<T>.Of([.. objects.Values.Where(o => kind.IdOf(o).StartsWith(reference, StringComparison.Ordinal) && IsInScope(o))]);
     }
 
-    /// <summary>
-    /// The real servers of a service, in no particular order: endpoints as this service sees them, and external backends. One that serves
-    /// others before it has the state, weight, check and labels that it has here, and an id of its own (<see cref="EndpointIdOf"/>).
-    /// </summary>
-    public IEnumerable<Endpoint> ServersOf(Service service)
-    {
-        foreach (var id in _serviceEndpoints.GetValueOrDefault(service.Id, NoIds))
-            yield return Server(id)!;
-        foreach (var server in ExternalsOf(service))
-            yield return server;
-    }
+    /// <summary>A service's backends. The time taken depends on their number, not on the size of the registry.</summary>
+    /// <param name="suppressed">Ids of endpoints to leave out.</param>
+    public ServiceBackends BackendsOf(Service service, IPeerRoutes? routes = null, IReadOnlySet<string>? suppressed = null) =>
+        ServiceBackends.Of(service, EndpointsOf(service).Where(endpoint => suppressed?.Contains(endpoint.Id) != true).SelectMany(BackendsOf)
+            .Where(backend => backend.ServiceId == service.Id).Concat(ExternalsOf(service.Id)), Peers.Values, routes);
 
-    /// <summary>A service's external backends, one for each address.</summary>
-    public IReadOnlyList<Endpoint> ExternalsOf(Service service) => _externalServers.GetValueOrDefault(service.Id, []);
+    public IReadOnlyList<Backend> ExternalsOf(string serviceId) => _externalServers.GetValueOrDefault(serviceId, []);
 
-    /// <summary>Those of all services.</summary>
-    public IEnumerable<Endpoint> Externals => _externalServers.Values.SelectMany(servers => servers);
+    /// <inheritdoc cref="Backend.AllOf"/>
+    public IEnumerable<Backend> BackendsOf(Endpoint endpoint) => Backend.AllOf(endpoint, Nodes.GetValueOrDefault(endpoint.NodeId));
 
-    /// <summary>The real servers of endpoints that are neither healthy nor starting for one of their services: usually a few.</summary>
-    public IEnumerable<Endpoint> Ailing => _ailing.SelectMany(id => ServersOf(Endpoints[id]));
+    /// <summary>A node's containers, including those without a service, in no particular order.</summary>
+    public IEnumerable<Backend> BackendsOn(string nodeId) =>
+        Members(_nodeEndpoints, nodeId, Endpoints).Where(endpoint => endpoint.Kind == EndpointKind.Container).SelectMany(BackendsOf);
+
+    /// <summary>The external backends of all services.</summary>
+    public IEnumerable<Backend> Externals => _externalServers.Values.SelectMany(servers => servers);
+
+    /// <summary>The backends of containers that are neither healthy nor starting for one of their services: usually a few.</summary>
+    public IEnumerable<Backend> Ailing => _ailing.SelectMany(id => BackendsOf(Endpoints[id]));
+
+    /// <summary>One of this cluster's own backends by <see cref="Backend.Id"/>; null: there is none.</summary>
+    public Backend? FindBackend(string id) =>
+        (Endpoints.GetValueOrDefault(Backend.EndpointIdOf(id)) is { } endpoint ? BackendsOf(endpoint)
+            : ExternalsOf(ExternalServers.ServiceOf(id) ?? "")).FirstOrDefault(backend => backend.Id == id);
 
     /// <summary>The endpoints behind a service, in no particular order.</summary>
-    public IEnumerable<Endpoint> EndpointsOf(Service service) =>
-        _serviceEndpoints.GetValueOrDefault(service.Id, NoIds).Select(id => Endpoints[EndpointIdOf(id)]);
-
-    /// <summary>What a node's containers serve, and containers that serve nothing, in no particular order.</summary>
-    public IEnumerable<Endpoint> ServersOf(Node node) => EndpointsOf(node).SelectMany(ServersOf);
-
-    /// <summary>An endpoint as each of its services sees it, the first one's first.</summary>
-    public IEnumerable<Endpoint> ServersOf(Endpoint endpoint) =>
-        endpoint.FurtherServices.Count == 0
-            ? [endpoint]
-            : endpoint.FurtherServices.Select(further => _furtherServers[ServerId(endpoint, further)]).Prepend(endpoint);
-
-    /// <summary>A real server by its id; null: there is none.</summary>
-    public Endpoint? Server(string id) => Endpoints.GetValueOrDefault(id) ?? _furtherServers.GetValueOrDefault(id)
-        ?? (ExternalServers.ServiceOf(id) is { } service
-            ? _externalServers.GetValueOrDefault(service, []).FirstOrDefault(server => server.Id == id)
-            : null);
-
-    /// <summary>The endpoint that a real server is; an external one is itself.</summary>
-    public static string EndpointIdOf(string serverId) => serverId.IndexOf('/') is > 0 and var end ? serverId[..end] : serverId;
-
-    private static string ServerId(Endpoint endpoint, FurtherService further) => $"{endpoint.Id}/{further.ServiceId}";
+    public IEnumerable<Endpoint> EndpointsOf(Service service) => Members(_serviceEndpoints, service.Id, Endpoints);
 
     /// <summary>Container and node endpoints of a network, in no particular order.</summary>
     public IEnumerable<Endpoint> EndpointsOf(Network network) => Members(_networkEndpoints, network.Id, Endpoints);

@@ -26,9 +26,10 @@ function action(verb, name, effect, words, field = () => null) {
   return h('button', { 'aria-label': `${verb} ${name}`, onclick: open }, verb);
 }
 
-export function backendActions({ endpoint: name, state, weight }, service) {
+export function backendActions({ endpoint: name, state, weight, origin }, service) {
   const which = ['--network', cluster.byId.get(service.networkId).name, name];
-  return state !== 'gone' && [
+  // A peer cluster's backends are managed in that cluster.
+  return state !== 'gone' && !['import', 'failover'].includes(origin) && [
     ['draining', 'maintenance'].includes(state)
       ? action('Activate', name, 'The backend will receive new connections again.', () => ['endpoint', 'activate', ...which])
       : action('Drain', name,

@@ -29,9 +29,8 @@ function servicesWithStatus() {
 
 export function overview() {
   const { status, snapshot, doctor } = cluster;
-  const failing = new Set(containers(({ state }) => toneOf(state) === 'bad').map(({ serviceId }) => serviceId));
   const wrong = [
-    ...servicesWithStatus().filter(({ id, status }) => failing.has(id) || status.healthy === 0).map(service => ({
+    ...servicesWithStatus().filter(({ status }) => status.failing > 0 || status.healthy === 0).map(service => ({
       severity: service.status.healthy === 0 && service.status.total > 0 ? 'error' : 'warning',
       object: link('services', service),
       message: `${service.status.healthy} of ${service.status.total} backends are healthy`,
@@ -94,14 +93,14 @@ export function service(one) {
       one.peering?.remotes.map(remote => `${one.peering.imported ? 'imported from' : 'fails over to'} ${remote.peer}`),
       one.peering?.exportedTo.map(peer => `exported to ${peer}`))),
     table('Backends', faultsFirst(backends, ({ state }) => toneOf(state) === 'bad'), {
-      Backend: backend => backend.endpoint, State: backend => badge(backend.state), Node: backend => backend.node,
-      Address: backend => backend.address4 ?? backend.address6,
+      Backend: backend => backend.endpoint, State: backend => badge(backend.state), Origin: backend => backend.origin,
+      Node: backend => backend.node, Address: backend => backend.address4 ?? backend.address6,
       Share: ({ share }) => [h('meter', { value: share, 'aria-hidden': 'true' }), ` ${Math.round(100 * share)} %`],
       'Open connections': backend => backend.liveFlows,
       'Connections/s': ({ rates }) => rates.length > 0 ? [sparkline(rates, top), ` ${rates.at(-1).toFixed(1)}`] : null,
       'Health check': ({ probers: [own] }) => own && (own.passing === false ? own.reason : `${own.latencyMs.toFixed(1)} ms`),
       Actions: backend => backendActions(backend, one),
-    }, 'No backends in this cluster.'),
+    }, 'No backends.'),
     quiet(`Connection counts include only clients on ${cluster.status.nodeName}.`),
     h('h2', {}, 'Request path'),
     trace(one),

@@ -23,6 +23,8 @@ internal sealed class SnapshotNames : IPacketNames
             Add([endpoint.Address4, endpoint.Address6], vnis.GetValueOrDefault(endpoint.NetworkId), endpoint.Name);
         foreach (var network in snapshot.Networks)
             Add([network.Gateway4, network.Gateway6], network.Vni, "gateway");
+        foreach (var backend in ServiceBackends.OfAll(snapshot).SelectMany(all => all.All).Where(backend => backend.Remote is not null))
+            Add(backend.Addresses, vnis.GetValueOrDefault(backend.Endpoint.NetworkId), backend.NodeName);
     }
 
     public string? Of(IPAddress address, int? vni) =>

@@ -100,24 +100,28 @@ internal static class ServiceCommands
             }
             var networks = (await api.GetAsync(NetworkCommands.ListPath, OverlayNetJson.Default.ListNetwork, cancellation)).ToDictionary(
                 n => n.Id, n => n.Name);
-            var endpoints = (await api.GetAsync(EndpointCommands.ListPath, OverlayNetJson.Default.ListEndpoint, cancellation)).SelectMany(
-                e => e.Served(), (e, id) => (Id: id, State: e.StateFor(id))).ToLookup(e => e.Id, e => e.State);
-            var list = options.List();
-            foreach (var service in ApiClient.Parse(body, OverlayNetJson.Default.ListService).OrderBy(service => service.Name,
-                StringComparer.Ordinal))
+            // A peer cluster (--dc) serves these lists, but not its whole snapshot.
+            var snapshot = new RegistrySnapshot
             {
-                var members = endpoints[service.Id].Concat(
-                    service.Backends.SelectMany(
-                        backend => backend.Servers.Select(
-                            server => backend.DrainingSinceUnixMs == 0 ? server.State : EndpointState.Draining))).ToList();
-                members.AddRange((service.Peering?.ImportedServers() ?? [])
-                    .Select(server => server.Weight > 0 ? EndpointState.Healthy : EndpointState.Draining));
+                ClusterId = "",
+                ClusterDomain = "",
+                Nodes = await api.GetAsync("/v1/nodes", OverlayNetJson.Default.ListNode, cancellation),
+                Services = ApiClient.Parse(body, OverlayNetJson.Default.ListService),
+                Endpoints = await api.GetAsync(EndpointCommands.ListPath, OverlayNetJson.Default.ListEndpoint, cancellation),
+            };
+            var list = options.List();
+            foreach (var backends in ServiceBackends.OfAll(snapshot).OrderBy(one => one.Service.Name, StringComparer.Ordinal))
+            {
+                var service = backends.Service;
+                // Only the daemon knows which of a peer's nodes it cannot reach.
+                var unreachable = service.Peering is not { Imported: true } ? 0
+                    : (await api.GetAsync($"{ListPath}/{service.Id}/backends", OverlayNetJson.Default.ListBackendReport, cancellation))
+                        .Count(one => one is { Origin: BackendOrigin.Import, State: EndpointState.Unreachable, Weight: > 0 });
                 list.Add(
                     service.Id, service.Name, networks.GetValueOrDefault(service.NetworkId, service.NetworkId),
                     Text.Word(service.EndpointMode), Text.Or(Text.Join(service.Vip4, service.Vip6)),
                     Text.Or(string.Join(", ", service.Ports.Select(Text.Port)), "all"),
-                    $"{members.Count(state => state is EndpointState.Healthy or EndpointState.Recovering)}/{members.Count}",
-                    service.Scheduler);
+                    $"{Math.Max(0, backends.Healthy - unreachable)}/{backends.Total}", service.Scheduler);
             }
             options.Write(parsed, list);
         });

@@ -125,12 +125,12 @@ internal sealed class TraceRun(NodeView node, Func<string, string, string, Task<
         {
             return service.EndpointMode == EndpointMode.Vip
                 ? [.. new[] { service.Vip4, service.Vip6 }.OfType<IPAddress>().Where(IsWanted)]
-                : [.. TraceDestination.ServersOf(node.Snapshot, service).Where(endpoint => TraceDestination.IsUsed(node.Snapshot, endpoint))
-                    .SelectMany(endpoint => new[] { endpoint.Address4, endpoint.Address6 }).OfType<IPAddress>().Where(IsWanted)];
+                : [.. ServiceBackends.Of(node.Snapshot, service).Own.Eligible.SelectMany(backend => backend.Addresses).Where(IsWanted)];
         }
-        return [.. node.Snapshot.Endpoints.Where(
-            endpoint => endpoint.NetworkId == network.Id && endpoint.Name == name && TraceDestination.IsUsed(node.Snapshot, endpoint))
-            .SelectMany(endpoint => new[] { endpoint.Address4, endpoint.Address6 }).OfType<IPAddress>().Where(IsWanted)];
+        return [.. node.Snapshot.Endpoints
+            .Where(one => one.Kind == EndpointKind.Container && one.NetworkId == network.Id && one.Name == name)
+            .Select(endpoint => new Backend(endpoint, node.Snapshot.Nodes.FirstOrDefault(known => known.Id == endpoint.NodeId)))
+            .Where(backend => backend.IsHealthy).SelectMany(backend => backend.Addresses).Where(IsWanted)];
     }
 
     private TracePath Path(
@@ -146,8 +146,9 @@ internal sealed class TraceRun(NodeView node, Func<string, string, string, Task<
             var path = node.Status?.BalancerOf(service, network.Name);
             using var around = NamedNamespaces.OpenPinned(netns);
             if (TraceWalk.IsServedElsewhere(destination))
-                hops.AddRange(service.Peering!.Remotes.Select(remote =>
-                    TraceWalk.Peer(remote, node.Status?.Parts.FirstOrDefault(part => part.Name == $"peer {remote.Peer}"))));
+                hops.AddRange(service.Peering!.Remotes.Select(remote => TraceWalk.Peer(remote,
+                    destination.InPeers.Count(backend => backend.Remote == remote && backend.IsHealthy),
+                    node.Status?.Parts.FirstOrDefault(part => part.Name == $"peer {remote.Peer}"))));
             else
                 hops.Add(TraceWalk.Balancer(destination, BalancerReading.Of(client, around, network, destination, path), path));
         }
@@ -162,16 +163,17 @@ internal sealed class TraceRun(NodeView node, Func<string, string, string, Task<
             var at = destination.AddressOf(backend);
             if (at is null)
                 continue;
-            if (backend.Kind == EndpointKind.External && !unanswered.ContainsKey(backend.Id))
+            if (backend.Origin == BackendOrigin.External && !unanswered.ContainsKey(backend.Id))
                 hops.Add(TraceWalk.Fine("endpoint", backend.Name,
                     "the backend is outside the cluster; traffic leaves through the client's node, with that node's source address"));
-            else if (backend.NodeId == node.NodeId)
-                hops.AddRange(backend.Kind == EndpointKind.Container
-                    ? TraceWalk.Local(backend, netns, outside, NamespaceReading.Of(backend.Netns), at)
+            else if (backend.Endpoint.NodeId == node.NodeId)
+                hops.AddRange(backend.Endpoint.Kind == EndpointKind.Container
+                    ? TraceWalk.Local(backend.Endpoint, netns, outside, NamespaceReading.Of(backend.Endpoint.Netns), at)
                     : []);
-            else if (node.Snapshot.Nodes.FirstOrDefault(known => known.Id == backend.NodeId) is { } other && node.Self is { } self)
+            else if (node.Snapshot.Nodes.FirstOrDefault(known => known.Id == backend.Endpoint.NodeId) is { } other && node.Self is { } self)
                 hops.AddRange(
-                    TraceWalk.Remote(backend, at, other, network, netns, outside, host, rules, self.Address, node.Snapshot.ClusterId));
+                    TraceWalk.Remote(backend.Endpoint, at, other, network, netns, outside, host, rules, self.Address,
+                        node.Snapshot.ClusterId));
             if (unanswered.TryGetValue(backend.Id, out var fault))
                 hops.Add(fault);
         }
@@ -194,35 +196,28 @@ internal sealed class TraceRun(NodeView node, Func<string, string, string, Task<
         var asked = destination.Backends.Where(backend => destination.AddressOf(backend) is { } at && !at.Equals(source))
             .Take(ServiceChecks.Most).ToList();
         var faults = SideBySide.Run(
-            asked, backend => (backend, Outcome: Attempt.Connect(client, source, destination.AddressOf(backend)!, PortOf(backend))),
+            asked, backend => (backend, Outcome: Attempt.Connect(client, source, destination.AddressOf(backend)!, backend.PortFor(target))),
             ServiceChecks.AtOnce)
             .Where(answer => answer.Outcome is not null)
             .ToDictionary(answer => answer.backend.Id,
-                answer => TraceWalk.Unanswered(answer.backend, destination.AddressOf(answer.backend)!, PortOf(answer.backend),
+                answer => TraceWalk.Unanswered(answer.backend.Endpoint, destination.AddressOf(answer.backend)!,
+                    answer.backend.PortFor(target),
                     answer.Outcome == SocketError.ConnectionRefused,
-                    answer is { Outcome: SocketError.ConnectionRefused, backend.Kind: EndpointKind.Container }
-                        ? ServiceChecks.Listeners(answer.backend, target)
+                    answer is { Outcome: SocketError.ConnectionRefused, backend.Origin: BackendOrigin.Container }
+                        ? ServiceChecks.Listeners(answer.backend.Endpoint, target)
                         : null));
         // The kernel answers for a server that hangs.
-        var here = asked.Where(backend => backend.NodeId == self && !faults.ContainsKey(backend.Id)).ToDictionary(backend => backend.Name);
+        var here = asked.Where(backend => backend.Endpoint.NodeId == self && !faults.ContainsKey(backend.Id))
+            .ToDictionary(backend => backend.Name);
         foreach (var (_, found) in ServerChecks.Run(
-            here.Values.Select(backend => new BackendAttempt(service, backend, destination.AddressOf(backend)!, target))))
+            here.Values.Select(backend => new BackendAttempt(service, backend.Endpoint, destination.AddressOf(backend)!, target))))
             faults[here[found.Finding.Object].Id] = TraceWalk.Stuck(found.Finding);
         return faults;
-
-        int PortOf(Endpoint backend) => backend.Port != 0 ? backend.Port : target;
     }
 
-    private static Dictionary<IPAddress, string> Names(TraceDestination destination)
-    {
-        var names = new Dictionary<IPAddress, string>();
-        foreach (var backend in destination.Backends)
-        {
-            if (destination.AddressOf(backend) is { } address)
-                names[address] = backend.Name;
-        }
-        return names;
-    }
+    private static Dictionary<IPAddress, string> Names(TraceDestination destination) => destination.Backends.Concat(destination.InPeers)
+        .Where(backend => destination.AddressOf(backend) is not null).GroupBy(backend => destination.AddressOf(backend)!)
+        .ToDictionary(same => same.Key, same => same.Last().Name);
 
     /// <summary>Where the packet can be seen: here, and on nodes whose namespaces are on this machine too.</summary>
     private List<CapturePoint> Points(Endpoint endpoint, Network network, string netns, TraceDestination destination, NamespaceReading host)
@@ -236,7 +231,8 @@ internal sealed class TraceRun(NodeView node, Func<string, string, string, Task<
         else if (node.Self is { } self && host.Having(self.Address) is { } underlay)
             points.Add(new CapturePoint("underlay", $"/proc/self/fd/{node.Host.Fd.ToString(CultureInfo.InvariantCulture)}", underlay.Name,
                 $"udp port {Text.Number(NamespacePort(path))}", ""));
-        foreach (var backend in destination.Backends.Where(backend => backend.Kind == EndpointKind.Container && backend.Id != endpoint.Id))
+        foreach (var backend in destination.Backends.Select(backend => backend.Endpoint)
+            .Where(backend => backend.Kind == EndpointKind.Container && backend.Id != endpoint.Id))
         {
             var theirs = ObjectNames.Netns(backend.NodeId, network);
             if (!NamedNamespaces.Exists(theirs))

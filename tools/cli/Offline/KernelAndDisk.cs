@@ -78,7 +78,7 @@ internal sealed class KernelAndDisk
         Nodes = [.. (_snapshot?.Nodes ?? []).Select(
             node => new NodeLag { Name = node.Name, Role = node.Role, State = node.State, Address = node.Address })],
         Networks = _networks,
-        Services = [.. (_snapshot?.Services ?? []).Select(Describe)],
+        Services = _snapshot is null ? [] : [.. ServiceBackends.OfAll(_snapshot).Select(Describe)],
     };
 
     public DoctorReport ToDoctor(string why) => new()
@@ -142,18 +142,10 @@ internal sealed class KernelAndDisk
             present.Order(StringComparer.Ordinal).Select(left => $"namespace {left} belongs to no network in the cached cluster state"));
     }
 
-    private ServiceStatus Describe(Service service)
+    private ServiceStatus Describe(ServiceBackends backends)
     {
-        var members = _snapshot!.Endpoints.Where(endpoint => endpoint.Serves(service.Id)).ToList();
-        return new ServiceStatus
-        {
-            Name = service.Name,
-            Network = _snapshot.Networks.FirstOrDefault(network => network.Id == service.NetworkId)?.Name ?? service.NetworkId,
-            Vip = string.Join(", ", new[] { service.Vip4, service.Vip6 }.Where(vip => vip is not null)),
-            Healthy = members.Count(endpoint => endpoint.State is EndpointState.Healthy or EndpointState.Recovering),
-            Total = members.Count,
-            Why = "from cached cluster state",
-        };
+        var network = _snapshot!.Networks.FirstOrDefault(known => known.Id == backends.Service.NetworkId);
+        return backends.ToStatus(network) with { Why = "from cached cluster state" };
     }
 
     private int? RunningHolder()

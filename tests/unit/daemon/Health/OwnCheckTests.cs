@@ -32,7 +32,7 @@ public sealed class OwnCheckTests : IAsyncLifetime
     {
         await AddAsync("a", ["interval=1s"]);
         Assert.Equal((1000, "/", 4000),
-            (Own("a")!.IntervalMs, Own("a")!.Path, HealthTargets.CheckOf(_fixture.Registry.Current, await Other())!.IntervalMs));
+            (Own("a")!.IntervalMs, Own("a")!.Path, HealthTargets.CheckOf(_fixture.Registry.Current, new(await Other()))!.IntervalMs));
         await _fixture.Registry.Endpoints.UpdateAsync("a", null, new EndpointUpdateRequest { Health = ["failures=7"] });
         Assert.Equal((1000, 7), (Own("a")!.IntervalMs, Own("a")!.Failures));
         await _fixture.Registry.Endpoints.UpdateAsync("a", null, new EndpointUpdateRequest { Weight = 3 });
@@ -75,5 +75,5 @@ public sealed class OwnCheckTests : IAsyncLifetime
     private HealthCheck? Own(string name) => _fixture.Registry.Current.Endpoints[$"id-{name}-net"].Health;
 
     private string Check(string name) =>
-        HealthSpecs.Describe(HealthTargets.CheckOf(_fixture.Registry.Current, _fixture.Registry.Current.Endpoints[$"id-{name}-net"])!);
+        HealthSpecs.Describe(HealthTargets.CheckOf(_fixture.Registry.Current, _fixture.Registry.Current.FindBackend($"id-{name}-net")!)!);
 }

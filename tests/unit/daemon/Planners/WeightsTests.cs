@@ -23,7 +23,7 @@ public class WeightsTests
     {
         var endpoint = Endpoint("e1", NodeA, 11) with { StateSinceUnixMs = Start.ToUnixTimeMilliseconds() };
 
-        Assert.Equal(weight, Weights.Balanced(endpoint, null, TimeSpan.FromSeconds(60), Start.AddSeconds(seconds)));
+        Assert.Equal(weight, WeightOf(endpoint, TimeSpan.FromSeconds(60), Start.AddSeconds(seconds)));
     }
 
     [Fact]
@@ -31,8 +31,8 @@ public class WeightsTests
     {
         var endpoint = Endpoint("e1", NodeA, 11);
 
-        Assert.Equal(8, Weights.Balanced(endpoint with { StateSinceUnixMs = Start.ToUnixTimeMilliseconds() }, null, TimeSpan.Zero, Start));
-        Assert.Equal(8, Weights.Balanced(endpoint, null, TimeSpan.FromSeconds(60), Start));
+        Assert.Equal(8, WeightOf(endpoint with { StateSinceUnixMs = Start.ToUnixTimeMilliseconds() }, TimeSpan.Zero, Start));
+        Assert.Equal(8, WeightOf(endpoint, TimeSpan.FromSeconds(60), Start));
     }
 
     [Fact]
@@ -41,8 +41,8 @@ public class WeightsTests
         {
             var (since, window, seen) = (sample.Since.Get, sample.Window.Get, new List<int>());
             for (var i = 0; i <= 100; i++)
-                seen.Add(
-                    Weights.Ramp(since, TimeSpan.FromSeconds(window), DateTimeOffset.FromUnixTimeMilliseconds(since + window * 10L * i)));
+                seen.Add(WeightOf(Endpoint("e1", NodeA, 11) with { StateSinceUnixMs = since },
+                    TimeSpan.FromSeconds(window), DateTimeOffset.FromUnixTimeMilliseconds(since + window * 10L * i)));
             return seen[0] == 2 && seen[^1] == 8 && seen.SequenceEqual(seen.Order()) && seen.Distinct().Count() == 7;
         }).Check(Config.QuickThrowOnFailure.WithReplay(20, 21));
 
@@ -63,5 +63,12 @@ public class WeightsTests
         Assert.Equal([4, 8], planned.RealServers.Select(server => server.Weight));
         Assert.True(Assert.Single(planned.Ports).PublishLocalOnly);
         Assert.False(planned.Ports[0].PublishHostOnly);
+    }
+
+    private static int WeightOf(Endpoint endpoint, TimeSpan slowStart, DateTimeOffset now)
+    {
+        var service = Service() with { SlowStartSeconds = (int)slowStart.TotalSeconds };
+        var backends = With([endpoint], services: [service]).BackendsOf(service);
+        return backends.WeightOf(backends.All.Single(), now);
     }
 }

@@ -98,14 +98,14 @@ public sealed class ExternalBackendTests : IAsyncLifetime
     public async Task They_come_go_and_are_replaced_and_those_that_stay_keep_their_state()
     {
         var service = await Create("db", ["192.0.2.31:5432", "192.0.2.32:5432"], health: "tcp");
-        Assert.Equal([EndpointState.Starting, EndpointState.Starting], Current.ServersOf(service).Select(server => server.State));
+        Assert.Equal([EndpointState.Starting, EndpointState.Starting], Current.BackendsOf(service).All.Select(server => server.State));
         await _fixture.Registry.Health.ApplyAsync([Change("192.0.2.31", EndpointState.Starting, EndpointState.Healthy)]);
 
         await Update(new ServiceUpdateRequest { AddBackends = ["192.0.2.33:5432"], RemoveBackends = ["192.0.2.32:5432"] });
         Assert.Equal([("192.0.2.31:5432", EndpointState.Healthy), ("192.0.2.33:5432", EndpointState.Starting)], States());
         await Update(new ServiceUpdateRequest { Backends = ["192.0.2.31:5432,weight=3"] });
         Assert.Equal([("192.0.2.31:5432", EndpointState.Healthy)], States());
-        Assert.Equal(3, Current.ServersOf(service).Single().Weight);
+        Assert.Equal(3, Current.BackendsOf(service).All.Single().Weight);
         await Assert.ThrowsAsync<RegistryException>(() => Update(new ServiceUpdateRequest { RemoveBackends = ["192.0.2.99:5432"] }));
         await Update(new ServiceUpdateRequest { Backends = [] });
         Assert.Empty(States());
@@ -137,9 +137,9 @@ public sealed class ExternalBackendTests : IAsyncLifetime
     public async Task A_name_is_as_many_servers_as_it_has_addresses()
     {
         var service = await Create("db", ["db.example.com:5432"]);
-        Assert.Empty(Current.ServersOf(service));
+        Assert.Empty(Current.BackendsOf(service).All);
         await Follow("192.0.2.31", "192.0.2.32", "2001:db8::31");
-        Assert.Equal(3, Current.ServersOf(service).Count());
+        Assert.Equal(3, Current.BackendsOf(service).All.Count);
         await _fixture.Registry.ExternalBackends.UpdateAsync(
             "db.example.com:5432", null, new EndpointUpdateRequest { State = EndpointState.Draining });
         await Follow("192.0.2.32", "192.0.2.33");
@@ -184,7 +184,7 @@ public sealed class ExternalBackendTests : IAsyncLifetime
         new(Current.Externals.Single(server => server.Address4?.ToString() == address).Id, from, to, 0, 0, "");
 
     private IEnumerable<(string, EndpointState)> States() =>
-        Current.ServersOf(Current.Find(Kinds.Service, "db").Value!).Select(server => (server.Name, server.State))
+        Current.BackendsOf(Current.Find(Kinds.Service, "db").Value!).All.Select(server => (server.Name, server.State))
             .OrderBy(server => server.Name,
             StringComparer.Ordinal);
 

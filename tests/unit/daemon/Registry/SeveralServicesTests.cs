@@ -79,18 +79,18 @@ public sealed class SeveralServicesTests : IAsyncLifetime
         var left = Current.Endpoints[_endpoint.Id];
         Assert.Equal((_metrics.Id, 7, 9999, "metrics"), (left.ServiceId, left.Weight, left.Health!.Port, left.Labels["of"]));
         Assert.Empty(left.FurtherServices);
-        Assert.Empty(Current.ServersOf(_shop));
+        Assert.Empty(Current.BackendsOf(_shop).All);
     }
 
     [Fact]
     public async Task How_one_service_was_registered_is_no_other_ones_label()
     {
         await Change(new EndpointUpdateRequest { Labels = new Dictionary<string, string> { ["zone"] = "a", ["consul.id"] = "shop-1" } });
-        Assert.Equal(["zone"], Current.ServersOf(_metrics).Single().Labels.Keys);
+        Assert.Equal(["zone"], Current.BackendsOf(_metrics).All.Single().Labels.Keys);
 
         await Change(new EndpointUpdateRequest { Service = "metrics,shop" });
-        Assert.Equal(["zone"], Current.ServersOf(_metrics).Single().Labels.Keys);
-        Assert.Equal("shop-1", Current.ServersOf(_shop).Single().Labels["consul.id"]);
+        Assert.Equal(["zone"], Current.BackendsOf(_metrics).All.Single().Labels.Keys);
+        Assert.Equal("shop-1", Current.BackendsOf(_shop).All.Single().Labels["consul.id"]);
     }
 
     [Fact]
@@ -124,8 +124,8 @@ public sealed class SeveralServicesTests : IAsyncLifetime
 
     private async Task Change(EndpointUpdateRequest request) => await _fixture.Registry.Endpoints.UpdateAsync(_endpoint.Id, null, request);
 
-    private IEnumerable<EndpointState> States(Service service) => Current.ServersOf(service).Select(server => server.State);
+    private IEnumerable<EndpointState> States(Service service) => Current.BackendsOf(service).All.Select(server => server.State);
 
     private HealthChange Found(Service service, EndpointState from, EndpointState to) =>
-        new(Current.ServersOf(service).Single().Id, from, to, 0, 1, "");
+        new(Current.BackendsOf(service).All.Single().Id, from, to, 0, 1, "");
 }

@@ -231,8 +231,10 @@ public sealed class ChecksTests
     {
         var cluster = Cluster(EndpointState.Unreachable, EndpointState.Unreachable);
         Assert.Empty(ServiceChecks.Judge(cluster with { Nodes = [cluster.Nodes[0] with { Availability = NodeAvailability.Drain }] }, Now));
-        Assert.False(TraceDestination.IsUsed(cluster with { Nodes = [cluster.Nodes[0] with { Availability = NodeAvailability.Drain }] },
-            Cluster().Endpoints[1]));
+        Assert.NotEmpty(ServiceBackends.Of(Cluster(EndpointState.Healthy), cluster.Services[0]).Eligible);
+        Assert.Empty(ServiceBackends.Of(
+            Cluster(EndpointState.Healthy) with { Nodes = [cluster.Nodes[0] with { Availability = NodeAvailability.Drain }] },
+            cluster.Services[0]).Eligible);
     }
 
     [Fact]

@@ -75,8 +75,7 @@ internal sealed class CapturePlan(RegistrySnapshot snapshot, string nodeId, stri
     private List<CapturePoint> Service(Service service, string filter)
     {
         var network = _snapshot.Networks.First(n => n.Id == service.NetworkId);
-        var members = _snapshot.Endpoints.Where(e => e.Serves(service.Id)).ToList();
-        var hosts = Hosts([service.Vip4, service.Vip6, .. members.SelectMany(e => new[] { e.Address4, e.Address6 })]);
+        var hosts = Hosts([service.Vip4, service.Vip6, .. ServiceBackends.Of(_snapshot, service).All.SelectMany(one => one.Addresses)]);
         // Clients are any endpoint of the network, so every port here, narrowed to the service's addresses.
         return Network(network, Both(hosts, filter));
     }

@@ -31,7 +31,7 @@ internal static class ServiceChecks
         var ports = Ports(snapshot).Take(Most).ToList();
         var outcomes = SideBySide.Run<Func<SocketError?>, SocketError?>(
             [
-                .. backends.Select(backend => (Func<SocketError?>)(() => Try(networks[backend.Service.NetworkId], backend))),
+                .. backends.Select(backend => (Func<SocketError?>)(() => Try(input.Node, networks[backend.Service.NetworkId], backend))),
                 .. ports.Select(
                     port => (Func<SocketError?>)(() => Attempt.Connect(input.Node.Host, null, port.Node.Address, port.Port.Published))),
             ],
@@ -69,42 +69,41 @@ internal static class ServiceChecks
     /// next.</param>
     public static IEnumerable<Diagnosed> Judge(RegistrySnapshot snapshot, DateTimeOffset now, RegistrySnapshot? before = null)
     {
-        foreach (var service in snapshot.Services)
+        var earlier = before is null ? null : ServiceBackends.OfAll(before).ToDictionary(backends => backends.Service.Id);
+        foreach (var backends in ServiceBackends.OfAll(snapshot))
         {
-            var earlier = before?.Services.FirstOrDefault(known => known.Id == service.Id);
-            foreach (var backend in service.Backends.Where(
-                backend => backend.Servers.Count == 0
-                    && (before is null
-                        || earlier?.Backends.Any(known => known.Place() == backend.Place() && known.Servers.Count == 0) == true)))
+            var service = backends.Service;
+            if ((earlier is null ? backends : earlier.GetValueOrDefault(service.Id)) is not { } then)
+                continue;
+            foreach (var backend in backends.Unresolved.IntersectBy(then.Unresolved.Select(one => one.Place()), one => one.Place()))
                 yield return Diagnosed.Warning("service.backend", service.Name,
                     $"backend {backend.Place()} of service {service.Name} gets no connections: " +
                         "its host name does not resolve to a usable address",
                     null, $"see 'overlaynet events' for the DNS error, and try 'dig {backend.Host}' on a manager");
-            var members = TraceDestination.ServersOf(snapshot, service)
-                .Where(endpoint => TraceDestination.IsMeantToServe(snapshot, endpoint, service))
-                .ToList();
-            var failed = members.Where(endpoint => TraceDestination.HasFailed(endpoint, service)
-                && (before is null || (earlier is not null && TraceDestination.ServersOf(before, earlier)
-                    .FirstOrDefault(known => known.Id == endpoint.Id) is { } then && TraceDestination.HasFailed(then, service)))).ToList();
+            // The daemon reports on backends in peer clusters, because it knows the routes to them.
+            var members = backends.Own.All.Where(backend => backend.IsCandidate).ToList();
+            var failed = members.Where(backend => backend.IsFailing)
+                .IntersectBy(then.All.Where(backend => backend.IsFailing).Select(backend => backend.Id), backend => backend.Id).ToList();
             if (failed.Count == 0)
                 continue;
-            var since = failed.Max(endpoint => endpoint.StateSinceUnixMs) is > 0 and var moment ? $" (for {Text.Age(moment, now)})" : "";
-            var names = string.Join(", " +
-                "", failed.Select(
-                    endpoint =>
-                        $"{endpoint.Name}{(endpoint.Kind == EndpointKind.External ? "" : $" on {snapshot.Nodes.FirstOrDefault(node => node.Id == endpoint.NodeId)?.Name ?? "?"}")}: {Text.Word(endpoint.StateFor(service.Id))}"));
+            var since = failed.Max(backend => backend.StateSinceUnixMs) is > 0 and var moment ? $" (for {Text.Age(moment, now)})" : "";
+            var names = string.Join(", ", failed.Select(
+                backend => $"{backend.Name}{(backend.NodeName.Length == 0 ? "" : $" on {backend.NodeName}")}: {Text.Word(backend.State)}"));
             var remedy = $"run 'overlaynet service backends {service.Name}' to see the health check results; then start the servers, " +
                 "or correct the health check with 'overlaynet service update'";
-            var goesOn = service.Peering?.Remotes.Any(remote => !remote.Panic && remote.Servers.Any(server => server.Weight > 0)) == true;
-            if (failed.Count == members.Count && !goesOn)
+            if (failed.Count == members.Count && backends.InPanic)
                 yield return Diagnosed.Error("service.down", service.Name,
                     $"service {service.Name} is down{since}: " + (members.Count == 1
                         ? "its only backend fails its health check"
                         : $"all {Text.Number(members.Count)} backends fail their health check"), names, remedy);
-            else if (failed.Any(endpoint => now.ToUnixTimeMilliseconds() - endpoint.StateSinceUnixMs > Passing.TotalMilliseconds))
+            else if (failed.Any(backend => now.ToUnixTimeMilliseconds() - backend.StateSinceUnixMs > Passing.TotalMilliseconds))
                 yield return Diagnosed.Warning("service.backend", service.Name,
-                    $"{Text.Number(failed.Count)} of {Text.Number(members.Count)} backends of service {service.Name} get no " +
-                        $"connections{since}; the remaining backends take the traffic", names, remedy);
+                    $"{Text.Number(failed.Count)} of {Text.Number(members.Count)} backends of service {service.Name} " + backends switch
+                    {
+                        { InPanic: true } => $"fail their health check{since}, but still get connections (panic mode)",
+                        { ActiveRemote: { } remote } => $"get no connections{since}; peer cluster {remote.Peer} takes the traffic",
+                        _ => $"get no connections{since}; the remaining backends take the traffic",
+                    }, names, remedy);
         }
     }
 
@@ -122,14 +121,14 @@ internal static class ServiceChecks
             var (endpoint, port, address, node) = (backend[0].Attempt.Endpoint, backend[0].Attempt.Port, backend[0].Attempt.Address,
                 backend[0].Attempt.Node);
             var refused = backend.All(answer => answer.Outcome == SocketError.ConnectionRefused);
-            var others = refused ? listeners(endpoint, port) : null;
+            var others = refused && node is not "" ? listeners(endpoint, port) : null;
             var rule = refused || node is not null ? null : filter?.Invoke(backend[0].Attempt);
             var share = silent.Count == asked.Count
                 ? $"service {service.Name} is down"
                 : $"some connections to service {service.Name} fail";
             yield return Diagnosed.Error(
                 refused ? "backend.refused" : "backend.silent", endpoint.Name,
-                $"{endpoint.Name}{(node is null ? "" : $" on {node}")} {(refused ? "refuses connections on" : "does not answer at")} " +
+                $"{endpoint.Name}{(node is null or "" ? "" : $" on {node}")} {(refused ? "refuses connections on" : "does not answer at")} " +
                     $"{address} port {Text.Number(port)}: {share}",
                 others is null ? rule?.Rule
                     : others.Count > 0 ? $"the server listens on {string.Join(", ", others)} only"
@@ -139,27 +138,27 @@ internal static class ServiceChecks
                         $"until then, stop new connections with 'overlaynet endpoint drain {endpoint.Name}', or add a health check " +
                         $"that does so automatically: 'overlaynet service update --health tcp {service.Name}'"
                     : (rule is { } stop ? stop.Remedy
-                        : (node is null ? "" : $"if this report also lists {node} as unreachable, fix that first; otherwise ") +
-                            "check the server and the firewall rules inside the container") +
+                        : (node is null or "" ? "" : $"if this report also lists {node} as unreachable, fix that first; otherwise ") +
+                            $"check the server and the firewall rules {(node is "" ? "on the path" : "inside the container")}") +
                         $"; until then, stop new connections with 'overlaynet endpoint drain {endpoint.Name}'");
         }
     }
 
     private static IEnumerable<BackendAttempt> Backends(NodeView node, RegistrySnapshot snapshot, IReadOnlyCollection<string> networks) =>
-        from service in snapshot.Services
+        from backends in ServiceBackends.OfAll(snapshot)
+        let service = backends.Service
         where networks.Contains(service.NetworkId) && service.Health is null
-        from endpoint in snapshot.Endpoints
-        where endpoint.Serves(service.Id) && TraceDestination.IsUsed(snapshot, endpoint)
-        from port in service.Ports.Where(port => port.Protocol == PortProtocol.Tcp).Select(port => port.Target).Distinct()
-        from address in new[] { endpoint.Address4, endpoint.Address6 }.OfType<IPAddress>()
-        select new BackendAttempt(service, endpoint, address, port,
-            endpoint.NodeId == node.NodeId ? null : node.NodeNameOf(endpoint.NodeId));
+        from backend in backends.Own.Eligible
+        where backend.IsPassing
+        from port in service.Ports.Where(port => port.Protocol == PortProtocol.Tcp).Select(port => backend.PortFor(port.Target)).Distinct()
+        from address in backend.Addresses
+        select new BackendAttempt(service, backend.Endpoint, address, port, backend.Node?.Id == node.NodeId ? null : backend.NodeName);
 
     /// <summary>Published ports at each node, as clients from outside ask for them.</summary>
     private static IEnumerable<PortAttempt> Ports(RegistrySnapshot snapshot) =>
-        from service in snapshot.Services
-        where service.PublishPolicy == PublishPolicy.Cluster
-            && TraceDestination.ServersOf(snapshot, service).Any(endpoint => TraceDestination.IsUsed(snapshot, endpoint))
+        from backends in ServiceBackends.OfAll(snapshot)
+        let service = backends.Service
+        where service.PublishPolicy == PublishPolicy.Cluster && backends.Eligible.Any(backend => backend.IsPassing)
         from port in service.Ports
         where port is { Published: > 0, Mode: PublishMode.Ingress, Protocol: PortProtocol.Tcp }
         from node in snapshot.Nodes
@@ -171,8 +170,10 @@ internal static class ServiceChecks
             ? ContainerFilter.AgainstClients(backend.Endpoint, client, backend.Address, backend.Port)
             : null;
 
-    private static SocketError? Try(NetworkView network, BackendAttempt attempt)
+    private static SocketError? Try(NodeView node, NetworkView network, BackendAttempt attempt)
     {
+        if (attempt.Endpoint.Kind == EndpointKind.External)
+            return Attempt.Connect(node.Host, null, attempt.Address, attempt.Port);
         using var netns = NamedNamespaces.OpenPinned(network.Netns);
         var source = attempt.Address.AddressFamily == AddressFamily.InterNetwork ? network.Own!.Address4 : network.Own!.Address6;
         return Attempt.Connect(netns, source, attempt.Address, attempt.Port);
@@ -220,7 +221,7 @@ internal static class ServiceChecks
 }
 
 /// <summary>A connection that a client of the service could get.</summary>
-/// <param name="Node">Name of the node it is on; null: it is on this one.</param>
+/// <param name="Node">Name of the node it is on; null: it is on this one; empty: it is an external backend.</param>
 internal sealed record BackendAttempt(Service Service, Endpoint Endpoint, IPAddress Address, int Port, string? Node = null)
 {
     public (string, string, IPAddress, int) Key => (Service.Id, Endpoint.Id, Address, Port);

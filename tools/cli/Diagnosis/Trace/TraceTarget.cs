@@ -4,7 +4,6 @@ using System.Net.Sockets;
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
-using OverlayNet.Vip.Health;
 
 namespace OverlayNet.Tools.Diagnosis.Trace;
 
@@ -43,55 +42,32 @@ internal sealed record TraceTarget(string Name, IPAddress? Address, int Port)
 }
 
 /// <summary>What is at an address: the VIP of a service, an endpoint, or nothing of ours.</summary>
-internal sealed record TraceDestination(IPAddress Address, Service? Service, IReadOnlyList<Endpoint> Backends)
+/// <param name="Backends">Those in this cluster that get new connections.</param>
+internal sealed record TraceDestination(IPAddress Address, Service? Service, IReadOnlyList<Backend> Backends)
 {
-    /// <summary>Too few backends are healthy, so <see cref="Backends"/> includes the unhealthy ones, as the load balancer does.</summary>
+    /// <summary>Too few backends are healthy, so the load balancer also uses the unhealthy ones.</summary>
     public bool InPanic { get; init; }
+
+    /// <summary>The service's backends in peer clusters.</summary>
+    public IReadOnlyList<Backend> InPeers { get; init; } = [];
 
     public static TraceDestination Of(RegistrySnapshot snapshot, string networkId, IPAddress address)
     {
         if (snapshot.Services.FirstOrDefault(
             service => service.NetworkId == networkId && (address.Equals(service.Vip4) || address.Equals(service.Vip6))) is { } service)
         {
-            var servers = ServersOf(snapshot, service).OrderBy(endpoint => endpoint.Name, StringComparer.Ordinal).ToList();
-            var members = servers.FindAll(endpoint => IsMeantToServe(snapshot, endpoint, service));
-            var failing = members.Count(endpoint => HasFailed(endpoint, service));
-            // A service with failover turns to its peers instead.
-            var inPanic = service.Peering is not { Remotes.Count: > 0 }
-                && Panic.On(members.Count - failing, failing, service.Health?.PanicPercent ?? 0);
-            return new TraceDestination(address, service, inPanic ? members : servers.FindAll(endpoint => IsUsed(snapshot, endpoint)))
+            var backends = ServiceBackends.Of(snapshot, service);
+            return new TraceDestination(address, service,
+                [.. backends.Eligible.Where(backend => backend.Remote is null).OrderBy(backend => backend.Name, StringComparer.Ordinal)])
             {
-                InPanic = inPanic,
+                InPanic = backends.InPanic,
+                InPeers = [.. backends.All.Where(backend => backend.Remote is not null)],
             };
         }
-        return new TraceDestination(address, null,
-            [.. snapshot.Endpoints.Where(
-                endpoint => endpoint.NetworkId == networkId && (address.Equals(endpoint.Address4) || address.Equals(endpoint.Address6)))]);
+        return new TraceDestination(address, null, [.. snapshot.Endpoints.Where(endpoint => endpoint.NetworkId == networkId)
+            .Select(endpoint => new Backend(endpoint)).Where(backend => backend.Addresses.Contains(address))]);
     }
 
-    /// <summary>Containers, and backends outside.</summary>
-    public static IEnumerable<Endpoint> ServersOf(RegistrySnapshot snapshot, Service service) =>
-        snapshot.Endpoints.Where(endpoint => endpoint.Serves(service.Id)).Concat(ExternalServers.Of(service));
-
-    /// <summary>Gets new connections: not while it, or its whole node, is drained.</summary>
-    public static bool IsUsed(RegistrySnapshot snapshot, Endpoint endpoint) =>
-        endpoint is
-        {
-            Kind: EndpointKind.Container or EndpointKind.External, Weight: > 0, State: EndpointState.Healthy
-            or EndpointState.Recovering
-        }
-        && snapshot.Nodes.FirstOrDefault(node => node.Id == endpoint.NodeId)?.Availability != NodeAvailability.Drain;
-
-    public static bool HasFailed(Endpoint endpoint, Service service) =>
-        endpoint.StateFor(service.Id) is EndpointState.Unhealthy or EndpointState.Unreachable;
-
-    /// <summary>Whether the operator wants it to get connections.</summary>
-    public static bool IsMeantToServe(RegistrySnapshot snapshot, Endpoint endpoint, Service service) =>
-        endpoint is { Kind: EndpointKind.Container or EndpointKind.External, Weight: > 0 }
-            && endpoint.StateFor(service.Id) is not (EndpointState.Starting or EndpointState.Draining or EndpointState.Maintenance)
-        && (endpoint.Kind == EndpointKind.External
-            || snapshot.Nodes.FirstOrDefault(node => node.Id == endpoint.NodeId) is { Availability: not NodeAvailability.Drain });
-
-    public IPAddress? AddressOf(Endpoint endpoint) =>
-        Address.AddressFamily == AddressFamily.InterNetwork ? endpoint.Address4 : endpoint.Address6;
+    public IPAddress? AddressOf(Backend backend) =>
+        Address.AddressFamily == AddressFamily.InterNetwork ? backend.Address4 : backend.Address6;
 }

@@ -117,7 +117,8 @@ internal static class TraceWalk
         destination is { Service.Peering.Remotes.Count: > 0, Backends.Count: 0 };
 
     /// <param name="part">What the daemon says of the peer; null: it cannot be asked.</param>
-    public static TraceHop Peer(RemoteService remote, PartStatus? part) => (remote.Servers.Count(server => server.Weight > 0), part) switch
+    /// <param name="healthy">How many of the peer's nodes have a healthy backend.</param>
+    public static TraceHop Peer(RemoteService remote, int healthy, PartStatus? part) => (healthy, part) switch
     {
         (_, { Ok: false }) => Fault("peer", remote.Peer, part.LastError ?? "", null, "overlaynet doctor"),
         (0, _) => Fault("peer", remote.Peer, $"the peer cluster has no available backend for {remote.Export}", null,

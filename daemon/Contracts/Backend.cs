@@ -1,0 +1,100 @@
+using System.Net;
+
+namespace OverlayNet.Contracts;
+
+/// <summary>Where a backend comes from.</summary>
+public enum BackendOrigin
+{
+    Container,
+
+    /// <summary>One address of an <see cref="ExternalBackend"/>.</summary>
+    External,
+
+    /// <summary>One node of the peer cluster that the service is imported from.</summary>
+    Import,
+
+    /// <summary>One node of a peer cluster that the service fails over to.</summary>
+    Failover,
+}
+
+/// <summary>
+/// A destination of a service's traffic, of any origin. It is a view of stored objects that is created on demand and copies nothing.
+/// Whether it gets traffic also depends on the other backends: see <see cref="ServiceBackends"/>.
+/// </summary>
+/// <param name="further">Selects a further service of the container; null: its first service.</param>
+public sealed class Backend(Endpoint endpoint, Node? node = null, FurtherService? further = null)
+{
+    /// <summary>The stored container, or a stand-in for other origins. Its id is what load balancers know the backend by.</summary>
+    public Endpoint Endpoint => endpoint;
+
+    /// <summary>Unique in the cluster: each service of a container has its own.</summary>
+    public string Id => further is null ? endpoint.Id : $"{endpoint.Id}/{further.ServiceId}";
+    public string Name => endpoint.Name;
+
+    /// <summary>Null for a container without a service, which health checks and DNS also know.</summary>
+    public string? ServiceId => further?.ServiceId ?? endpoint.ServiceId;
+    public BackendOrigin Origin { get; init; } = endpoint.Kind == EndpointKind.External ? BackendOrigin.External : BackendOrigin.Container;
+
+    /// <summary>The peer's service that it belongs to; null: it is this cluster's own.</summary>
+    public RemoteService? Remote { get; init; }
+
+    /// <summary>The node that runs the container; null for other origins.</summary>
+    public Node? Node => node;
+
+    /// <summary>Empty for an external backend.</summary>
+    public string NodeName { get; init; } = node?.Name ?? endpoint.NodeId;
+    public IPAddress? Address4 => endpoint.Address4;
+    public IPAddress? Address6 => endpoint.Address6;
+    public IEnumerable<IPAddress> Addresses => new[] { Address4, Address6 }.OfType<IPAddress>();
+
+    /// <summary>The address for users that take only one, such as health checks. IPv4 is preferred.</summary>
+    public IPAddress? Address => Address4 ?? Address6;
+
+    /// <summary>The backend's own port; 0: it listens on the service's target ports.</summary>
+    public int Port => endpoint.Port;
+
+    /// <summary>The configured weight. For a peer's node, the sum of the effective weights of the backends there.</summary>
+    public int Weight => further?.Weight ?? endpoint.Weight;
+
+    /// <summary>The stored state. Draining and maintenance apply to all services of a container.</summary>
+    public EndpointState State =>
+        further is null || endpoint.State is EndpointState.Draining or EndpointState.Maintenance ? endpoint.State : further.State;
+    public long StateSinceUnixMs => further?.State == State ? further.StateSinceUnixMs : endpoint.StateSinceUnixMs;
+    public int RampEighths => further?.RampEighths ?? endpoint.RampEighths;
+
+    /// <summary>The state to report: on a drained node, a backend that passes its checks is draining.</summary>
+    public EndpointState Health => IsPassing && IsNodeDrained ? EndpointState.Draining : State;
+
+    /// <summary>Null: the service's health check applies.</summary>
+    public HealthCheck? OwnCheck => further is null ? endpoint.Health : further.Health;
+
+    public IReadOnlyDictionary<string, string> Labels => further is null ? endpoint.Labels : field ??= endpoint.Labels
+        .Where(label => !IsRegistrationLabel(label.Key)).Concat(further.Labels).GroupBy(label => label.Key)
+        .ToDictionary(label => label.Key, label => label.Last().Value);
+
+    public bool IsPassing => State is EndpointState.Healthy or EndpointState.Recovering;
+    public bool IsFailing => State is EndpointState.Unhealthy or EndpointState.Unreachable;
+    public bool IsHealthy => IsPassing && !IsNodeDrained;
+
+    /// <summary>
+    /// Only health checks keep traffic from it: it is not starting, drained, in maintenance, at weight 0 or in a peer cluster that this
+    /// node has no route to.
+    /// </summary>
+    public bool IsCandidate =>
+        Weight > 0 && !IsNodeDrained && (IsPassing || IsFailing) && (Remote is null || State != EndpointState.Unreachable);
+
+    private bool IsNodeDrained => node?.Availability == NodeAvailability.Drain;
+
+    /// <summary>A container as a backend of each of its services, in order.</summary>
+    public static IEnumerable<Backend> AllOf(Endpoint container, Node? node) =>
+        [new(container, node), .. container.FurtherServices.Select(further => new Backend(container, node, further))];
+
+    /// <summary>The id of <see cref="Endpoint"/> within an <see cref="Id"/>.</summary>
+    public static string EndpointIdOf(string id) => id.IndexOf('/') is > 0 and var end ? id[..end] : id;
+
+    /// <summary>Whether a label belongs to the registration of one service, not to the whole container.</summary>
+    public static bool IsRegistrationLabel(string key) => key.StartsWith("consul.", StringComparison.Ordinal);
+
+    /// <summary>The port that receives the traffic for one of the service's target ports.</summary>
+    public int PortFor(int target) => Port != 0 ? Port : target;
+}

@@ -1,0 +1,103 @@
+using OverlayNet.Vip.Health;
+
+namespace OverlayNet.Contracts;
+
+/// <summary>
+/// All backends of a service, and the rule for which of them get new connections: the healthy ones of this cluster. If too few are
+/// healthy, those of the first peer cluster that has any. If no peer has, the failing ones too (panic mode).
+/// </summary>
+public sealed class ServiceBackends
+{
+    private const int FullEighths = 8, MinEighths = 2, MaxWeight = 65535;
+
+    private ServiceBackends(Service service, List<Backend> all)
+    {
+        (Service, All) = (service, all);
+        var passing = all.Count(backend => backend is { Remote: null, IsCandidate: true, IsPassing: true });
+        var failing = all.Count(backend => backend is { Remote: null, IsCandidate: true, IsFailing: true });
+        var panic = Panic.On(passing, failing, service.Health?.PanicPercent ?? 0);
+        // A peer in panic mode is no better than this cluster's own failing backends.
+        if (panic || passing == 0)
+            ActiveRemote = all.Find(backend => backend is { Remote: { } remote, IsCandidate: true } && !(panic && remote.Panic))?.Remote;
+        InPanic = ActiveRemote?.Panic ?? panic;
+    }
+
+    public Service Service { get; }
+
+    /// <summary>Containers in no particular order, then external backends, then peers' nodes in order of preference.</summary>
+    public IReadOnlyList<Backend> All { get; }
+
+    /// <summary>The peer's service that gets the new connections; null: this cluster's own backends get them.</summary>
+    public RemoteService? ActiveRemote { get; }
+
+    /// <summary>Backends that fail their health checks get new connections.</summary>
+    public bool InPanic { get; }
+
+    /// <summary>The view without peers, for clients that bypass the service VIP (DNS, Consul) and for exports.</summary>
+    public ServiceBackends Own => All is [.., { Remote: not null }] ? new(Service, [.. All.Where(one => one.Remote is null)]) : this;
+
+    public IEnumerable<Backend> Eligible => All.Where(IsEligible);
+
+    /// <summary>How many backends lists and metrics show. Failover backends are another cluster's, and do not count.</summary>
+    public int Total => Count(_ => true);
+    public int Healthy => Count(backend => backend.IsHealthy);
+
+    /// <summary>External backends whose host name has no address, and which are therefore missing from <see cref="All"/>.</summary>
+    public IEnumerable<ExternalBackend> Unresolved => Service.Backends.Where(backend => backend.Servers.Count == 0);
+
+    /// <param name="own">The service's containers and external backends.</param>
+    public static ServiceBackends Of(Service service, IEnumerable<Backend> own, IEnumerable<Peer>? peers, IPeerRoutes? routes = null) =>
+        new(service, [.. own, .. PeerBackends.Of(service, peers, routes)]);
+
+    /// <summary>For a snapshot without indexes: scans all endpoints.</summary>
+    public static ServiceBackends Of(RegistrySnapshot snapshot, Service service) =>
+        OfAll(snapshot with { Services = [service], Endpoints = [.. snapshot.Endpoints.Where(one => one.Serves(service.Id))] }).Single();
+
+    /// <summary>For every service of the snapshot, in one pass over the endpoints.</summary>
+    public static IEnumerable<ServiceBackends> OfAll(RegistrySnapshot snapshot)
+    {
+        var nodes = snapshot.Nodes.ToDictionary(node => node.Id);
+        var containers = snapshot.Endpoints.SelectMany(endpoint => Backend.AllOf(endpoint, nodes.GetValueOrDefault(endpoint.NodeId)))
+            .ToLookup(backend => backend.ServiceId);
+        return snapshot.Services.Select(service => Of(service, containers[service.Id].Concat(ExternalServers.Of(service)), snapshot.Peers));
+    }
+
+    /// <summary>Whether the backend gets new connections.</summary>
+    public bool IsEligible(Backend backend) =>
+        backend.IsCandidate && ReferenceEquals(backend.Remote, ActiveRemote) && (backend.IsPassing || InPanic);
+
+    /// <summary>Whether the backend gets new connections only because of panic mode.</summary>
+    public bool IsForced(Backend backend) => backend.IsFailing && IsEligible(backend);
+
+    /// <summary>Whether load balancers list the backend. One that is not eligible stays at weight 0, to keep its connections.</summary>
+    public bool IsListed(Backend backend) =>
+        backend.State is not (EndpointState.Starting or EndpointState.Unreachable) || IsEligible(backend);
+
+    /// <summary>
+    /// How much of its weight the backend has, in eighths. Slow start raises it in whole steps, so that plans change only six times.
+    /// </summary>
+    public int EighthsOf(Backend backend, DateTimeOffset now) => !IsEligible(backend) ? 0 : backend.State switch
+    {
+        EndpointState.Healthy =>
+            HealthMachine.Ramp(now.ToUnixTimeMilliseconds() - backend.StateSinceUnixMs, Service.SlowStartSeconds * 1000L),
+        EndpointState.Recovering => Math.Max(backend.RampEighths, MinEighths),
+        _ => FullEighths,
+    };
+
+    /// <summary>The effective weight that load balancers use, 0-65535. A peer has applied its own slow start already.</summary>
+    public int WeightOf(Backend backend, DateTimeOffset now) =>
+        backend.Remote is not null && IsEligible(backend) ? backend.Weight : Math.Min(backend.Weight * EighthsOf(backend, now), MaxWeight);
+
+    public ServiceStatus ToStatus(Network? network) => new()
+    {
+        Name = Service.Name,
+        Network = network?.Name ?? Service.NetworkId,
+        Vip = Service.EndpointMode == EndpointMode.Dnsrr ? "dnsrr"
+            : string.Join(", ", new[] { Service.Vip4, Service.Vip6 }.Where(vip => vip is not null)),
+        Healthy = Healthy,
+        Failing = Count(backend => backend.IsFailing),
+        Total = Total,
+    };
+
+    private int Count(Func<Backend, bool> which) => All.Count(backend => backend.Origin != BackendOrigin.Failover && which(backend));
+}
