@@ -55,9 +55,7 @@ public static class PrometheusTargets
         if (wanted is not { Length: > 0 })
         {
             if ((backend.Labels.GetValueOrDefault(PortLabel) ?? service.Labels.GetValueOrDefault(PortLabel)) is { } label)
-                return int.TryParse(label, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number is > 0 and < 65536
-                    ? (number, null)
-                    : null;
+                return PortSyntax.Number(label) is { } number ? (number, null) : null;
             return service.Ports.FirstOrDefault(port => port.Protocol == PortProtocol.Tcp) is { } first
                 ? (backend.PortFor(first.Target), first.Name)
                 : null;

@@ -117,30 +117,9 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
         }
     }
 
-    /// <summary>
-    /// Endpoints that take new clients. When none is healthy or recovering, the unhealthy ones: an empty answer would
-    /// be a certain outage, a doubtful address may work.
-    /// </summary>
-    public static IEnumerable<DnsEndpoint> Serving(DnsService service)
-    {
-        var any = false;
-        foreach (var endpoint in service.Endpoints)
-        {
-            if (endpoint.State is DnsEndpointState.Healthy or DnsEndpointState.Recovering && endpoint.Weight > 0)
-            {
-                any = true;
-                yield return endpoint;
-            }
-        }
-
-        if (any)
-            yield break;
-        foreach (var endpoint in service.Endpoints)
-        {
-            if (endpoint.State == DnsEndpointState.Unhealthy && endpoint.Weight > 0 && endpoint.Eighths > 0)
-                yield return endpoint;
-        }
-    }
+    /// <summary>Endpoints that take new clients. In panic mode, the configuration gives failing endpoints as healthy.</summary>
+    public static IEnumerable<DnsEndpoint> Serving(DnsService service) =>
+        service.Endpoints.Where(endpoint => endpoint is { State: DnsEndpointState.Healthy or DnsEndpointState.Recovering, Weight: > 0 });
 
     /// <summary>In units of a quarter of the configured weight, so that a recovering endpoint's share is a whole number.</summary>
     private static int QuarterWeight(DnsEndpoint endpoint) => endpoint.Weight * endpoint.Eighths / 2;

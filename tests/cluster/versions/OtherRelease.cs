@@ -52,6 +52,8 @@ public sealed class OtherRelease : IDisposable
             .Where(file => Path.GetRelativePath(contracts, file).Split('/')[0] is not ("bin" or "obj")))
         {
             var text = File.ReadAllText(file);
+            text = Regex.Replace(text, @"<ProjectReference Include=""[^""]*/([^/""]+)\.csproj""",
+                $@"<Reference Include=""{AppContext.BaseDirectory}$1.dll""");
             text = Regex.Replace(text, @"int Version => (\d+);",
                 $"int Version {{ get; }} = $1 + int.Parse(Environment.GetEnvironmentVariable(\"{Ahead}\") ?? \"1\");");
             text = Regex.Replace(text, $@"sealed record ({string.Join('|', WithNews)})\r?\n{{", match =>

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Contracts;
@@ -16,18 +15,9 @@ internal sealed record TraceTarget(string Name, IPAddress? Address, int Port)
     /// <exception cref="CommandFailure">It is none of these.</exception>
     public static TraceTarget Parse(string text)
     {
-        if (Inputs.IsAddress(text, out var bare))
-            return new TraceTarget(text, bare, 0);
-        var colon = text.LastIndexOf(':');
-        var name = colon < 0 ? text : text[..colon];
-        var port = 0;
-        if (colon >= 0
-            && (!int.TryParse(text.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out port) || port is < 1 or > 65535))
-            throw Wrong(text, $"'{text[(colon + 1)..]}' is not a valid port");
-        if (name.StartsWith('[') && name.EndsWith(']')
-            && IPAddress.TryParse(name[1..^1], out var six) && six.AddressFamily == AddressFamily.InterNetworkV6)
-            return new TraceTarget(name[1..^1], six, port);
-        if (Inputs.IsAddress(name, out var address) && address.AddressFamily == AddressFamily.InterNetwork)
+        var (name, port) = PortSyntax.SplitHost(text, out var problem) ?? throw Wrong(text, problem);
+        // An IPv6 address needs brackets before a port.
+        if (Inputs.IsAddress(name, out var address) && (port == 0 || !name.Contains(':') || text[0] == '['))
             return new TraceTarget(name, address, port);
         // 253 octets are what fits a message (RFC 1035 section 2.3.4).
         if (name.Length is 0 or > 253 || name.Split('.').Any(label => label.Length > 63)
