@@ -1,7 +1,7 @@
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
 
-namespace OverlayNet.Daemon.Runtimes;
+namespace OverlayNet.Daemon.Agent;
 
 /// <summary>An interface inside a container as the kernel has it now.</summary>
 /// <param name="Addresses">In CIDR form.</param>
