@@ -29,10 +29,9 @@ internal sealed class Imported
     {
         if (_names.TryGetValue((section, from), out var known))
             return known;
-        var letters = from.ToLowerInvariant().Select(c => char.IsAsciiLetterOrDigit(c) || (underscores && c == '_') ? c : '-').ToArray();
-        var name = string.Join('-', new string(letters).Split('-', StringSplitOptions.RemoveEmptyEntries)).Trim('-', '_');
+        var name = string.Join('-', DnsLabel.From(from, underscores, int.MaxValue).Split('-', StringSplitOptions.RemoveEmptyEntries));
         name = name.Length == 0 || name == "tasks" || name.All(char.IsAsciiDigit) ? $"{section[..^1]}-{name}".TrimEnd('-') : name;
-        name = name[..Math.Min(name.Length, 60)].Trim('-', '_');
+        name = DnsLabel.From(name, underscores, maxLength: 60);
         var free = name;
         for (var number = 2; _names.Any(entry => entry.Key.Section == section && entry.Value == free); number++)
             free = $"{name}-{Output.Text.Number(number)}";
