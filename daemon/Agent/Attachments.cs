@@ -1,75 +1,150 @@
 using System.Net;
 using System.Security.Cryptography;
 using OverlayNet.Contracts;
-using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Agent;
 
 /// <summary>
-/// Attaching a namespace to a network, and taking it off. Order: allocate in the registry, build on this node, wait until the
-/// network's other nodes have its address, MAC and VTEP, then let traffic come.
+/// The attachment service: checks a runtime's options, names the endpoint (<see cref="ContainerNames"/>) and takes it through the steps
+/// of <see cref="LocalEndpoints"/>. Docker's protocol spreads these steps over several calls, so its driver calls them one by one.
 /// </summary>
-public sealed partial class Attachments(
-    string nodeId, RegistryClient registry, SnapshotFollower follower, Reconciler reconciler, RemoteReadiness remotes,
-    Func<Network, int> mtuOf, ILogger<Attachments> logger)
+internal sealed partial class Attachments(
+    string nodeId, SnapshotFollower follower, LocalEndpoints endpoints, Func<Network, int> mtuOf, EventLogger events,
+    ILogger<Attachments> logger)
 {
-    private static readonly TimeSpan BuildTimeout = TimeSpan.FromSeconds(15);
+    /// <summary>The network that <see cref="NetworkCreateRequest.Name"/> refers to, if it has the options that a runtime asks for.</summary>
+    /// <exception cref="RegistryException">There is no such network, or an option differs.</exception>
+    public Network RequireNetwork(NetworkCreateRequest wanted)
+    {
+        var network = Resolve.Network(Known, wanted.Name);
+        return NetworkMatch.Mismatch(wanted, network with { Mtu = mtuOf(network) }) is { } mismatch
+            ? throw new RegistryException(StatusCodes.Status400BadRequest, mismatch)
+            : network;
+    }
 
-    /// <param name="id">The endpoint's id where a runtime's own naming determines it; null: a new one.</param>
-    /// <exception cref="RegistryException">Bad input or what a manager refused; nothing is left behind.</exception>
-    public async Task<AttachResponse> AttachAsync(AttachRequest request, CancellationToken cancellation, string? id = null)
+    /// <exception cref="RegistryException">Bad input, or a manager refused; nothing is left behind.</exception>
+    public async Task<AttachResponse> AttachAsync(AttachRequest request, CancellationToken cancellation)
     {
         var identity = IdentityOf(request.Netns);
-        var name = request.Name ?? NameFromPath(request.Netns);
-        var existing = Find(request.Network, request.Netns);
-        if (existing is not null)
-            throw Refuse(HttpStatusCode.Conflict, "already-attached", "netns", request.Netns,
-                $"namespace {request.Netns} is already attached to network {request.Network} as " +
-                    $"endpoint {existing.Name} ({existing.Address4 ?? existing.Address6})",
+        CheckOptions(request);
+        var @interface = request.Interface ?? "eth0";
+        var id = request.Container is { } container
+            ? ContainerNames.EndpointId(nodeId, container.Network, container.Id, @interface)
+            : RandomNumberGenerator.GetHexString(16, lowercase: true);
+        if (Find(request.Network, request.Netns) is { } other && other.Id != id)
+            throw Refuse.Conflict("already-attached", "netns", request.Netns,
+                $"the namespace is already attached to network {request.Network} as endpoint {other.Name} " +
+                    $"({other.Address4 ?? other.Address6})",
                 $"detach it first: overlaynet detach --network {request.Network} --netns {request.Netns}");
-        var (endpoint, revision) = await registry.CreateEndpointAsync(new EndpointCreateRequest
+        // 'overlaynet attach' takes the next free interface name, but a runtime relies on the one it gave.
+        var link = request.Container is null ? null : ContainerLink.Read(request.Netns, @interface);
+        if (link is not null && link.Mac != follower.Current.Endpoints.GetValueOrDefault(id)?.Mac)
+            throw Refuse.Conflict("interface-taken", "interface", @interface,
+                $"namespace {request.Netns} already has an interface with this name", "use another name, or delete that interface first");
+        if (endpoints.All.FirstOrDefault(endpoint => endpoint.Id == id) is { } previous)
         {
-            Id = id ?? Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(8)),
-            Name = name,
-            NodeId = nodeId,
-            Network = request.Network,
-            Service = request.Service,
-            Ip = request.Ip,
-            Ip6 = request.Ip6,
-            Mac = request.Mac,
-            Aliases = request.Aliases,
+            // A repeated call gets the same answer. A call for another namespace follows a crash without a teardown.
+            if (link is not null && previous.Netns == request.Netns)
+                return await CompleteAsync(request, previous, follower.Current.Revision);
+            await endpoints.RemoveAsync(previous);
+        }
+        var (created, revision) = await CreateAsync(request, new EndpointCreateRequest(request, id, request.Name ?? "", nodeId)
+        {
             Weight = request.Weight ?? 1,
-            Health = request.Health,
             Netns = request.Netns,
             NetnsIdentity = identity,
-            Interface = request.Interface ?? "eth0",
-            Labels = request.Labels,
+            Interface = @interface,
         }, cancellation);
         try
         {
-            await BuildAsync(endpoint, revision, cancellation);
-            await remotes.WaitAsync(endpoint, revision);
-            (endpoint, revision) = await registry.UpdateEndpointAsync(
-                endpoint.Id, new EndpointUpdateRequest { State = EndpointState.Healthy }, cancellation);
-            // Whoever asked may use the name at once: wait until this node has it.
-            await follower.WaitForAsync(revision, cancellation).WaitAsync(BuildTimeout, cancellation);
-            await reconciler.ApplyThroughAsync(revision).WaitAsync(BuildTimeout, cancellation);
+            var response = await CompleteAsync(request, created, revision);
+            cancellation.ThrowIfCancellationRequested();
+            return response;
         }
         catch (Exception e)
         {
-            Log.Undone(logger, endpoint.Id, endpoint.Name, e.Reason());
-            await registry.DeleteEndpointAsync(endpoint.Id, CancellationToken.None);
-            throw e is TimeoutException
-                ? Refuse(HttpStatusCode.GatewayTimeout, "build-timeout", "netns", request.Netns,
-                    $"endpoint {endpoint.Name} was not set up in the kernel within {BuildTimeout.TotalSeconds:0} s",
-                    "run 'overlaynet status' and 'overlaynet doctor' to find the cause")
-                : e;
+            Log.Undone(logger, created.Id, created.Name, e.Reason());
+            await endpoints.RemoveAsync(created);
+            throw;
         }
-        Log.Attached(logger, endpoint.Id, endpoint.Name, request.Network, revision);
+    }
+
+    /// <inheritdoc cref="LocalEndpoints.RemoveAsync"/>
+    /// <exception cref="RegistryException">There is no such endpoint on this node.</exception>
+    public async Task DetachAsync(DetachRequest request)
+    {
+        var snapshot = Known;
+        var endpoint = (request.Endpoint is { Length: > 0 } reference
+            ? snapshot.Find(Kinds.Endpoint, reference).Candidates.FirstOrDefault(e => e.NodeId == nodeId)
+            : Find(request.Network ?? "", request.Netns ?? ""))
+            ?? throw Refuse.NotFound(Kinds.Endpoint, request.Endpoint ?? $"{request.Netns} on network {request.Network}",
+                "the endpoint is not on this node", "list the endpoints with 'overlaynet endpoint ls'");
+        await endpoints.RemoveAsync(endpoint);
+        ResolvConf.Remove(endpoint.Netns);
+    }
+
+    private Snapshot Known => follower.Synced
+        ? follower.Current
+        : throw Refuse.Unavailable("this node has not reached a manager yet", "check 'overlaynet status'");
+
+    private static void CheckOptions(AttachRequest request)
+    {
+        if (new[] { request.Ip, request.Ip6 }.FirstOrDefault(addresses => addresses?.Contains(',') == true) is { } several)
+            throw Refuse.Invalid("invalid-address", "ip", several, "an endpoint can have only one address of each IP family",
+                "give one IPv4 address and one IPv6 address at most");
+        if (request.Container?.PublishedPort is { } port)
+            throw Refuse.Invalid("publish-unsupported", "publish", port,
+                "an overlay network does not publish a container's ports, and the container has no bridge network that would",
+                $"omit -p and publish a service's port instead: overlaynet service create --network {request.Network} --port {port} NAME");
+    }
+
+    /// <summary>Only the registry knows whether a name is free: this node's snapshot may lag, and lost endpoints give theirs up.</summary>
+    private async Task<(Endpoint, long)> CreateAsync(AttachRequest request, EndpointCreateRequest create, CancellationToken cancellation)
+    {
+        var required = request.Aliases ?? [];
+        if (request.Name is not null)
+            return await endpoints.CreateAsync(create, required, cancellation);
+        var (snapshot, container) = (follower.Current, request.Container);
+        var network = snapshot.Find(Kinds.Network, request.Network).Value;
+        var names = new ContainerNames(snapshot, network, nodeId, ContainerNames.Services(snapshot, network, request.Service).Ids);
+        var own = container is null ? NameFromPath(request.Netns) : ContainerNames.Of(container.Name, container.Id);
+        var (label, unique) = (DnsLabel.From(own), ContainerNames.Unique(own, create.Id));
+        var wanted = (container?.Aliases ?? []).Append(own).SelectMany(ContainerNames.Spellings);
+        for (var candidates = new Queue<string>([.. names.Candidates(own), unique]); ;)
+        {
+            var name = candidates.Dequeue();
+            // Earlier releases named a CNI container's endpoint NAME-ID when NAME was taken.
+            var (aliases, problem) = names.Aliases(name, name != label && container?.Runtime == "cni" ? wanted.Append(unique) : wanted, []);
+            try
+            {
+                var created = await endpoints.CreateAsync(create with { Name = name, Aliases = [.. required.Union(aliases)] }, required,
+                    cancellation);
+                if (problem is not null)
+                    events(container?.Runtime ?? "endpoint", "name-taken", label, problem, created.Revision);
+                return created;
+            }
+            catch (RegistryException e) when (e.Error is { Code: "name-taken", Field: "name" } && candidates.Count > 0)
+            {
+                // Try the next name.
+            }
+        }
+    }
+
+    private async Task<AttachResponse> CompleteAsync(AttachRequest request, Endpoint endpoint, long revision)
+    {
+        if (endpoint.State == EndpointState.Starting)
+        {
+            await endpoints.ConnectAsync(endpoint, revision);
+            (endpoint, revision) = await endpoints.UpdateAsync(endpoint, new EndpointUpdateRequest { State = EndpointState.Healthy });
+            // The caller may use the name at once.
+            await endpoints.AppliedAsync(endpoint, revision);
+            Log.Attached(logger, endpoint.Id, endpoint.Name, request.Network, revision);
+        }
         var network = follower.Current.Networks[endpoint.NetworkId];
         if (request.WriteResolvConf)
             ResolvConf.Write(request.Netns, network, follower.Current);
@@ -84,123 +159,58 @@ public sealed partial class Attachments(
         };
     }
 
-    /// <summary>Takes an endpoint off: by id or name, or by network and namespace.</summary>
-    /// <returns>The revision without it.</returns>
-    /// <exception cref="RegistryException">There is no such endpoint on this node, or no manager answers.</exception>
-    public async Task<long> DetachAsync(DetachRequest request, CancellationToken cancellation)
-    {
-        var endpoint = request.Endpoint is { Length: > 0 } reference
-            ? follower.Current.Find(Kinds.Endpoint, reference).Candidates.FirstOrDefault(e => e.NodeId == nodeId)
-            : Find(request.Network ?? "", request.Netns ?? "");
-        if (endpoint is null)
-        {
-            var wanted = request.Endpoint ?? $"{request.Netns} on network {request.Network}";
-            throw Refuse(HttpStatusCode.NotFound, "not-found", "endpoint", wanted, $"endpoint {wanted} is not on this node",
-                "list the endpoints with 'overlaynet endpoint ls'");
-        }
-        var revision = await registry.DeleteEndpointAsync(endpoint.Id, cancellation);
-        await follower.WaitForAsync(revision, cancellation).WaitAsync(BuildTimeout, cancellation);
-        await reconciler.ApplyThroughAsync(revision).WaitAsync(BuildTimeout, cancellation);
-        ResolvConf.Remove(endpoint.Netns);
-        Log.Detached(logger, endpoint.Id, endpoint.Name, revision);
-        return revision;
-    }
-
-    private async Task BuildAsync(Endpoint endpoint, long revision, CancellationToken cancellation)
-    {
-        await follower.WaitForAsync(revision, cancellation).WaitAsync(BuildTimeout, cancellation);
-        var outcome = await reconciler.ApplyThroughAsync(revision).WaitAsync(BuildTimeout, cancellation);
-        if (outcome.Gone.Contains(endpoint.Id))
-            throw Refuse(HttpStatusCode.BadRequest, "netns-gone", "netns", endpoint.Netns,
-                $"namespace {endpoint.Netns} was deleted while it was being attached", "create the namespace and attach it again");
-        if (outcome.Errors.TryGetValue(endpoint.Id, out var error) || outcome.Errors.TryGetValue(endpoint.NetworkId, out error))
-            throw Refuse(HttpStatusCode.InternalServerError, "kernel", "netns", endpoint.Netns, error,
-                "run 'overlaynet doctor' to find the cause");
-    }
-
-    private Endpoint? Find(string networkReference, string netns)
-    {
-        var snapshot = follower.Current;
-        return snapshot.Find(Kinds.Network, networkReference).Value is { } network
-            ? snapshot.ContainersOn(nodeId).FirstOrDefault(endpoint => endpoint.NetworkId == network.Id && endpoint.Netns == netns)
+    private Endpoint? Find(string networkReference, string netns) =>
+        netns.Length > 0 && follower.Current.Find(Kinds.Network, networkReference).Value is { } network
+            ? endpoints.All.FirstOrDefault(endpoint => endpoint.NetworkId == network.Id && endpoint.Netns == netns)
             : null;
-    }
 
     private static string? IdentityOf(string path)
     {
+        const string remedy = "give a path such as /run/netns/NAME (made by 'ip netns add NAME') or /proc/PID/ns/net";
         if (!Path.IsPathRooted(path))
-            throw Refuse(HttpStatusCode.BadRequest, "netns-invalid", "netns", path, $"netns '{path}' is not an absolute path",
-                "give a path such as /run/netns/NAME or /proc/PID/ns/net");
+            throw Refuse.Invalid("netns-invalid", "netns", path, "the path is not absolute", remedy);
         try
         {
             using var netns = NetworkNamespace.Open(path);
-            ThrowIfHosts(path, netns);
+            if (IsSame(netns, "/proc/self/ns/net") || IsSame(netns, "/proc/1/ns/net"))
+                throw Refuse.Invalid("netns-is-hosts", "netns", path,
+                    "this is the host's network namespace, which cannot be attached to an overlay network",
+                    "start the program in its own namespace ('overlaynet run --network NETWORK -- PROGRAM', or 'ip netns add NAME' and " +
+                        "'ip netns exec NAME PROGRAM'), or keep it on the host at an address that containers can reach");
             return NamespaceIdentity.IsNeeded(path) ? NamespaceIdentity.Of(netns) : null;
         }
         catch (KernelException e)
         {
-            throw Refuse(HttpStatusCode.BadRequest, "netns-invalid", "netns", path,
-                $"netns '{path}' is not a network namespace: {e.Detail ?? e.Message}",
-                "give a path such as /run/netns/NAME (made by 'ip netns add NAME') or /proc/PID/ns/net");
+            throw Refuse.Invalid("netns-invalid", "netns", path, $"this is not a network namespace: {e.Detail ?? e.Message}", remedy);
         }
     }
 
-    /// <summary>A process that runs in no container shares the host's namespace: attached, the host itself would become a
-    /// container.</summary>
-    private static void ThrowIfHosts(string path, NetworkNamespace netns)
+    private static bool IsSame(NetworkNamespace netns, string path)
     {
-        foreach (var host in (string[])["/proc/self/ns/net", "/proc/1/ns/net"])
+        try
         {
-            try
-            {
-                using var own = NetworkNamespace.Open(host);
-                if (NamespaceIdentity.Of(own) != NamespaceIdentity.Of(netns))
-                    continue;
-            }
-            catch (KernelException)
-            {
-                // Hidden from this daemon, which then cannot be told to attach it either.
-                continue;
-            }
-            throw Refuse(HttpStatusCode.BadRequest, "netns-is-hosts", "netns", path,
-                $"netns '{path}' is the host's network namespace, which cannot be attached to an overlay network",
-                "start the program in its own namespace ('overlaynet run --network NETWORK -- PROGRAM', or 'ip netns add NAME' and 'ip " +
-                    "netns exec NAME PROGRAM'), or keep it on the host at an address that containers can reach");
+            using var other = NetworkNamespace.Open(path);
+            return NamespaceIdentity.Of(other) == NamespaceIdentity.Of(netns);
+        }
+        catch (KernelException)
+        {
+            // Hidden from this daemon, which then cannot be told to attach it either.
+            return false;
         }
     }
 
-    /// <summary><c>/run/netns/web-1</c> → <c>web-1</c>; <c>/proc/42/ns/net</c> → <c>pid-42</c>; letters that a DNS label cannot have become
-    /// hyphens.</summary>
-    private static string NameFromPath(string path)
+    /// <summary><c>/run/netns/web-1</c> → <c>web-1</c>; <c>/proc/42/ns/net</c> → <c>pid-42</c>.</summary>
+    private static string NameFromPath(string path) => path.Split('/', StringSplitOptions.RemoveEmptyEntries) switch
     {
-        var parts = path.Split('/', StringSplitOptions.RemoveEmptyEntries);
-        var raw = parts is ["proc", var pid, "ns", "net"] ? $"pid-{pid}" : parts[^1];
-        var label = string.Concat(raw.ToLowerInvariant().Select(c => char.IsAsciiLetterOrDigit(c) ? c : '-')).Trim('-');
-        return label.Length switch
-        {
-            0 => "endpoint",
-            > 63 => label[..63].TrimEnd('-'),
-            _ => label,
-        };
-    }
-
-    private static RegistryException Refuse(HttpStatusCode status, string code, string field, string value, string message,
-        string remedy) => new((int)status, new ErrorBody
-        {
-            Code = code,
-            Field = field,
-            Value = value,
-            Message = message,
-            Remedy = remedy,
-        });
+        ["proc", var pid, "ns", "net"] => $"pid-{pid}",
+        [.., var file] when ContainerNames.Label(file) is not null => file,
+        _ => "endpoint",
+    };
 
     private static partial class Log
     {
         [LoggerMessage(1, LogLevel.Information, "endpoint {Id} ({Name}): attached to network {Network}, revision {Revision}")]
         public static partial void Attached(ILogger logger, string id, string name, string network, long revision);
-
-        [LoggerMessage(2, LogLevel.Information, "endpoint {Id} ({Name}): detached, revision {Revision}")]
-        public static partial void Detached(ILogger logger, string id, string name, long revision);
 
         [LoggerMessage(3, LogLevel.Warning, "endpoint {Id} ({Name}): attach failed and was rolled back: {Reason}")]
         public static partial void Undone(ILogger logger, string id, string name, string reason);

@@ -109,11 +109,12 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         Features = [.. probed, .. inKernel, tunnel];
         SayFeatures();
         Reconciler = new Reconciler(Follower, Plane, options.ResyncInterval, time, loggers.CreateLogger<Reconciler>());
-        Withdrawals = new Withdrawals(registry, Follower, Reconciler, Tell, time, loggers.CreateLogger<Withdrawals>());
+        Withdrawals = new Withdrawals(options.State, registry, Follower, Reconciler, Tell, time, loggers.CreateLogger<Withdrawals>());
         _monitor = new OverlayMonitor(null, Heard);
-        RemoteReadiness = new RemoteReadiness(registry, Follower, loggers.CreateLogger<RemoteReadiness>());
-        Attachments = new Attachments(membership.NodeId, registry, Follower, Reconciler, RemoteReadiness, MtuOf,
-            loggers.CreateLogger<Attachments>());
+        Endpoints = new LocalEndpoints(membership.NodeId, registry, Follower, Reconciler,
+            new RemoteReadiness(registry, Follower, loggers.CreateLogger<RemoteReadiness>()), Withdrawals,
+            loggers.CreateLogger<LocalEndpoints>());
+        Attachments = new Attachments(membership.NodeId, Follower, Endpoints, MtuOf, Tell, loggers.CreateLogger<Attachments>());
         Health = new HealthAgent(
             membership.NodeId, registry, Follower, Reconciler, () => Plane.Draining,
             Tell, time, loggers);
@@ -137,7 +138,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     public SnapshotFollower Follower { get; }
     public Reconciler Reconciler { get; }
     public DataPlane Plane { get; }
-    public RemoteReadiness RemoteReadiness { get; }
+    public LocalEndpoints Endpoints { get; }
     public Attachments Attachments { get; }
     public Withdrawals Withdrawals { get; }
     public Heartbeat Heartbeat { get; }
@@ -154,18 +155,16 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     /// <inheritdoc cref="TunnelKeys"/>
     public KeyRotation? KeyRotation { get; }
 
-    /// <summary>A network's MTU on this node, in bytes.</summary>
-    public int MtuOf(Network network) => network.Mtu > 0 ? network.Mtu : OverlayMtu.Of(Membership.Address, _host.Mtu, network.Encrypted);
-
     public void Start()
     {
         Reconciler.Applied += AfterApply;
+        Reconciler.Applied += Endpoints.OnApplied;
+        Withdrawals.Resume();
         _cutOff.Resume();
         _running.Add(_cutOff.RunAsync(_stop.Token));
         _running.Add(Follower.RunAsync(_stop.Token));
         _running.Add(PeerProber.RunAsync(_stop.Token));
         _running.Add(Withdrawals.RunAsync(_stop.Token));
-        _running.Add(Supervisor.JobAsync("endpoints left starting", "", FinishStartedAsync, _stop.Token, _time));
         _running.AddRange(Health.Start(_stop.Token));
         _running.Add(Supervisor.JobAsync("reconciler's start", "", StartReconcilerAsync, _stop.Token, _time));
         if (KeyRotation is not null)
@@ -231,6 +230,9 @@ internal sealed partial class NodeAgent : IAsyncDisposable
             Reconciler.Start(cancellation);
     }
 
+    /// <summary>A network's MTU on this node, in bytes.</summary>
+    private int MtuOf(Network network) => network.Mtu > 0 ? network.Mtu : OverlayMtu.Of(Membership.Address, _host.Mtu, network.Encrypted);
+
     private void Heard(OverlayEvent what)
     {
         if (what is EndpointVanished vanished)
@@ -250,35 +252,6 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         // In a large cluster every change would bring the managers a heartbeat of each node; the next regular one tells it, too.
         if (Follower.Current.Nodes.Count <= MostEagerNodes)
             Heartbeat.Wake();
-    }
-
-    /// <summary>
-    /// Endpoints that were being attached when the daemon before this one ended: their path is there now, so they are
-    /// completed; those whose namespace has gone were withdrawn by the first application.
-    /// </summary>
-    private async Task FinishStartedAsync(CancellationToken cancellation)
-    {
-        while (!Follower.Synced)
-            await Follower.Changed.WaitAsync(cancellation);
-        var started = Follower.Current.Endpoints.Values
-            .Where(endpoint => endpoint.NodeId == Membership.NodeId
-                && endpoint is { Kind: EndpointKind.Container, State: EndpointState.Starting, Netns.Length: > 0 }
-                && !RuntimeLabels.IsConfiguredByRuntime(endpoint))
-            .ToList();
-        if (started.Count == 0)
-            return;
-        var outcome = await Reconciler.ApplyThroughAsync(Follower.Current.Revision).WaitAsync(cancellation);
-        foreach (var endpoint in started.Where(endpoint => !outcome.Gone.Contains(endpoint.Id) && !outcome.Errors.ContainsKey(endpoint.Id)))
-        {
-            try
-            {
-                await Registry.UpdateEndpointAsync(endpoint.Id, new EndpointUpdateRequest { State = EndpointState.Healthy }, cancellation);
-            }
-            catch (RegistryException e)
-            {
-                Log.NotFinished(_logger, endpoint.Id, endpoint.Name, e.Message);
-            }
-        }
     }
 
     private HeartbeatRequest Compose()
@@ -378,9 +351,5 @@ internal sealed partial class NodeAgent : IAsyncDisposable
 
         [LoggerMessage(3, LogLevel.Warning, "encryption uses wireguard-go, which needs about 60 times the CPU of an unencrypted network")]
         public static partial void Userspace(ILogger logger);
-
-        [LoggerMessage(2, LogLevel.Warning,
-            "endpoint {Id} ({Name}): could not be marked as started, so its state remains 'starting': {Reason}")]
-        public static partial void NotFinished(ILogger logger, string id, string name, string reason);
     }
 }

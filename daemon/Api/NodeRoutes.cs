@@ -64,11 +64,15 @@ internal static class NodeRoutes
             var request = await call.BodyAsync(Default.AttachRequest, strict: true);
             await call.AnswerAsync(await agent.Attachments.AttachAsync(request, call.Aborted), Default.AttachResponse);
         }, Default.AttachRequest, Default.AttachResponse),
-        new(Post, "/v1/detach", Access.Local, "Detach an endpoint on this node from its network", async call =>
+        new(Post, "/v1/attach/check", Access.Local, "Check that an existing network has the options that a container runtime asks for",
+            async call => await call.AnswerAsync(
+                daemon.RequireAgent().Attachments.RequireNetwork(await call.BodyAsync(Default.NetworkCreateRequest, strict: true)),
+                Default.Network), Default.NetworkCreateRequest, Default.Network),
+        new(Post, "/v1/detach", Access.Local, "Detach an endpoint on this node; without a manager, its removal is queued", async call =>
         {
             var agent = daemon.RequireAgent();
             var request = await call.BodyAsync(Default.DetachRequest, strict: true);
-            await agent.Attachments.DetachAsync(request, call.Aborted);
+            await agent.Attachments.DetachAsync(request);
             call.Context.Response.StatusCode = StatusCodes.Status204NoContent;
         }, Default.DetachRequest, Success: StatusCodes.Status204NoContent),
         CniRoute.For(daemon),

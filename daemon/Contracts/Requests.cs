@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Net;
 
 namespace OverlayNet.Contracts;
@@ -17,32 +18,52 @@ public sealed record ErrorBody
     public string? Remedy { get; init; }
 }
 
-/// <summary>From the CLI or a runtime to the node's own daemon.</summary>
-public sealed record AttachRequest
+/// <summary>The settings of a new endpoint that its node passes on to a manager unchanged.</summary>
+public abstract record EndpointSpec
 {
+    /// <summary>Name or id.</summary>
     public required string Network { get; init; }
+
+    /// <summary>Name or id, or several with commas between them; null: a member of no service.</summary>
     public string? Service { get; init; }
-
-    /// <summary>Absolute path of a network namespace (<c>/run/netns/x</c>, <c>/proc/PID/ns/net</c>).</summary>
-    public required string Netns { get; init; }
-
-    /// <summary>Null: derived from the namespace's file name.</summary>
-    public string? Name { get; init; }
     public string? Ip { get; init; }
     public string? Ip6 { get; init; }
 
     /// <summary>Colon-separated hex; null: one that follows from the address.</summary>
     public string? Mac { get; init; }
     public List<string>? Aliases { get; init; }
+
     /// <summary>A check of its own, or settings that change its service's for it; see docs/health.md.</summary>
     public List<string>? Health { get; init; }
+    public Dictionary<string, string>? Labels { get; init; }
+}
+
+/// <summary>From the CLI or a runtime to the node's own daemon.</summary>
+public sealed record AttachRequest : EndpointSpec
+{
+    /// <summary>Absolute path of a network namespace (<c>/run/netns/x</c>, <c>/proc/PID/ns/net</c>).</summary>
+    public required string Netns { get; init; }
+
+    /// <summary>Refused if it is taken. Null: derived from the container's name, or else from the namespace's file name.</summary>
+    public string? Name { get; init; }
     public int? Weight { get; init; }
     public string? Interface { get; init; }
 
     /// <summary>Write <c>/etc/netns/NAME/resolv.conf</c> for a named namespace, so that <c>ip netns exec</c> sees our resolver.</summary>
     public bool WriteResolvConf { get; init; }
-    public Dictionary<string, string>? Labels { get; init; }
+
+    /// <summary>Null: the namespace does not belong to a container runtime.</summary>
+    public RuntimeContainer? Container { get; init; }
 }
+
+/// <summary>What a container runtime reports about the container that it attaches.</summary>
+/// <param name="Runtime"><c>cni</c> or <c>netavark</c>.</param>
+/// <param name="Network">The runtime's own name for the network.</param>
+/// <param name="Name">The container's name, in any spelling; null: it has only its id.</param>
+/// <param name="Aliases">In any spelling; they are converted like the name.</param>
+/// <param name="PublishedPort">A port that the runtime expects this network to publish on the host, as HOST:CONTAINER.</param>
+public sealed record RuntimeContainer(
+    string Runtime, string Network, string Id, string? Name = null, IReadOnlyList<string>? Aliases = null, string? PublishedPort = null);
 
 public sealed record AttachResponse
 {
@@ -60,33 +81,24 @@ public sealed record AttachResponse
 
 /// <summary>From a node's agent to a manager: allocate addresses and record the endpoint (state
 /// <see cref="EndpointState.Starting"/>).</summary>
-public sealed record EndpointCreateRequest
+public sealed record EndpointCreateRequest : EndpointSpec
 {
+    public EndpointCreateRequest() { }
+
+    [SetsRequiredMembers]
+    public EndpointCreateRequest(EndpointSpec spec, string id, string name, string nodeId) : base(spec) =>
+        (Id, Name, NodeId) = (id, name, nodeId);
+
     public required string Id { get; init; }
     public required string Name { get; init; }
     public EndpointKind Kind { get; init; }
     public required string NodeId { get; init; }
-
-    /// <summary>Name or id.</summary>
-    public required string Network { get; init; }
-
-    /// <summary>Name or id, or several with commas between them; null: a member of no service.</summary>
-    public string? Service { get; init; }
-    public string? Ip { get; init; }
-    public string? Ip6 { get; init; }
-
-    /// <summary>Colon-separated hex; null: one that follows from the address.</summary>
-    public string? Mac { get; init; }
-    public List<string>? Aliases { get; init; }
-    /// <inheritdoc cref="AttachRequest.Health"/>
-    public List<string>? Health { get; init; }
     public int Weight { get; set; } = 1;
     public string Netns { get; set; } = "";
 
     /// <inheritdoc cref="Endpoint.NetnsIdentity"/>
     public string? NetnsIdentity { get; init; }
     public string Interface { get; set; } = "eth0";
-    public Dictionary<string, string>? Labels { get; init; }
 }
 
 /// <summary>Fields left null stay as they are.</summary>

@@ -33,15 +33,6 @@ internal static class EncryptionRules
         }
     }
 
-    /// <summary>For a runtime's configuration that asks for encryption and names a network that is there.</summary>
-    /// <exception cref="RegistryException">400: it is not encrypted.</exception>
-    public static void RequireEncrypted(Network network)
-    {
-        if (!network.Encrypted)
-            throw Refuse.Invalid("encrypted-differs", "encrypted", "true", $"network '{network.Name}' is not encrypted",
-                $"encrypt the network first: overlaynet network update --encrypted {network.Name}");
-    }
-
     /// <summary>Other nodes hand these values to their kernels.</summary>
     /// <exception cref="RegistryException">400: a key or port is none.</exception>
     public static void Check(NodeTunnel tunnel)

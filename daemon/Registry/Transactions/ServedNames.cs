@@ -8,9 +8,6 @@ namespace OverlayNet.Daemon.Registry;
 /// </summary>
 internal static class ServedNames
 {
-    // Also in Planners.RuntimeLabels, which is a layer above.
-    private const string DockerEndpoint = "overlaynet.docker.endpoint";
-
     /// <summary>The service that a name belongs to.</summary>
     public static Service? OwnerOf(Snapshot snapshot, Network network, string name) =>
         snapshot.ServicesOf(network).FirstOrDefault(service => service.Name == name || service.Aliases.Contains(name));
@@ -45,7 +42,7 @@ internal static class ServedNames
             return;
         foreach (var endpoint in draft.Snapshot.EndpointsOf(network))
         {
-            if (endpoint.Kind == EndpointKind.Container && !endpoint.Serves(service.Id) && !IsFollowed(endpoint)
+            if (endpoint.Kind == EndpointKind.Container && !endpoint.Serves(service.Id) && !RuntimeLabels.IsConfiguredByRuntime(endpoint)
                 && endpoint.Aliases.Append(endpoint.Name).FirstOrDefault(names.Contains) is { } name)
                 throw Refuse.Conflict("name-taken", name == service.Name ? "name" : "aliases", name,
                     $"endpoint '{endpoint.Name}' of network '{network.Name}' already has this name or alias",
@@ -54,6 +51,4 @@ internal static class ServedNames
         foreach (var name in names)
             draft.GuardUnchanged(Keys.EndpointName(network.Id, name));
     }
-
-    private static bool IsFollowed(Endpoint endpoint) => endpoint.Labels.ContainsKey(DockerEndpoint);
 }

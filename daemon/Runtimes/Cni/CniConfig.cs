@@ -21,6 +21,7 @@ public sealed record CniConfig
 
     /// <summary>What the runtime calls the container (K8S_POD_NAME; podman gives its container's name there).</summary>
     public string? ContainerName { get; init; }
+    public IReadOnlyList<string> ContainerAliases { get; init; } = [];
     public string? Address4 { get; init; }
     public string? Address6 { get; init; }
     public string? Mac { get; init; }
@@ -65,10 +66,14 @@ public sealed record CniConfig
             Service = FirstOf(environment.GetValueOrDefault("OVERLAYNET_SERVICE"), labels.GetValueOrDefault("overlaynet.service"),
                 Text(config, "service")),
             Weight = Number(config, "weight"),
-            Aliases = [.. Strings(config, "aliases").Concat(RuntimeAliases(runtime, name)).Distinct()],
+            Aliases = Strings(config, "aliases"),
+            // podman sends an object of lists by network name, others a plain list.
+            ContainerAliases = Section(runtime, "aliases") is { ValueKind: JsonValueKind.Object } byNetwork
+                ? Strings(byNetwork, name)
+                : Strings(runtime, "aliases"),
             ContainerName = FirstOf(environment.GetValueOrDefault("OVERLAYNET_NAME"), environment.GetValueOrDefault("K8S_POD_NAME")),
-            Address4 = addresses.FirstOrDefault(address => !address.Contains(':')),
-            Address6 = addresses.FirstOrDefault(address => address.Contains(':')),
+            Address4 = FirstOf(string.Join(',', addresses.Where(address => !address.Contains(':')))),
+            Address6 = FirstOf(string.Join(',', addresses.Where(address => address.Contains(':')))),
             Mac = FirstOf(Text(runtime, "mac"), Text(conventional, "mac"), environment.GetValueOrDefault("MAC")),
             Labels = labels,
             PreviousResult = config.TryGetProperty("prevResult", out var previous) && previous.ValueKind == JsonValueKind.Object
@@ -78,20 +83,11 @@ public sealed record CniConfig
         };
     }
 
-    /// <summary>podman sends an object of lists by network name, others a plain list.</summary>
-    private static IEnumerable<string> RuntimeAliases(JsonElement runtime, string name)
-    {
-        if (runtime.ValueKind != JsonValueKind.Object || !runtime.TryGetProperty("aliases", out var aliases))
-            return [];
-        return aliases.ValueKind == JsonValueKind.Object ? Strings(aliases, name) : Strings(runtime, "aliases");
-    }
-
     /// <summary>The convention for args: <c>"labels": [{"key": "app", "value": "web"}]</c>; an object of strings is taken too.</summary>
     private static Dictionary<string, string> LabelsOf(JsonElement section)
     {
         var labels = new Dictionary<string, string>();
-        if (section.ValueKind != JsonValueKind.Object || !section.TryGetProperty("labels", out var listed))
-            return labels;
+        var listed = Section(section, "labels");
         if (listed.ValueKind == JsonValueKind.Array)
         {
             foreach (var entry in listed.EnumerateArray())
@@ -111,6 +107,9 @@ public sealed record CniConfig
         if (!config.TryGetProperty("cni.dev/valid-attachments", out var listed)
             && !config.TryGetProperty("cni.dev/attachments", out listed))
             return null;
+        // Go writes an empty list as null.
+        if (listed.ValueKind == JsonValueKind.Null)
+            return [];
         if (listed.ValueKind != JsonValueKind.Array)
             throw Invalid("cni.dev/valid-attachments", listed.GetRawText(), "the value is not a list",
                 "write [{\"containerID\": \"...\", \"ifname\": \"...\"}]");
@@ -120,18 +119,16 @@ public sealed record CniConfig
             Text(entry, "ifname") ?? ""))];
     }
 
-    private static JsonElement Section(JsonElement parent, string name) =>
+    /// <returns>An undefined element if the parent is not an object or lacks the property.</returns>
+    internal static JsonElement Section(JsonElement parent, string name) =>
         parent.ValueKind == JsonValueKind.Object && parent.TryGetProperty(name, out var section) ? section : default;
 
-    private static string? Text(JsonElement section, string name)
+    private static string? Text(JsonElement section, string name) => Section(section, name) switch
     {
-        if (section.ValueKind != JsonValueKind.Object
-            || !section.TryGetProperty(name, out var value) || value.ValueKind == JsonValueKind.Null)
-            return null;
-        return value.ValueKind == JsonValueKind.String
-            ? value.GetString()
-            : throw Invalid(name, value.GetRawText(), "the value is not a string", $"write \"{name}\": \"...\"");
-    }
+        { ValueKind: JsonValueKind.Undefined or JsonValueKind.Null } => null,
+        { ValueKind: JsonValueKind.String } value => value.GetString(),
+        var value => throw Invalid(name, value.GetRawText(), "the value is not a string", $"write \"{name}\": \"...\""),
+    };
 
     private static int? Number(JsonElement section, string name)
     {
@@ -144,8 +141,8 @@ public sealed record CniConfig
 
     private static IReadOnlyList<string> Strings(JsonElement section, string name)
     {
-        if (section.ValueKind != JsonValueKind.Object
-            || !section.TryGetProperty(name, out var list) || list.ValueKind == JsonValueKind.Null)
+        var list = Section(section, name);
+        if (list.ValueKind is JsonValueKind.Undefined or JsonValueKind.Null)
             return [];
         if (list.ValueKind != JsonValueKind.Array || list.EnumerateArray().Any(entry => entry.ValueKind != JsonValueKind.String))
             throw Invalid(name, list.GetRawText(), "the value is not a list of strings", $"write \"{name}\": [\"...\"]");

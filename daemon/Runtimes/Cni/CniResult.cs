@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.Daemon.Runtimes.Cni;
 
@@ -70,29 +71,16 @@ public static class CniResult
     /// <returns>Null: it has no such interface.</returns>
     public static (string? Mac, IReadOnlyList<string> Addresses)? Find(JsonElement result, string ifName)
     {
-        if (!result.TryGetProperty("interfaces", out var interfaces) || interfaces.ValueKind != JsonValueKind.Array)
-            return null;
-        var index = 0;
-        foreach (var entry in interfaces.EnumerateArray())
-        {
-            if (Text(entry, "name") == ifName && !string.IsNullOrEmpty(Text(entry, "sandbox")))
-                return (Text(entry, "mac"), AddressesAt(result, index));
-            index++;
-        }
-        return null;
+        var interfaces = Entries(result, "interfaces");
+        var index = interfaces.FindIndex(entry => Text(entry, "name") == ifName && Text(entry, "sandbox").Length > 0);
+        return index < 0 ? null : (Text(interfaces[index], "mac"),
+            [.. Entries(result, "ips").Where(ip => Text(ip, "interface") == Names.Text(index)).Select(ip => Text(ip, "address"))]);
     }
 
-    private static List<string> AddressesAt(JsonElement result, int index) =>
-        result.TryGetProperty("ips", out var ips) && ips.ValueKind == JsonValueKind.Array
-            ? [.. ips.EnumerateArray()
-                .Where(ip => ip.TryGetProperty("interface", out var at) && at.ValueKind == JsonValueKind.Number && at.GetInt32() == index)
-                .Select(ip => Text(ip, "address")).OfType<string>()]
-            : [];
+    private static List<JsonElement> Entries(JsonElement parent, string name) =>
+        CniConfig.Section(parent, name) is { ValueKind: JsonValueKind.Array } list ? [.. list.EnumerateArray()] : [];
 
-    private static string? Text(JsonElement element, string name) =>
-        element.ValueKind == JsonValueKind.Object && element.TryGetProperty(name, out var value) && value.ValueKind == JsonValueKind.String
-            ? value.GetString()
-            : null;
+    private static string Text(JsonElement parent, string name) => CniConfig.Section(parent, name).ToString();
 
     private static JsonArray List(JsonObject result, string name)
     {

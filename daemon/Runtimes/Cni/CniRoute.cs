@@ -15,41 +15,37 @@ internal static class CniRoute
 
     private static async Task HandleAsync(ApiCall call, ILocalNode daemon)
     {
-        var version = CniVersions.Newest;
+        CniRequest? request = null;
         try
         {
-            var request = await call.BodyAsync(OverlayNetJson.Default.CniRequest, strict: false);
-            version = VersionOf(request);
+            request = await call.BodyAsync(OverlayNetJson.Default.CniRequest, strict: false);
             await AnswerAsync(call, StatusCodes.Status200OK,
-                await new CniHandler(AgentFor(daemon, request)).HandleAsync(request, call.Aborted));
+                await new CniHandler(daemon.RequireAgent()).HandleAsync(request, call.Aborted));
         }
-        catch (CniException e)
+        catch (Exception e) when (e is CniException or RegistryException)
         {
-            await AnswerAsync(call, StatusCodes.Status422UnprocessableEntity, CniResult.WriteError(version, e.Code, e.Message, e.Details));
-        }
-        catch (RegistryException e)
-        {
+            var error = e as CniException ?? Translate((RegistryException)e, request?.Command);
             await AnswerAsync(call, StatusCodes.Status422UnprocessableEntity,
-                CniResult.WriteError(version, CniErrorCode.Decode, e.Error.Message, e.Error.Remedy ?? ""));
+                CniResult.WriteError(VersionOf(request), error.Code, error.Message, error.Details));
         }
     }
 
-    private static NodeAgent AgentFor(ILocalNode daemon, CniRequest request)
+    /// <param name="command">Null: the request could not be read.</param>
+    private static CniException Translate(RegistryException e, string? command) => new((command, e.Status, e.Error.Code) switch
     {
-        try
-        {
-            return daemon.RequireAgent();
-        }
-        catch (RegistryException e)
-        {
-            throw new CniException(request.Command == "STATUS" ? CniErrorCode.NotAvailable : CniErrorCode.TryAgain, e.Error.Message,
-                e.Error.Remedy ?? "");
-        }
-    }
+        (null, _, _) => CniErrorCode.Decode,
+        ("STATUS", _, _) => CniErrorCode.NotAvailable,
+        (_, _, "netns-invalid" or "netns-gone" or "invalid-interface") => CniErrorCode.InvalidEnvironment,
+        (_, _, "address-taken" or "mac-taken" or "subnet-full" or "already-attached" or "interface-taken") => CniErrorCode.Refused,
+        (_, _, "node-not-active" or "node-unknown" or "not-a-member") or (_, > 500, _) => CniErrorCode.TryAgain,
+        (_, 500, _) => CniErrorCode.Io,
+        _ => CniErrorCode.InvalidConfig,
+    }, e.Error.Message, e.Error.Remedy ?? "");
 
-    private static string VersionOf(CniRequest request) =>
-        request.Config.ValueKind == System.Text.Json.JsonValueKind.Object && request.Config.TryGetProperty("cniVersion", out var version)
-        && version.GetString() is { } text && CniVersions.Supported.Contains(text) ? text : CniVersions.Newest;
+    private static string VersionOf(CniRequest? request) =>
+        CniConfig.Section(request?.Config ?? default, "cniVersion").ToString() is var text && CniVersions.Supported.Contains(text)
+            ? text
+            : CniVersions.Newest;
 
     private static async Task AnswerAsync(ApiCall call, int status, byte[] body)
     {

@@ -145,7 +145,7 @@ internal sealed partial class DockerFollower(
                 await SyncAsync();
                 _error = null;
             }
-            catch (Exception e) when (e is DockerException or RegistryException or TimeoutException)
+            catch (Exception e) when (e is DockerException or RegistryException)
             {
                 _error = e.Reason();
                 Log.NotCompared(logger, e.Reason());
@@ -185,7 +185,7 @@ internal sealed partial class DockerFollower(
                 if (await docker.ContainerAsync(entry.Id, _stop.Token) is { } container)
                     live.UnionWith(await LearnAsync(container));
             }
-            catch (Exception e) when (e is not (DockerException or RegistryException or TimeoutException or OperationCanceledException))
+            catch (Exception e) when (e is not (DockerException or RegistryException or OperationCanceledException))
             {
                 // Docker says something of one container that cannot be understood: the others are learned all the same.
                 Supervisor.Report(Name, $"container {entry.Id}", e);
@@ -204,7 +204,7 @@ internal sealed partial class DockerFollower(
             if (await docker.ContainerAsync(containerId, _stop.Token) is { } container)
                 await LearnAsync(container);
         }
-        catch (Exception e) when (e is DockerException or RegistryException or TimeoutException or OperationCanceledException)
+        catch (Exception e) when (e is DockerException or RegistryException or OperationCanceledException)
         {
             // The comparison that comes every few seconds does it again.
             Log.NotLearned(logger, containerId, e.Reason());
@@ -228,27 +228,13 @@ internal sealed partial class DockerFollower(
                 continue;
             var (change, problem) = ContainerPlan.Plan(endpoints.Snapshot, endpoint, container, docker);
             if (change is not null)
-                await RenameAsync(endpoint, change);
+                await endpoints.UpdateAsync(endpoint, change);
             problems.Add(problem);
         }
         // A container's label may be meant for one of its networks only.
         if (problems.Count > 0)
             Note(container, problems.Contains(null) ? null : problems[0]);
         return ids;
-    }
-
-    /// <summary>A manager of an earlier release refuses names with underscores and dots: there the container has its others.</summary>
-    private async Task RenameAsync(Endpoint endpoint, EndpointUpdateRequest change)
-    {
-        try
-        {
-            await endpoints.UpdateAsync(endpoint, change);
-        }
-        catch (RegistryException e) when (e.Error.Code == "invalid-name" && change.Aliases?.Any(ContainerPlan.IsNewForm) == true)
-        {
-            await endpoints.UpdateAsync(endpoint,
-                change with { Aliases = [.. change.Aliases.Where(alias => !ContainerPlan.IsNewForm(alias))] });
-        }
     }
 
     /// <summary>Docker has an endpoint that the registry has lost: it is taken in again, with the addresses it has.</summary>

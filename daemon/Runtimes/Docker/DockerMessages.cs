@@ -59,7 +59,6 @@ internal sealed record DockerContainerConfig
 internal sealed record DockerContainerState
 {
     public bool Running { get; init; }
-    public int Pid { get; init; }
 }
 
 internal sealed record DockerContainerEndpoint

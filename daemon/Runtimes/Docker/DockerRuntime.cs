@@ -1,6 +1,5 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
-using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Configuration;
 
 namespace OverlayNet.Daemon.Runtimes.Docker;
@@ -23,13 +22,13 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
         var bindings = new NetworkBindings(options.State, time);
         if (bindings.Damage is { } damage)
             Log.Damaged(logger, damage);
-        _endpoints = new DockerEndpoints(agent, time, logger);
-        Ipam = new IpamDriver(_endpoints, time);
-        Driver = new NetworkDriver(agent, _endpoints, Ipam, bindings, options.ResolverAddresses, logger);
+        _endpoints = new DockerEndpoints(agent, time);
+        Ipam = new IpamDriver(agent.Attachments, _endpoints, time);
         Swarm = new SwarmDriver(agent);
         _api = new DockerApi(options.DockerSocket);
         // Docker finds a driver by the name of its socket's file.
         _mirror = new NetworkMirror(agent, _api, bindings, Path.GetFileNameWithoutExtension(_pluginSocket), logger);
+        Driver = new NetworkDriver(agent, _endpoints, Ipam, bindings, _mirror, options.ResolverAddresses, logger);
         _follower = new DockerFollower(agent, _endpoints, _api, _mirror, bindings, time, logger);
     }
 
@@ -42,14 +41,12 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
     public static DockerRuntime Start(DaemonOptions options, NodeAgent agent, TimeProvider time, ILoggerFactory loggers)
     {
         var runtime = new DockerRuntime(options, agent, time, loggers);
-        agent.Reconciler.Applied += runtime._endpoints.OnApplied;
         runtime._follower.Start();
         return runtime;
     }
 
     public async ValueTask DisposeAsync()
     {
-        _agent.Reconciler.Applied -= _endpoints.OnApplied;
         await _follower.DisposeAsync();
         _api.Dispose();
     }

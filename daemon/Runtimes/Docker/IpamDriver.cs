@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.Daemon.Runtimes.Docker;
@@ -9,7 +10,7 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 /// Docker's IPAM driver: pools are the subnets of the cluster's networks, addresses are endpoints in the registry, so that no
 /// two nodes give out the same.
 /// </summary>
-internal sealed class IpamDriver(DockerEndpoints endpoints, TimeProvider time)
+internal sealed class IpamDriver(Attachments attachments, DockerEndpoints endpoints, TimeProvider time)
 {
     public const string AddressSpace = "overlaynet";
 
@@ -38,14 +39,12 @@ internal sealed class IpamDriver(DockerEndpoints endpoints, TimeProvider time)
         var snapshot = endpoints.Snapshot;
         if (request.Options?.GetValueOrDefault(NetworkOption) is { Length: > 0 } name)
         {
-            var network = Resolve.Network(snapshot, name);
+            var network = attachments.RequireNetwork(request.V6
+                ? new() { Name = name, Subnet6 = request.Pool }
+                : new() { Name = name, Subnet = request.Pool, IpRange = request.SubPool });
             var subnet = (request.V6 ? network.Subnet6 : network.Subnet4)
-                ?? throw Refuse.Invalid("no-such-family", "network", network.Name,
-                    $"the network has no {(request.V6 ? "IPv6" : "IPv4")} subnet",
-                    request.V6 ? "omit --ipv6" : "Docker needs IPv4: create the network with --subnet too");
-            if (request.Pool.Length > 0 && Subnet(request.Pool) != subnet)
-                throw Refuse.Invalid("subnet-differs", "subnet", request.Pool, $"network '{network.Name}' has subnet {subnet}",
-                    $"omit --subnet, or use --subnet {subnet}");
+                ?? throw Refuse.Invalid("no-such-family", "network", network.Name, "the network has no IPv4 subnet",
+                    "Docker needs IPv4: create the network with --subnet too");
             return new RequestPoolResponse($"{OfNetwork}{network.Id}/{(request.V6 ? 6 : 4)}", subnet.ToString(), NoData);
         }
         if (request.Pool.Length == 0 && request.V6)
@@ -67,7 +66,11 @@ internal sealed class IpamDriver(DockerEndpoints endpoints, TimeProvider time)
         var (network, subnet) = Pool(request.PoolID);
         var wanted = request.Address.Length > 0 ? Names.Address("ip", request.Address, Prefixes.Bits(subnet.BaseAddress)) : null;
         if (request.Options?.GetValueOrDefault(AddressTypeOption) == GatewayType)
-            return Answer(Gateway(network, subnet, wanted), subnet);
+        {
+            // CreateNetwork checks a gateway that the user chose.
+            var gateway = Prefixes.Bits(subnet.BaseAddress) == 128 ? network?.Gateway6 : network?.Gateway4;
+            return Answer(wanted ?? gateway ?? Prefixes.At(subnet, 1), subnet);
+        }
         if (network is null)
             throw Refuse.Invalid("aux-address", "aux-address", request.Address, "reserving addresses with --aux-address is not supported",
                 "use --ip-range to keep the addresses out of the pool");
@@ -149,18 +152,6 @@ internal sealed class IpamDriver(DockerEndpoints endpoints, TimeProvider time)
             return (known, pool);
         throw Refuse.NotFound(Kinds.Network, id, "the network of this address pool no longer exists in the cluster",
             "remove the Docker network with 'docker network rm' and create it again");
-    }
-
-    private static IPAddress Gateway(Network? network, IPNetwork subnet, IPAddress? wanted)
-    {
-        var v6 = Prefixes.Bits(subnet.BaseAddress) == 128;
-        if (network is null)
-            return wanted ?? Prefixes.At(subnet, 1);
-        var gateway = v6 ? network.Gateway6! : network.Gateway4!;
-        return wanted is null || wanted.Equals(gateway)
-            ? gateway
-            : throw Refuse.Invalid("gateway-differs", "gateway", wanted.ToString(), $"network '{network.Name}' has gateway {gateway}",
-                $"omit --gateway, or use --gateway {gateway}");
     }
 
     private IPNetwork NextFree(Snapshot snapshot)

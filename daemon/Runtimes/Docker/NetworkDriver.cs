@@ -12,8 +12,8 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 /// request may come again, and those that take away may come for what is gone.
 /// </summary>
 internal sealed partial class NetworkDriver(
-    NodeAgent agent, DockerEndpoints endpoints, IpamDriver ipam, NetworkBindings bindings, IReadOnlyList<IPAddress> resolvers,
-    ILogger logger)
+    NodeAgent agent, DockerEndpoints endpoints, IpamDriver ipam, NetworkBindings bindings, NetworkMirror mirror,
+    IReadOnlyList<IPAddress> resolvers, ILogger logger)
 {
     /// <summary>Label of a network that <c>docker network create</c> made: the id of Docker's.</summary>
     public const string CreatedByLabel = "overlaynet.docker.network";
@@ -25,6 +25,9 @@ internal sealed partial class NetworkDriver(
 
     private const string Generic = "com.docker.network.generic", Internal = "com.docker.network.internal";
     private const string PortMap = "com.docker.network.portmap", MtuOption = "com.docker.network.driver.mtu";
+    private const string VniOption = "overlaynet.vni", EncryptedOption = "encrypted";
+    private static readonly string[] KnownOptions = [IpamDriver.NetworkOption, EncryptedOption, MtuOption, VniOption,
+        "com.docker.network.enable_ipv4", "com.docker.network.enable_ipv6"];
 
     public async Task CreateNetworkAsync(CreateNetworkRequest request, PluginScope scope)
     {
@@ -38,38 +41,30 @@ internal sealed partial class NetworkDriver(
             throw Refuse.Invalid("ipam-foreign", "ipam-driver", data4.AddressSpace,
                 "other IPAM drivers assign addresses per host, which would cause duplicate addresses in the cluster",
                 "create the network with '--ipam-driver overlaynet'");
-        var data6 = request.IPv6Data?.FirstOrDefault();
-        var isInternal = request.Options?.GetValueOrDefault(Internal) is { ValueKind: JsonValueKind.True };
-        var network = Existing(options, data4.Pool) is { } existing
-            ? Checked(existing, data4.Pool, isInternal)
-            : scope == PluginScope.Global
-            ? throw Refuse.NotFound(Kinds.Network, request.NetworkID, "the network no longer exists in the cluster",
-                "remove the Swarm network and create it again")
-            : await CreateAsync(request.NetworkID, options, data4, data6, isInternal);
-        if (AsksForEncryption(options))
-            EncryptionRules.RequireEncrypted(network);
+        var wanted = new NetworkCreateRequest
+        {
+            // Docker does not tell a driver the network's name; it is taken over as soon as Docker's events say it.
+            Name = options.GetValueOrDefault(IpamDriver.NetworkOption) is { Length: > 0 } name ? name : ProvisionalName(request.NetworkID),
+            Subnet = data4.Pool,
+            Internal = request.Options?.GetValueOrDefault(Internal) is { ValueKind: JsonValueKind.True },
+            Encrypted = AsksForEncryption(options),
+            Labels = new() { [CreatedByLabel] = request.NetworkID },
+        };
+        // Swarm repeats this call whenever a task starts on a new node, which is too late to refuse the network's other options.
+        if (scope == PluginScope.Local)
+            wanted = WithLocalOptions(wanted, options, data4, request.IPv6Data?.FirstOrDefault());
+        var network = Existing(wanted) is not null ? agent.Attachments.RequireNetwork(wanted)
+            : scope == PluginScope.Local ? await CreateAsync(wanted)
+            : throw Refuse.NotFound(Kinds.Network, request.NetworkID, "the network no longer exists in the cluster",
+                "remove the Swarm network and create it again");
+        // Unlike podman, Docker cannot adopt this setting from its driver.
+        if (network.Internal && wanted.Internal != true)
+            throw Refuse.Invalid("internal-differs", "internal", "false", $"network '{network.Name}' is internal", "add --internal");
         bindings.Bind(request.NetworkID, network.Id);
         Log.Bound(logger, request.NetworkID, network.Name);
     }
 
-    public async Task DeleteNetworkAsync(NetworkRequest request)
-    {
-        var id = bindings.Find(request.NetworkID);
-        bindings.Unbind(request.NetworkID);
-        if (id is null || !endpoints.Snapshot.Networks.TryGetValue(id, out var network)
-            || network.Labels.GetValueOrDefault(CreatedByLabel) != request.NetworkID)
-            return;
-        try
-        {
-            await agent.Registry.DeleteNetworkAsync(id, CancellationToken.None);
-        }
-        catch (RegistryException e)
-        {
-            // Docker has taken its part away already: what is still used by others stays the cluster's, and comes back here.
-            Log.NetworkStays(logger, network.Name, e.Message);
-            agent.Events.Append("docker", "network-stays", network.Name, e.Message);
-        }
-    }
+    public Task DeleteNetworkAsync(NetworkRequest request) => mirror.ForgetAsync(request.NetworkID, CancellationToken.None);
 
     public async Task<CreateEndpointResponse> CreateEndpointAsync(CreateEndpointRequest request)
     {
@@ -92,14 +87,16 @@ internal sealed partial class NetworkDriver(
                 throw Refuse.Invalid("mac-differs", "mac-address", given.MacAddress,
                     $"the MAC is derived from the IP address and must be {lease.Mac}",
                     "omit --mac-address");
-            var options = DriverOptions.From(request.Options);
+            var labels = Strings(request.Options ?? []).IntersectBy(DriverOptions.Keys, option => option.Key).ToDictionary();
+            var options = DriverOptions.From(labels);
             (endpoint, _) = await endpoints.UpdateAsync(lease, new EndpointUpdateRequest
             {
-                Name = options.Name,
+                Name = options.Name is null ? null : new ContainerNames(endpoints.Snapshot, network, lease.NodeId,
+                    ContainerNames.Services(endpoints.Snapshot, network, options.Service).Ids).Rename(lease, options.Name),
                 Service = options.Service,
                 Aliases = options.Aliases,
                 Weight = options.Weight,
-                Labels = options.Labels(request.EndpointID),
+                Labels = new(labels) { [RuntimeLabels.DockerEndpoint] = request.EndpointID },
             });
         }
         return new CreateEndpointResponse(new EndpointInterface { MacAddress = given.MacAddress.Length > 0 ? "" : endpoint.Mac });
@@ -124,8 +121,7 @@ internal sealed partial class NetworkDriver(
             State = EndpointState.Starting,
             Labels = hasResolver ? new(endpoint.Labels) { [ResolverRouteLabel] = "yes" } : null,
         });
-        await endpoints.BuiltAsync(endpoint, revision);
-        await agent.RemoteReadiness.WaitAsync(endpoint, revision);
+        await agent.Endpoints.ConnectAsync(endpoint, revision);
         // Docker publishes ports only through docker_gwbridge, which it adds for want of another gateway.
         var leadsOutside = !network.Internal && !Publishes(request.Options);
         return new JoinEndpointResponse(
@@ -140,13 +136,20 @@ internal sealed partial class NetworkDriver(
     {
         if (endpoints.Find(request.EndpointID) is not { Netns.Length: > 0 } endpoint)
             return;
-        var (left, revision) = await endpoints.UpdateAsync(endpoint, new EndpointUpdateRequest
+        try
         {
-            State = EndpointState.Starting,
-            Netns = "",
-            Labels = endpoint.Labels.Where(label => label.Key != ResolverRouteLabel).ToDictionary(),
-        });
-        await endpoints.BuiltAsync(left, revision);
+            var (left, revision) = await endpoints.UpdateAsync(endpoint, new EndpointUpdateRequest
+            {
+                State = EndpointState.Starting,
+                Netns = "",
+                Labels = endpoint.Labels.Where(label => label.Key != ResolverRouteLabel).ToDictionary(),
+            }).WaitAsync(agent.Endpoints.TeardownTimeout);
+            await agent.Endpoints.AppliedAsync(left, revision);
+        }
+        catch (Exception e) when (e is TimeoutException or RegistryException { Status: StatusCodes.Status503ServiceUnavailable })
+        {
+            // No manager. Docker calls DeleteEndpoint next, which queues the removal.
+        }
     }
 
     public async Task DeleteEndpointAsync(EndpointRequest request)
@@ -155,7 +158,6 @@ internal sealed partial class NetworkDriver(
             return;
         ipam.Withdrawn(endpoint);
         await endpoints.RemoveAsync(endpoint);
-        Log.Removed(logger, endpoint.Id, endpoint.Name);
     }
 
     public OperInfoResponse OperInfo(EndpointRequest request) => new(endpoints.Find(request.EndpointID) is { } endpoint
@@ -175,54 +177,41 @@ internal sealed partial class NetworkDriver(
             : throw Refuse.NotFound(Kinds.Network, dockerNetworkId, "this Docker network has no matching network in the cluster",
                 "remove it with 'docker network rm'; list the cluster's networks with 'overlaynet network ls'");
 
-    private Network? Existing(Dictionary<string, string> options, string pool)
+    private Network? Existing(NetworkCreateRequest wanted)
     {
-        var named = options.GetValueOrDefault(IpamDriver.NetworkOption);
-        if (named is { Length: > 0 } && endpoints.Snapshot.Find(Kinds.Network, named).Value is { } network)
+        if (endpoints.Snapshot.Find(Kinds.Network, wanted.Name).Value is { } network)
             return network;
-        var owner = endpoints.Snapshot.Networks.Values.FirstOrDefault(other => other.Subnet4?.ToString() == pool);
+        var owner = endpoints.Snapshot.Networks.Values.FirstOrDefault(other => other.Subnet4?.ToString() == wanted.Subnet);
         return owner is null
             ? null
-            : throw Refuse.Conflict("subnet-taken", "subnet", pool, $"the subnet is in use by network '{owner.Name}'",
+            : throw Refuse.Conflict("subnet-taken", "subnet", wanted.Subnet, $"the subnet is in use by network '{owner.Name}'",
                 $"choose another subnet, or add -o {IpamDriver.NetworkOption}={owner.Name} to use the existing network");
     }
 
     /// <summary>Swarm's <c>-o encrypted</c>, which has no value.</summary>
     public static bool AsksForEncryption(IReadOnlyDictionary<string, string> options) =>
-        options.TryGetValue("encrypted", out var value) && value != "false";
+        options.TryGetValue(EncryptedOption, out var value) && value != "false";
 
-    private static Network Checked(Network network, string pool, bool isInternal)
+    private NetworkCreateRequest WithLocalOptions(NetworkCreateRequest wanted, Dictionary<string, string> options, IpamData data4,
+        IpamData? data6)
     {
-        if (network.Subnet4?.ToString() != pool)
-            throw Refuse.Invalid("subnet-differs", "subnet", pool, $"network '{network.Name}' has subnet {network.Subnet4}",
-                $"add --ipam-opt {IpamDriver.NetworkOption}={network.Name} and omit --subnet");
-        return network.Internal == isInternal
-            ? network
-            : throw Refuse.Invalid("internal-differs", "internal", isInternal ? "true" : "false",
-                $"network '{network.Name}' is {(network.Internal ? "" : "not ")}internal", network.Internal
-                    ? "add --internal"
-                    : "omit --internal");
-    }
-
-    private async Task<Network> CreateAsync(string dockerId, Dictionary<string, string> options, IpamData data4, IpamData? data6,
-        bool isInternal)
-    {
-        var range = Prefixes.Parse(data4.Pool) is var (address, length) ? ipam.TakeOffer(Prefixes.Of(address, length)) : null;
-        var (network, revision) = await agent.Registry.CreateNetworkAsync(new NetworkCreateRequest
+        if (options.Keys.Except(KnownOptions).FirstOrDefault() is { } unknown)
+            throw Refuse.Invalid("invalid-option", unknown, options[unknown], "the driver does not have this option",
+                $"omit it; the supported options are {string.Join(", ", KnownOptions)}");
+        return wanted with
         {
-            // Docker does not tell a driver the network's name; it is taken over as soon as Docker's events say it.
-            Name = options.GetValueOrDefault(IpamDriver.NetworkOption) is { Length: > 0 } name ? name : ProvisionalName(dockerId),
-            Subnet = data4.Pool,
             Subnet6 = data6?.Pool,
-            IpRange = range,
+            IpRange = Prefixes.Parse(data4.Pool) is var (address, length) ? ipam.TakeOffer(Prefixes.Of(address, length)) : null,
             Gateway = data4.Gateway.Split('/')[0] is { Length: > 0 } gateway ? gateway : null,
             Gateway6 = data6?.Gateway.Split('/')[0] is { Length: > 0 } gateway6 ? gateway6 : null,
             Mtu = Number(options, MtuOption) ?? 0,
-            Vni = Number(options, "overlaynet.vni"),
-            Internal = isInternal,
-            Encrypted = AsksForEncryption(options),
-            Labels = new() { [CreatedByLabel] = dockerId },
-        }, CancellationToken.None);
+            Vni = Number(options, VniOption),
+        };
+    }
+
+    private async Task<Network> CreateAsync(NetworkCreateRequest wanted)
+    {
+        var (network, revision) = await agent.Registry.CreateNetworkAsync(wanted, CancellationToken.None);
         await agent.Follower.WaitForAsync(revision, CancellationToken.None);
         return network;
     }
@@ -245,9 +234,11 @@ internal sealed partial class NetworkDriver(
 
     private static Dictionary<string, string> GenericOptions(Dictionary<string, JsonElement>? options) =>
         options?.GetValueOrDefault(Generic) is { ValueKind: JsonValueKind.Object } generic
-            ? generic.EnumerateObject().Where(entry => entry.Value.ValueKind == JsonValueKind.String).ToDictionary(entry => entry.Name,
-                entry => entry.Value.GetString()!)
+            ? Strings(generic.EnumerateObject().ToDictionary(entry => entry.Name, entry => entry.Value))
             : [];
+
+    private static Dictionary<string, string> Strings(Dictionary<string, JsonElement> options) =>
+        options.Where(entry => entry.Value.ValueKind == JsonValueKind.String).ToDictionary(entry => entry.Key, entry => $"{entry.Value}");
 
     private static int? Number(Dictionary<string, string> options, string key)
     {
@@ -264,11 +255,5 @@ internal sealed partial class NetworkDriver(
     {
         [LoggerMessage(1, LogLevel.Information, "docker: Docker network {DockerId} is linked to overlay network {Network}")]
         public static partial void Bound(ILogger logger, string dockerId, string network);
-
-        [LoggerMessage(2, LogLevel.Warning, "docker: network {Network} was removed from Docker, but not from the cluster: {Reason}")]
-        public static partial void NetworkStays(ILogger logger, string network, string reason);
-
-        [LoggerMessage(3, LogLevel.Information, "docker: endpoint {Id} ({Name}): removed")]
-        public static partial void Removed(ILogger logger, string id, string name);
     }
 }

@@ -65,8 +65,8 @@ internal sealed partial class NetworkMirror(NodeAgent agent, DockerApi docker, N
             bindings.Bind(network.Id, found.Id);
     }
 
-    /// <summary>Docker removed a network while this daemon was not there to be told.</summary>
-    private async Task ForgetAsync(string dockerId, CancellationToken cancellation)
+    /// <summary>Docker has removed a network. If Docker created the overlay network, that is removed too, unless it is in use.</summary>
+    public async Task ForgetAsync(string dockerId, CancellationToken cancellation)
     {
         var id = bindings.Find(dockerId);
         bindings.Unbind(dockerId);
@@ -80,6 +80,7 @@ internal sealed partial class NetworkMirror(NodeAgent agent, DockerApi docker, N
         catch (RegistryException e)
         {
             Log.Stays(logger, network.Name, e.Message);
+            agent.Events.Append("docker", "network-stays", network.Name, e.Message);
         }
     }
 
@@ -107,7 +108,7 @@ internal sealed partial class NetworkMirror(NodeAgent agent, DockerApi docker, N
 
     private async Task TakeNameAsync(Network network, string name, CancellationToken cancellation)
     {
-        if (ContainerPlan.Label(name) is not { } label)
+        if (ContainerNames.Label(name) is not { } label)
             return;
         try
         {

@@ -77,7 +77,7 @@ public sealed class ConformanceTests(CniCluster world) : IClassFixture<CniCluste
         Assert.Equal("web-front", (string)endpoint["name"]!);
         Assert.Equal(("10.10.0.200", "fd00:10::200", "0a:58:0a:0a:00:c8"),
             ((string)endpoint["address4"]!, (string)endpoint["address6"]!, (string)endpoint["mac"]!));
-        Assert.Equal(["first", "second"], endpoint["aliases"]!.AsArray().Select(alias => (string)alias!));
+        Assert.Equal(["first", "second", "web_front"], endpoint["aliases"]!.AsArray().Select(alias => (string)alias!));
         Assert.Contains("0a:58:0a:0a:00:c8", container.Exec("ip", "link", "show", "net1").Output, StringComparison.Ordinal);
         var (client, clientId) = world.AddContainer(world.Cluster.Nodes[1]);
         CniPlugin.Call("ADD", world.Config(node: client.Node), clientId, client.NetnsPath, "eth0").Succeeded();

@@ -45,10 +45,49 @@ public sealed class NetavarkTests
 
     [Theory]
     [InlineData("""{"name":"app","options":{"colour":"blue"}}""", "colour=blue")]
-    [InlineData("""{"name":"app","subnets":[{"subnet":"10.99.0.0/24"}]}""", "10.99.0.0/24")]
-    public void Create_refuses_what_the_overlay_network_is_not(string podman, string named) =>
-        Assert.Contains(named, Assert.Throws<CommandFailure>(() => NetavarkPlugin.Create(NetavarkPlugin.Parse(podman), App)).Message,
+    [InlineData("""{"name":"app","routes":[{"destination":"10.5.0.0/16"}]}""", "10.5.0.0/16")]
+    [InlineData("""{"name":"app","network_dns_servers":["10.5.0.53"]}""", "10.5.0.53")]
+    [InlineData("""{"name":"app","subnets":[{"subnet":"10.10.0.0/24","lease_range":{"start_ip":"10.10.0.9"}}]}""", "ip-range")]
+    public void Create_refuses_options_that_would_have_no_effect(string podman, string named) =>
+        Assert.Contains(named, Assert.Throws<CommandFailure>(() => NetavarkPlugin.Requirements(NetavarkPlugin.Parse(podman))).Message,
             StringComparison.Ordinal);
+
+    [Theory]
+    [InlineData("""{"name":"app","subnets":[{"subnet":"10.99.0.0/24"}]}""", "10.99.0.0/24")]
+    [InlineData("""{"name":"app","subnets":[{"subnet":"fd00:99::/64"}]}""", "fd00:99::/64")]
+    [InlineData("""{"name":"app","subnets":[{"subnet":"fd00:10::/64","gateway":"fd00:10::9"}]}""", "fd00:10::9")]
+    [InlineData("""{"name":"app","internal":true}""", "not internal")]
+    public void Create_refuses_what_the_overlay_network_is_not(string podman, string named) =>
+        Assert.Contains(named, NetworkMatch.Mismatch(NetavarkPlugin.Requirements(NetavarkPlugin.Parse(podman)), App)!.Message,
+            StringComparison.Ordinal);
+
+    [Fact]
+    public void Create_accepts_matching_options_and_adopts_those_that_were_not_given()
+    {
+        var completed = NetavarkPlugin.Create(NetavarkPlugin.Parse(Created), App);
+
+        Assert.Null(NetworkMatch.Mismatch(NetavarkPlugin.Requirements(completed), App));
+        Assert.Null(NetworkMatch.Mismatch(NetavarkPlugin.Requirements(NetavarkPlugin.Parse(Created)), App with { Internal = true }));
+        Assert.Equal("no-such-family", NetworkMatch.Mismatch(
+            NetavarkPlugin.Requirements(new JsonObject { ["name"] = "app", ["ipv6_enabled"] = true }), App with { Subnet6 = null })!.Code);
+    }
+
+    [Fact]
+    public void A_published_port_is_passed_on_unless_podman_has_given_the_container_a_bridge_address()
+    {
+        using var directory = new TempDirectory();
+        var database = Path.Combine(directory.Path, "ipam.db");
+        var call = NetavarkPlugin.Parse(Call);
+        call["port_mappings"] = JsonNode.Parse("""[{"host_ip":"","host_port":8080,"container_port":80,"protocol":"tcp","range":1}]""");
+
+        Assert.Equal("8080:80", Port());
+        File.WriteAllText(database, "\0ids\0another-container");
+        Assert.Equal("8080:80", Port());
+        File.AppendAllText(database, $"\0{call["container_id"]}[\"10.88.0.2\"]");
+        Assert.Null(Port());
+
+        string? Port() => NetavarkPlugin.Attach(call, "/run/netns/x", database).Container!.PublishedPort;
+    }
 
     [Fact]
     public void Setup_asks_for_what_podman_was_asked_for()
@@ -56,9 +95,9 @@ public sealed class NetavarkTests
         var request = NetavarkPlugin.Attach(NetavarkPlugin.Parse(Call), "/run/netns/x");
 
         Assert.Equal(("app", "web", "/run/netns/x", "my-web-1", "eth1"),
-            (request.Network, request.Service, request.Netns, request.Name, request.Interface));
+            (request.Network, request.Service, request.Netns, DnsLabel.From(request.Container!.Name!), request.Interface));
         Assert.Equal(("10.10.0.50", "fd00:10::50", "0a:00:00:00:00:01"), (request.Ip, request.Ip6, request.Mac));
-        Assert.Equal("752947ff91f9,db", string.Join(',', request.Aliases!));
+        Assert.Equal("752947ff91f9,db", string.Join(',', request.Container.Aliases!));
     }
 
     [Fact]

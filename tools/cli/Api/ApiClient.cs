@@ -186,7 +186,8 @@ internal sealed class ApiClient : IDisposable
         try
         {
             if (JsonSerializer.Deserialize(body, OverlayNetJson.Default.ErrorBody) is { } error)
-                return new CommandFailure(code, error.Message, error.Remedy) { IsUnknownRoute = error.Code == ErrorCodes.UnknownRoute };
+                return new CommandFailure(code, error.Message, error.Remedy)
+                { Code = error.Code, IsUnknownRoute = error.Code == ErrorCodes.UnknownRoute };
         }
         catch (JsonException)
         {

@@ -26,31 +26,17 @@ internal static class NetavarkCommand
         command.Subcommands.Add(Verb(shell, "create",
             "Validate and complete a Podman network definition, read as JSON from standard input.", withNetns: false,
             async (api, input, _, cancellation) =>
-            {
-                var reference = NetavarkPlugin.NetworkOf(input);
-                var network = await api.GetAsync($"/v1/networks/{Uri.EscapeDataString(reference)}", OverlayNetJson.Default.Network,
-                    cancellation);
-                return NetavarkPlugin.Create(input, network);
-            }));
-        command.Subcommands.Add(
-            Verb(shell, "setup",
-                "Attach a Podman container, described by JSON on standard input.",
-                withNetns: true, async (api, input, netns, cancellation) =>
-            {
-                var attached = ApiClient.Parse(
-                    await api.PostAsync("/v1/attach", NetavarkPlugin.Attach(input, netns), OverlayNetJson.Default.AttachRequest,
-                        cancellation),
-                    OverlayNetJson.Default.AttachResponse);
-                return NetavarkPlugin.Status(attached);
-            }));
+                NetavarkPlugin.Create(input, await CheckAsync(api, NetavarkPlugin.Requirements(input), cancellation))));
+        command.Subcommands.Add(Verb(shell, "setup", "Attach a Podman container, described by JSON on standard input.", withNetns: true,
+            async (api, input, netns, cancellation) =>
+                NetavarkPlugin.Status(await AttachAsync(api, NetavarkPlugin.Attach(input, netns), cancellation))));
         command.Subcommands.Add(Verb(shell, "teardown", "Detach a Podman container, described by JSON on standard input.", withNetns: true,
             async (api, input, netns, cancellation) =>
             {
                 try
                 {
-                    await api.PostAsync("/v1/detach",
-                        new DetachRequest { Network = NetavarkPlugin.Attach(input, netns).Network, Netns = netns },
-                        OverlayNetJson.Default.DetachRequest, cancellation);
+                    await api.PostAsync("/v1/detach", NetavarkPlugin.Detach(input, netns), OverlayNetJson.Default.DetachRequest,
+                        cancellation);
                 }
                 catch (CommandFailure e) when (e.ExitCode == ExitCodes.BadInput)
                 {
@@ -59,6 +45,40 @@ internal static class NetavarkCommand
                 return null;
             }));
         return command;
+    }
+
+    private static async Task<Network> CheckAsync(ApiClient api, NetworkCreateRequest wanted, CancellationToken cancellation)
+    {
+        var json = OverlayNetJson.Default;
+        try
+        {
+            return ApiClient.Parse(await api.PostAsync("/v1/attach/check", wanted, json.NetworkCreateRequest, cancellation), json.Network);
+        }
+        catch (CommandFailure e) when (e.IsUnknownRoute)
+        {
+            // The daemon has not been restarted since the upgrade.
+            var network = await api.GetAsync($"/v1/networks/{Uri.EscapeDataString(wanted.Name)}", json.Network, cancellation);
+            return NetworkMatch.Mismatch(wanted, network) is { } error
+                ? throw new CommandFailure(ExitCodes.BadInput, error.Message, error.Remedy)
+                : network;
+        }
+    }
+
+    private static async Task<AttachResponse> AttachAsync(ApiClient api, AttachRequest request, CancellationToken cancellation)
+    {
+        var json = OverlayNetJson.Default;
+        try
+        {
+            return ApiClient.Parse(await api.PostAsync("/v1/attach", request, json.AttachRequest, cancellation), json.AttachResponse);
+        }
+        catch (CommandFailure e) when (e.Code == "unknown-field" && request.Container is { } container)
+        {
+            // The daemon has not been restarted since the upgrade, and gets the request that its own release would send.
+            if (container.PublishedPort is { } port)
+                await Console.Error.WriteLineAsync($"overlaynet: warning: port {port} is not published; publish a service's port instead");
+            var name = DnsLabel.From(container.Name ?? container.Id);
+            return await AttachAsync(api, request with { Container = null, Name = name, Aliases = [.. container.Aliases!] }, cancellation);
+        }
     }
 
     private static CliCommand Verb(Shell shell, string name, string description, bool withNetns,

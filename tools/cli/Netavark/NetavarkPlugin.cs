@@ -1,4 +1,5 @@
 using System.Net;
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using OverlayNet.Contracts;
@@ -7,13 +8,13 @@ using OverlayNet.Tools.Output;
 
 namespace OverlayNet.Tools.Netavark;
 
-/// <summary>Between netavark's plugin API 1.0.0 (podman 5) and the daemon's: pure translation.</summary>
+/// <summary>Translates between netavark's plugin API 1.0.0 (podman 5) and the daemon's attachment service.</summary>
 internal static class NetavarkPlugin
 {
     public const string ApiVersion = "1.0.0";
     private const string NetworkOption = "network", ServiceOption = "service";
     private const string ContainerLabel = "overlaynet.netavark.container";
-    private static readonly string[] KnownOptions = [NetworkOption, ServiceOption];
+    private const string PodmanAddresses = "/run/containers/networks/ipam.db";
 
     /// <exception cref="CommandFailure">It is no JSON object.</exception>
     public static JsonObject Parse(string input)
@@ -34,30 +35,36 @@ internal static class NetavarkPlugin
         Option(network, NetworkOption) ?? Text(network, "name")
             ?? throw new CommandFailure(ExitCodes.BadInput, "the network in the netavark request has no name");
 
-    /// <summary>The podman network, completed by what the overlay network is. podman hands out no addresses itself.</summary>
-    /// <exception cref="CommandFailure">An option that is unknown, or a subnet that is another than the overlay network's.</exception>
+    /// <summary>What the options of <c>podman network create</c> require of the overlay network.</summary>
+    /// <exception cref="CommandFailure">An option has no counterpart.</exception>
+    public static NetworkCreateRequest Requirements(JsonObject podman)
+    {
+        RefuseUnknown(podman["options"], NetworkOption, ServiceOption);
+        var subnets = (podman["subnets"] as JsonArray ?? []).ToLookup(entry => Text(entry, "subnet")?.Contains(':') == true);
+        foreach (var (flag, value) in new[] { ("route", podman["routes"]), ("dns", podman["network_dns_servers"]) }
+            .Concat(subnets.SelectMany(family => family).Select(entry => ("ip-range", entry?["lease_range"]))))
+        {
+            if (value is not (null or JsonArray { Count: 0 }))
+                throw new CommandFailure(ExitCodes.BadInput, $"{flag} '{value.ToJsonString()}': the driver does not have this option",
+                    $"omit --{flag}");
+        }
+        return new NetworkCreateRequest
+        {
+            Name = NetworkOf(podman),
+            Subnet = Join(subnets[false].Select(entry => Text(entry, "subnet"))),
+            Subnet6 = Join(subnets[true].Select(entry => Text(entry, "subnet")))
+                ?? ((bool?)podman["ipv6_enabled"] == true ? NetworkMatch.AnySubnet : null),
+            Gateway = Join(subnets[false].Select(entry => Text(entry, "gateway"))),
+            Gateway6 = Join(subnets[true].Select(entry => Text(entry, "gateway"))),
+            Internal = (bool?)podman["internal"],
+        };
+    }
+
+    /// <summary>The podman network, completed with the overlay network's settings. podman assigns no addresses itself.</summary>
     public static JsonObject Create(JsonObject podman, Network overlay)
     {
-        foreach (var (name, value) in podman["options"] as JsonObject ?? [])
-        {
-            if (!KnownOptions.Contains(name))
-                throw new CommandFailure(ExitCodes.BadInput,
-                    $"option '{name}={value}' is unknown; the supported options are {string.Join(", ", KnownOptions)}");
-        }
-        IPNetwork?[] subnets = [overlay.Subnet4, overlay.Subnet6];
-        foreach (var entry in podman["subnets"] as JsonArray ?? [])
-        {
-            var wanted = Text(entry, "subnet") ?? "";
-            if (subnets.All(subnet => subnet?.ToString() != wanted))
-                throw new CommandFailure(ExitCodes.BadInput,
-                    $"subnet '{wanted}' does not match: overlay " +
-                        $"network {overlay.Name} has {string.Join(" and ", subnets.Where(subnet => subnet is not null))}; omit --subnet");
-        }
         var result = (JsonObject)podman.DeepClone();
-        result["subnets"] = new JsonArray(
-            [.. Families(overlay).Select(
-                family => (JsonNode)WithoutNull(
-                    new JsonObject { ["subnet"] = family.Subnet.ToString(), ["gateway"] = family.Gateway?.ToString() }))]);
+        result["subnets"] = Subnets("subnet", overlay, overlay.Subnet4?.BaseAddress, overlay.Subnet6?.BaseAddress);
         result["internal"] = overlay.Internal;
         result["ipv6_enabled"] = overlay.Subnet6 is not null;
         // Names are the overlay's own resolver's.
@@ -67,24 +74,35 @@ internal static class NetavarkPlugin
         return result;
     }
 
-    public static AttachRequest Attach(JsonObject call, string netns)
+    public static DetachRequest Detach(JsonObject call, string netns) =>
+        new() { Network = NetworkOf(Section(call, "network")), Netns = netns };
+
+    /// <param name="addressDatabase">podman's database of the addresses that it has assigned on its own networks.</param>
+    public static AttachRequest Attach(JsonObject call, string netns, string addressDatabase = PodmanAddresses)
     {
         var (network, options) = (Section(call, "network"), Section(call, "network_options"));
+        RefuseUnknown(options["options"]);
         var addresses = Strings(options["static_ips"]);
         var containerId = Text(call, "container_id") ?? throw new CommandFailure(ExitCodes.BadInput,
             "container_id is missing from the netavark request");
+        // netavark passes the ports to every network of the container, in any order, and does not name the others. podman assigns the
+        // addresses of its bridge networks before that, and stores them under the container's id (containers/common, netavark/ipam.go).
+        var port = call["port_mappings"] is JsonArray and [{ } mapping, ..] && !(File.Exists(addressDatabase)
+            && File.ReadAllBytes(addressDatabase).AsSpan().IndexOf(Encoding.ASCII.GetBytes(containerId)) >= 0)
+            ? $"{mapping["host_port"]}:{mapping["container_port"]}"
+            : null;
         return new AttachRequest
         {
             Network = NetworkOf(network),
             Service = Option(network, ServiceOption),
             Netns = netns,
-            Name = Label(Text(call, "container_name") ?? containerId[..Math.Min(12, containerId.Length)]),
-            Ip = addresses.FirstOrDefault(address => !address.Contains(':')),
-            Ip6 = addresses.FirstOrDefault(address => address.Contains(':')),
+            Ip = Join(addresses.Where(address => !address.Contains(':'))),
+            Ip6 = Join(addresses.Where(address => address.Contains(':'))),
             Mac = Text(options, "static_mac"),
-            Aliases = Strings(options["aliases"]) is { Count: > 0 } aliases ? aliases : null,
             Interface = Text(options, "interface_name"),
             Labels = new Dictionary<string, string> { [ContainerLabel] = containerId },
+            Container = new RuntimeContainer("netavark", Text(network, "name") ?? "", containerId, Text(call, "container_name"),
+                Strings(options["aliases"]), port),
         };
     }
 
@@ -98,33 +116,31 @@ internal static class NetavarkPlugin
             [attached.Endpoint.Interface] = new JsonObject
             {
                 ["mac_address"] = attached.Endpoint.Mac,
-                ["subnets"] = new JsonArray([.. Addresses(attached).Select(entry => (JsonNode)WithoutNull(new JsonObject
-                {
-                    ["ipnet"] = $"{entry.Address}/{entry.Family.Subnet.PrefixLength}",
-                    ["gateway"] = entry.Family.Gateway?.ToString(),
-                }))]),
+                ["subnets"] = Subnets("ipnet", attached.Network, attached.Endpoint.Address4, attached.Endpoint.Address6),
             },
         },
     };
 
-    private static IEnumerable<(IPAddress Address, (IPNetwork Subnet, IPAddress? Gateway) Family)> Addresses(AttachResponse attached)
+    /// <summary>For each IP family of the network: the address with the subnet's prefix length, and the gateway.</summary>
+    private static JsonArray Subnets(string key, Network network, IPAddress? address4, IPAddress? address6)
     {
-        foreach (var family in Families(attached.Network))
-        {
-            if ((family.Subnet.BaseAddress.AddressFamily == System.Net.Sockets.AddressFamily.InterNetwork
-                ? attached.Endpoint.Address4
-                : attached.Endpoint.Address6) is { } address)
-                yield return (address, family);
-        }
+        JsonNode?[] families = [Family(address4, network.Subnet4, network.Gateway4), Family(address6, network.Subnet6, network.Gateway6)];
+        return new JsonArray([.. families.OfType<JsonNode>()]);
+
+        JsonObject? Family(IPAddress? address, IPNetwork? subnet, IPAddress? gateway) =>
+            address is null ? null : new() { [key] = $"{address}/{subnet?.PrefixLength}", ["gateway"] = gateway?.ToString() };
     }
 
-    private static IEnumerable<(IPNetwork Subnet, IPAddress? Gateway)> Families(Network network)
+    private static void RefuseUnknown(JsonNode? options, params string[] known)
     {
-        if (network.Subnet4 is { } subnet4)
-            yield return (subnet4, network.Gateway4);
-        if (network.Subnet6 is { } subnet6)
-            yield return (subnet6, network.Gateway6);
+        if ((options as JsonObject)?.FirstOrDefault(option => !known.Contains(option.Key)) is { Key: { } name, Value: var value })
+            throw new CommandFailure(ExitCodes.BadInput, $"option '{name}={value}' is unknown",
+                $"omit it; the options of 'podman network create' are {NetworkOption} and {ServiceOption}");
     }
+
+    /// <summary>Several values stay together, so that the daemon refuses them.</summary>
+    private static string? Join(IEnumerable<string?> values) =>
+        string.Join(',', values.OfType<string>()) is { Length: > 0 } text ? text : null;
 
     private static JsonObject Section(JsonObject parent, string name) =>
         parent[name] as JsonObject ?? throw new CommandFailure(ExitCodes.BadInput, $"{name} is missing from the netavark request");
@@ -138,18 +154,4 @@ internal static class NetavarkPlugin
 
     private static List<string> Strings(JsonNode? list) =>
         list is JsonArray array ? [.. array.Select(entry => (string?)entry).OfType<string>()] : [];
-
-    private static JsonObject WithoutNull(JsonObject section)
-    {
-        foreach (var name in section.Where(pair => pair.Value is null).Select(pair => pair.Key).ToList())
-            section.Remove(name);
-        return section;
-    }
-
-    /// <summary>podman's names may have capitals, dots and underscores; a DNS label may not.</summary>
-    private static string Label(string name)
-    {
-        var label = string.Concat(name.ToLowerInvariant().Select(c => char.IsAsciiLetterOrDigit(c) ? c : '-')).Trim('-');
-        return label.Length > 63 ? label[..63].TrimEnd('-') : label;
-    }
 }

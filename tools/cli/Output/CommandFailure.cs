@@ -10,6 +10,9 @@ internal sealed class CommandFailure(int exitCode, string message, string? remed
 
     /// <summary>The daemon does not know the request at all: it is of another release.</summary>
     public bool IsUnknownRoute { get; init; }
+
+    /// <summary>The code of the daemon's refusal, if any.</summary>
+    public string? Code { get; init; }
 }
 
 /// <summary>Stable for scripts.</summary>

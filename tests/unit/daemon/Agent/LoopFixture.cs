@@ -29,8 +29,7 @@ internal sealed class LoopFixture : IAsyncDisposable
         Follower = new SnapshotFollower(Manager.Client(), file, TimeProvider.System, NullLogger<SnapshotFollower>.Instance);
         Follower.Load();
         Reconciler = new Reconciler(Follower, Plane, Resync, Time, NullLogger<Reconciler>.Instance);
-        Withdrawals = new Withdrawals(Manager.Client(), Follower, Reconciler, (_, _, _, _, _) => { }, TimeProvider.System,
-            NullLogger<Withdrawals>.Instance);
+        Withdrawals = NewWithdrawals();
     }
 
     public ManualTime Time { get; } = new();
@@ -39,6 +38,10 @@ internal sealed class LoopFixture : IAsyncDisposable
     public SnapshotFollower Follower { get; }
     public Reconciler Reconciler { get; }
     public Withdrawals Withdrawals { get; }
+
+    /// <summary>As the next run of the daemon makes it, on the same state directory.</summary>
+    public Withdrawals NewWithdrawals() => new(_directory.Path, Manager.Client(), Follower, Reconciler, (_, _, _, _, _) => { },
+        TimeProvider.System, NullLogger<Withdrawals>.Instance);
 
     public void Start()
     {

@@ -1,4 +1,5 @@
 using System.Net;
+using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.UnitTests.Daemon.Agent;
 
@@ -53,5 +54,29 @@ public sealed class WithdrawalsTests
         loop.Withdrawals.Withdraw("e2", "its network namespace is gone");
 
         await Eventually.True(() => loop.Withdrawals.Pending == 0);
+    }
+
+    [Fact]
+    public async Task A_queued_removal_survives_a_restart_until_it_is_done_and_its_id_is_not_reused_before()
+    {
+        await using var loop = new LoopFixture();
+        loop.Manager.Answer = _ => HttpStatusCode.ServiceUnavailable;
+        loop.Start();
+        loop.Withdrawals.Queue(loop.Follower.Current.Endpoints["e1"], "detached");
+
+        Assert.Equal(["e1"], Resumed());
+        Assert.Equal(503, (await Assert.ThrowsAsync<RegistryException>(() => loop.Withdrawals.FlushAsync("e1"))).Status);
+
+        loop.Manager.Answer = _ => HttpStatusCode.OK;
+        await Eventually.True(() => loop.Withdrawals.Pending == 0);
+        await loop.Withdrawals.FlushAsync("e1");
+        Assert.Empty(Resumed());
+
+        IEnumerable<string> Resumed()
+        {
+            var next = loop.NewWithdrawals();
+            next.Resume();
+            return next.PendingFor(TimeSpan.Zero).Select(pending => pending.Name);
+        }
     }
 }

@@ -19,7 +19,7 @@ public sealed class CniConfigTests
         Assert.Equal("app", config.Network);
         Assert.Equal("web", config.Service);
         Assert.Equal("web1", config.ContainerName);
-        Assert.Equal(["db", "0123456789ab"], config.Aliases);
+        Assert.Equal(["db", "0123456789ab"], config.ContainerAliases);
         Assert.Equal("10.10.0.50", config.Address4);
         Assert.Equal("fd00:10::50", config.Address6);
         Assert.Equal("0a:58:0a:0a:00:32", config.Mac);
@@ -58,6 +58,10 @@ public sealed class CniConfigTests
         Assert.Equal(code, failure.Code);
         Assert.Contains(named, failure.Message, StringComparison.Ordinal);
     }
+
+    [Fact]
+    public void A_null_list_of_valid_attachments_is_an_empty_one() => Assert.Empty(CniConfig.Parse(
+        JsonDocument.Parse("""{"cniVersion":"1.1.0","name":"app","cni.dev/valid-attachments":null}""").RootElement, null).ValidAttachments!);
 
     [Fact]
     public void Arguments_that_are_no_pairs_are_an_invalid_environment() =>

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Runtimes.Cni;
 using OverlayNet.UnitTests.Daemon.Registry;
 
@@ -69,24 +70,25 @@ public sealed class CniResultTests
     [InlineData(null, "default-Web_1", "default-web-1")]
     [InlineData("my_DB.example", "c1", "my-db-example")]
     public void Endpoints_are_named_after_their_containers(string? name, string containerId, string expected) =>
-        Assert.Equal(expected, CniNames.EndpointName(name, containerId));
+        Assert.Equal(expected, ContainerNames.Label(ContainerNames.Of(name, containerId)));
 
     [Fact]
     public void A_name_that_is_no_label_at_all_gives_way_to_the_container()
     {
-        Assert.StartsWith("container-", CniNames.EndpointName("___", "c1"), StringComparison.Ordinal);
-        Assert.StartsWith("container-", CniNames.EndpointName("tasks", "c1"), StringComparison.Ordinal);
-        Assert.Equal(63, CniNames.Distinguished(new string('a', 63), "0123456789ab").Length);
+        Assert.StartsWith("container-", ContainerNames.Label(ContainerNames.Of("___", "c1")), StringComparison.Ordinal);
+        Assert.StartsWith("container-", ContainerNames.Label(ContainerNames.Of("tasks", "c1")), StringComparison.Ordinal);
+        Assert.Equal(63, ContainerNames.Unique(new string('a', 63), "0123456789ab").Length);
     }
 
     [Fact]
     public void Ids_differ_by_node_network_container_and_interface()
     {
-        var ids = new[] { CniNames.EndpointId("n", "a", "c", "eth0"), CniNames.EndpointId("m", "a", "c", "eth0"),
-            CniNames.EndpointId("n", "b", "c", "eth0"), CniNames.EndpointId("n", "a", "d", "eth0"), CniNames.EndpointId("n", "a", "c",
+        var ids = new[] { ContainerNames.EndpointId("n", "a", "c", "eth0"), ContainerNames.EndpointId("m", "a", "c", "eth0"),
+            ContainerNames.EndpointId("n", "b", "c", "eth0"), ContainerNames.EndpointId("n", "a", "d", "eth0"),
+                ContainerNames.EndpointId("n", "a", "c",
                 "eth1") };
 
         Assert.Equal(ids.Length, ids.Distinct().Count());
-        Assert.Equal(ids[0], CniNames.EndpointId("n", "a", "c", "eth0"));
+        Assert.Equal(ids[0], ContainerNames.EndpointId("n", "a", "c", "eth0"));
     }
 }

@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Runtimes.Docker;
 using OverlayNet.UnitTests.Daemon.Registry;
@@ -31,6 +32,15 @@ public class ContainerPlanTests
             others: TestRegistry.Endpoint("other", TestRegistry.NodeB, 21, service: null) with { Name = "db" });
         Assert.Equal("db-a", change!.Name);
         Assert.Equal(["db"], change.Aliases!);
+    }
+
+    [Fact]
+    public void A_name_from_a_label_that_is_taken_gets_the_suffix_too()
+    {
+        var (change, _) = Plan(Fresh, "/a", labels: new() { ["overlaynet.name"] = "db" },
+            others: TestRegistry.Endpoint("other", TestRegistry.NodeB, 21, service: null) with { Name = "db" });
+        Assert.Equal("db-a", change!.Name);
+        Assert.Equal(["a", "db"], change.Aliases!);
     }
 
     [Fact]
@@ -93,7 +103,7 @@ public class ContainerPlanTests
     [InlineData("__", null)]
     [InlineData("tasks", null)]
     [InlineData("ends-", "ends")]
-    public void Labels_of_DNS_are_made_of_names(string name, string? label) => Assert.Equal(label, ContainerPlan.Label(name));
+    public void Labels_of_DNS_are_made_of_names(string name, string? label) => Assert.Equal(label, ContainerNames.Label(name));
 
     private static (EndpointUpdateRequest? Change, string? Problem) Plan(
         Endpoint endpoint, string name, List<string>? aliases = null, Dictionary<string, string>? labels = null, params Endpoint[] others)

@@ -1,0 +1,164 @@
+using System.Collections.Concurrent;
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Apply;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Sync;
+using OverlayNet.Kernel;
+using OverlayNet.Kernel.Loops;
+
+namespace OverlayNet.Daemon.Agent;
+
+/// <summary>
+/// The steps in the life of this node's container endpoints, for every runtime: create, connect, mark as ready, remove. A write returns
+/// once this node's snapshot has it, so that the runtime's next call finds it. Refusals are a <see cref="RegistryException"/>.
+/// </summary>
+internal sealed partial class LocalEndpoints(
+    string nodeId, RegistryClient registry, SnapshotFollower follower, Reconciler reconciler, RemoteReadiness remotes,
+    Withdrawals withdrawals, ILogger<LocalEndpoints> logger)
+{
+    private static readonly TimeSpan BuildTimeout = TimeSpan.FromSeconds(15), ManagerSilence = TimeSpan.FromSeconds(5);
+    private readonly ConcurrentDictionary<string, byte> _markingReady = new();
+
+    // Ids of the endpoints that the previous run of the daemon left in the state 'starting'.
+    private ConcurrentDictionary<string, bool>? _interrupted;
+
+    /// <summary>How long a teardown waits for a manager. A runtime does not wait for every unreachable one to time out.</summary>
+    public TimeSpan TeardownTimeout => TimeSpan.FromSeconds(follower.Silent > ManagerSilence ? 1 : 10);
+
+    /// <summary>Without those whose removal is queued.</summary>
+    public IEnumerable<Endpoint> All => follower.Current is var snapshot && snapshot.Nodes.TryGetValue(nodeId, out var node)
+        ? snapshot.EndpointsOf(node).Where(endpoint => endpoint.Kind == EndpointKind.Container && !withdrawals.Contains(endpoint.Id))
+        : [];
+
+    /// <summary>Allocates the addresses. The endpoint is in the state 'starting'.</summary>
+    /// <param name="required">Aliases that the user gave explicitly.</param>
+    public async Task<(Endpoint Endpoint, long Revision)> CreateAsync(EndpointCreateRequest request, IEnumerable<string> required,
+        CancellationToken cancellation)
+    {
+        await withdrawals.FlushAsync(request.Id);
+        return await WriteAsync(request.Aliases, required,
+            aliases => registry.CreateEndpointAsync(request with { Aliases = aliases }, cancellation));
+    }
+
+    public Task<(Endpoint Endpoint, long Revision)> UpdateAsync(Endpoint endpoint, EndpointUpdateRequest request) => WriteAsync(
+        request.Aliases, [], aliases => registry.UpdateEndpointAsync(endpoint.Id, request with { Aliases = aliases }, default));
+
+    /// <summary>Waits until the endpoint is in this node's kernel and the network's other nodes can send to it.</summary>
+    public async Task ConnectAsync(Endpoint endpoint, long revision)
+    {
+        var outcome = await AppliedAsync(endpoint, revision);
+        if (outcome.Gone.Contains(endpoint.Id))
+            throw Refuse.Invalid("netns-gone", "netns", endpoint.Netns, "the namespace was deleted while it was being attached",
+                "create the namespace and attach it again");
+        if (outcome.Errors.TryGetValue(endpoint.Id, out var error) || outcome.Errors.TryGetValue(endpoint.NetworkId, out error))
+            throw Failure(StatusCodes.Status500InternalServerError, "kernel", endpoint, error);
+        await remotes.WaitAsync(endpoint, revision);
+    }
+
+    /// <summary>Waits until this node's kernel and DNS reflect a revision.</summary>
+    public async Task<ApplyOutcome> AppliedAsync(Endpoint endpoint, long revision)
+    {
+        try
+        {
+            return await reconciler.ApplyThroughAsync(revision).WaitAsync(BuildTimeout);
+        }
+        catch (TimeoutException)
+        {
+            throw Failure(StatusCodes.Status504GatewayTimeout, "build-timeout", endpoint,
+                $"this node did not apply the change to endpoint {endpoint.Name} within {BuildTimeout.TotalSeconds:0} s");
+        }
+    }
+
+    /// <summary>Removes an endpoint. Without a manager, the endpoint is disconnected on this node and its removal is queued.</summary>
+    public async Task RemoveAsync(Endpoint endpoint)
+    {
+        if (withdrawals.Contains(endpoint.Id))
+            return;
+        using var timeout = new CancellationTokenSource(TeardownTimeout);
+        try
+        {
+            var revision = await registry.DeleteEndpointAsync(endpoint.Id, timeout.Token);
+            await AppliedAsync(endpoint, revision);
+            Log.Removed(logger, endpoint.Id, endpoint.Name, revision);
+        }
+        catch (Exception e) when (e is OperationCanceledException or RegistryException { Status: StatusCodes.Status503ServiceUnavailable })
+        {
+            if (registry.Session is { IsOurs: false })
+                throw e as RegistryException ?? Refuse.Unavailable("no manager has confirmed this node's identity");
+            withdrawals.Queue(endpoint, "it was detached while no manager was reachable");
+        }
+    }
+
+    /// <summary>
+    /// Marks endpoints as ready for which no attach request is waiting: those whose interface the runtime configures itself, and those
+    /// that a restart of the daemon interrupted. Called after each apply.
+    /// </summary>
+    public void OnApplied(ApplyOutcome outcome)
+    {
+        _interrupted ??= new(All.Where(one => one.State == EndpointState.Starting).Select(one => KeyValuePair.Create(one.Id, true)));
+        foreach (var (id, @interface) in outcome.Ready)
+        {
+            if (follower.Current.Endpoints.GetValueOrDefault(id) is { State: EndpointState.Starting, Netns.Length: > 0 } endpoint
+                && (RuntimeLabels.IsConfiguredByRuntime(endpoint) || _interrupted.ContainsKey(id)) && _markingReady.TryAdd(id, 0))
+                Supervisor.Begin("endpoints", endpoint.Name, () => MarkReadyAsync(endpoint, @interface));
+        }
+    }
+
+    private async Task MarkReadyAsync(Endpoint endpoint, string @interface)
+    {
+        try
+        {
+            await registry.UpdateEndpointAsync(endpoint.Id, new() { State = EndpointState.Healthy, Interface = @interface }, default);
+            _interrupted!.TryRemove(endpoint.Id, out _);
+            Log.Ready(logger, endpoint.Id, endpoint.Name, @interface);
+        }
+        catch (Exception e) when (e is RegistryException or OperationCanceledException)
+        {
+            Log.NotReady(logger, endpoint.Id, endpoint.Name, e.Reason());
+        }
+        finally
+        {
+            _markingReady.TryRemove(endpoint.Id, out _);
+        }
+    }
+
+    /// <summary>Older managers refuse aliases with underscores or dots; the container then gets only their other spelling.</summary>
+    private async Task<(Endpoint Endpoint, long Revision)> WriteAsync(List<string>? aliases, IEnumerable<string> required,
+        Func<List<string>?, Task<(Endpoint Endpoint, long Revision)>> write)
+    {
+        var plain = aliases?.FindAll(alias => required.Contains(alias) || !alias.AsSpan().ContainsAny('_', '.'));
+        try
+        {
+            var written = await write(aliases);
+            // If this times out, so does the wait for the kernel that follows, and that one is rolled back.
+            await follower.WaitForAsync(written.Revision, default).WaitAsync(BuildTimeout)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            return written;
+        }
+        catch (RegistryException e) when (e.Error.Code == "invalid-name" && plain?.Count < aliases?.Count)
+        {
+            return await WriteAsync(plain, required, write);
+        }
+    }
+
+    private static RegistryException Failure(int status, string code, Endpoint endpoint, string message) => new(status, new()
+    {
+        Code = code,
+        Field = "netns",
+        Value = endpoint.Netns,
+        Message = message,
+        Remedy = "run 'overlaynet doctor' to find the cause",
+    });
+
+    private static partial class Log
+    {
+        [LoggerMessage(1, LogLevel.Information, "endpoint {Id} ({Name}): ready on interface {Interface}")]
+        public static partial void Ready(ILogger logger, string id, string name, string @interface);
+
+        [LoggerMessage(2, LogLevel.Warning, "endpoint {Id} ({Name}): could not be marked as ready, will retry: {Reason}")]
+        public static partial void NotReady(ILogger logger, string id, string name, string reason);
+
+        [LoggerMessage(3, LogLevel.Information, "endpoint {Id} ({Name}): detached, revision {Revision}")]
+        public static partial void Removed(ILogger logger, string id, string name, long revision);
+    }
+}
