@@ -104,4 +104,30 @@ public sealed class NetavarkPodmanTests(CniCluster world) : IClassFixture<CniClu
         Assert.DoesNotContain(world.Cluster.Nodes[0].CliJson("endpoint", "ls").AsArray(),
             endpoint => endpoint!["labels"]?["overlaynet.netavark.container"] is not null);
     }
+
+    [Fact]
+    public void A_published_port_is_refused_unless_a_bridge_network_carries_it()
+    {
+        using var host = new NetavarkHost(world.Manager);
+        var root = Path.Combine(world.Cluster.Directory, "busybox-ports.tar");
+        BusyboxImage.WriteRoot(root);
+        host.Run("import", root, Image).Succeeded();
+        host.Run("network", "create", "-d", "overlaynet", "-o", "network=app", "overlay").Succeeded();
+        host.Run("network", "create", "--disable-dns", "--subnet", "10.89.36.0/24", "bridged").Succeeded();
+        Assert.Contains("is not internal", host.Run("network", "create", "-d", "overlaynet", "-o", "network=app", "--internal", "no").Error,
+            StringComparison.Ordinal);
+
+        Assert.Contains("--port 8080:80", host.Run("run", "--rm", "--network", "overlay", "-p", "8080:80", Image, "sh", "-c", "true").Error,
+            StringComparison.Ordinal);
+
+        // netavark sets the two networks up in random order.
+        for (var round = 0; round < 6; round++)
+        {
+            host.Run("run", "-d", "--name", "both", "--hostname", "both", "--network", "overlay", "--network", "bridged", "-p", "8080:80",
+                Image, "sh", "-c", PodmanCluster.Serve).Succeeded();
+            Wait.Until("the port answers", () => Commands.In(world.Manager.Netns, "curl", "-s", "-m", "2", "http://127.0.0.1:8080/").Text
+                == "both");
+            host.Run("rm", "--force", "--time", "0", "both").Succeeded();
+        }
+    }
 }
