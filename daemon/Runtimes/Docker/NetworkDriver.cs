@@ -190,7 +190,8 @@ internal sealed partial class NetworkDriver(
 
     /// <summary>Swarm's <c>-o encrypted</c>, which has no value.</summary>
     public static bool AsksForEncryption(IReadOnlyDictionary<string, string> options) =>
-        options.TryGetValue(EncryptedOption, out var value) && value != "false";
+        options.TryGetValue(EncryptedOption, out var value) && (string.IsNullOrEmpty(value) || (Booleans.Parse(value)
+            ?? throw Refuse.Invalid("invalid-field", EncryptedOption, value, "it is neither true nor false", "write --opt encrypted")));
 
     private NetworkCreateRequest WithLocalOptions(NetworkCreateRequest wanted, Dictionary<string, string> options, IpamData data4,
         IpamData? data6)
