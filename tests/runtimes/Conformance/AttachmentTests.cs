@@ -162,6 +162,20 @@ public sealed class AttachmentTests(AttachmentCluster world) : IClassFixture<Att
     }
 
     [Fact]
+    public void An_attachment_that_a_kill_interrupted_is_completed_by_the_next_run()
+    {
+        var (nodeId, netns) = (world.Worker.Id, world.Namespace(world.Worker).NetnsPath);
+        world.Worker.Kill();
+        AttachmentCluster.Api(world.Manager, "/v1/endpoints", "--json",
+            $$"""{"id":"0123456789abcdef","name":"half","nodeId":"{{nodeId}}","network":"app","netns":"{{netns}}"}""");
+
+        world.Worker.Start();
+
+        world.ExpectResolves("half", world.Expect("half")["half"]);
+        world.Worker.Cli("detach", "half");
+    }
+
+    [Fact]
     public void An_explicit_name_that_is_taken_is_refused()
     {
         var result = world.Manager.TryCli("attach", "--network", "app", "--name", "client", "--netns",
