@@ -33,7 +33,8 @@ public sealed class ResultPageTests
     [Theory]
     [MemberData(nameof(Pages))]
     public void A_page_has_no_targets_or_lab_notes(string page) => Assert.DoesNotMatch(
-        @"(?i)\b(aims?|target (is|was|of|\|)|goals?|presumably|probably|artefacts?|beside other|earlier runs?|last time|todo)\b", Read(page));
+        @"(?i)\b(aims?|target (is|was|of|\|)|goals?|presumably|probably|artefacts?|beside other|earlier runs?|last time|todo)\b",
+            Read(page));
 
     [Fact]
     public void Swarm_is_not_compared_by_its_wait_for_a_missing_image_registry()
