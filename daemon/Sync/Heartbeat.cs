@@ -95,9 +95,10 @@ public sealed partial class Heartbeat(
         {
             DaemonInstruments.HeartbeatsLost.Add(1);
             // Once per change of reason: managers may be gone for hours.
-            if (_trouble != e.Reason())
-                Log.Failed(logger, e.Reason());
-            (_trouble, IsNodeRemoved) = (e.Reason(), e is RegistryException { Status: StatusCodes.Status410Gone });
+            var reason = e.Reason();
+            if (_trouble != reason)
+                Log.Failed(logger, reason);
+            (_trouble, IsNodeRemoved) = (reason, e is RegistryException { Status: StatusCodes.Status410Gone });
         }
     }
 
