@@ -10,7 +10,7 @@ public sealed record PlanBasis(Snapshot Snapshot, IReadOnlySet<string> Suppresse
     /// <summary>Whether everything that a plan of the network depends on is the same as in the basis before.</summary>
     public bool IsSame(PlanBasis before, Network network)
     {
-        if (!Snapshot.SharesNetwork(before.Snapshot, network.Id) || !ReferenceEquals(Snapshot.Vips, before.Snapshot.Vips))
+        if (!Snapshot.SharesNetwork(before.Snapshot, network.Id))
             return false;
         return Suppressed.All(id => before.Suppressed.Contains(id) || !IsOn(network, id))
             && before.Suppressed.All(id => Suppressed.Contains(id) || !IsOn(network, id));

@@ -32,7 +32,7 @@ internal sealed class ObjectSteps(ApplyRequest request, string by,
     {
         if (request.Set is not { } set)
             return [];
-        bool IsOurs(IReadOnlyDictionary<string, string> labels) => labels.GetValueOrDefault(WantedObjects.SetLabel) == set;
+        bool IsOurs(IReadOnlyDictionary<string, string> labels) => labels.GetValueOrDefault(SpecBinding.SetLabel) == set;
         string NetworkOf(Service service) => snapshot.Networks[service.NetworkId].Name;
         var networks = request.Objects.Select(item => item.Network?.Name).ToHashSet();
         var services = request.Objects.Select(item => (item.Service?.Network, item.Service?.Name)).ToHashSet();
@@ -70,7 +70,8 @@ internal sealed class ObjectSteps(ApplyRequest request, string by,
                 throw Refuse.Conflict("encrypted-differs", "encrypted", "false",
                     "the network is encrypted, and applying a file cannot turn encryption off",
                     $"write 'encrypted: true', or run 'overlaynet network update --encrypted=false {network.Name}'");
-            var update = WantedObjects.WithDefaults(NetworkOptions.Set, wanted with { Labels = KeepSet(wanted.Labels, network.Labels) });
+            var update = WantedObjects.WithDefaults(NetworkOptions.Set,
+                wanted with { Labels = WantedObjects.WithSet(wanted.Labels, null) });
             return (await registry.Networks.UpdateAsync(network.Id, update, by, cancel, asOf)).Revision;
         });
 
@@ -86,7 +87,8 @@ internal sealed class ObjectSteps(ApplyRequest request, string by,
             CheckSet(Kinds.Service, service.Name, service.Labels);
             // Settings alone would change the check that the service has: the request would mean something else each time.
             HealthSpecs.Parse(wanted.Health, null);
-            var update = WantedObjects.WithDefaults(ServiceOptions.Set, wanted with { Labels = KeepSet(wanted.Labels, service.Labels) });
+            var update = WantedObjects.WithDefaults(ServiceOptions.Set,
+                wanted with { Labels = WantedObjects.WithSet(wanted.Labels, null) });
             return (await registry.Services.UpdateAsync(service.Id, null, update, by, cancel, asOf)).Revision;
         });
 
@@ -98,19 +100,16 @@ internal sealed class ObjectSteps(ApplyRequest request, string by,
                     cancel)).Revision;
             CheckSet(Kinds.Vip, vip.Name, vip.Labels);
             Unchangeable.Check(vip, wanted);
-            var update = wanted with { Labels = KeepSet(wanted.Labels, vip.Labels), NotifyStates = wanted.NotifyStates ?? [] };
+            var update = wanted with { Labels = WantedObjects.WithSet(wanted.Labels, null), NotifyStates = wanted.NotifyStates ?? [] };
             return (await registry.Vips.UpdateAsync(vip.Id, WantedObjects.WithDefaults(VipOptions.Set, update), by, cancel, asOf)).Revision;
         })
         {
             Group = wanted.SyncGroup,
         };
 
-    private static Dictionary<string, string> KeepSet(Dictionary<string, string>? labels, IReadOnlyDictionary<string, string> current) =>
-        WantedObjects.WithSet(labels, current.GetValueOrDefault(WantedObjects.SetLabel));
-
     private void CheckSet(string kind, string name, IReadOnlyDictionary<string, string> labels)
     {
-        if (request.Set is { } set && labels.GetValueOrDefault(WantedObjects.SetLabel) is { } other && other != set)
+        if (request.Set is { } set && labels.GetValueOrDefault(SpecBinding.SetLabel) is { } other && other != set)
             throw Refuse.Conflict("other-set", kind, name,
                 $"the object was created by a file with 'name: {other}', but this file has 'name: {set}'",
                 "remove the object from one of the files, or give both files the same name");

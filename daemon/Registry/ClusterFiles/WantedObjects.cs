@@ -6,9 +6,6 @@ namespace OverlayNet.Daemon.Registry;
 /// <summary>Objects of the registry as the requests that would make them. Pure; what has its initial value is left out.</summary>
 internal static class WantedObjects
 {
-    /// <summary>The label by which the objects of one file, or of several that belong together, are known again.</summary>
-    public const string SetLabel = "overlaynet.set";
-
     /// <summary>Everything that people make, in the order in which it can be made.</summary>
     public static List<WantedObject> All(Snapshot snapshot) =>
     [
@@ -73,14 +70,14 @@ internal static class WantedObjects
     public static Dictionary<string, string> WithSet(Dictionary<string, string>? labels, string? set)
     {
         var all = new Dictionary<string, string>(labels ?? []);
-        all.Remove(SetLabel);
+        all.Remove(SpecBinding.SetLabel);
         if (set is not null)
-            all[SetLabel] = set;
+            all[SpecBinding.SetLabel] = set;
         return all;
     }
 
     private static Dictionary<string, string>? Labels(IReadOnlyDictionary<string, string> labels) =>
-        labels.Where(label => label.Key != SetLabel).OrderBy(label => label.Key, StringComparer.Ordinal)
+        labels.Where(label => label.Key != SpecBinding.SetLabel).OrderBy(label => label.Key, StringComparer.Ordinal)
             .ToDictionary() is { Count: > 0 } own ? own : null;
 
     /// <summary>Adds to a request the declared options that differ from their defaults.</summary>

@@ -103,6 +103,7 @@ public sealed class NetworkRegistry(RegistryCore core)
         if (wanted.Encrypted)
             EncryptionRules.RequireTunnels(draft.Snapshot.Nodes.Values, "encrypted", "true", wanted.Subnet6 is not null);
         CheckMtu(draft.Snapshot, wanted.Mtu, wanted.Encrypted);
+        NetworkOptions.Set.CheckRanges(wanted);
         var vni = ChooseVni(draft, wanted.Vni == 0 ? null : wanted.Vni);
         var gateway4 = subnet4 is null ? null : wanted.Gateway4 ?? Prefixes.At(subnet4.Value, 1);
         var gateway6 = wanted.Subnet6 is null ? null : wanted.Gateway6 ?? Prefixes.At(wanted.Subnet6.Value, 1);

@@ -11,7 +11,7 @@ internal static class NetworkSettings
 
     private const int MinMtu = 576;
     private const int MinMtu6 = 1280;
-    private const int MaxMtu = 65485;
+    private const int MaxMtu = 65535;
 
     // A gateway, a node's own address and a container's have to fit.
     private const int LongestPrefix4 = 29;
@@ -43,7 +43,6 @@ internal static class NetworkSettings
             throw Refuse.Invalid("invalid-mtu", "mtu", Names.Text(network.Mtu),
                 $"the MTU must be at least {min} for IPv{(subnet6 is null ? 4 : 6)}, and at most {MaxMtu}",
                 "use 0 to derive the MTU from the underlay");
-        NetworkOptions.Set.CheckRanges(network);
         return network with
         {
             Subnet4 = subnet4,

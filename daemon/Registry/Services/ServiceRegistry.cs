@@ -56,11 +56,11 @@ public sealed class ServiceRegistry(RegistryCore core)
     private static Service Plan(Draft draft, Service start, ServiceSpec spec)
     {
         var (before, network) = (draft.Snapshot.Services.GetValueOrDefault(start.Id), draft.Snapshot.Networks[start.NetworkId]);
-        var after = ServiceSettings.Apply(draft.Snapshot, network, start, spec);
+        var after = ServiceSettings.Apply(draft.Snapshot, network, start, spec, isNew: before is null);
         CheckNames(draft.Snapshot, network, after);
         ServedNames.Check(draft, network, after, before);
         CheckPublished(draft.Snapshot, after);
-        after = ExternalBackendPlans.WithBackends(draft, network, after, before, mayAddPort: before is null || spec.Ports is []);
+        after = ExternalBackendPlans.WithBackends(draft, network, after, before, mayAddPort: spec is ServiceCreateRequest);
         after = WithVips(draft, network, after, spec);
         if (before is null)
         {

@@ -6,9 +6,9 @@ namespace OverlayNet.Daemon.Registry;
 internal static class ServiceSettings
 {
     /// <exception cref="RegistryException">Names the field, its value and the remedy.</exception>
-    public static Service Apply(Snapshot snapshot, Network network, Service before, ServiceSpec spec)
+    public static Service Apply(Snapshot snapshot, Network network, Service before, ServiceSpec spec, bool isNew)
     {
-        var after = ServiceOptions.Set.Store(before, spec, isNew: false);
+        var after = ServiceOptions.Set.Store(before, spec, isNew);
         after = after with
         {
             Ports = spec.Ports is null ? after.Ports : PortSpecs.Parse(spec.Ports, after.PublishMode),

@@ -17,7 +17,7 @@ public sealed partial class Snapshot
     /// <returns>Null: other objects have changed too, or this snapshot is not known to descend from that one.</returns>
     public IReadOnlyList<EndpointChange>? EndpointChangesSince(Snapshot earlier)
     {
-        if (Kinds.All.Any(kind => kind != Kinds.Endpoint && kind != Kinds.VipHolder && _tables[kind.Index] != earlier._tables[kind.Index]))
+        if (!SharesAllExcept(earlier, Kinds.Endpoint, Kinds.VipHolder))
             return null;
         var ids = new HashSet<string>();
         for (var step = _history; step != earlier._history; step = step.Before)

@@ -224,12 +224,11 @@ public sealed partial class Snapshot
 
     /// <summary>
     /// Whether this snapshot and the other have everything in common that concerns a network: itself, its services and endpoints, and
-    /// all nodes and networks. By reference, as snapshots share what stayed the same: false may also mean equal.
+    /// all objects of other kinds. By reference, as snapshots share what stayed the same: false may also mean equal.
     /// </summary>
     public bool SharesNetwork(Snapshot other, string networkId) =>
         ClusterId == other.ClusterId
-        && ReferenceEquals(Nodes, other.Nodes) && ReferenceEquals(Peers, other.Peers)
-        && ReferenceEquals(Networks, other.Networks)
+        && SharesAllExcept(other, Kinds.Service, Kinds.Endpoint, Kinds.VipHolder)
         && ReferenceEquals(_networkEndpoints.GetValueOrDefault(networkId, NoIds),
             other._networkEndpoints.GetValueOrDefault(networkId, NoIds))
         && ReferenceEquals(_networkServices.GetValueOrDefault(networkId, NoIds),
@@ -237,13 +236,24 @@ public sealed partial class Snapshot
 
     /// <summary>The same for a service of this snapshot: itself, its real servers, and all nodes.</summary>
     public bool SharesService(Snapshot other, Service service) =>
-        ReferenceEquals(Nodes, other.Nodes) && ReferenceEquals(Peers, other.Peers)
+        SharesAllExcept(other, Kinds.Service, Kinds.Endpoint, Kinds.VipHolder, Kinds.Vip, Kinds.Network)
         && (ReferenceEquals(Services, other.Services) || ReferenceEquals(service, other.Services.GetValueOrDefault(service.Id)))
         && ReferenceEquals(_serviceEndpoints.GetValueOrDefault(service.Id), other._serviceEndpoints.GetValueOrDefault(service.Id));
 
     /// <summary>Endpoints with a namespace on a node, in no particular order.</summary>
     public IEnumerable<Endpoint> ContainersOn(string nodeId) =>
         Members(_nodeEndpoints, nodeId, Endpoints).Where(endpoint => endpoint is { Kind: EndpointKind.Container, Netns.Length: > 0 });
+
+    // Exceptions rather than a list, so that a change of a kind that is added later causes a new plan.
+    private bool SharesAllExcept(Snapshot other, params ReadOnlySpan<ObjectKind> except)
+    {
+        foreach (var kind in Kinds.All)
+        {
+            if (_tables[kind.Index] != other._tables[kind.Index] && !except.Contains(kind))
+                return false;
+        }
+        return true;
+    }
 
     private static Lazy<Service[]> Watched(ImmutableDictionary<string, Service> services) => new(() =>
         [.. services.Values.Where(one => one.Backends.Count > 0 || one.Health is { EjectPercent: > 0 } || one.Disconnect is not null)]);

@@ -5,6 +5,9 @@ namespace OverlayNet.Daemon.Registry;
 /// <summary>Moves the values of declared options between requests and stored objects. Pure.</summary>
 internal static class SpecBinding
 {
+    /// <summary>The label with the name of the cluster file that created an object. Replacing the object's labels keeps it.</summary>
+    public const string SetLabel = "overlaynet.set";
+
     /// <summary>The object with those values of a request that are stored without parsing. An empty text is stored as null.</summary>
     public static T Store<T>(this OptionSet<T> options, T stored, object spec, bool isNew) where T : class
     {
@@ -14,7 +17,7 @@ internal static class SpecBinding
                 continue;
             stored = (T)option.Store!(stored, value switch
             {
-                IReadOnlyDictionary<string, string> labels => Names.UserLabels(labels),
+                IReadOnlyDictionary<string, string> labels => KeepSetLabel(Names.UserLabels(labels), option.Load!(stored)),
                 "" => option.Initial!,
                 _ => value,
             });
@@ -36,4 +39,9 @@ internal static class SpecBinding
                 "the value is out of range", $"use {min} to {max}{unit}");
         }
     }
+
+    private static IReadOnlyDictionary<string, string> KeepSetLabel(IReadOnlyDictionary<string, string> labels, object? current) =>
+        !labels.ContainsKey(SetLabel) && ((IReadOnlyDictionary<string, string>)current!).TryGetValue(SetLabel, out var set)
+            ? new Dictionary<string, string>(labels) { [SetLabel] = set }
+            : labels;
 }

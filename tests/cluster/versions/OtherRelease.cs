@@ -56,7 +56,7 @@ public sealed class OtherRelease : IDisposable
                 $@"<Reference Include=""{AppContext.BaseDirectory}$1.dll""");
             text = Regex.Replace(text, @"int Version => (\d+);",
                 $"int Version {{ get; }} = $1 + int.Parse(Environment.GetEnvironmentVariable(\"{Ahead}\") ?? \"1\");");
-            text = Regex.Replace(text, $@"sealed record ({string.Join('|', WithNews)})\r?\n{{", match =>
+            text = Regex.Replace(text, $@"sealed record ({string.Join('|', WithNews)})( : \w+)?\r?\n{{", match =>
             {
                 news++;
                 return $"{match.Value}\n    public string Novelty {{ get; set; }} = \"of {Name}\";\n";

@@ -172,6 +172,8 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
                 Problems.Add(
                     new Problem(value.Place, $"'{setting.Key}' takes {(FileSection.IsList(option) ? "a list of strings" : "one value")}",
                         $"write '{setting.Key}: {option.HelpName ?? "true"}'"));
+            else if (!FileSection.IsSwitch(option) && prefix is null && text is { IsNothing: false, Text: "" })
+                words.AddRange([option.Name, ""]);
             else if (!FileSection.IsSwitch(option))
                 words.Add($"{option.Name}={prefix}{(text.IsNothing ? "" : text.Text)}");
             else if (Booleans.Parse(text.Text) is { } isOn)

@@ -21,6 +21,6 @@ internal static class ObjectWords
         var value when SpecOption.IsEmpty(value) || (option.ToFlag is null && value!.Equals(option.Initial)) => null,
         IReadOnlyDictionary<string, string> named => new Setting(option.Key, Named: named),
         IReadOnlyList<string> several => new Setting(option.Key, Several: several),
-        var value => new Setting(option.Key, option.Text(value)),
+        var value => new Setting(option.Key, option.Text(value)) { IsText = value is string },
     };
 }

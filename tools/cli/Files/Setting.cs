@@ -5,8 +5,11 @@ namespace OverlayNet.Tools.Files;
 internal sealed record Setting(string Key, string? One = null, IReadOnlyList<string>? Several = null,
     IReadOnlyDictionary<string, string>? Named = null)
 {
+    /// <summary><see cref="One"/> is a text even if it is "true".</summary>
+    public bool IsText { get; init; }
+
     /// <summary>In one line of YAML.</summary>
-    public string Text => One is "true" ? One // Of a switch; texts that say so are in lists and sections.
+    public string Text => One is "true" && !IsText ? One
         : One is not null ? YamlText.Plain(One)
         : Several is not null ? $"[{string.Join(", ", Several.Select(YamlText.Plain))}]"
         : $"{{{string.Join(", ", Named!.Select(entry => $"{YamlText.Plain(entry.Key)}: {YamlText.Plain(entry.Value)}"))}}}";

@@ -9,7 +9,7 @@ namespace OverlayNet.Tools.Parsing;
 /// <summary>The flags of a create or update command, made from the declarations of the options.</summary>
 internal sealed class SpecFlags
 {
-    private readonly Dictionary<SpecOption, Option<bool>> _opposites = [];
+    private readonly Dictionary<SpecOption, Option<bool?>> _opposites = [];
     private readonly bool _update;
 
     /// <param name="reference">Makes the flag of an option that names another object, with the given help text.</param>
@@ -22,7 +22,7 @@ internal sealed class SpecFlags
         {
             flag.Required = option.Required && !update;
             if (update && option.Opposite is var (name, help))
-                _opposites[option] = new Option<bool>(name) { Description = help };
+                _opposites[option] = new Option<bool?>(name) { Description = help };
         }
     }
 
@@ -46,8 +46,8 @@ internal sealed class SpecFlags
         foreach (var (option, flag) in All)
         {
             var value = ValueOf(option, flag, parsed);
-            if (_opposites.TryGetValue(option, out var opposite) && parsed.GetValue(opposite))
-                value = value is not true ? false : throw new CommandFailure(ExitCodes.BadInput,
+            if (_opposites.TryGetValue(option, out var opposite) && parsed.GetValue(opposite) is { } isOff)
+                value = !isOff.Equals(value) ? !isOff : throw new CommandFailure(ExitCodes.BadInput,
                     $"{flag.Name} and {opposite.Name} cannot be used together", "use only one of the two options");
             if (value is not null)
                 (option.FromFlag ?? option.Set)(spec, value);

@@ -168,6 +168,8 @@ public sealed class ClusterRegistryTests
         await Eventually.True(() => other.Current.Networks.Count == 1);
         await Task.WhenAll(Enumerable.Range(0, 100).Select(i => Task.Run(() =>
             (i % 2 == 0 ? f.Registry : other).Endpoints.CreateAsync(RegistryFixture.Endpoint($"c{i}", node: 1 + (i % 2))))));
+        // The last commit may have been the other manager's.
+        await Eventually.True(() => f.Registry.Current.Revision >= other.Current.Revision);
         var endpoints = f.Registry.Current.Endpoints.Values.ToList();
         Assert.Equal(102, endpoints.Count);
         Assert.Equal(102, endpoints.Select(e => e.Address4).Distinct().Count());

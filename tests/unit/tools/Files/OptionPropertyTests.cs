@@ -232,6 +232,53 @@ public sealed class OptionPropertyTests : IAsyncLifetime
         Assert.Equal((0, 0, 1), (again.Problems.Count, again.Changes.Count, again.Unchanged));
     }
 
+    [Fact]
+    public async Task Clearing_the_ports_never_replaces_them_with_a_backends_port()
+    {
+        await Create(_fixture.Registry, "service", Split("--network=net --backend=198.51.100.7:81 --port=8099:80"));
+
+        var refusal = await Assert.ThrowsAsync<RegistryException>(() => Update(_fixture.Registry, "service", ["--port="]));
+
+        Assert.Equal("backend-port", refusal.Error.Code);
+    }
+
+    [Theory]
+    [InlineData("service", "services:\n  it: {network: net, failover: ''}")]
+    [InlineData("vip", "vips:\n  it: {address: 192.0.2.100/24, vrid: 51, interface: eth0, notify: ''}")]
+    public async Task An_object_still_belongs_to_its_file_after_its_labels_are_replaced(string kind, string objects)
+    {
+        await Apply(_fixture.Registry, $"name: shop\n{objects}");
+        await Update(_fixture.Registry, kind, ["--label=a=b"]);
+
+        var report = await Apply(_fixture.Registry, "name: shop");
+
+        Assert.Equal([$"{kind} it"], report.Left);
+    }
+
+    [Theory]
+    [InlineData("--preempt=false", false, false)]
+    [InlineData("--no-preempt=false", true, false)]
+    [InlineData("--no-unicast=false", true, true)]
+    [InlineData("--unicast=false", true, false)]
+    public async Task A_switch_that_is_given_as_false_is_not_ignored(string flag, bool preempt, bool unicast)
+    {
+        await Create(_fixture.Registry, "vip", Split($"{RequiredFlags["vip"]} --no-preempt={flag == "--no-preempt=false"} " +
+            $"--unicast={flag == "--unicast=false"}"));
+
+        await Update(_fixture.Registry, "vip", [flag]);
+
+        var vip = Resolve.Vip(_fixture.Registry.Current, "it");
+        Assert.Equal((preempt, unicast), (vip.Preempt, vip.Unicast));
+    }
+
+    [Fact]
+    public async Task A_text_that_says_true_is_exported_as_a_text()
+    {
+        await Create(_fixture.Registry, "vip", Split($"{RequiredFlags["vip"]} {Needs["vip --auth-pass"]} --auth-pass=true"));
+
+        Assert.Contains("auth-pass: \"true\"\n", Export(_fixture.Registry, "vip"), StringComparison.Ordinal);
+    }
+
     private static async Task CheckRefused(string kind, SpecOption option, ClusterRegistry registry, string? changedFile)
     {
         // The update command's --network only says where to look for the service, and a file finds its services by network.
@@ -331,7 +378,7 @@ public sealed class OptionPropertyTests : IAsyncLifetime
     {
         var file = ClusterFileTests.Read(text);
         Assert.Empty(file.Problems);
-        var request = new ApplyRequest { Objects = [.. file.Objects.Select(item => item.Wanted)] };
+        var request = new ApplyRequest { Set = file.Set, Objects = [.. file.Objects.Select(item => item.Wanted)] };
         return ClusterFileApplier.RunAsync(registry, request, "test", (_, _) => { }, CancellationToken.None);
     }
 
