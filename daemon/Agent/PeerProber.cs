@@ -21,9 +21,17 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, Actio
     private const byte EchoRequest = 128, EchoReply = 129;
     private static readonly TimeSpan Round = TimeSpan.FromMilliseconds(500);
     private Dictionary<(string Peer, string Node, ushort Way), Target> _targets = [];
+    private TaskCompletionSource _nextChange = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private int _changes;
 
     /// <summary>A new object only when something is different.</summary>
     public PeerWays Ways { get; private set; } = PeerWays.Untried;
+
+    /// <summary>How often <see cref="Ways"/> has changed.</summary>
+    public int Changes => Volatile.Read(ref _changes);
+
+    /// <summary>Completes at the next change of <see cref="Ways"/>.</summary>
+    public Task Changed => Volatile.Read(ref _nextChange).Task;
 
     public Task RunAsync(CancellationToken cancellation) => Supervisor.LoopAsync("ways to data centres", async stop =>
     {
@@ -118,6 +126,8 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, Actio
         if (different.Count == 0 && nearest.SequenceEqual(Ways.ByDistance))
             return;
         Ways = new PeerWays(chosen, nearest);
+        Interlocked.Increment(ref _changes);
+        Interlocked.Exchange(ref _nextChange, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
         changed();
         foreach (var (key, target) in different)
             events(Kinds.Peer, "way", target.Peer.Name,

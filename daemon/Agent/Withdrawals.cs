@@ -34,6 +34,8 @@ public sealed partial class Withdrawals(string state, RegistryClient registry, S
     public IReadOnlyList<PendingWithdrawal> PendingFor(TimeSpan atLeast) =>
         [.. _underWay.Values.Where(pending => time.GetElapsedTime(pending.Since) >= atLeast).OrderBy(pending => pending.Since)];
 
+    public IReadOnlyList<string> Ids => [.. _underWay.Keys];
+
     public bool Contains(string endpointId) => _underWay.ContainsKey(endpointId);
 
     /// <summary>Queues an endpoint whose namespace is gone. This needs no file: the next run of the daemon sees the same.</summary>

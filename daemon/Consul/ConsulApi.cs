@@ -129,7 +129,7 @@ internal sealed partial class ConsulApi(ILocalNode daemon, bool scripts, TimePro
             context.RequestServices.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
         while (time.GetElapsedTime(begun) is var passed && passed < wait)
         {
-            var changed = agent.Follower.Changed;
+            Task[] changes = [agent.Follower.Changed, agent.PeerProber.Changed];
             var next = View.Of(agent, query);
             if (next.Index != view.Index)
             {
@@ -138,14 +138,10 @@ internal sealed partial class ConsulApi(ILocalNode daemon, bool scripts, TimePro
                     return (next, answer);
                 view = next;
             }
-            try
-            {
-                await changed.WaitAsync(wait - passed, time, ends.Token);
-            }
-            catch (TimeoutException)
-            {
-                break;
-            }
+            // The delay is among the tasks, so that no continuation stays on the others after a timeout.
+            using var round = CancellationTokenSource.CreateLinkedTokenSource(ends.Token);
+            await await Task.WhenAny([.. changes, Task.Delay(wait - passed, time, round.Token)]);
+            await round.CancelAsync();
         }
         // The index must not be newer than the answer: the client would take a change that came just now for one that it knows.
         var last = View.Of(agent, query);
@@ -224,10 +220,10 @@ internal sealed partial class ConsulApi(ILocalNode daemon, bool scripts, TimePro
         });
 
     /// <summary>The registry as one request sees it.</summary>
-    private sealed record View(Snapshot Snapshot, ConsulCatalog Catalog, string NodeId, TimeSpan Age, bool HasLeader)
+    private sealed record View(Snapshot Snapshot, ConsulCatalog Catalog, string NodeId, TimeSpan Age, bool HasLeader, int RouteChanges)
     {
-        /// <summary>Never 0: to a client that means "begin anew".</summary>
-        public long Index => Math.Max(1, Snapshot.Revision);
+        /// <summary>Never 0, which resets a client. The routes to peers count too, since the health of imports depends on them.</summary>
+        public long Index => Math.Max(1, Snapshot.Revision) + RouteChanges;
 
         public List<string> Peers =>
             [.. Snapshot.Nodes.Values.Where(node => node.Role == Contracts.NodeRole.Manager)
@@ -237,14 +233,15 @@ internal sealed partial class ConsulApi(ILocalNode daemon, bool scripts, TimePro
 
         public static View Of(NodeAgent agent, IQueryCollection query)
         {
-            var snapshot = agent.Follower.Current;
+            // Counted before the routes are read, so that the index is never newer than the answer.
+            var (snapshot, routeChanges) = (agent.Follower.Current, agent.PeerProber.Changes);
             var dc = query["dc"].FirstOrDefault() is { Length: > 0 } asked ? asked : null;
             if (dc is not null && snapshot.PeerNamed(dc) is null && snapshot.Nodes.Values.All(node => node.Dc != dc))
                 throw new ConsulException(StatusCodes.Status500InternalServerError, "No path to datacenter");
             var network = query["ns"].FirstOrDefault() is { Length: > 0 } ns && ns is not ("default" or "*") ? ns : null;
             var age = agent.Follower.SinceContact ?? TimeSpan.FromDays(1);
             return new View(snapshot, new ConsulCatalog(snapshot, dc, network, agent.PeerProber.Ways), agent.Membership.NodeId, age,
-                age < Contact && !agent.Follower.Stale);
+                age < Contact && !agent.Follower.Stale, routeChanges);
         }
 
         public byte[] Json<T>(T value, JsonTypeInfo<T> type) => JsonSerializer.SerializeToUtf8Bytes(value, type);

@@ -1,3 +1,5 @@
+using System.Net;
+
 namespace OverlayNet.Contracts;
 
 /// <summary>Compares the options of a runtime's network with the overlay network that it refers to.</summary>
@@ -26,7 +28,7 @@ public static class NetworkMatch
             ?? Compare("vni-differs", "vni", wanted.Vni, network.Vni);
 
         ErrorBody? Compare(string code, string field, object? value, object? actual) =>
-            value is null or "" or 0 || $"{value}" == $"{actual}"
+            value is null or "" or 0 || Canonical($"{value}") == $"{actual}"
             ? null
             : Refusal(code, field, $"{value}", $"has {field} {actual ?? "(none)"}");
 
@@ -39,4 +41,9 @@ public static class NetworkMatch
             Remedy = remedy ?? $"omit the {field} option, or use an overlay network that was created with it",
         };
     }
+
+    // An IPv6 address has several spellings.
+    private static string Canonical(string text) => !text.Contains(':') ? text
+        : IPNetwork.TryParse(text, out var prefix) ? $"{prefix}"
+        : IPAddress.TryParse(text, out var address) ? $"{address}" : text;
 }

@@ -12,6 +12,9 @@ public sealed record StatusReport
     public string? ClusterId { get; init; }
     public string? NodeId { get; init; }
     public string? NodeName { get; init; }
+
+    /// <summary>Ids of the endpoints that are gone from this node, and whose removal waits for a manager; null: none.</summary>
+    public IReadOnlyList<string>? PendingRemovals { get; init; }
     public NodeRole? Role { get; init; }
 
     /// <summary>The newest revision this node has heard of, and the one its kernel reflects.</summary>

@@ -77,6 +77,7 @@ internal static class StatusBuilder
                 .Select(network => OfNetwork(agent, snapshot, network))],
             Services = [.. snapshot.Services.Values.OrderBy(service => service.Name, StringComparer.Ordinal)
                 .Select(service => OfService(snapshot, service, agent.PeerProber.Ways, paths[service.Id].FirstOrDefault()))],
+            PendingRemovals = agent.Withdrawals.Ids is [_, ..] ids ? ids : null,
             Missing = [.. agent.Features.Where(feature => !feature.Present).Select(feature => $"{feature.Name}: {feature.Otherwise}")],
         };
     }

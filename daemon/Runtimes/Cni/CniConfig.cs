@@ -55,7 +55,8 @@ public sealed record CniConfig
             : environment.TryGetValue("IP", out var listed)
                 ? listed.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
                 : [];
-        var addresses = ips.Select(ip => ip.Split('/')[0]).ToList();
+        // 'podman network reload' passes a static address twice.
+        var addresses = ips.Select(ip => ip.Split('/')[0]).Distinct().ToList();
         return new CniConfig
         {
             CniVersion = version,

@@ -37,6 +37,12 @@ internal sealed class IpamDriver(Attachments attachments, DockerEndpoints endpoi
     public RequestPoolResponse RequestPool(RequestPoolRequest request)
     {
         var snapshot = endpoints.Snapshot;
+        if (request.Options?.Keys.FirstOrDefault(key => key != NetworkOption && !key.StartsWith("com.docker.", StringComparison.Ordinal))
+            is { } unknown)
+            throw Refuse.Invalid("unknown-option", "ipam-opt", unknown, "the option is unknown", $"the only option is {NetworkOption}");
+        if (request is { V6: true, SubPool.Length: > 0 })
+            throw Refuse.Invalid("invalid-ip-range", "ip-range", request.SubPool, "only IPv4 addresses can be limited to a range",
+                "omit the IPv6 --ip-range");
         if (request.Options?.GetValueOrDefault(NetworkOption) is { Length: > 0 } name)
         {
             var network = attachments.RequireNetwork(request.V6

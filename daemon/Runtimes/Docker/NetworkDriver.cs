@@ -87,7 +87,11 @@ internal sealed partial class NetworkDriver(
                 throw Refuse.Invalid("mac-differs", "mac-address", given.MacAddress,
                     $"the MAC is derived from the IP address and must be {lease.Mac}",
                     "omit --mac-address");
-            var labels = Strings(request.Options ?? []).IntersectBy(DriverOptions.Keys, option => option.Key).ToDictionary();
+            var labels = Strings(request.Options ?? []).Where(option => option.Key.StartsWith("overlaynet.", StringComparison.Ordinal))
+                .ToDictionary();
+            if (labels.Keys.Except(DriverOptions.Keys).FirstOrDefault() is { } unknown)
+                throw Refuse.Invalid("unknown-option", "driver-opt", unknown, "the option is unknown",
+                    $"use {string.Join(", ", DriverOptions.Keys)}");
             var options = DriverOptions.From(labels);
             (endpoint, _) = await endpoints.UpdateAsync(lease, new EndpointUpdateRequest
             {

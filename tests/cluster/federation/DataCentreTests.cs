@@ -102,6 +102,30 @@ public sealed class DataCentreTests
     }
 
     [Fact]
+    public async Task A_blocking_Consul_query_returns_when_the_route_to_an_import_is_lost_and_when_it_is_back()
+    {
+        using var sites = new Sites(1, 1);
+        var (home, other) = (sites[1], sites[2]);
+        home.UntilAnswered("web-dc2", other);
+        (string Index, bool Passing) Query(string blocking = "")
+        {
+            var lines = Commands.In(home.Manager.Netns, "curl", "-s", "-m", "45", "-w", "\n%header{X-Consul-Index}",
+                $"http://127.0.0.1:8500/v1/health/service/web-dc2?passing{blocking}").Succeeded().Lines;
+            return (lines[^1], lines[0] != "[]");
+        }
+
+        foreach (var (change, passing) in new (Action, bool)[]
+            { (() => Sites.Cut(home.Nodes, other.Nodes, "meta l4proto udp"), false), (sites.Heal, true) })
+        {
+            var before = Query();
+            Assert.NotEqual(passing, before.Passing);
+            var blocked = Task.Run(() => Query($"&index={before.Index}&wait=5m"));
+            change();
+            Assert.Equal(passing, (await blocked).Passing);
+        }
+    }
+
+    [Fact]
     public void Nodes_that_do_not_reach_each_other_go_by_gateways_of_which_either_may_die()
     {
         const string udp = "meta l4proto udp";

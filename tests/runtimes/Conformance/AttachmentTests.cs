@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.RuntimeTests.Cni;
+using OverlayNet.RuntimeTests.Docker;
 
 namespace OverlayNet.RuntimeTests.Conformance;
 
@@ -87,6 +88,7 @@ public sealed class AttachmentTests(AttachmentCluster world) : IClassFixture<Att
         {
             containers.ForEach(container => container.Detach());
             AssertDisconnected();
+            Assert.DoesNotMatch(@"(link|address)\.missing|balancer\.table", world.Worker.TryCli("doctor", "--json").Output);
             world.Worker.Kill();
             world.Worker.Start();
             Wait.Until("the worker has applied its cached state",
@@ -129,6 +131,9 @@ public sealed class AttachmentTests(AttachmentCluster world) : IClassFixture<Att
     [InlineData("docker", "-o encrypted", "is not encrypted")]
     [InlineData("cni", "'encrypted':true", "is not encrypted")]
     [InlineData("docker", "-o colour=blue", "colour")]
+    [InlineData("docker", "--ipam-opt colour=blue", "colour")]
+    [InlineData("docker", "--ipv6 --subnet fd00:10::/64 --ip-range fd00:10::/80", "only IPv4")]
+    [InlineData("docker", "-o encrypted=maybe", "neither true nor false")]
     [InlineData("netavark", "'options':{'colour':'blue'}", "colour")]
     [InlineData("cni", "'runtimeConfig':{'ips':['10.10.0.8','10.10.0.9']}", "only one address")]
     public void An_option_that_the_network_cannot_honour_is_refused(string runtime, string option, string reason)
@@ -173,6 +178,16 @@ public sealed class AttachmentTests(AttachmentCluster world) : IClassFixture<Att
 
         world.ExpectResolves("half", world.Expect("half")["half"]);
         world.Worker.Cli("detach", "half");
+    }
+
+    [Fact]
+    public void A_misspelt_driver_option_of_a_Docker_container_is_refused()
+    {
+        var refused = world.Hosts[1].TryRun(
+            ["run", "--rm", "--network", "name=app,driver-opt=overlaynet.servce=web", Images.Busybox, "true"]);
+
+        Assert.Contains("driver-opt 'overlaynet.servce'", refused.Error, StringComparison.Ordinal);
+        world.Expect();
     }
 
     [Fact]

@@ -147,7 +147,7 @@ internal sealed class TraceRun(NodeView node, Func<string, string, string, Task<
             using var around = NamedNamespaces.OpenPinned(netns);
             if (TraceWalk.IsServedElsewhere(destination))
                 hops.AddRange(service.Peering!.Remotes.Select(remote => TraceWalk.Peer(remote,
-                    destination.InPeers.Count(backend => backend.Remote == remote && backend.IsHealthy),
+                    destination.InPeers.Count(backend => backend.Remote == remote && backend.IsCandidate),
                     node.Status?.Parts.FirstOrDefault(part => part.Name == $"peer {remote.Peer}"))));
             else
                 hops.Add(TraceWalk.Balancer(destination, BalancerReading.Of(client, around, network, destination, path), path));

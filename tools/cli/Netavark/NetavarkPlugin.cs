@@ -140,7 +140,7 @@ internal static class NetavarkPlugin
 
     /// <summary>Several values stay together, so that the daemon refuses them.</summary>
     private static string? Join(IEnumerable<string?> values) =>
-        string.Join(',', values.OfType<string>()) is { Length: > 0 } text ? text : null;
+        string.Join(',', values.OfType<string>().Distinct()) is { Length: > 0 } text ? text : null;
 
     private static JsonObject Section(JsonObject parent, string name) =>
         parent[name] as JsonObject ?? throw new CommandFailure(ExitCodes.BadInput, $"{name} is missing from the netavark request");

@@ -30,6 +30,10 @@ public sealed class CniConfigTests
         Assert.Equal("app", Parse("""{"cniVersion":"1.0.0","name":"app","type":"overlaynet"}""").Network);
 
     [Fact]
+    public void An_address_that_podman_network_reload_repeats_is_one_address() => Assert.Equal("10.0.0.1",
+        Parse("""{"cniVersion":"1.0.0","name":"app","runtimeConfig":{"ips":["10.0.0.1","10.0.0.1/24"]}}""").Address4);
+
+    [Fact]
     public void Capabilities_beat_conventions_and_those_the_environment()
     {
         const string environment = "IP=10.0.0.3;MAC=0a:00:00:00:00:03";

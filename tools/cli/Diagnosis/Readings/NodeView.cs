@@ -90,6 +90,8 @@ internal sealed class NodeView : IDisposable
                 if (status.NodeId is not { } id)
                     return null;
                 var snapshot = await api.GetAsync("/v1/snapshot", OverlayNetJson.Default.RegistrySnapshot, cancellation);
+                if (status.PendingRemovals is { } gone)
+                    snapshot = snapshot with { Endpoints = [.. snapshot.Endpoints.ExceptBy(gone, endpoint => endpoint.Id)] };
                 pid ??= status.Pid;
                 return new NodeView(id, snapshot, status, DaemonCondition.Running, null, pid, StateOf(pid) ?? state, HostOf(pid));
             }

@@ -117,7 +117,7 @@ internal static class TraceWalk
         destination is { Service.Peering.Remotes.Count: > 0, Backends.Count: 0 };
 
     /// <param name="part">What the daemon says of the peer; null: it cannot be asked.</param>
-    /// <param name="healthy">How many of the peer's nodes have a healthy backend.</param>
+    /// <param name="healthy">How many of the peer's nodes take connections.</param>
     public static TraceHop Peer(RemoteService remote, int healthy, PartStatus? part) => (healthy, part) switch
     {
         (_, { Ok: false }) => Fault("peer", remote.Peer, part.LastError ?? "", null, "overlaynet doctor"),
