@@ -79,8 +79,10 @@ internal sealed partial class Attachments(
     public async Task DetachAsync(DetachRequest request)
     {
         var snapshot = Known;
+        // A name can stand for one endpoint on each network. Those whose removal is already queued come last.
         var endpoint = (request.Endpoint is { Length: > 0 } reference
-            ? snapshot.Find(Kinds.Endpoint, reference).Candidates.FirstOrDefault(e => e.NodeId == nodeId)
+            ? snapshot.Find(Kinds.Endpoint, reference).Candidates.Where(e => e.NodeId == nodeId)
+                .OrderByDescending(endpoints.All.Contains).FirstOrDefault()
             : Find(request.Network ?? "", request.Netns ?? ""))
             ?? throw Refuse.NotFound(Kinds.Endpoint, request.Endpoint ?? $"{request.Netns} on network {request.Network}",
                 "the endpoint is not on this node", "list the endpoints with 'overlaynet endpoint ls'");

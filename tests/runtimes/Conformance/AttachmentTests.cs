@@ -88,7 +88,9 @@ public sealed class AttachmentTests(AttachmentCluster world) : IClassFixture<Att
         {
             containers.ForEach(container => container.Detach());
             AssertDisconnected();
-            Assert.DoesNotMatch(@"(link|address)\.missing|balancer\.table", world.Worker.TryCli("doctor", "--json").Output);
+            var findings = world.Worker.TryCli("doctor", "--json").Output;
+            Assert.Contains("registry.", findings, StringComparison.Ordinal);
+            Assert.DoesNotMatch(@"(link|address)\.missing|balancer\.table", findings);
             world.Worker.Kill();
             world.Worker.Start();
             Wait.Until("the worker has applied its cached state",
@@ -178,6 +180,30 @@ public sealed class AttachmentTests(AttachmentCluster world) : IClassFixture<Att
 
         world.ExpectResolves("half", world.Expect("half")["half"]);
         world.Worker.Cli("detach", "half");
+    }
+
+    [Fact]
+    public void Without_a_manager_each_detach_of_a_name_takes_the_next_of_its_networks()
+    {
+        var (container, worker) = (world.Namespace(world.Worker), world.Worker);
+        world.Manager.Cli("network", "create", "second");
+        foreach (var network in (string[])["app", "second"])
+            worker.Cli("attach", "--network", network, "--netns", container.NetnsPath, "--name", "twice");
+
+        world.Manager.Stop();
+        try
+        {
+            worker.Cli("detach", "twice");
+            worker.Cli("detach", "twice");
+            Wait.Until("both interfaces are gone", () => container.Exec("ls", "/sys/class/net").Text == "lo");
+        }
+        finally
+        {
+            world.Manager.Start();
+        }
+
+        Wait.Until("the second network is unused", () => world.Manager.TryCli("network", "rm", "second").Code == 0);
+        world.Expect();
     }
 
     [Fact]
