@@ -11,8 +11,8 @@ public sealed class NetworkMatchTests
     [InlineData("fd00:1::/64", "fd00:1::2", "gateway-differs")]
     public void IPv6_addresses_are_compared_in_any_spelling(string subnet, string? gateway, string? code)
     {
-        var network = NetworkOptions.Set.Defaults with { Subnet6 = IPNetwork.Parse("fd00:1::/64"),
-            Gateway6 = IPAddress.Parse("fd00:1::1") };
+        var (subnet6, gateway6) = (IPNetwork.Parse("fd00:1::/64"), IPAddress.Parse("fd00:1::1"));
+        var network = NetworkOptions.Set.Defaults with { Subnet6 = subnet6, Gateway6 = gateway6 };
 
         Assert.Equal(code, NetworkMatch.Mismatch(new() { Name = "app", Subnet6 = subnet, Gateway6 = gateway }, network)?.Code);
     }
