@@ -26,6 +26,10 @@ public sealed record Network
         set => Vni = value & ~EncryptedBit;
     }
 
+    /// <summary>The VNI was given, not allocated, so exports keep it. Earlier releases do not record this.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool VniGiven { get; init; }
+
     /// <summary>Carried between nodes by WireGuard.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Encrypted { get; init; }

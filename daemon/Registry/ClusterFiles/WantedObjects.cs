@@ -23,8 +23,8 @@ internal static class WantedObjects
         {
             Gateway = Unusual(network.Gateway4, network.Subnet4),
             Gateway6 = Unusual(network.Gateway6, network.Subnet6),
-            // From there on they are chosen by the registry, and another cluster may have others.
-            Vni = network.Vni < NetworkSettings.FirstAutomaticVni ? network.Vni : null,
+            // An allocated VNI may be taken in another cluster.
+            Vni = network.VniGiven || network.Vni < NetworkSettings.FirstAutomaticVni ? network.Vni : null,
         };
 
     public static ServiceCreateRequest Of(Snapshot snapshot, Service service) =>

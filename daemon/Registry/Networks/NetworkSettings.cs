@@ -51,6 +51,7 @@ internal static class NetworkSettings
             Gateway4 = Gateway("gateway", request.Gateway, "subnet", subnet4, 32),
             Gateway6 = Gateway("gateway6", request.Gateway6, "subnet6", subnet6, 128),
             Vni = request.Vni ?? 0,
+            VniGiven = request.Vni is not null,
         };
     }
 

@@ -13,14 +13,14 @@ public static class Kinds
 
     public static readonly ObjectKind<Network> Network = new("network", OverlayNetJson.Default.Network, network => network.Id,
         (change => change.Network, network => new() { Network = network }),
-            (whole => whole.Networks, (whole, all) => whole with { Networks = all }))
+        (whole => whole.Networks, (whole, all) => whole with { Networks = all }))
     {
         NameOf = network => network.Name,
     };
 
     public static readonly ObjectKind<Service> Service = new("service", OverlayNetJson.Default.Service, service => service.Id,
         (change => change.Service, service => new() { Service = service }),
-            (whole => whole.Services, (whole, all) => whole with { Services = all }))
+        (whole => whole.Services, (whole, all) => whole with { Services = all }))
     {
         NameOf = service => service.Name,
         NetworkOf = service => service.NetworkId,
@@ -28,7 +28,7 @@ public static class Kinds
 
     public static readonly ObjectKind<Endpoint> Endpoint = new("endpoint", OverlayNetJson.Default.Endpoint, endpoint => endpoint.Id,
         (change => change.Endpoint, endpoint => new() { Endpoint = endpoint }),
-            (whole => whole.Endpoints, (whole, all) => whole with { Endpoints = all }))
+        (whole => whole.Endpoints, (whole, all) => whole with { Endpoints = all }))
     {
         NameOf = endpoint => endpoint.Name,
         NetworkOf = endpoint => endpoint.NetworkId,
@@ -43,7 +43,7 @@ public static class Kinds
     /// <summary>Which node holds a set of floating VIPs.</summary>
     public static readonly ObjectKind<VipHolder> VipHolder = new("vip-holder", OverlayNetJson.Default.VipHolder, holder => holder.Set,
         (change => change.VipHolder, holder => new() { VipHolder = holder }),
-            (whole => whole.VipHolders, (whole, all) => whole with { VipHolders = all }));
+        (whole => whole.VipHolders, (whole, all) => whole with { VipHolders = all }));
 
     /// <summary>Another cluster.</summary>
     public static readonly ObjectKind<Peer> Peer = new("peer", OverlayNetJson.Default.Peer, peer => peer.Id,

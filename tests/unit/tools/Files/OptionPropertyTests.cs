@@ -41,8 +41,6 @@ public sealed class OptionPropertyTests : IAsyncLifetime
         ["network --ip-range"] = "10.20.0.128/25",
         ["network --gateway"] = "10.20.0.9",
         ["network --gateway6"] = "fd00:20::9",
-        // Exports leave out VNIs from 4096, which the cluster allocates.
-        ["network --vni"] = "1 | 4095",
         ["network --mtu"] = "1280 | 1300",
         ["network --label"] = "a=1 | b=x=y a=",
         ["service --network"] = "other",
