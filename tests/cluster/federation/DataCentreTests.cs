@@ -119,9 +119,16 @@ public sealed class DataCentreTests
         {
             var before = Query();
             Assert.NotEqual(passing, before.Passing);
-            var blocked = Task.Run(() => Query($"&index={before.Index}&wait=5m"));
+            // As Consul's clients do: a query with an index that is already old returns at once, with the same result.
+            var watch = Task.Run(() =>
+            {
+                var seen = before;
+                for (var queries = 0; queries < 10 && seen.Passing != passing; queries++)
+                    seen = Query($"&index={seen.Index}&wait=5m");
+                return seen.Passing;
+            });
             change();
-            Assert.Equal(passing, (await blocked).Passing);
+            Assert.Equal(passing, await watch);
         }
     }
 
