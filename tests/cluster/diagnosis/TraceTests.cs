@@ -93,7 +93,7 @@ public sealed class TraceTests(GalleryCluster world)
     [Theory]
     [InlineData("is not an endpoint on this node", "nobody", "web")]
     [InlineData("not on this one", "client2", "web")]
-    [InlineData("is not a valid port", "client1", "web:99999")]
+    [InlineData("is not a port number (1-65535)", "client1", "web:99999")]
     public void Bad_input_is_refused_with_a_remedy(string message, string from, string to)
     {
         var result = Trace(1, from, to);
