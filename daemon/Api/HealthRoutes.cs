@@ -13,7 +13,7 @@ internal static class HealthRoutes
     private const string Get = "GET", Post = "POST";
     // Patience is below the 8 s for which an agent waits for any answer: after those it takes the manager for failed, and connects anew.
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(6),
-        MostWait = TimeSpan.FromSeconds(30), DrainLook = TimeSpan.FromMilliseconds(100);
+        MaxWait = TimeSpan.FromSeconds(30), DrainLook = TimeSpan.FromMilliseconds(100);
 
     public static IReadOnlyList<ApiRoute> Manager { get; } =
     [
@@ -113,7 +113,7 @@ internal static class HealthRoutes
     private static async Task DrainAsync(ApiCall call)
     {
         var until = call.Services.Time.GetTimestamp() +
-            (long)(Math.Clamp(call.Duration("wait")?.TotalSeconds ?? 0, 0, MostWait.TotalSeconds) * call.Services.Time.TimestampFrequency);
+            (long)(Math.Clamp(call.Duration("wait")?.TotalSeconds ?? 0, 0, MaxWait.TotalSeconds) * call.Services.Time.TimestampFrequency);
         var desk = call.Desk;
         while (true)
         {

@@ -35,8 +35,10 @@ internal static class PeerFindings
     /// <summary>Imported and failover services without a healthy backend in a peer cluster.</summary>
     internal static IEnumerable<Finding> OfServices(Snapshot snapshot, IPeerRoutes routes) =>
         from service in snapshot.Services.Values
-        from remote in service.Peering?.Remotes ?? []
-        let backends = snapshot.BackendsOf(service, routes).All.Where(backend => backend.Remote == remote && backend.IsCandidate).ToList()
+        where service.Peering is { Remotes.Count: > 0 }
+        let all = snapshot.BackendsOf(service, routes).All
+        from remote in service.Peering!.Remotes
+        let backends = all.Where(backend => backend.Remote == remote && backend.IsCandidate).ToList()
         where !backends.Exists(backend => backend.IsHealthy)
         let isImport = service.Peering!.Imported
         select new Finding

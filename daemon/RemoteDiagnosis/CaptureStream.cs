@@ -21,7 +21,7 @@ internal sealed class CaptureStream(string socket, string state)
 
     /// <summary>The most at once, of all callers.</summary>
     public const int Most = 4;
-    public const int DefaultMegabytes = 256, MostMegabytes = 4096;
+    public const int DefaultMegabytes = 256, MaxMegabytes = 4096;
     private const int LongestFrame = 262144, LeastSnap = 64, LongestText = 2000, Chunk = 1 << 16;
     private static readonly DurationRange Duration = new("1s", "1h") { WholeSeconds = true };
     private static readonly string[] Objects = ["service", "endpoint", "network", "node", "vip"];
@@ -43,7 +43,7 @@ internal sealed class CaptureStream(string socket, string state)
     public async Task AnswerAsync(ApiCall call, NodeAgent agent)
     {
         var arguments = Arguments(call.Query);
-        var most = Limit("megabytes", call.Query("megabytes"), 1, MostMegabytes, DefaultMegabytes) * 1_000_000L;
+        var most = Limit("megabytes", call.Query("megabytes"), 1, MaxMegabytes, DefaultMegabytes) * 1_000_000L;
         if (!await _places.WaitAsync(TimeSpan.Zero, call.Aborted))
             throw Refuse.Conflict("too-many-captures", "node", agent.Membership.NodeName,
                 string.Create(CultureInfo.InvariantCulture, $"{Most} packet captures are already running on this node"),

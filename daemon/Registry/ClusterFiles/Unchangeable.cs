@@ -19,11 +19,11 @@ internal static class Unchangeable
     {
         foreach (var option in options.All.Where(one => one.Use == OptionUse.CreateOnly && !(one.IsAllocated && one.Get(request) is null)))
         {
-            var (has, wants) = (option.Text(option.Load!(current)), option.Text(option.Load(wanted)));
-            if (!Equals(option.Load(current), option.Load(wanted)))
-                throw Refuse.Conflict("unchangeable", option.Field, wants,
-                    $"this setting is currently {has} and cannot be changed after the {kind} is created",
-                    $"keep the value {has} in the file, or {remedy}");
+            var (has, wants) = (option.Load!(current), option.Load(wanted));
+            if (!Equals(has, wants))
+                throw Refuse.Conflict("unchangeable", option.Field, option.Text(wants),
+                    $"this setting is currently {option.Text(has)} and cannot be changed after the {kind} is created",
+                    $"keep the value {option.Text(has)} in the file, or {remedy}");
         }
     }
 }

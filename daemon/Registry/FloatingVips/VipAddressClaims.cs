@@ -20,7 +20,7 @@ internal static class VipAddressClaims
             ClaimAddress(draft, after, address);
         var gone = old.Except(fresh).ToList();
         Release(draft, before, gone, mayBeHeld: true);
-        // Whoever still answers for them does it under this VIP's own lease: a mistake can be mended at once.
+        // Only this floating VIP's own holder can still answer for them, so it may take them back at once.
         var givenUp = before.GivenUp.Where(entry => entry.Value > draft.NowUnixMs && !fresh.Contains(IPAddress.Parse(entry.Key)))
             .ToDictionary();
         foreach (var address in gone)

@@ -6,8 +6,8 @@ namespace OverlayNet.Daemon.Registry;
 internal static class VipChange
 {
     /// <summary>
-    /// Refuses what a node would have to hear of that cannot: plain VRRP in another form than the others' would make it a second owner, and
-    /// a holder that goes on with an address that somebody else is given as well.
+    /// Refuses a change that an unreachable or older node would miss. In plain VRRP that node would become a second master; as the
+    /// holder of a fenced floating VIP it would keep a removed address.
     /// </summary>
     public static void RequireEverybody(Snapshot snapshot, FloatingVip before, FloatingVip after)
     {

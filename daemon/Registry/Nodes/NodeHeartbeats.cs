@@ -29,7 +29,7 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
             {
                 if (!draft.Snapshot.Nodes.TryGetValue(heartbeat.NodeId, out var current))
                     throw Refuse.NodeUnknown(heartbeat.NodeId);
-                // Between two that ask at once the store decides; the other is judged anew at its next heartbeat.
+                // If two daemons ask at once, the store decides; the loser is checked again at its next heartbeat.
                 if (isNext && current.Session?.Id != node.Session?.Id && current.Session?.Id != heartbeat.Session!.Id)
                     throw Refuse.Identity(Refuse.IdentityInUse, current);
                 var after = WithNews(current, heartbeat, isNext && current.Session?.Id != heartbeat.Session!.Id);

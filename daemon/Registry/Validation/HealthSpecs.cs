@@ -11,7 +11,7 @@ namespace OverlayNet.Daemon.Registry;
 /// </summary>
 public static class HealthSpecs
 {
-    private const int MostCount = 100;
+    private const int MaxCount = 100;
     private static readonly DurationRange Ttl = new("50ms", "7d"), HoldOrRamp = new("0", "1h");
 
     private const string CheckRemedy =
@@ -180,9 +180,9 @@ public static class HealthSpecs
             case "timeout":
                 return check with { TimeoutMs = Duration(word, value, HealthOptions.Timeout) };
             case "failures":
-                return check with { Failures = Number(word, value, 1, MostCount) };
+                return check with { Failures = Number(word, value, 1, MaxCount) };
             case "successes":
-                return check with { Successes = Number(word, value, 1, MostCount) };
+                return check with { Successes = Number(word, value, 1, MaxCount) };
             case "hold":
                 return check with { HoldMs = Duration(word, value, HoldOrRamp) };
             case "ramp":
