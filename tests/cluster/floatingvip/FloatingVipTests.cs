@@ -124,7 +124,8 @@ public sealed class FloatingVipTests : IClassFixture<FloatingVipTests.Nodes>
             var holds = $"{directory}/holds";
             Program(holds, $"#!/bin/sh\necho \"only $2\" >> {told}\n");
             Program(notify, $"#!/bin/sh\necho \"$1 $2 $3 $4\" >> {told}\n");
-            using var vip = Create(114, "192.0.2.114/24",
+            // A fast lease lapses when the manager's disk stalls for a moment. Node2 would then be fenced before its script fails.
+            using var vip = Create(114, "192.0.2.114/24", profile: "default",
                 more: ["--track", $"script:{check},interval=100,fall=2", "--track", "process:onvip-tracked,weight=-100", "--track",
                     $"file:{directory}/number,weight=-10",
                     "--notify", notify, "--notify", $"holder={holds}"]);
@@ -147,7 +148,8 @@ public sealed class FloatingVipTests : IClassFixture<FloatingVipTests.Nodes>
             Wait.Until("the programs were told", () => File.Exists(told) && File.ReadAllText(told) is var text
                 && text.Contains($"{vip.Name} holder 50 1.", StringComparison.Ordinal)
                 && text.Contains($"{vip.Name} fenced 0", StringComparison.Ordinal)
-                && text.Contains("only holder", StringComparison.Ordinal));
+                && text.Contains("only holder", StringComparison.Ordinal),
+                seen: () => $"{(File.Exists(told) ? File.ReadAllText(told) : "")}{Second.Cli("events").Output}");
             Assert.DoesNotContain("only fenced", File.ReadAllText(told), StringComparison.Ordinal);
         }
         finally
@@ -335,12 +337,12 @@ public sealed class FloatingVipTests : IClassFixture<FloatingVipTests.Nodes>
         }
     }
 
-    private FloatingAddress Create(int vrid, string address, string? address6 = null, string[]? more = null)
+    private FloatingAddress Create(int vrid, string address, string? address6 = null, string[]? more = null, string profile = "fast")
     {
         var name = $"v{vrid}";
         string[] second = address6 is null ? [] : ["--address", address6];
         string[] create = ["vip", "create", "--address", address, .. second, "--vrid", $"{vrid}", "--interface", "eth0", "--priority",
-            "node2=150", "--priority", "node3=100", "--profile", "fast", "--advert", "100", .. more ?? [], name];
+            "node2=150", "--priority", "node3=100", "--profile", profile, "--advert", "100", .. more ?? [], name];
         return new FloatingAddress(Manager, name, Manager.Cli(create).Text, address.Split('/')[0]);
     }
 
