@@ -14,7 +14,7 @@ internal static class LocalApi
     private const string DocumentPath = "/v1/openapi.json";
 
     /// <summary>Reads of what managers know beside the registry: a worker's copy has it not.</summary>
-    private static readonly string[] OnlyAtManagers = ["/v1/managers", "/v1/endpoints/{ref}/drain"];
+    private static readonly string[] OnlyAtManagers = ["/v1/managers", "/v1/endpoints/{ref}/drain", "/v1/networks/{ref}/propagation"];
 
     /// <param name="member">Null: the node is a member of nothing.</param>
     public static void Map(IEndpointRouteBuilder app, INodeControl daemon, Func<Member?> member, ILogger logger)

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
-using OverlayNet.Tools.Api;
-using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Deployment;
 using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Commands;
@@ -9,8 +8,6 @@ namespace OverlayNet.Tools.Commands;
 /// <summary><c>overlaynet endpoint drain</c>: returns when nothing is sent to the endpoint any more and nothing is left on it.</summary>
 internal static class DrainCommand
 {
-    private const int WaitSeconds = 20;
-
     public static CliCommand Create(Shell shell, Option<string?> network)
     {
         var references = Objects.References("ENDPOINT", "endpoint", EndpointCommands.ListPath, shell);
@@ -37,26 +34,8 @@ internal static class DrainCommand
             await Objects.FinishAsync(parsed, names,
                 reference => parsed.GetValue(detach)
                     ? Task.CompletedTask
-                    : WaitAsync(parsed, api, reference, parsed.GetValue(network), cancellation));
+                    : Drains.WaitAsync(api, reference, parsed.GetValue(network), parsed.InvocationConfiguration.Error, cancellation));
         });
         return command;
-    }
-
-    private static async Task WaitAsync(ParseResult parsed, ApiClient api, string reference, string? network,
-        CancellationToken cancellation)
-    {
-        var path =
-            $"{EndpointCommands.ListPath}/{Text.Escape(reference)}/drain{Text.Query(("network", network), ("wait", Text.Number(WaitSeconds)))}";
-        while (true)
-        {
-            var report = await api.GetAsync(path, OverlayNetJson.Default.DrainReport, cancellation);
-            if (!report.Done)
-                continue;
-            if (report.Flows.Count > 0)
-                parsed.InvocationConfiguration.Error.WriteLine(
-                    $"{report.Endpoint}: the drain timeout expired with {Text.Number(report.Flows.Values.Sum())} connections still open " +
-                        $"({string.Join(", ", report.Flows.Select(flow => $"{flow.Key}: {Text.Number(flow.Value)}"))})");
-            return;
-        }
     }
 }

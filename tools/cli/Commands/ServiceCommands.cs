@@ -22,6 +22,8 @@ internal static class ServiceCommands
         Objects.Remove(shell, "service", ListPath, "Remove services.", "service rm web", Network(shell),
             force: "Remove a service even if it has endpoints. The endpoints stay attached to the network."),
         Backends(shell),
+        DeploymentCommands.Wait(shell, Network(shell)),
+        DeploymentCommands.Rollout(shell, Network(shell)),
         PeerCommands.Export(shell, Network(shell)),
         PeerCommands.Import(shell),
         CollectGarbage(shell),

@@ -46,6 +46,8 @@ internal sealed class Shell
         : throw new CommandFailure(ExitCodes.BadInput, $"--dc '{dc}': this command can run in only one data centre at a time",
             "give one of the peer names that 'overlaynet peer ls' lists");
 
+    public bool IsForPeer(ParseResult parsed) => parsed.GetValue(Dc) is not null;
+
     public bool WantsJson(ParseResult parsed) => parsed.GetValue(Json);
 
     /// <summary>Makes a command whose action talks to the daemon and then is done.</summary>

@@ -14,6 +14,7 @@ internal sealed class ForwardedSignals : IDisposable
 
     private readonly List<PosixSignalRegistration> _registrations = [];
     private readonly Lock _gate = new();
+    private readonly CancellationTokenSource _interrupted = new();
     private int _child;
     private int _early;
 
@@ -26,6 +27,9 @@ internal sealed class ForwardedSignals : IDisposable
                 OnSignal(number);
             }));
     }
+
+    /// <summary>Cancelled by a signal that comes while no child runs.</summary>
+    public CancellationToken Interrupted => _interrupted.Token;
 
     /// <summary>Runs a program with this one's terminal and environment until it ends.</summary>
     /// <returns>Its exit code; 128 and the signal's number when a signal ended it, or came before it started.</returns>
@@ -60,6 +64,7 @@ internal sealed class ForwardedSignals : IDisposable
     {
         foreach (var registration in _registrations)
             registration.Dispose();
+        _interrupted.Dispose();
     }
 
     private void OnSignal(int number)
@@ -67,7 +72,10 @@ internal sealed class ForwardedSignals : IDisposable
         lock (_gate)
         {
             if (_child == 0)
+            {
                 _early = number;
+                _ = _interrupted.CancelAsync();
+            }
             // At a terminal the child got Ctrl-C and Ctrl-\ itself; a second one would make many programs give up at once.
             else if (number is 1 or 15 || Console.IsInputRedirected)
                 _ = Libc.Kill(_child, number);

@@ -1,0 +1,99 @@
+using OverlayNet.ClusterTests.Harness;
+
+namespace OverlayNet.ClusterTests.Health;
+
+/// <summary><c>service wait</c> and <c>service rollout</c>.</summary>
+[Collection(HealthClusterTests.Name)]
+public sealed class DeploymentTests(HealthCluster health)
+{
+    private static readonly string Overlaynet = Path.Combine(Tree.Out, "overlaynet");
+
+    private ClusterNode Worker => health.Cluster.Nodes[1];
+
+    [Fact]
+    public void Wait_names_the_failing_backend_and_returns_once_it_gets_traffic()
+    {
+        using var service = health.Empty("http:/", "--health-interval", "200ms");
+        var good = service.Add($"{service.Name}-good", health.Manager);
+        var late = service.Add($"{service.Name}-late", Worker, serve: false);
+        Assert.Equal(good.Name, Worker.Cli("service", "wait", service.Name).Text);
+
+        var failed = Worker.TryCli("service", "wait", service.Name, "--healthy", "2", "--timeout", "1s");
+        Assert.Equal((1, ""), (failed.Code, failed.Output));
+        Assert.Contains("has 1 of 2 healthy backends after 1s", failed.Error, StringComparison.Ordinal);
+        Assert.Contains($"{late.Name} on node2 is starting: health check from node2", failed.Error, StringComparison.Ordinal);
+        Assert.DoesNotContain(good.Name, failed.Error, StringComparison.Ordinal);
+        Assert.Equal(1, Worker.TryCli("service", "wait", service.Name, "--node", "node2", "--timeout", "0").Code);
+        Assert.Contains("start 1 more container", Worker.TryCli("service", "wait", service.Name, "--healthy", "3", "--timeout", "0").Error,
+            StringComparison.Ordinal);
+
+        late.Serve(80);
+        Assert.Equal(2, Worker.CliJson("service", "wait", service.Name, "--healthy", "2").AsArray().Count);
+        Assert.Contains(health.Clients[2].Ask($"http://{service.Name}/", 40), line => line.StartsWith(late.Name, StringComparison.Ordinal));
+
+        health.Manager.Cli("endpoint", "set-weight", late.Name, "0");
+        Assert.Contains($"{late.Name} on node2 is at weight 0",
+            health.Manager.TryCli("service", "wait", service.Name, "--healthy", "2", "--timeout", "0").Error, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("wait no-such-service", "no-such-service")]
+    [InlineData("wait NAME --node no-such-node", "no-such-node")]
+    [InlineData("wait NAME --healthy 0", "--healthy")]
+    [InlineData("wait NAME --timeout soon", "--timeout")]
+    [InlineData("rollout no-such-service -- true", "no-such-service")]
+    [InlineData("rollout --dc other NAME -- true", "--dc")]
+    [InlineData("rollout NAME", "CMD")]
+    public void Bad_input_is_refused_without_waiting(string arguments, string named)
+    {
+        using var service = health.Empty("http:/");
+        var result = health.Manager.TryCli(["service", .. arguments.Replace("NAME", service.Name, StringComparison.Ordinal).Split(' ')]);
+        Assert.Equal(2, result.Code);
+        Assert.Contains(named, result.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Rollout_runs_the_program_while_this_nodes_backends_get_no_traffic()
+    {
+        using var service = health.Service("http:/", "--health-interval", "200ms");
+        var own = service.Backends[1];
+        var result = Worker.Cli("service", "rollout", service.Name, "--", "nsenter", $"--net={health.Clients[2].NetnsPath}", "curl", "-sS",
+            "-H", "Connection: close", $"http://{health.Manager.CliJson("service", "inspect", service.Name)[0]!["vip4"]}/[1-30]");
+        var answers = result.Lines.SkipLast(1).Where(line => line.StartsWith(service.Name, StringComparison.Ordinal)).ToList();
+        Assert.Equal(30, answers.Count);
+        Assert.DoesNotContain(answers, line => line.StartsWith(own.Name, StringComparison.Ordinal));
+        // The program replaced nothing, so the backend is back.
+        Assert.Equal(own.Name, result.Lines[^1]);
+
+        var failed = Worker.TryCli("service", "rollout", service.Name, "--", "sh", "-c", "echo \"$1\"; exit 7", "sh", "$(id); *");
+        Assert.Equal((1, "$(id); *"), (failed.Code, failed.Text));
+        Assert.Contains("sh failed with exit code 7", failed.Error, StringComparison.Ordinal);
+        Assert.Equal("healthy", health.Apis[0].State(service.Name, own.Name));
+
+        var lost = Worker.TryCli("service", "rollout", "--timeout", "1s", service.Name, "--", Overlaynet, "--socket", Worker.Socket,
+            "endpoint", "set-weight", own.Name, "0");
+        Assert.Equal(1, lost.Code);
+        Assert.Contains("has 0 of 1 healthy backends on node node2", lost.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Rollout_refuses_to_drain_the_last_backend_and_undoes_the_drain_when_interrupted()
+    {
+        using var service = health.Empty("http:/", "--health-interval", "200ms", "--drain", "600");
+        var only = service.Add($"{service.Name}-only", Worker);
+        service.AwaitState(only.Name, "healthy");
+        var refused = Worker.TryCli("service", "rollout", service.Name, "--", "echo", "ran");
+        Assert.Equal((1, ""), (refused.Code, refused.Output));
+        Assert.Contains("no healthy backend on another node", refused.Error, StringComparison.Ordinal);
+
+        // An open connection keeps the drain from ending.
+        var vip = health.Manager.CliJson("service", "inspect", service.Name)[0]!["vip4"];
+        using var connection = BackgroundProcess.In(health.Clients[0].Netns, "bash", "-c",
+            $"exec 3<>/dev/tcp/{vip}/80; echo connected; exec sleep 600").Says("connected");
+        using var rollout = BackgroundProcess.InHost(Overlaynet, "--socket", Worker.Socket, "service", "rollout", "--force", service.Name,
+            "--", "echo", "ran");
+        service.AwaitState(only.Name, "draining");
+        Assert.Contains("interrupted before echo was started", rollout.End("TERM"), StringComparison.Ordinal);
+        service.AwaitState(only.Name, "healthy");
+    }
+}

@@ -1,0 +1,26 @@
+using OverlayNet.Contracts;
+using OverlayNet.Tools.Api;
+using OverlayNet.Tools.Output;
+
+namespace OverlayNet.Tools.Deployment;
+
+/// <summary>Follows the drain of an endpoint.</summary>
+internal static class Drains
+{
+    private const int PollSeconds = 20;
+
+    /// <summary>Returns when no node sends to the endpoint and its connections have ended, or the drain timeout has expired.</summary>
+    /// <param name="warnings">Told about connections that remain.</param>
+    public static async Task WaitAsync(ApiClient api, string endpoint, string? network, TextWriter warnings, CancellationToken cancellation)
+    {
+        var path = $"/v1/endpoints/{Text.Escape(endpoint)}/drain{Text.Query(("network", network), ("wait", Text.Number(PollSeconds)))}";
+        DrainReport report;
+        do
+            report = await api.GetAsync(path, OverlayNetJson.Default.DrainReport, cancellation);
+        while (!report.Done);
+        if (report.Flows.Count > 0)
+            warnings.WriteLine(
+                $"{report.Endpoint}: the drain timeout expired with {Text.Number(report.Flows.Values.Sum())} connections still open " +
+                    $"({string.Join(", ", report.Flows.Select(flow => $"{flow.Key}: {Text.Number(flow.Value)}"))})");
+    }
+}

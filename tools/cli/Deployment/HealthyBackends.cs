@@ -1,0 +1,114 @@
+using OverlayNet.Contracts;
+using OverlayNet.Tools.Api;
+using OverlayNet.Tools.Output;
+
+namespace OverlayNet.Tools.Deployment;
+
+/// <summary>Waits until a service has enough healthy backends and every node sends traffic to them.</summary>
+/// <param name="service">The service's name or id.</param>
+/// <param name="network">Null: the service's name is unambiguous.</param>
+/// <param name="node">Name or id of the node whose backends count; null: all nodes.</param>
+internal sealed class HealthyBackends(ApiClient api, string service, string? network, string? node)
+{
+    private const int MaxNamed = 10;
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
+
+    // A short timeout must still get one answer from a daemon that works.
+    private static readonly TimeSpan MinRequestTime = TimeSpan.FromSeconds(7);
+
+    /// <summary>Whether a backend of this cluster passes its checks and gets new connections.</summary>
+    public static bool IsServing(BackendReport backend) =>
+        backend is { State: EndpointState.Healthy or EndpointState.Recovering, Weight: > 0, Origin: not BackendOrigin.Failover };
+
+    /// <param name="warnings">Told about nodes that have not applied the change.</param>
+    /// <returns>The healthy backends.</returns>
+    /// <exception cref="CommandFailure">The service or node does not exist, or the timeout expired.</exception>
+    public async Task<List<BackendReport>> WaitAsync(int count, TimeSpan timeout, TextWriter warnings, CancellationToken cancellation)
+    {
+        var started = TimeProvider.System.GetTimestamp();
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        limit.CancelAfter(timeout + MinRequestTime);
+        var failure = Unknown("the daemon did not answer");
+        do
+        {
+            try
+            {
+                var backends = await ReadAsync(limit.Token);
+                if (backends.Count(IsServing) >= count)
+                {
+                    await WaitForNodesAsync(warnings, limit.Token);
+                    // The first answer may have come from this node's cache, just before a manager became reachable.
+                    backends = await ReadAsync(limit.Token);
+                    if (backends.FindAll(IsServing) is var serving && serving.Count >= count)
+                        return serving;
+                }
+                failure = TooFew(backends, count, timeout);
+            }
+            catch (Exception e) when (e is DaemonUnreachable or CommandFailure { ExitCode: ExitCodes.Failed })
+            {
+                // After a reboot, a script may get here before the daemon has started or has reached a manager.
+                failure = Unknown(e.Message);
+            }
+            catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
+            {
+                break;
+            }
+            await Task.Delay(PollInterval, cancellation);
+        }
+        while (TimeProvider.System.GetElapsedTime(started) < timeout);
+        throw failure;
+    }
+
+    /// <summary>The backends that count, healthy or not.</summary>
+    public async Task<List<BackendReport>> ReadAsync(CancellationToken cancellation)
+    {
+        var backends = await api.GetAsync(ServicePath("/backends"), OverlayNetJson.Default.ListBackendReport, cancellation);
+        var name = node is null ? null
+            : (await api.GetAsync($"/v1/nodes/{Text.Escape(node)}", OverlayNetJson.Default.Node, cancellation)).Name;
+        return backends.FindAll(backend => backend.Origin != BackendOrigin.Failover && (name is null || backend.Node == name));
+    }
+
+    /// <summary>Only a manager answers this, so a node's cached state never counts as success.</summary>
+    private async Task WaitForNodesAsync(TextWriter warnings, CancellationToken cancellation)
+    {
+        var networkId = (await api.GetAsync(ServicePath(""), OverlayNetJson.Default.Service, cancellation)).NetworkId;
+        try
+        {
+            var report = await api.GetAsync($"/v1/networks/{networkId}/propagation", OverlayNetJson.Default.PropagationReport,
+                cancellation);
+            if (report.Behind.Count > 0)
+                warnings.WriteLine($"overlaynet: these nodes have not applied the latest change: {string.Join(", ", report.Behind)}");
+        }
+        catch (CommandFailure e) when (e.IsUnknownRoute)
+        {
+            // A manager of an earlier release cannot tell.
+        }
+    }
+
+    private string ServicePath(string suffix) => $"/v1/services/{Text.Escape(service)}{suffix}{Text.Query(("network", network))}";
+
+    private CommandFailure Unknown(string reason) => new(ExitCodes.Failed,
+        $"cannot tell whether service '{service}' is healthy: {reason}", "check 'overlaynet status'");
+
+    private CommandFailure TooFew(List<BackendReport> backends, int count, TimeSpan timeout)
+    {
+        var failing = backends.FindAll(backend => !IsServing(backend));
+        var lines = failing.Take(MaxNamed).Select(backend => $"\n  {Describe(backend)}");
+        var more = failing.Count > MaxNamed ? $"\n  and {failing.Count - MaxNamed} more" : "";
+        return new CommandFailure(ExitCodes.Failed,
+            $"service '{service}' has {backends.Count - failing.Count} of {count} healthy backends" +
+                $"{(node is null ? "" : $" on node {node}")} after {Durations.Format(timeout)}{string.Concat(lines)}{more}",
+            backends.Count < count
+                ? $"start {Text.Count(count - backends.Count, "more container")} in the service; it has only {backends.Count}"
+                : $"read the containers' logs, and the check results in 'overlaynet service backends {service}'");
+    }
+
+    private static string Describe(BackendReport backend)
+    {
+        var state = backend.Weight == 0 ? "at weight 0" : Text.Word(backend.State);
+        var reason = backend.Probers.FirstOrDefault(prober => prober.Reason.Length > 0) is { } failed
+            ? $": health check from {failed.Node} returned {failed.Outcome}: {failed.Reason}"
+            : "";
+        return $"{backend.Endpoint}{(backend.Node.Length > 0 ? $" on {backend.Node}" : "")} is {state}{reason}";
+    }
+}

@@ -1,0 +1,94 @@
+using OverlayNet.Contracts;
+using OverlayNet.Tools.Api;
+using OverlayNet.Tools.Output;
+
+namespace OverlayNet.Tools.Deployment;
+
+/// <summary>Takes this node's backends of a service out of traffic while something replaces their containers.</summary>
+/// <param name="nodeName">This node.</param>
+/// <param name="progress">Told about each step.</param>
+internal sealed class Rollout(ApiClient api, Service service, string nodeName, TextWriter progress)
+{
+    /// <summary>Drains the backends, calls <paramref name="replace"/>, and puts back those that it left in place.</summary>
+    /// <param name="force">Go on although no other node has a healthy backend.</param>
+    /// <returns>How many healthy backends this node had, and what <paramref name="replace"/> returned.</returns>
+    /// <exception cref="CommandFailure">The service would be left without a backend; nothing has changed.</exception>
+    public async Task<(int Drained, int ExitCode)> RunAsync(bool force, Func<int> replace, CancellationToken cancellation)
+    {
+        var serving = await ServingAsync(cancellation);
+        var own = serving.Where(backend => backend.Node == nodeName).Select(backend => backend.Endpoint).ToList();
+        if (own.Count == 0)
+            return (0, replace());
+        RequireOthers(serving, force);
+        var endpoints = await EndpointsAsync(own, cancellation);
+        try
+        {
+            progress.WriteLine($"Draining {string.Join(", ", own)}");
+            foreach (var endpoint in endpoints)
+                await SetStateAsync(endpoint, EndpointState.Draining, cancellation);
+            // Another node may have started its own rollout at the same moment, or lost its backends during the drain.
+            RequireOthers(await ServingAsync(cancellation), force);
+            foreach (var endpoint in endpoints)
+                await UnlessRemovedAsync(Drains.WaitAsync(api, endpoint.Id, null, progress, cancellation));
+            RequireOthers(await ServingAsync(cancellation), force);
+            return (own.Count, replace());
+        }
+        finally
+        {
+            await RestoreAsync(endpoints);
+        }
+    }
+
+    private async Task<List<BackendReport>> ServingAsync(CancellationToken cancellation) =>
+        (await new HealthyBackends(api, service.Id, null, null).ReadAsync(cancellation)).FindAll(HealthyBackends.IsServing);
+
+    private void RequireOthers(List<BackendReport> serving, bool force)
+    {
+        if (!force && serving.TrueForAll(backend => backend.Node == nodeName))
+            throw new CommandFailure(ExitCodes.Failed,
+                $"service '{service.Name}' has no healthy backend on another node, so requests would fail during the rollout",
+                "start a backend on another node, wait for the rollout there to finish, or accept the outage with --force");
+    }
+
+    /// <summary>The named backends' endpoints, and those through which the same containers serve other networks.</summary>
+    private async Task<List<Endpoint>> EndpointsAsync(List<string> backends, CancellationToken cancellation)
+    {
+        var local = await api.GetAsync($"/v1/endpoints{Text.Query(("node", nodeName))}", OverlayNetJson.Default.ListEndpoint, cancellation);
+        var containers = local.Where(one => one.Serves(service.Id) && backends.Contains(one.Name)).Select(one => one.Netns).ToHashSet();
+        return local.FindAll(one => containers.Contains(one.Netns) && one.ServiceId is not null
+            && Backend.AllOf(one, null).Any(backend => backend.IsPassing));
+    }
+
+    /// <summary>Also runs after Ctrl-C, so it takes no cancellation.</summary>
+    private async Task RestoreAsync(List<Endpoint> endpoints)
+    {
+        foreach (var endpoint in endpoints)
+        {
+            try
+            {
+                await SetStateAsync(endpoint, EndpointState.Healthy, CancellationToken.None);
+            }
+            catch (Exception e) when (e is CommandFailure or DaemonUnreachable)
+            {
+                progress.WriteLine($"overlaynet: endpoint {endpoint.Name} may still be drained: {e.Message}");
+                progress.WriteLine($"remedy: overlaynet endpoint activate {endpoint.Id}");
+            }
+        }
+    }
+
+    private Task SetStateAsync(Endpoint endpoint, EndpointState state, CancellationToken cancellation) => UnlessRemovedAsync(
+        api.PatchAsync($"/v1/endpoints/{endpoint.Id}", new() { State = state }, OverlayNetJson.Default.EndpointUpdateRequest,
+            cancellation));
+
+    private static async Task UnlessRemovedAsync(Task request)
+    {
+        try
+        {
+            await request;
+        }
+        catch (CommandFailure e) when (e.Code == "not-found")
+        {
+            // Its container has ended or was replaced.
+        }
+    }
+}
