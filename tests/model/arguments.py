@@ -8,7 +8,7 @@ import tempfile
 import textwrap
 from pathlib import Path
 
-from .catalog import CHECKS, OFF_BY_DEFAULT, OFF_BY_PROFILE, OPERATIONS
+from .catalog import CHECKS, NEED_DOCKER, OFF_BY_DEFAULT, OFF_BY_PROFILE, OPERATIONS
 from .cluster import TREE
 from .generator import runnable
 from .sequence import Recording
@@ -104,6 +104,10 @@ def _select(options):
     options.profiles = list(dict.fromkeys([*(recording.profiles if recording else []), *options.profile]))
     enabled = {*OPERATIONS, *recording.checks} if recording else known - set(OFF_BY_DEFAULT)
     enabled = enabled.difference(*(OFF_BY_PROFILE.get(profile, ()) for profile in options.profiles))
+    if 'docker' not in options.profiles:
+        if wanted := NEED_DOCKER & set(options.enable):
+            raise ValueError(f'"{min(wanted)}" needs --profile docker')
+        enabled -= NEED_DOCKER
     enabled = (enabled | set(options.enable)) - set(options.disable)
     options.operations = [name for name in OPERATIONS if name in enabled]
     options.checks = [name for name in CHECKS if name in enabled]

@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 from . import routes
 from .checks import cleanliness, continuity, convergence, dns, isolation, ownership, readiness, routing, truthfulness, udp_flows
-from .operations import containers, daemons, firewall, networks, services
+from .operations import containers, daemons, docker, firewall, networks, services
 from .operations.base import Operation
 
 
@@ -36,8 +36,7 @@ OPERATIONS = {
     'attach': Entry(20, containers.Attach()),
     'attach-reused-address': Entry(10, containers.Attach(reuse=True)),
     'connect': Entry(8, containers.Connect()),
-    'detach': Entry(4, containers.Detach(default_route=False)),
-    'detach-default-route': Entry(4, containers.Detach(default_route=True)),
+    'detach': Entry(7, containers.Detach()),
     'kill': Entry(8, containers.Kill()),
     'endpoint-remove': Entry(3, containers.RemoveEndpoint(offline=False)),
     'endpoint-remove-offline': Entry(6, containers.RemoveEndpoint(offline=True)),
@@ -47,7 +46,19 @@ OPERATIONS = {
     'daemon-restart': Entry(3, daemons.Restart()),
     'daemon-outage': Entry(3, daemons.Outage()),
     'firewall-reload': Entry(3, firewall.Reload()),
+    'docker-run': Entry(30, docker.Run()),
+    'docker-connect': Entry(12, docker.Connect()),
+    'docker-restart': Entry(6, docker.Restart(without_manager=False)),
+    'docker-restart-without-manager': Entry(6, docker.Restart(without_manager=True)),
+    'docker-pause': Entry(5, docker.SetPaused(True)),
+    'docker-unpause': Entry(12, docker.SetPaused(False)),
+    'docker-stop-signal': Entry(4, docker.Signal('TERM')),
+    'docker-reload-signal': Entry(4, docker.Signal('HUP')),
+    'docker-network-prune': Entry(3, docker.Prune()),
 }
+
+# They are on only with the host profile `docker`.
+NEED_DOCKER = {name for name in OPERATIONS if name.startswith('docker-')}
 
 # They run in this order. Those that get one attempt come last, when the cluster has settled.
 CHECKS = {
@@ -60,8 +71,7 @@ CHECKS = {
     'names': dns.ClusterNames,
     'outside-names': dns.OutsideNames,
     'fixed-resolver-address': dns.FixedResolverAddress,
-    'libc-resolver': partial(dns.LibcResolver, disconnected=False),
-    'libc-resolver-after-disconnect': partial(dns.LibcResolver, disconnected=True),
+    'libc-resolver': dns.LibcResolver,
     'containers': partial(routing.Reachability, routes_of=routes.container_routes),
     'egress': partial(routing.Reachability, routes_of=routes.egress_routes),
     'vips': partial(routing.Reachability, routes_of=routes.vip_routes),
@@ -85,11 +95,8 @@ OFF_BY_DEFAULT = {
     'udp-senders': 'A UDP client that keeps its socket is cut off when its service is recreated, its target port changes, '
                    'or its backend disappears while a daemon is down or after it was drained or set to weight 0.',
     'endpoint-remove-offline': "A container keeps the balancer's rules if its endpoint is removed while its node's daemon is down.",
-    'libc-resolver-after-disconnect': 'A container that leaves one of two networks loses its resolv.conf.',
-    'detach-default-route': 'A container that leaves the first of two networks has no default route until the next resync.',
     'external-via-second-network': 'With the nft balancer, a container reaches no external backend of a service on its second network.',
     'weights-rr': 'With --scheduler rr, eBPF honours weights, while nft and published ports ignore them.',
-    'service-publish-mode-without-ports': 'A service without ports forgets --publish-mode host.',
 }
 
 # The host profiles of tools/lib/cluster.sh, and what cannot work on each.

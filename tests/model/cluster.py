@@ -2,44 +2,20 @@
 import json
 import os
 import shutil
-import subprocess
 import time
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from .errors import HarnessError, Violation
+from .docker import Docker
+from .errors import Violation
+from .programs import concurrently, require, run
 from .state import EXTERNAL_BACKENDS, NODES, OUTSIDE, OUTSIDE_ADDRESSES, node_namespace
 from .traffic import Traffic
 
 TREE = Path(__file__).resolve().parents[2]
 CLUSTERS = Path('/run/overlaynet-clusters')
-COMMAND_TIMEOUT = 120
 RECONNECT_TIMEOUT = 60
-MAX_CONCURRENT_PROGRAMS = 8
 # The periodic resync would repair what a missed update left behind, and so hide the bug.
 NODE_SETTINGS = 'agent:\n  resync: 3600\n'
-
-
-def run(*words, environment=None):
-    """Runs a program to its end. A timeout is returned as a failure."""
-    words = [str(word) for word in words]
-    try:
-        return subprocess.run(words, capture_output=True, text=True, timeout=COMMAND_TIMEOUT, stdin=subprocess.DEVNULL, env=environment)
-    except subprocess.TimeoutExpired:
-        return subprocess.CompletedProcess(words, -1, '', f'no result within {COMMAND_TIMEOUT} s')
-
-
-def concurrently(function, items):
-    """Maps each item to `function(item)`, for functions that wait for a program."""
-    items = list(items)
-    with ThreadPoolExecutor(MAX_CONCURRENT_PROGRAMS) as pool:
-        return dict(zip(items, pool.map(function, items)))
-
-
-def require(result):
-    if result.returncode:
-        raise HarnessError(f'{" ".join(result.args)}: {result.stderr.strip()}')
-    return result.stdout
 
 
 class Cluster:
@@ -47,6 +23,7 @@ class Cluster:
         self.prefix = f'{prefix}{os.getpid()}-'
         self.profiles = profiles
         self.traffic = Traffic(self.prefix)
+        self.docker = Docker(self)
         self._programs = programs
         self._directory = CLUSTERS / self.prefix.rstrip('-')
         self._running = set()
@@ -61,7 +38,7 @@ class Cluster:
         require(self._script('form'))
 
     def _start_node(self, node):
-        with open(self._node_file(node, 'config.yaml'), 'a', encoding='utf-8') as config:
+        with open(self.node_file(node, 'config.yaml'), 'a', encoding='utf-8') as config:
             config.write(NODE_SETTINGS)
         require(self._script('start', node))
         self._running.add(node)
@@ -78,7 +55,7 @@ class Cluster:
         require(self._script('down'))
 
     def try_cli(self, node, *words):
-        return run(self._programs / 'overlaynet', '--socket', self._node_file(node, 'api.sock'), *words, '--json')
+        return run(self._programs / 'overlaynet', '--socket', self.node_file(node, 'api.sock'), *words, '--json')
 
     def cli(self, node, *words):
         """Runs a command that the model holds valid, once, and returns its JSON output."""
@@ -90,13 +67,16 @@ class Cluster:
 
     def status(self, node):
         """Empty if the daemon does not answer."""
-        result = self.try_cli(node, 'status', '--state', self._node_file(node, 'state'))
+        result = self.try_cli(node, 'status', '--state', self.node_file(node, 'state'))
         status = json.loads(result.stdout) if result.stdout.startswith('{') else {}
         return status if status.get('daemon') == 'running' else {}
 
     def detach(self, endpoint):
         container = endpoint.container
-        self.cli(container.node, 'detach', '--network', endpoint.network.name, '--netns', self.prefix + container.namespace)
+        if container.docker:
+            self.docker.command(container.node, 'network', 'disconnect', endpoint.network.name, container.name)
+        else:
+            self.cli(container.node, 'detach', '--network', endpoint.network.name, '--netns', self.prefix + container.namespace)
 
     def stop_daemon(self, node, how):
         require(self._script(how, node))
@@ -119,7 +99,7 @@ class Cluster:
         """Returns when the daemon has put its table back, since it may be stopped next."""
         nft = ('nsenter', f'--net=/run/netns/{self.prefix}{node_namespace(node)}', 'nft')
         current = require(run(*nft, 'list', 'ruleset'))
-        file = self._node_file(node, 'nftables.conf')
+        file = self.node_file(node, 'nftables.conf')
         file.write_text('flush ruleset\n' + (self._saved_rules.get(node, current) if stale else ''), encoding='utf-8')
         self._saved_rules[node] = current
         result = run(*nft, '-f', file)
@@ -132,7 +112,7 @@ class Cluster:
             time.sleep(0.05)
 
     def _own_findings(self, node):
-        answer = run('curl', '-sSf', '--unix-socket', self._node_file(node, 'api.sock'), 'http://localhost/v1/doctor')
+        answer = run('curl', '-sSf', '--unix-socket', self.node_file(node, 'api.sock'), 'http://localhost/v1/doctor')
         return json.loads(require(answer))['findings']
 
     def add_namespace(self, namespace):
@@ -149,12 +129,12 @@ class Cluster:
 
     def short_id(self, node):
         """The part of the node's id that the names of its namespaces contain."""
-        return json.loads(self._node_file(node, 'state/identity/node.json').read_text(encoding='utf-8'))['nodeId'][:6]
+        return json.loads(self.node_file(node, 'state/identity/node.json').read_text(encoding='utf-8'))['nodeId'][:6]
 
     def daemon_log(self, node):
-        return self._node_file(node, 'daemon.log').read_text(encoding='utf-8', errors='replace')
+        return self.node_file(node, 'daemon.log').read_text(encoding='utf-8', errors='replace')
 
-    def _node_file(self, node, name):
+    def node_file(self, node, name):
         return self._directory / 'nodes' / str(node) / name
 
     def _script(self, verb, *words):

@@ -44,8 +44,7 @@ def with_cleanup(steps):
     if not model.settled:
         yield CHECK
     if model.networks:
-        # Newest first, so that no default route has to move.
-        yield from (Step('detach', {'container': container, 'network': network}) for container, network in reversed(model.endpoints))
+        yield from (Step('detach', {'container': container, 'network': network}) for container, network in model.endpoints)
         yield from (Step('network-remove', {'network': network}) for network in model.networks)
         yield CHECK
 

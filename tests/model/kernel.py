@@ -3,7 +3,7 @@ import re
 from pathlib import Path
 from typing import NamedTuple
 
-from .cluster import run
+from .programs import run
 from .errors import HarnessError
 
 _SEPARATOR = '==='

@@ -2,7 +2,8 @@
 from dataclasses import dataclass
 from ipaddress import ip_address
 
-from .state import CONTAINER_ALIASES, CONTAINERS, FIXED_HOSTS, NETWORKS, NODES, SERVICE_ALIASES, SERVICES, Container, node_address
+from .state import (
+    CONTAINER_ALIASES, CONTAINERS, DOCKER_RESOLVER, FIXED_HOSTS, NETWORKS, NODES, SERVICE_ALIASES, SERVICES, Container, node_address)
 
 DOMAIN = 'overlay.internal'
 RESOLVER = '169.254.53.53'
@@ -37,6 +38,8 @@ class Lookup:
 
 def usual_server(model, container):
     """The resolver's fixed address needs a default route. The gateway's does not."""
+    if container.docker:
+        return DOCKER_RESOLVER
     return RESOLVER if model.has_egress(container) else model.networks_of(container)[0].gateway()
 
 
@@ -52,6 +55,10 @@ def zone(model, network):
         container = endpoint.container.name
         for name in filter(None, [container, endpoint.alias, *(f'{container}.{service}' for service in sorted(endpoint.services))]):
             names[name] = {family: [address] for family, address in endpoint.addresses.items()}
+    for alias in SERVICES:
+        if sharing := [e for e in model.endpoints_on(network) if alias in e.docker_aliases]:
+            preferred = [e for e in sharing if e.container.ready and not e.drained] or sharing
+            names[alias] = {family: [e.addresses[family] for e in preferred] for family in network.families}
     for service in model.services_on(network):
         backends = {family: backend_addresses(model, service, family) for family in network.families}
         for name in filter(None, [service.name, service.alias]):

@@ -19,6 +19,7 @@ FIXED_HOSTS = (200, 201)
 PROTOCOLS = ('tcp', 'udp')
 TARGET_PORTS = (80, 81)
 PUBLISHED_PORTS = (8080, 8081, 8082)
+DOCKER_RESOLVER = '127.0.0.11'
 EXTERNAL_BACKENDS = ('198.51.100.11', '198.51.100.12')
 
 # The layout of tools/lib/cluster.sh.
@@ -83,12 +84,24 @@ class Service:
 
 
 @dataclass
+class DockerContainer:
+    # From its labels. The services need not exist, and may be on any network.
+    services: frozenset[str]
+    weight: int
+    paused: bool = False
+    stopping: bool = False
+
+
+@dataclass
 class Container:
     name: str
     node: int
     namespace: str
-    # Whether it has left a network since it last joined one.
-    disconnected: bool = False
+    docker: DockerContainer | None = None
+
+    @property
+    def ready(self):
+        return not (self.docker and (self.docker.paused or self.docker.stopping))
 
 
 @dataclass
@@ -102,10 +115,12 @@ class Endpoint:
     drained: bool = False
     addresses: dict[int, str] = field(default_factory=dict)
     mac: str = ''
+    # Names of services that the container also has as aliases, as under Compose.
+    docker_aliases: tuple[str, ...] = ()
 
     @property
     def eligible(self):
-        return self.weight > 0 and not self.drained
+        return self.weight > 0 and not self.drained and self.container.ready
 
 
 @dataclass
@@ -146,19 +161,21 @@ class Model:
     def has_egress(self, container, family=4):
         return bool(self.uplinks(container, family))
 
-    def hands_over_default_route(self, endpoint):
-        """Whether it has its container's default route, which another network must take over when it goes."""
-        by_family = (self.uplinks(endpoint.container, family) for family in endpoint.network.families)
-        return any(len(uplinks) > 1 and uplinks[0] is endpoint for uplinks in by_family)
-
     def host_is_free(self, network, host):
         owners = [*self.endpoints.values(), *self.departing, *self.services.values()]
         return host is None or not any(o.network is network and o.fixed_host == host for o in owners)
 
+    def new_namespace(self, container):
+        self.containers_created += 1
+        return f'{container}-{self.containers_created}'
+
+    def join_labelled_services(self):
+        for endpoint in self.endpoints.values():
+            if endpoint.container.docker:
+                endpoint.services = {s.name for s in self.services_on(endpoint.network)} & endpoint.container.docker.services
+
     def remove_endpoint(self, container, network):
-        endpoint = self.endpoints.pop((container, network))
-        endpoint.container.disconnected = True
-        return endpoint
+        return self.endpoints.pop((container, network))
 
     def remove_service(self, name):
         for endpoint in self.endpoints.values():

@@ -89,7 +89,7 @@ cluster_profile_docker() {
         mount --make-private / 2>/dev/null; mount --make-private /run 2>/dev/null
         mount --bind "$0/plugins" /run/docker/plugins && exec dockerd "$@"' "$docker" \
         --data-root "$docker/data" --exec-root "$docker/exec" --pidfile "$docker/docker.pid" -H "unix://$docker/docker.sock" \
-        --dns 169.254.53.53 --log-level warn >>"$docker/dockerd.log" 2>&1 </dev/null &
+        --log-level warn >>"$docker/dockerd.log" 2>&1 </dev/null &
     cluster_note_process $! "$dir/processes/dockerd$n.pid"
     disown $!
     for _ in $(seq 600); do

@@ -15,7 +15,16 @@ public sealed class ModelTests(ITestOutputHelper output)
 
     [Fact]
     public void Short_sequences_with_every_operation_agree_with_the_model() =>
-        Run(TimeSpan.FromMinutes(10), "--seed", "20", "--seed", "37", "--seed", "38", "--steps", "40", "--min-count", "1");
+        Run(TimeSpan.FromMinutes(10), "--seed", "9", "--seed", "110", "--seed", "350", "--steps", "40", "--min-count", "1");
+
+    [Fact]
+    public void Sequences_with_every_Docker_operation_agree_with_the_model()
+    {
+        var steps = Run(TimeSpan.FromMinutes(15), "--profile", "docker", "--seed", "17", "--seed", "19", "--steps", "60");
+        string[] operations =
+            ["run", "connect", "restart", "restart-without-manager", "pause", "unpause", "stop-signal", "reload-signal", "network-prune"];
+        Assert.All(operations, operation => Assert.Contains($" docker-{operation} ", steps, StringComparison.Ordinal));
+    }
 
     [Theory]
     [InlineData("14")]
@@ -29,6 +38,15 @@ public sealed class ModelTests(ITestOutputHelper output)
     public void Half_an_hour_on_a_new_seed_agrees_with_the_model() =>
         Run(TimeSpan.FromMinutes(45), "--duration", "1800", "--min-count", "5", "--quiet");
 
-    private void Run(TimeSpan timeout, params string[] arguments) =>
-        output.WriteLine(Commands.Run(timeout, Path.Combine(Tests, "model", "run"), arguments).Succeeded().Output);
+    [Fact]
+    [Trait("Category", "Soak")]
+    public void Half_an_hour_with_Docker_agrees_with_the_model() =>
+        Run(TimeSpan.FromMinutes(45), "--profile", "docker", "--duration", "1800", "--min-count", "5", "--quiet");
+
+    private string Run(TimeSpan timeout, params string[] arguments)
+    {
+        var printed = Commands.Run(timeout, Path.Combine(Tests, "model", "run"), arguments).Succeeded().Output;
+        output.WriteLine(printed);
+        return printed;
+    }
 }

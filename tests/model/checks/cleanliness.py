@@ -1,7 +1,7 @@
 """Cleanliness: removing an object removes its namespaces, links, FDB and neighbour entries, routes and rules."""
 import re
 
-from ..cluster import concurrently, run
+from ..programs import concurrently, run
 from ..kernel import network_namespaces, read_namespace
 from ..state import EXTERNAL_BACKENDS, NODES, node_address, node_namespace
 from .base import Check
@@ -78,8 +78,10 @@ class Leftovers(Check):
         yield from self._stale_references(container.namespace, namespace, known)
         removed = [link for link in namespace.macs_by_link() if link.startswith('en') and link[1:] not in (n.name for n in networks)]
         yield from (f'{container.namespace}: the link {link} is left' for link in removed)
-        if not networks and namespace.ruleset:
-            yield f'{container.namespace} is on no network, but has the rules "{namespace.ruleset[0]}"'
+        # Docker has rules of its own there.
+        rules = [line for line in namespace.ruleset if not container.docker or 'overlaynet' in line]
+        if not networks and rules:
+            yield f'{container.namespace} is on no network, but has the rules "{rules[0]}"'
 
 
 class HostsRestored(Check):

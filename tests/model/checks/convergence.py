@@ -1,5 +1,5 @@
 """Convergence: when faults end, all nodes apply the same registry."""
-from ..cluster import concurrently
+from ..programs import concurrently
 from ..state import MANAGER, NODES
 from .base import Check
 

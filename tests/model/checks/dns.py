@@ -3,7 +3,7 @@ import itertools
 from dataclasses import replace
 
 from ..agent.server import outside_address
-from ..cluster import concurrently, run
+from ..programs import concurrently, run
 from ..names import ABSENT, DOMAIN, RESOLVER, Lookup, forward_lookups, reverse_lookups, srv_lookups, usual_server
 from ..traffic import ANSWER_TIMEOUT, Call
 from .base import Check
@@ -55,12 +55,8 @@ class FixedResolverAddress(Check):
 class LibcResolver(Check):
     """An unprivileged program resolves its container's name with the resolv.conf that `attach --resolv-conf` wrote."""
 
-    def __init__(self, cluster, model, disconnected):
-        super().__init__(cluster, model)
-        self._disconnected = disconnected
-
     def differences(self):
-        names = [c.name for c in self.model.attached_containers() if c.disconnected == self._disconnected]
+        names = [c.name for c in self.model.attached_containers()]
         for name, found in concurrently(self._resolve_own_name, names).items():
             own = {endpoint.addresses[4] for endpoint in self.model.endpoints_of(self.model.containers[name])}
             if not found or not found <= own:

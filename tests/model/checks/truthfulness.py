@@ -1,5 +1,5 @@
 """Truthfulness: what the product reports agrees with the model, which the other checks compare with real traffic."""
-from ..cluster import concurrently
+from ..programs import concurrently
 from ..names import backend_addresses
 from ..state import MANAGER
 from .base import Check

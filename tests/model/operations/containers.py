@@ -33,15 +33,13 @@ class Attach(Operation):
                 and model.host_is_free(model.networks[network], host))
 
     def apply(self, model, container, node, **endpoint):
-        model.containers_created += 1
-        model.containers[container] = Container(container, node, f'{container}-{model.containers_created}')
+        model.containers[container] = Container(container, node, model.new_namespace(container))
         return self.add_endpoint(model, container, **endpoint)
 
     def add_endpoint(self, model, container, network, services, weight, alias, host, own_mac):
         endpoint = Endpoint(model.containers[container], model.networks[network], set(services), weight, alias, host)
         if own_mac:
             endpoint.mac = f'0a:00:00:00:{model.containers_created // 256 % 256:02x}:{model.containers_created % 256:02x}'
-        endpoint.container.disconnected = False
         model.endpoints[container, network] = endpoint
         return endpoint
 
@@ -68,7 +66,7 @@ class Connect(Attach):
 
     def allowed(self, model, container, **endpoint):
         return (container in model.containers and model.containers[container].node not in model.stopped_nodes
-                and self.endpoint_allowed(model, container, **endpoint))
+                and not model.containers[container].docker and self.endpoint_allowed(model, container, **endpoint))
 
     def apply(self, model, container, **endpoint):
         return self.add_endpoint(model, container, **endpoint)
@@ -84,7 +82,9 @@ class Kill(Operation):
         return {'container': pick(rng, model.containers)}
 
     def allowed(self, model, container):
-        return container in model.containers
+        # Docker waits for its network driver.
+        found = model.containers.get(container)
+        return found is not None and not (found.docker and found.node in model.stopped_nodes)
 
     def apply(self, model, container):
         killed = model.containers.pop(container)
@@ -93,6 +93,8 @@ class Kill(Operation):
 
     def execute(self, cluster, subject, **_):
         cluster.kill_container(subject.namespace)
+        if subject.docker:
+            cluster.docker.command(subject.node, 'rm', '--force', subject.name)
 
 
 class EndpointOperation(Operation):
@@ -113,11 +115,8 @@ class EndpointOperation(Operation):
 
 
 class Detach(EndpointOperation):
-    def __init__(self, default_route):
-        self.default_route = default_route
-
     def accepts(self, model, endpoint):
-        return endpoint.container.node not in model.stopped_nodes and model.hands_over_default_route(endpoint) == self.default_route
+        return endpoint.container.node not in model.stopped_nodes
 
     def apply(self, model, container, network):
         return model.remove_endpoint(container, network)
@@ -133,7 +132,8 @@ class RemoveEndpoint(EndpointOperation):
         self.offline = offline
 
     def accepts(self, model, endpoint):
-        return (endpoint.container.node in model.stopped_nodes) == self.offline and not model.hands_over_default_route(endpoint)
+        # The daemon registers a Docker container again.
+        return (endpoint.container.node in model.stopped_nodes) == self.offline and not endpoint.container.docker
 
     def apply(self, model, container, network):
         model.departing.append(model.remove_endpoint(container, network))

@@ -36,8 +36,7 @@ class Remove(Operation):
         return {'network': pick(rng, model.networks)}
 
     def allowed(self, model, network):
-        return (network in model.networks and not model.stopped_nodes and not model.departing
-                and not any(map(model.hands_over_default_route, model.endpoints_on(model.networks[network]))))
+        return network in model.networks and not model.stopped_nodes and not model.departing
 
     def apply(self, model, network):
         removed = model.networks.pop(network)

@@ -52,6 +52,7 @@ class Create(Operation):
 
     def apply(self, model, service, network, mode, ports, alias, host, balancer):
         model.services[service] = Service(service, model.networks[network], mode, [Port(*port) for port in ports], alias, host, balancer)
+        model.join_labelled_services()
         return model.services[service]
 
     def execute(self, cluster, subject, network, mode, alias, host, balancer, **_):
