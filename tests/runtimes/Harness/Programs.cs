@@ -5,6 +5,13 @@ public static class Programs
 {
     private static readonly string[] Directories = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];
 
+    /// <summary>Docker Compose 2 or later, which Debian 12 does not have.</summary>
+    public static string Compose =>
+        (Environment.GetEnvironmentVariable("OVERLAYNET_COMPOSE") ?? "/var/cache/overlaynet-test/compose/bin/docker-compose") is var path
+            && File.Exists(path)
+            ? path
+            : throw new InvalidOperationException($"{path} is missing: run 'tools/install-packages test', or set OVERLAYNET_COMPOSE");
+
     /// <summary>The program's path.</summary>
     /// <exception cref="InvalidOperationException">It is not installed; says which package has it.</exception>
     public static string Require(string program, string package) =>

@@ -163,6 +163,7 @@ internal static class Pages
                 ("external: true", "takes Compose: DockerToolsTests"),
             ],
         },
+        new("docs/tutorial.md") { Untyped = [("$ ", "takes Compose and the example's images: TutorialTests")] },
         new("docs/cni.md")
         {
             Before = """
