@@ -56,10 +56,25 @@ public sealed class Backend(Endpoint endpoint, Node? node = null, FurtherService
     /// <summary>The configured weight. For a peer's node, the sum of the effective weights of the backends there.</summary>
     public int Weight => further?.Weight ?? endpoint.Weight;
 
-    /// <summary>The stored state. Draining and maintenance apply to all services of a container.</summary>
-    public EndpointState State =>
+    /// <summary>What operators and the service's check decided. Draining and maintenance apply to all services of a container.</summary>
+    public EndpointState StoredState =>
         further is null || endpoint.State is EndpointState.Draining or EndpointState.Maintenance ? endpoint.State : further.State;
-    public long StateSinceUnixMs => further?.State == State ? further.StateSinceUnixMs : endpoint.StateSinceUnixMs;
+
+    /// <summary>What the container's runtime reports; it applies to all services of the container.</summary>
+    public RuntimeState Runtime { get; } = RuntimeStates.Of(endpoint, node);
+
+    /// <summary>
+    /// <see cref="StoredState"/> combined with <see cref="Runtime"/>, which can only take traffic away. A stopping or paused container is
+    /// draining, so that its open connections go on.
+    /// </summary>
+    public EndpointState State => (StoredState, Runtime) switch
+    {
+        (not (EndpointState.Healthy or EndpointState.Recovering or EndpointState.Unhealthy), _) or (_, RuntimeState.Running) => StoredState,
+        (_, RuntimeState.Starting) => EndpointState.Starting,
+        (_, RuntimeState.Unhealthy) => EndpointState.Unhealthy,
+        _ => EndpointState.Draining,
+    };
+    public long StateSinceUnixMs => further?.State == StoredState ? further.StateSinceUnixMs : endpoint.StateSinceUnixMs;
     public int RampEighths => further?.RampEighths ?? endpoint.RampEighths;
 
     /// <summary>The state to report: on a drained node, a backend that passes its checks is draining.</summary>
@@ -77,11 +92,11 @@ public sealed class Backend(Endpoint endpoint, Node? node = null, FurtherService
     public bool IsHealthy => IsPassing && !IsNodeDrained;
 
     /// <summary>
-    /// Only health checks keep traffic from it: it is not starting, drained, in maintenance, at weight 0 or in a peer cluster that this
-    /// node has no route to.
+    /// Only health checks keep traffic from it: it is not starting, stopping, paused, drained, in maintenance, at weight 0 or in a peer
+    /// cluster that this node has no route to.
     /// </summary>
-    public bool IsCandidate =>
-        Weight > 0 && !IsNodeDrained && (IsPassing || IsFailing) && (Remote is null || State != EndpointState.Unreachable);
+    public bool IsCandidate => Weight > 0 && !IsNodeDrained && (IsPassing || IsFailing)
+        && Runtime is RuntimeState.Running or RuntimeState.Unhealthy && (Remote is null || State != EndpointState.Unreachable);
 
     private bool IsNodeDrained => node?.Availability == NodeAvailability.Drain;
 

@@ -56,13 +56,20 @@ internal sealed partial class HealthDesk
             var reported = reports?.Standings.Keys.Select(snapshot.FindBackend).OfType<Backend>().Where(one => one.Node?.Id == node.Id);
             foreach (var backend in silent ? snapshot.BackendsOn(node.Id) : suspects[node.Id].Concat(reported ?? []))
             {
-                if (backend.Endpoint.Kind != EndpointKind.Container || Phase(backend.State) is not { } phase)
+                if (backend.Endpoint.Kind != EndpointKind.Container || Phase(backend.StoredState) is not { } phase)
+                    continue;
+                // A paused container fails every check, which must not delay its return.
+                if (!silent && backend.Runtime == RuntimeState.Paused)
                     continue;
                 var check = HealthTargets.CheckOf(snapshot, backend);
                 if (silent ? phase == HealthPhase.Starting : check is null && phase == HealthPhase.Healthy)
                     continue;
                 var heard = reports?.Standings.GetValueOrDefault(backend.Id);
                 if (heard is not null && _time.GetElapsedTime(heard.At, now) > _options.ReportsGoodFor)
+                    heard = null;
+                // Passing the check of its previous service does not admit it to a new one.
+                if (phase == HealthPhase.Starting && heard?.Standing.Service is { } checkedFor
+                    && checkedFor != snapshot.Services.GetValueOrDefault(backend.ServiceId ?? "")?.Name)
                     heard = null;
                 // Most are well, or nothing is known of them: nothing follows.
                 var outlier = outliers.TryGetValue(backend.Id, out var found) ? found : (Outlier?)null;
@@ -86,7 +93,7 @@ internal sealed partial class HealthDesk
         }
         foreach (var server in snapshot.Externals)
         {
-            if (Phase(server.State) is not { } phase || HealthTargets.CheckOf(snapshot, server) is not { } check)
+            if (Phase(server.StoredState) is not { } phase || HealthTargets.CheckOf(snapshot, server) is not { } check)
                 continue;
             cases[server.Id] = new Case
             {
@@ -193,7 +200,7 @@ internal sealed partial class HealthDesk
             var next = HealthMachine.Next(c.Status, c.Ruling, passing, c.Silent, c.Own?.Outcome == CheckOutcome.Gone && subset is null,
                 times, nowUnixMs);
             if (next != c.Status)
-                changes.Add(new HealthChange(c.Backend.Id, c.Backend.State, State(next.Phase), next.Eighths, next.SinceUnixMs,
+                changes.Add(new HealthChange(c.Backend.Id, c.Backend.StoredState, State(next.Phase), next.Eighths, next.SinceUnixMs,
                     Reason(c, next), c.Ejected && !next.Serves));
         }
     }

@@ -19,7 +19,7 @@ internal static class EndpointUpdate
             Aliases = request.Aliases is null ? before.Aliases : Names.HostNames("aliases", request.Aliases),
             Netns = request.Netns ?? before.Netns,
             Interface = request.Interface is null ? before.Interface : Names.Interface(request.Interface),
-            Labels = request.Labels is null ? before.Labels : Names.UserLabels(request.Labels),
+            Labels = request.Labels is null ? before.Labels : RuntimeLabels.Replace(before.Labels, Names.UserLabels(request.Labels)),
         };
         if (request.Service is { } references)
             after = ServedServices.Set(after, [.. EndpointPlans.ServicesOn(draft.Snapshot, network, references).Select(one => one.Id)],
@@ -41,6 +41,8 @@ internal static class EndpointUpdate
             Health = EndpointPlans.OwnCheck(after.ServiceId is { } of ? draft.Snapshot.Services.GetValueOrDefault(of) : null,
             request.Health, after.Health)
         };
+        if (after.ServiceId != before.ServiceId && (after.ServiceId is null || !before.Serves(after.ServiceId)))
+            after = after with { State = StateInNewService(draft.Snapshot, before, after) };
         if (Same(before, after))
             return before;
         if (after.FurtherServices.Count > before.FurtherServices.Count)
@@ -48,6 +50,8 @@ internal static class EndpointUpdate
         ServedNames.Check(draft, network, after, before);
         if (after.State != before.State)
             after = after with { StateSinceUnixMs = draft.NowUnixMs, RampEighths = 0 };
+        if (RuntimeStates.Of(after) != RuntimeStates.Of(before))
+            after = RestartStateTimes(after, draft.NowUnixMs);
         draft.Put(after);
         if (after.Name != before.Name)
         {
@@ -66,10 +70,29 @@ internal static class EndpointUpdate
     /// <summary>With a check, its first successes make an endpoint healthy, not that its path is there: an application that is not up yet
     /// gets no traffic.</summary>
     private static EndpointState NextState(Snapshot snapshot, Endpoint before, EndpointState wanted) =>
-        before.State == EndpointState.Starting && wanted == EndpointState.Healthy
-            && HealthTargets.CheckOf(snapshot, new Backend(before)) is not null
-            ? before.State
-            : wanted;
+        before.State == EndpointState.Starting && wanted == EndpointState.Healthy && IsChecked(snapshot, before) ? before.State : wanted;
+
+    /// <summary>An endpoint whose first service is new to it must pass that service's check, and no longer the previous one's.</summary>
+    private static EndpointState StateInNewService(Snapshot snapshot, Endpoint before, Endpoint after) => after.State switch
+    {
+        EndpointState.Healthy or EndpointState.Recovering or EndpointState.Unhealthy when IsChecked(snapshot, after) =>
+            EndpointState.Starting,
+        // Docker's endpoints become healthy when their node finds the interface in the container.
+        EndpointState.Starting when IsChecked(snapshot, before) && !IsChecked(snapshot, after)
+            && !RuntimeLabels.IsConfiguredByRuntime(after) => EndpointState.Healthy,
+        _ => after.State,
+    };
+
+    private static bool IsChecked(Snapshot snapshot, Endpoint endpoint) =>
+        HealthTargets.CheckOf(snapshot, new Backend(endpoint)) is not null;
+
+    /// <summary>The runtime's report changes the state of healthy backends, and slow start counts from that change.</summary>
+    private static Endpoint RestartStateTimes(Endpoint endpoint, long nowUnixMs) => endpoint with
+    {
+        StateSinceUnixMs = endpoint.State == EndpointState.Healthy ? nowUnixMs : endpoint.StateSinceUnixMs,
+        FurtherServices = [.. endpoint.FurtherServices.Select(
+            further => further.State == EndpointState.Healthy ? further with { StateSinceUnixMs = nowUnixMs } : further)],
+    };
 
     private static bool IsWaiting(Snapshot snapshot, FurtherService further) =>
         further.State == EndpointState.Starting

@@ -11,9 +11,27 @@ public static class RuntimeLabels
     /// <summary>The container's id, once Docker has told it.</summary>
     public const string DockerContainer = "overlaynet.docker.container";
 
+    /// <summary>The container's id, as the runtime gave it to the CNI plugin or the netavark plugin.</summary>
+    public const string CniContainer = "overlaynet.cni.container", NetavarkContainer = "overlaynet.netavark.container";
+
+    /// <summary>The container's id, once podman's API has confirmed that the container is podman's.</summary>
+    public const string PodmanContainer = "overlaynet.podman.container";
+
     /// <summary>The id that a registration through Consul's API gave the service.</summary>
     public const string ConsulId = "consul.id";
 
     /// <summary>Whether a runtime moves the interface into the container and configures it there.</summary>
     public static bool IsConfiguredByRuntime(Endpoint endpoint) => endpoint.Labels.ContainsKey(DockerEndpoint);
+
+    /// <summary>Whether the endpoint's names and services follow its container's settings.</summary>
+    public static bool IsFollowed(Endpoint endpoint) => IsConfiguredByRuntime(endpoint) || endpoint.Labels.ContainsKey(PodmanContainer);
+
+    /// <summary>Replaces an endpoint's labels, but keeps those that link it to its container unless they get a new value.</summary>
+    public static IReadOnlyDictionary<string, string> Replace(IReadOnlyDictionary<string, string> before,
+        IReadOnlyDictionary<string, string> wanted)
+    {
+        var kept = before.Where(label => !wanted.ContainsKey(label.Key) && label.Key
+            is RuntimeStates.Label or DockerEndpoint or DockerContainer or CniContainer or NetavarkContainer or PodmanContainer).ToList();
+        return kept.Count == 0 ? wanted : wanted.Concat(kept).ToDictionary();
+    }
 }

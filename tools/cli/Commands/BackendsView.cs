@@ -16,8 +16,8 @@ internal static class BackendsView
         {
             var last = backend.Probers.FirstOrDefault();
             table.Add(
-                backend.Endpoint, Text.Or(backend.Node), Text.Or(Text.Join(backend.Address4, backend.Address6)), Text.Word(backend.State),
-                Text.Number(backend.Weight), Text.Percent(backend.Share),
+                backend.Endpoint, Text.Or(backend.Node), Text.Or(Text.Join(backend.Address4, backend.Address6)),
+                RuntimeStates.Display(backend.State, backend.Runtime), Text.Number(backend.Weight), Text.Percent(backend.Share),
                 Count(backend.LiveFlows), Count(backend.Connections), backend.Check ?? "-", last is null
                     ? "-"
                     : $"{last.Outcome} {Text.Seconds(last.SecondsAgo)} ago", last is null
@@ -29,6 +29,8 @@ internal static class BackendsView
         table.Write(output);
         foreach (var backend in backends)
         {
+            if (backend.Runtime.Explain() is { } reason)
+                output.WriteLine($"{backend.Endpoint}: {(backend.Balanced == 0 ? "gets no new connections: " : "")}{reason}");
             foreach (var prober in backend.Probers.Where(prober => prober.Reason.Length > 0))
                 output.WriteLine($"{backend.Endpoint}: health check from {prober.Node} returned {prober.Outcome}: {prober.Reason}");
             if (backend.Held is { } held)

@@ -60,8 +60,7 @@ internal static class EndpointCommands
                 Shell.WriteJson(output, body);
                 return;
             }
-            var nodes = (await api.GetAsync("/v1/nodes", OverlayNetJson.Default.ListNode, cancellation)).ToDictionary(n => n.Id,
-                n => n.Name);
+            var nodes = (await api.GetAsync("/v1/nodes", OverlayNetJson.Default.ListNode, cancellation)).ToDictionary(n => n.Id);
             var networks = (await api.GetAsync(NetworkCommands.ListPath, OverlayNetJson.Default.ListNetwork, cancellation)).ToDictionary(
                 n => n.Id, n => n.Name);
             var services = (await api.GetAsync(ServiceCommands.ListPath, OverlayNetJson.Default.ListService, cancellation)).ToDictionary(
@@ -71,12 +70,12 @@ internal static class EndpointCommands
                          .Where(e => e.Kind == EndpointKind.Container || parsed.GetValue(all))
                          .OrderBy(e => e.Name, StringComparer.Ordinal))
             {
+                var backend = new Backend(endpoint, nodes.GetValueOrDefault(endpoint.NodeId));
                 list.Add(
                     endpoint.Id, endpoint.Name, networks.GetValueOrDefault(endpoint.NetworkId, endpoint.NetworkId),
                     Text.Or(string.Join(", ", endpoint.Served().Select(id => services.GetValueOrDefault(id, id)))),
-                    nodes.GetValueOrDefault(endpoint.NodeId, endpoint.NodeId),
-                    Text.Or(Text.Join(endpoint.Address4, endpoint.Address6)), endpoint.Mac, Text.Word(endpoint.State),
-                    Text.Number(endpoint.Weight));
+                    backend.NodeName, Text.Or(Text.Join(endpoint.Address4, endpoint.Address6)), endpoint.Mac,
+                    RuntimeStates.Display(backend.State, backend.Runtime), Text.Number(endpoint.Weight));
             }
             options.Write(parsed, list);
         });

@@ -46,6 +46,30 @@ public sealed class HealthDeskTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Results_are_stored_whatever_the_runtime_reports_except_during_a_pause()
+    {
+        await AddAsync("late", 1);
+        foreach (var (name, runtime) in new[] { ("late", RuntimeState.Starting), ("web1", RuntimeState.Unhealthy),
+            ("web2", RuntimeState.Paused) })
+            await _fixture.Registry.Endpoints.UpdateAsync(Of(name).Id, null, new() { Labels = RuntimeStates.With(null, runtime) });
+        Say("web2", 2, false, CheckOutcome.Refused);
+        await Pass(TimeSpan.FromSeconds(20));
+        Assert.All(["late", "web1", "web2"], name => Assert.Equal(EndpointState.Healthy, State(name)));
+    }
+
+    [Fact]
+    public async Task A_pass_for_another_service_does_not_admit_an_endpoint()
+    {
+        await AddAsync("moved", 1);
+        _standings["1/moved"] = _standings["1/moved"] with { Service = "other" };
+        await Round();
+        Assert.Equal(EndpointState.Starting, State("moved"));
+        _standings["1/moved"] = _standings["1/moved"] with { Service = "web" };
+        await Round();
+        Assert.Equal(EndpointState.Healthy, State("moved"));
+    }
+
+    [Fact]
     public async Task A_refusal_takes_one_of_three_out_by_itself()
     {
         await Pass(TimeSpan.FromSeconds(20));
