@@ -120,6 +120,9 @@ public sealed class DaemonOptions
     /// <summary>Docker's own API, followed for names, labels and networks.</summary>
     public string DockerSocket { get; set; } = "/run/docker.sock";
 
+    /// <summary>podman's Docker-compatible API, followed for labels, host names and the state of containers.</summary>
+    public string PodmanSocket { get; set; } = "/run/podman/podman.sock";
+
     /// <summary>Where metrics and service discovery can be read over TCP, by anybody; null: only on the unix socket.</summary>
     public IPEndPoint? MetricsListen { get; set; }
 

@@ -95,6 +95,9 @@ public static class OptionKeys
         new("docker.socket",
             "path of the Docker API socket, from which container names, labels and networks are read; default: /run/docker.sock",
             (o, v) => o.DockerSocket = Absolute(v)),
+        new("podman.socket",
+            "path of the podman API socket, from which container labels and health are read; default: /run/podman/podman.sock",
+            (o, v) => o.PodmanSocket = Absolute(v)),
         new("metrics.listen", "ADDRESS:PORT on which /metrics and /v1/sd/prometheus are served over TCP without authentication; " +
             "default: off (unix socket only)", (o, v) => o.MetricsListen = Listen(v)),
         new("consul.listen", "ADDRESS:PORT of the Consul-compatible API (catalog reads, and registration of this node's containers), " +

@@ -9,6 +9,7 @@ using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.RemoteDiagnosis;
 using OverlayNet.Daemon.Runtimes.Docker;
+using OverlayNet.Daemon.Runtimes.Podman;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
@@ -103,6 +104,9 @@ internal sealed partial class Member : IAsyncDisposable
     /// <summary>Null when Docker is not served.</summary>
     public DockerRuntime? Docker { get; private set; }
 
+    /// <summary>Null until the agent has started.</summary>
+    public PodmanFollower? Podman { get; private set; }
+
     /// <param name="store">An SQLite store that is open already.</param>
     public static async Task<Member> StartAsync(
         DaemonOptions options, NodeIdentity identity, SqliteStore? store, EventLog events, TimeProvider time, ILoggerFactory loggers)
@@ -117,6 +121,9 @@ internal sealed partial class Member : IAsyncDisposable
             member.LookAtHost();
             member.Agent.Start();
             member.Docker = options.DockerPluginSocket is null ? null : DockerRuntime.Start(options, member.Agent, time, loggers);
+            member.Podman = new PodmanFollower(options.PodmanSocket, member.Agent, time, loggers.CreateLogger<PodmanFollower>());
+            member.Agent.Attachments.AwaitsRuntime = () => member.Podman.IsAvailable;
+            member.Podman.Start();
             member._followRole = Supervisor.LoopAsync("role", _ => member.FollowRoleAsync(), member._stop.Token, time);
             member._keepIdentity = Supervisor.LoopAsync("identity", _ => member.KeepIdentityAsync(), member._stop.Token, time);
             return member;
@@ -146,6 +153,8 @@ internal sealed partial class Member : IAsyncDisposable
         await _keepIdentity.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (Docker is not null)
             await Docker.DisposeAsync();
+        if (Podman is not null)
+            await Podman.DisposeAsync();
         await Agent.DisposeAsync();
         _http.Dispose();
         _nodeHttp.Dispose();

@@ -101,12 +101,12 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     public HttpClient NodeHttp => (_member ?? throw NotMember()).NodeHttp;
 
     public StatusReport Status() => _member is { } member
-        ? StatusBuilder.Build(member.Agent, member.Registry?.Heartbeats.NodeLags(), member.Docker?.Status(_dockerPluginError),
-            ListenerFailures)
+        ? StatusBuilder.Build(member.Agent, member.Registry?.Heartbeats.NodeLags(),
+            [member.Docker?.Status(_dockerPluginError), member.Podman?.Status()], ListenerFailures)
         : new StatusReport { Daemon = "running", Pid = Environment.ProcessId, Version = Protocol.Release };
 
     public DoctorReport Doctor() =>
-        new Doctor(RequireAgent(), options, time, _member?.Docker, _dockerPluginError, ListenerFailures).Examine();
+        new Doctor(RequireAgent(), options, time, _member?.Docker, _dockerPluginError, _member?.Podman, ListenerFailures).Examine();
 
     public FirewallReport Firewall() => FirewallNeeds.Of(options, _member?.Agent.Membership.Address ?? options.NodeAddress, Known);
 

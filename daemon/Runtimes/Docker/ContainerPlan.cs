@@ -4,13 +4,25 @@ using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.Daemon.Runtimes.Docker;
 
-/// <summary>Derives an endpoint's names, services and weight from what Docker reports about its container. Pure.</summary>
-internal static class ContainerPlan
+/// <summary>One of a container's endpoints.</summary>
+/// <param name="Docker">Docker's view of it; null for podman, whose plugins have named the endpoint already.</param>
+internal sealed record ContainerEndpoint(Endpoint Endpoint, DockerContainerEndpoint? Docker)
+{
+    /// <summary>The label that gets the container's id when the container is first inspected.</summary>
+    public string IdLabel => Docker is null ? RuntimeLabels.PodmanContainer : RuntimeLabels.DockerContainer;
+
+    public bool WasInspected => Endpoint.Labels.ContainsKey(IdLabel);
+}
+
+/// <summary>Derives the names, services, weight and runtime state of a container's endpoints from what its runtime reports. Pure.</summary>
+/// <param name="endpoints">All of the container's endpoints.</param>
+internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container, IReadOnlyList<ContainerEndpoint> endpoints)
 {
     /// <returns>The change (null: none), and a setting that could not be applied (null: none).</returns>
-    public static (EndpointUpdateRequest? Change, string? Problem) Plan(Snapshot snapshot, Endpoint endpoint, DockerContainer container,
-        DockerContainerEndpoint docker)
+    public (EndpointUpdateRequest? Change, string? Problem) For(ContainerEndpoint attached, RuntimeState state)
     {
+        var endpoint = attached.Endpoint;
+        var change = new EndpointUpdateRequest { Labels = Labels(attached, state) };
         DriverOptions options;
         try
         {
@@ -19,35 +31,70 @@ internal static class ContainerPlan
         }
         catch (RegistryException e)
         {
-            return (null, e.Message);
+            return (OrNull(change), e.Message);
         }
         var network = snapshot.Networks[endpoint.NetworkId];
-        var (services, missing) = ContainerNames.Services(snapshot, network, options.Service);
-        var problem = missing is null ? null : $"network '{network.Name}' has no service '{missing}': create it with " +
-            $"'overlaynet service create --network {network.Name} {missing}', and the container joins automatically";
-        var unknown = problem is not null;
-        IReadOnlyList<string> before = [.. endpoint.Served()];
-        var names = new ContainerNames(snapshot, network, endpoint.NodeId, unknown ? before : services);
+        // A container's labels never change, so services are only added. Others may come from an operator or through Consul's API.
+        var services = endpoint.Served().Union(ContainerNames.Services(snapshot, network, options.Service).Ids).ToList();
+        var joins = services.Count > endpoint.Served().Count();
+        var names = new ContainerNames(snapshot, network, endpoint.NodeId, services);
         var own = container.Name.TrimStart('/');
-        var name = names.Rename(endpoint, options.Name ?? own);
-        // Docker adds the container's short id to its aliases.
-        var reported = (docker.Aliases ?? []).Where(
-            alias => !container.Id.StartsWith(alias, StringComparison.Ordinal) || alias.Length != ContainerNames.ShortIdLength);
+        var name = attached.Docker is null && options.Name is null ? endpoint.Name : names.Rename(endpoint, options.Name ?? own);
+        var reported = attached.Docker is { } docker ? docker.Aliases ?? [] : endpoint.Aliases;
+        // When an endpoint joins a service, the registry refuses aliases that other services have taken in the meantime.
         var (aliases, reserved) = names.Aliases(name,
-            [.. options.Aliases ?? [], .. reported.Append(own).Append(options.Name ?? own).SelectMany(ContainerNames.Spellings)],
-            endpoint.Aliases);
-        problem ??= reserved is null ? null : $"{reserved} (the label {DriverOptions.ServiceKey} adds a container to a service)";
-        var labels = new Dictionary<string, string>(endpoint.Labels) { [RuntimeLabels.DockerContainer] = container.Id };
-        var change = new EndpointUpdateRequest
+            [
+                .. options.Aliases ?? [], .. reported.Append(own).Append(options.Name ?? own).SelectMany(ContainerNames.Spellings),
+                .. HostNames(attached.Docker),
+            ],
+            joins ? [] : endpoint.Aliases);
+        change = change with
         {
             Name = name == endpoint.Name ? null : name,
-            Aliases = aliases.SequenceEqual(endpoint.Aliases) ? null : aliases,
-            // A service that is not there (yet) leaves the endpoint as it is.
-            Service = unknown || services.SequenceEqual(before) ? null : string.Join(',', services),
-            Weight = options.Weight is { } weight && weight != endpoint.Weight
-                && endpoint.Labels.GetValueOrDefault(RuntimeLabels.DockerContainer) is null ? weight : null,
-            Labels = endpoint.Labels.GetValueOrDefault(RuntimeLabels.DockerContainer) == container.Id ? null : labels,
+            Aliases = aliases.ToHashSet().SetEquals(endpoint.Aliases) ? null : aliases,
+            Service = joins ? string.Join(',', services) : null,
+            // Only once, so that 'endpoint set-weight' lasts.
+            Weight = !attached.WasInspected && options.Weight != endpoint.Weight ? options.Weight : null,
         };
-        return (change == new EndpointUpdateRequest() ? null : change, problem);
+        return (OrNull(change), MissingService(options.Service, network)
+            ?? (reserved is null ? null : $"{reserved} (the label {DriverOptions.ServiceKey} adds a container to a service)"));
+    }
+
+    private static EndpointUpdateRequest? OrNull(EndpointUpdateRequest change) => change == new EndpointUpdateRequest() ? null : change;
+
+    /// <returns>Null: they are up to date.</returns>
+    private Dictionary<string, string>? Labels(ContainerEndpoint attached, RuntimeState state)
+    {
+        if (attached.WasInspected && RuntimeStates.Of(attached.Endpoint) == state)
+            return null;
+        var labels = RuntimeStates.With(attached.Endpoint.Labels, state);
+        labels[attached.IdLabel] = container.Id;
+        return labels;
+    }
+
+    private IEnumerable<string> HostNames(DockerContainerEndpoint? docker)
+    {
+        var (host, domain) = (container.Config?.Hostname ?? "", container.Config?.Domainname ?? "");
+        var names = (docker?.DNSNames ?? []).Append(host).Append(host.Length > 0 && domain.Length > 0 ? $"{host}.{domain}" : "");
+        // With --uts host the name is the host's, and must keep resolving to the host.
+        return names.Where(name => container.HostConfig?.UTSMode != "host" || name != host)
+            .Select(name => ContainerNames.Spellings(name).LastOrDefault()).OfType<string>().Where(name => name != "localhost");
+    }
+
+    /// <summary>A service in the label may be on any of the container's networks.</summary>
+    private string? MissingService(string? references, Network network)
+    {
+        var networks = endpoints.Select(one => snapshot.Networks[one.Endpoint.NetworkId]).OrderBy(one => one.Name, StringComparer.Ordinal)
+            .ToList();
+        var missing = (references ?? "").Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
+            .FirstOrDefault(reference => networks.TrueForAll(one => snapshot.Find(Kinds.Service, reference, one.Id).Value is null));
+        if (missing is null)
+            return null;
+        var subject = networks.Count > 1
+            ? $"networks {string.Join(", ", networks.Select(one => $"'{one.Name}'"))} have"
+            : $"network '{network.Name}' has";
+        return $"{subject} no service '{missing}': create it with " +
+            $"'overlaynet service create --network {(networks.Count > 1 ? "NETWORK" : network.Name)} {missing}', " +
+            "and the container joins automatically";
     }
 }

@@ -12,9 +12,15 @@ internal sealed class DockerException(string message, HttpStatusCode? status = n
 {
     /// <summary>Null: no answer.</summary>
     public HttpStatusCode? Status { get; } = status;
+
+    /// <summary>The request was accepted but not answered in time, as while dockerd starts.</summary>
+    public bool TimedOut { get; init; }
 }
 
-/// <summary>The Docker Engine API on its unix socket. Never called while Docker waits for an answer of ours: it may hold locks.</summary>
+/// <summary>
+/// The Docker Engine API on a unix socket of Docker or podman. Never called while the runtime waits for an answer of ours: it may hold
+/// locks.
+/// </summary>
 /// <remarks>Every method throws <see cref="DockerException"/>.</remarks>
 internal sealed class DockerApi : IDisposable
 {
@@ -22,9 +28,10 @@ internal sealed class DockerApi : IDisposable
     private readonly string _path;
     private readonly HttpClient _http;
 
-    public DockerApi(string path)
+    /// <param name="product">The runtime's name, for messages.</param>
+    public DockerApi(string path, string product = "Docker")
     {
-        _path = path;
+        (_path, Product) = (path, product);
         var handler = UnixHttp.Handler(path);
         // A restarted dockerd leaves dead connections behind.
         handler.PooledConnectionIdleTimeout = TimeSpan.FromSeconds(10);
@@ -35,7 +42,9 @@ internal sealed class DockerApi : IDisposable
         };
     }
 
-    /// <summary>Whether there is a Docker on this host at all.</summary>
+    public string Product { get; }
+
+    /// <summary>Whether the socket exists.</summary>
     public bool Exists => File.Exists(_path);
 
     public Task<DockerVersion> VersionAsync(CancellationToken cancellation) =>
@@ -48,12 +57,19 @@ internal sealed class DockerApi : IDisposable
     public Task<List<DockerContainerEntry>> ContainersAsync(CancellationToken cancellation) =>
         GetAsync("containers/json", DockerJson.Default.ListDockerContainerEntry, cancellation);
 
-    /// <returns>Null when it is gone.</returns>
+    /// <summary>Containers that podman is stopping. Docker does not have this status.</summary>
+    public Task<List<DockerContainerEntry>> StoppingContainersAsync(CancellationToken cancellation) =>
+        GetAsync($"containers/json?all=true&filters={Uri.EscapeDataString("""{"status":["stopping"]}""")}",
+            DockerJson.Default.ListDockerContainerEntry, cancellation);
+
+    /// <returns>Null: no container has this full id.</returns>
     public async Task<DockerContainer?> ContainerAsync(string id, CancellationToken cancellation)
     {
         try
         {
-            return await GetAsync($"containers/{id}/json", DockerJson.Default.DockerContainer, cancellation);
+            // The API also finds containers by name and by a prefix of the id.
+            var container = await GetAsync($"containers/{Uri.EscapeDataString(id)}/json", DockerJson.Default.DockerContainer, cancellation);
+            return container.Id == id ? container : null;
         }
         catch (DockerException e) when (e.Status == HttpStatusCode.NotFound)
         {
@@ -83,11 +99,14 @@ internal sealed class DockerApi : IDisposable
         }
     }
 
-    /// <summary>Events of containers and networks from now on; ends when Docker does.</summary>
-    public async IAsyncEnumerable<DockerEvent> EventsAsync(Action connected, [EnumeratorCancellation] CancellationToken cancellation)
+    /// <summary>Events of containers and networks; ends when the runtime does.</summary>
+    /// <param name="since">Begin with the events since then that the runtime still has; null: only new events.</param>
+    public async IAsyncEnumerable<DockerEvent> EventsAsync(DateTimeOffset? since, Action connected,
+        [EnumeratorCancellation] CancellationToken cancellation)
     {
         const string filters = """{"type":["container","network"]}""";
-        using var request = new HttpRequestMessage(HttpMethod.Get, $"events?filters={Uri.EscapeDataString(filters)}");
+        var replay = since is { } start ? FormattableString.Invariant($"&since={start.ToUnixTimeSeconds()}") : "";
+        using var request = new HttpRequestMessage(HttpMethod.Get, $"events?filters={Uri.EscapeDataString(filters)}{replay}");
         using var response = await SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellation);
         connected();
         await using var stream = await response.Content.ReadAsStreamAsync(cancellation);
@@ -101,7 +120,7 @@ internal sealed class DockerApi : IDisposable
 
     public void Dispose() => _http.Dispose();
 
-    private static DockerEvent? Event(string line)
+    private DockerEvent? Event(string line)
     {
         try
         {
@@ -109,7 +128,7 @@ internal sealed class DockerApi : IDisposable
         }
         catch (JsonException e)
         {
-            throw new DockerException($"cannot parse a Docker event: {e.Reason()}");
+            throw new DockerException($"cannot parse a {Product} event: {e.Reason()}");
         }
     }
 
@@ -136,7 +155,7 @@ internal sealed class DockerApi : IDisposable
         }
         catch (JsonException e)
         {
-            throw new DockerException($"cannot parse the Docker API's response for {path}: {e.Reason()}");
+            throw new DockerException($"cannot parse the {Product} API's response for {path}: {e.Reason()}");
         }
     }
 
@@ -152,11 +171,14 @@ internal sealed class DockerApi : IDisposable
         }
         catch (HttpRequestException e)
         {
-            throw new DockerException($"cannot reach the Docker API at {_path}: {(e.InnerException ?? e).Reason()}");
+            throw new DockerException($"cannot reach the {Product} API at {_path}: {(e.InnerException ?? e).Reason()}");
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
-            throw new DockerException($"Docker API at {_path}: request {request.RequestUri} timed out after {Timeout.TotalSeconds:0} s");
+            throw new DockerException($"{Product} API at {_path}: request {request.RequestUri} timed out after {Timeout.TotalSeconds:0} s")
+            {
+                TimedOut = true,
+            };
         }
         if (response.IsSuccessStatusCode)
             return response;

@@ -2,7 +2,8 @@ using System.Text.Json.Serialization;
 
 namespace OverlayNet.Daemon.Runtimes.Docker;
 
-// What is read and written of the Docker Engine API (1.41 of Docker 20.10, and newer). Field names are Docker's.
+// What is read and written of the Docker Engine API (1.41 of Docker 20.10, and newer), which podman also serves.
+// Field names are Docker's.
 
 internal sealed record DockerVersion
 {
@@ -54,11 +55,46 @@ internal sealed record DockerContainerEntry
 internal sealed record DockerContainerConfig
 {
     public Dictionary<string, string>? Labels { get; init; }
+    public string? Hostname { get; init; }
+    public string? Domainname { get; init; }
+
+    /// <summary>A name or a number; null or empty: SIGTERM.</summary>
+    public string? StopSignal { get; init; }
+
+    /// <summary>In seconds; null: 10; negative: unlimited.</summary>
+    public long? StopTimeout { get; init; }
+}
+
+internal sealed record DockerHostConfig
+{
+    public string? UTSMode { get; init; }
+}
+
+/// <summary>One run of a HEALTHCHECK.</summary>
+internal sealed record DockerHealthResult
+{
+    /// <summary>RFC 3339; podman leaves it empty at times.</summary>
+    public string? End { get; init; }
+    public int ExitCode { get; init; }
+}
+
+internal sealed record DockerHealth
+{
+    /// <summary>starting, healthy or unhealthy; anything else: there is no HEALTHCHECK.</summary>
+    public string? Status { get; init; }
+    public int FailingStreak { get; init; }
+
+    /// <summary>The last five results, oldest first, including those from before the container's last start.</summary>
+    public List<DockerHealthResult>? Log { get; init; }
 }
 
 internal sealed record DockerContainerState
 {
+    public string? Status { get; init; }
     public bool Running { get; init; }
+    public bool Paused { get; init; }
+    public DateTimeOffset StartedAt { get; init; }
+    public DockerHealth? Health { get; init; }
 }
 
 internal sealed record DockerContainerEndpoint
@@ -68,6 +104,9 @@ internal sealed record DockerContainerEndpoint
     public string IPAddress { get; set; } = "";
     public string GlobalIPv6Address { get; set; } = "";
     public List<string>? Aliases { get; init; }
+
+    /// <summary>All names of the container on the network; since Docker 25.</summary>
+    public List<string>? DNSNames { get; init; }
 }
 
 internal sealed record DockerContainerNetworks
@@ -83,6 +122,7 @@ internal sealed record DockerContainer
     /// <summary>With a slash in front.</summary>
     public string Name { get; set; } = "";
     public DockerContainerConfig? Config { get; init; }
+    public DockerHostConfig? HostConfig { get; init; }
     public DockerContainerState? State { get; init; }
     public DockerContainerNetworks? NetworkSettings { get; init; }
 }
@@ -98,6 +138,10 @@ internal sealed record DockerEvent
     public string Type { get; set; } = "";
     public string Action { get; set; } = "";
     public DockerActor? Actor { get; init; }
+
+    /// <summary>Nanoseconds since 1970.</summary>
+    [JsonPropertyName("timeNano")]
+    public long TimeNano { get; init; }
 }
 
 internal sealed record DockerError

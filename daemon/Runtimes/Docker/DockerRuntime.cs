@@ -75,7 +75,8 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
                 "check the setting docker.plugin in overlaynetd.yaml");
         if (_follower.State.Error is { } error)
             yield return Finding("warning", "docker.api", _follower.State.Text,
-                "the Docker API is unavailable: changes to container names, labels and networks are not picked up", error,
+                "the Docker API is unavailable: container names, labels, health and stop signals are not picked up, nor are new networks",
+                error,
                 "check that dockerd is running and that the setting docker.socket in overlaynetd.yaml is correct");
         foreach (var problem in _follower.Problems)
             yield return Finding("warning", "docker.container", "containers", problem, null, null);

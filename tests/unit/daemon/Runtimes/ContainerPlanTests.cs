@@ -54,10 +54,74 @@ public class ContainerPlanTests
     }
 
     [Fact]
-    public void Aliases_are_taken_without_Dockers_short_id()
+    public void Aliases_include_Dockers_short_id()
     {
         var (change, _) = Plan(Fresh, "/a", aliases: ["nick", ContainerId[..12], "Other_Nick"]);
-        Assert.Equal(["nick", "other-nick", "other_nick"], change!.Aliases!);
+        Assert.Equal(["nick", ContainerId[..12], "other-nick", "other_nick"], change!.Aliases!);
+    }
+
+    [Theory]
+    [InlineData("Rabbit2", "", "", "rabbit2")]
+    [InlineData("mq", "example.com", "", "mq mq.example.com")]
+    [InlineData("mq.example.com", "", "", "mq.example.com")]
+    [InlineData("host1", "", "host", "")]
+    [InlineData("localhost", "", "", "")]
+    public void Host_names_become_aliases(string host, string domain, string uts, string aliases)
+    {
+        var container = Container("/a") with
+        {
+            Config = new() { Hostname = host, Domainname = domain },
+            HostConfig = new() { UTSMode = uts }
+        };
+        var attached = new ContainerEndpoint(Fresh, new() { DNSNames = ["a", host] });
+        var (change, _) = new ContainerPlan(TestRegistry.With([Fresh]), container, [attached]).For(attached, RuntimeState.Running);
+        Assert.Equal(aliases, string.Join(' ', change!.Aliases ?? []));
+    }
+
+    [Fact]
+    public void A_label_names_services_on_several_networks_and_a_missing_one_stops_no_other()
+    {
+        var second = Fresh with { Id = "docker-2", NetworkId = "back" };
+        var snapshot = TestRegistry.With([Fresh, second], [TestRegistry.Network(), TestRegistry.Network("back", "back", 4098)],
+        [
+            TestRegistry.Service(), TestRegistry.Service() with { Id = "web2", NetworkId = "back" },
+            TestRegistry.Service() with { Id = "admin", Name = "admin", NetworkId = "back" },
+        ]);
+        ContainerEndpoint[] both = [new(Fresh, new() { Aliases = ["web"] }), new(second, new() { Aliases = ["web"] })];
+        List<(EndpointUpdateRequest? Change, string? Problem)> Plans(string label) => [.. both.Select(one =>
+            new ContainerPlan(snapshot, Container("/a", new() { ["overlaynet.service"] = label }), both).For(one, RuntimeState.Running))];
+
+        Assert.Equal([(TestRegistry.Web, null), ("web2,admin", null)],
+            Plans("web,admin").Select(plan => (plan.Change!.Service, plan.Problem)));
+        Assert.All(Plans("web,admin"), plan => Assert.Equal(["web"], plan.Change!.Aliases!));
+        Assert.Equal([TestRegistry.Web, "web2"], Plans("nothing,web").Select(plan => plan.Change!.Service));
+        Assert.All(Plans("nothing,web"),
+            plan => Assert.StartsWith("networks 'app', 'back' have no service 'nothing'", plan.Problem, StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void A_service_that_was_joined_through_the_API_is_kept() =>
+        Assert.Null(Plan(Fresh with { ServiceId = TestRegistry.Web }, "/a").Change!.Service);
+
+    [Fact]
+    public void Joining_a_service_and_the_runtime_state_are_one_change()
+    {
+        var attached = new ContainerEndpoint(Fresh, new());
+        var (change, _) = new ContainerPlan(TestRegistry.With([Fresh]), Container("/a", new() { ["overlaynet.service"] = "web" }),
+            [attached])
+            .For(attached, RuntimeState.Starting);
+        Assert.Equal((TestRegistry.Web, "starting", null), (change!.Service, change.Labels![RuntimeStates.Label], change.State));
+    }
+
+    [Fact]
+    public void A_podman_endpoint_keeps_the_names_that_its_plugin_gave()
+    {
+        var endpoint = TestRegistry.Endpoint("db-a", TestRegistry.NodeA, 20, service: null) with { Aliases = ["db", "nick"] };
+        var attached = new ContainerEndpoint(endpoint, null);
+        var container = Container("/db", new() { ["overlaynet.alias"] = "more", ["overlaynet.weight"] = "3" });
+        var (change, _) = new ContainerPlan(TestRegistry.With([endpoint]), container, [attached]).For(attached, RuntimeState.Running);
+        Assert.Equal((null, 3, ContainerId), (change!.Name, change.Weight, change.Labels![RuntimeLabels.PodmanContainer]));
+        Assert.Equal(["more", "db", "nick"], change.Aliases!);
     }
 
     [Fact]
@@ -108,9 +172,11 @@ public class ContainerPlanTests
     private static (EndpointUpdateRequest? Change, string? Problem) Plan(
         Endpoint endpoint, string name, List<string>? aliases = null, Dictionary<string, string>? labels = null, params Endpoint[] others)
     {
-        var snapshot = TestRegistry.With([endpoint, .. others]);
-        var docker = new DockerContainerEndpoint { EndpointID = "e1", Aliases = aliases };
-        return ContainerPlan.Plan(snapshot, endpoint,
-            new DockerContainer { Id = ContainerId, Name = name, Config = new() { Labels = labels } }, docker);
+        var attached = new ContainerEndpoint(endpoint, new DockerContainerEndpoint { EndpointID = "e1", Aliases = aliases });
+        return new ContainerPlan(TestRegistry.With([endpoint, .. others]), Container(name, labels), [attached])
+            .For(attached, RuntimeState.Running);
     }
+
+    private static DockerContainer Container(string name, Dictionary<string, string>? labels = null) =>
+        new() { Id = ContainerId, Name = name, Config = new() { Labels = labels } };
 }

@@ -1,0 +1,48 @@
+using System.Globalization;
+using OverlayNet.Contracts;
+
+namespace OverlayNet.Daemon.Runtimes.Docker;
+
+/// <summary>Derives a container's <see cref="RuntimeState"/> from its inspection and the signals that it was sent. Pure.</summary>
+internal static class ContainerLifecycle
+{
+    private const int DefaultStopTimeoutSeconds = 10;
+
+    /// <summary>Added to the container's stop timeout, because Docker does not report a longer <c>docker stop -t</c>.</summary>
+    private const int StopMarginSeconds = 30;
+
+    /// <param name="signals">When the container was last sent each signal, by number.</param>
+    /// <param name="previous">The state derived before, for this run of the container; null: there is none.</param>
+    public static RuntimeState StateOf(DockerContainer container, IReadOnlyDictionary<int, DateTimeOffset> signals, RuntimeState? previous,
+        DateTimeOffset now) => container.State switch
+        {
+            { Status: "stopping" } => RuntimeState.Stopping,
+            null or { Running: false } => previous is null or RuntimeState.Starting ? RuntimeState.Starting : RuntimeState.Stopping,
+            { Paused: true } => RuntimeState.Paused,
+            _ when IsStopping(container, signals, now) => RuntimeState.Stopping,
+            var state => HealthOf(state, previous),
+        };
+
+    private static bool IsStopping(DockerContainer container, IReadOnlyDictionary<int, DateTimeOffset> signals, DateTimeOffset now)
+    {
+        var timeout = container.Config?.StopTimeout ?? DefaultStopTimeoutSeconds;
+        return signals.Any(sent => sent.Value >= container.State!.StartedAt && StopSignals.Stops(sent.Key, container.Config?.StopSignal)
+            && (timeout < 0 || (now - sent.Value).TotalSeconds - StopMarginSeconds < timeout));
+    }
+
+    private static RuntimeState HealthOf(DockerContainerState state, RuntimeState? previous)
+    {
+        if (state.Health is not { Status: "starting" or "unhealthy" } health)
+            return RuntimeState.Running;
+        var passes = (health.Log ?? []).Any(result => result.ExitCode == 0
+            && DateTimeOffset.TryParse(result.End, CultureInfo.InvariantCulture, out var end) && end >= state.StartedAt);
+        // Docker also reports these two without a failed check: 'unhealthy' from a pause until the next check, and 'starting' after
+        // dockerd has restarted with live-restore.
+        if (passes && health.FailingStreak == 0 && (health.Status == "unhealthy" || previous == RuntimeState.Running))
+            return RuntimeState.Running;
+        // A container that has never passed stays starting, so that panic mode does not use it.
+        return health.Status == "unhealthy" && (passes || previous is RuntimeState.Running or RuntimeState.Unhealthy)
+            ? RuntimeState.Unhealthy
+            : RuntimeState.Starting;
+    }
+}

@@ -1,0 +1,22 @@
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Registry;
+
+namespace OverlayNet.Daemon.Runtimes.Docker;
+
+/// <summary>Matches Docker's containers to endpoints by the ids of Docker's endpoints.</summary>
+internal sealed class DockerContainerEndpoints(DockerEndpoints endpoints) : IRuntimeEndpoints
+{
+    /// <summary>Until an endpoint has its namespace, only the network driver writes its labels.</summary>
+    public IEnumerable<Endpoint> All => endpoints.All.Where(endpoint => endpoint.Netns.Length > 0);
+
+    public string? ContainerOf(Endpoint endpoint) => endpoint.Labels.GetValueOrDefault(RuntimeLabels.DockerContainer);
+
+    public IEnumerable<ContainerEndpoint> Of(DockerContainer container) =>
+        from docker in container.NetworkSettings?.Networks?.Values ?? Enumerable.Empty<DockerContainerEndpoint>()
+        where docker.EndpointID.Length > 0
+        let endpoint = endpoints.Find(docker.EndpointID)
+        where endpoint is { Netns.Length: > 0 }
+        select new ContainerEndpoint(endpoint, docker);
+
+    public Task UpdateAsync(Endpoint endpoint, EndpointUpdateRequest change) => endpoints.UpdateAsync(endpoint, change);
+}

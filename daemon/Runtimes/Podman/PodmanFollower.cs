@@ -1,0 +1,150 @@
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Agent;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Runtimes.Docker;
+using OverlayNet.Kernel.Loops;
+
+namespace OverlayNet.Daemon.Runtimes.Podman;
+
+/// <summary>
+/// Follows podman's Docker-compatible API for what podman does not tell its network plugins: labels, host names and the state of
+/// containers. It connects once the node has an endpoint that may be podman's.
+/// </summary>
+internal sealed class PodmanFollower : IAsyncDisposable
+{
+    private const string Name = "podman";
+
+    /// <summary>podman has no event for the beginning of a stop; only the container's status shows it.</summary>
+    private static readonly TimeSpan StopPollPeriod = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>podman 4 sends the event of a HEALTHCHECK before it stores the result.</summary>
+    private static readonly TimeSpan HealthResultDelay = TimeSpan.FromMilliseconds(500);
+    private readonly CancellationTokenSource _stop = new();
+    private readonly NodeAgent _agent;
+    private readonly DockerApi _api;
+    private readonly PodmanEndpoints _endpoints;
+    private readonly RuntimeConnection _connection;
+    private readonly ContainerFollower _containers;
+    private readonly WakeSignal _syncNow;
+    private readonly TimeProvider _time;
+    private Task _running = Task.CompletedTask;
+    private volatile string? _pollError;
+
+    public PodmanFollower(string socket, NodeAgent agent, TimeProvider time, ILogger<PodmanFollower> logger)
+    {
+        (_agent, _time) = (agent, time);
+        _api = new DockerApi(socket, Name);
+        _endpoints = new PodmanEndpoints(agent.Endpoints);
+        _connection = new RuntimeConnection(Name, _api, replay: null, time, logger);
+        _containers = new ContainerFollower(Name, agent, _endpoints, _connection, time, logger, _stop.Token);
+        _syncNow = new WakeSignal(time);
+    }
+
+    /// <summary>Whether the socket exists, so that new containers wait for podman's report.</summary>
+    public bool IsAvailable => _api.Exists;
+
+    private string? Error => _connection.IsConnected ? _pollError : _endpoints.All.Any() ? _connection.Error : null;
+
+    public void Start() => _running = Task.WhenAll(
+        Supervisor.LoopAsync("podman events", stop => _connection.RunAsync(() => _endpoints.All.Any(), _syncNow.Set, OnEvent, stop),
+            _stop.Token, _time),
+        Supervisor.LoopAsync(Name, SyncPeriodicallyAsync, _stop.Token, _time),
+        Supervisor.LoopAsync("podman stops", PollStopsAsync, _stop.Token, _time),
+        Supervisor.LoopAsync("podman endpoints", _ => _containers.WatchEndpointsAsync(), _stop.Token, _time));
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync();
+        await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _stop.Dispose();
+        _api.Dispose();
+    }
+
+    /// <returns>Null: nothing shows that podman is used on this node.</returns>
+    public PartStatus? Status()
+    {
+        var count = _endpoints.All.Count(endpoint =>
+            endpoint.Labels.ContainsKey(RuntimeLabels.NetavarkContainer) || endpoint.Labels.ContainsKey(RuntimeLabels.PodmanContainer));
+        var error = Error ?? _containers.Problems.FirstOrDefault();
+        var state = _connection.IsConnected ? $"connected to podman, {_connection.LastEvent}"
+            : _api.Exists ? "podman API not reachable"
+            : "no API socket, so container labels, health and stops are not followed (systemctl enable --now podman.socket)";
+        return count == 0 && error is null ? null : new PartStatus
+        {
+            Name = Name,
+            Revision = _agent.Reconciler.AppliedRevision,
+            Ok = error is null,
+            LastError = error,
+            Detail = $"{state}, {count} endpoints",
+        };
+    }
+
+    public IEnumerable<Finding> Examine()
+    {
+        if (Error is { } error)
+            yield return new Finding
+            {
+                Severity = "warning",
+                Check = "podman.api",
+                Object = Name,
+                Message = "the podman API is unavailable: container labels, host names, health and stops are not picked up",
+                Evidence = error,
+                Remedy = "run 'systemctl restart podman.socket', and check the setting podman.socket in overlaynetd.yaml",
+            };
+        foreach (var problem in _containers.Problems)
+            yield return new Finding { Severity = "warning", Check = "podman.container", Object = "containers", Message = problem };
+    }
+
+    private void OnEvent(DockerEvent entry)
+    {
+        if (entry is not { Type: "container", Actor.ID: var id } || !_endpoints.All.Any(endpoint => _endpoints.ContainerOf(endpoint) == id))
+            return;
+        // The event 'kill' does not name the signal, so it may be a reload as well as a stop.
+        var isHealth = entry.Action.StartsWith("health_status", StringComparison.Ordinal);
+        if (isHealth || entry.Action is "start" or "restore" or "die" or "rename" or "pause" or "unpause")
+            _containers.Refresh(id);
+        if (isHealth)
+            Supervisor.Begin(Name, id, async () =>
+            {
+                await Task.Delay(HealthResultDelay, _time);
+                _containers.Refresh(id);
+            });
+    }
+
+    private async Task SyncPeriodicallyAsync(CancellationToken stop)
+    {
+        while (true)
+        {
+            await _syncNow.WaitAsync(ContainerFollower.SyncPeriod, stop);
+            if (_connection.IsConnected)
+                await _containers.SyncAsync(() => Task.FromResult(_endpoints.All.Select(_endpoints.ContainerOf).OfType<string>()));
+        }
+    }
+
+    private async Task PollStopsAsync(CancellationToken stop)
+    {
+        while (true)
+        {
+            var changed = _agent.Follower.Changed;
+            if (!_endpoints.All.Any(endpoint => endpoint.ServiceId is not null && RuntimeLabels.IsFollowed(endpoint)))
+            {
+                _pollError = null;
+                await changed.WaitAsync(stop);
+                continue;
+            }
+            await Task.Delay(StopPollPeriod, _time, stop);
+            try
+            {
+                // Taken first, so that the stop does not count against a run of the container that begins during the request.
+                var askedAt = _time.GetUtcNow();
+                foreach (var container in _connection.IsConnected ? await _api.StoppingContainersAsync(stop) : [])
+                    _containers.Signal(container.Id, StopSignals.Term, askedAt);
+                _pollError = null;
+            }
+            catch (DockerException e)
+            {
+                _pollError = e.Message;
+            }
+        }
+    }
+}

@@ -1,0 +1,82 @@
+using OverlayNet.ClusterTests.Harness;
+using OverlayNet.RuntimeTests.Cni;
+using OverlayNet.RuntimeTests.Harness;
+
+namespace OverlayNet.RuntimeTests.Podman;
+
+/// <summary>This machine's podman, with CNI.</summary>
+public sealed class PodmanLifecycleTests(CniCluster world) : PodmanLifecycleScenario(world), IClassFixture<CniCluster>
+{
+    [Fact]
+    public void Traffic_follows_labels_health_pauses_and_stops()
+    {
+        using var host = new PodmanHost(Worker);
+        host.AddNetwork(CniCluster.Network);
+        host.AddNetwork(CniCluster.Network, "--service", CniCluster.Service, "--name", "front");
+        using var api = host.Serve(Socket);
+        Check(host.Run);
+    }
+}
+
+/// <summary>podman's containers follow their lifecycle through its API socket. They run on the worker, the client on the manager.</summary>
+public abstract class PodmanLifecycleScenario(CniCluster world)
+{
+    protected ClusterNode Worker => world.Cluster.Nodes[1];
+
+    protected string Socket => Path.Combine(Worker.Directory, "podman.sock");
+
+    /// <param name="podman">Runs a podman that has the networks <c>app</c> and, for backends of the service, <c>front</c>.</param>
+    protected void Check(Func<string[], CommandResult> podman)
+    {
+        Worker.Stop();
+        Worker.Configure($"podman.socket: {Socket}");
+        Worker.Start();
+        var root = Path.Combine(world.Cluster.Directory, "busybox.tar");
+        BusyboxImage.WriteRoot(root);
+        Podman("import", root, PodmanCluster.Image);
+        Wait.Until("podman's socket exists", () => File.Exists(Socket));
+        var pool = new ServicePool(world.Cluster.Attach("client", world.Manager, CniCluster.Network), CniCluster.Network,
+            CniCluster.Service);
+        Run("by-label", "--network", "app", "--hostname", "mq", "--label", $"overlaynet.service={CniCluster.Service}", "--label",
+            "overlaynet.alias=nick", "--label", "overlaynet.weight=2");
+        pool.Await("by-label", "healthy");
+        Assert.Equal(2, (int)world.Manager.CliJson("endpoint", "inspect", "by-label")[0]!["weight"]!);
+        Assert.All(["mq", "nick"], name => Assert.Equal(Assert.Single(pool.Resolve("by-label")), Assert.Single(pool.Resolve(name))));
+
+        var steady = pool.Client.AskSteadily($"http://{CniCluster.Service}/");
+        Run("checked", "--network", "front", "--health-cmd", "cat /ready", "--health-retries", "1");
+        pool.Await("checked", "starting");
+        var seen = steady.Finish();
+        Assert.Equal((0, "by-label"), (seen.Failed, string.Join(' ', seen.Backends.Keys)));
+        // Without systemd, podman runs no HEALTHCHECK by itself.
+        foreach (var (command, state) in new[] { ("touch", "healthy"), ("rm", "unhealthy"), ("touch", "healthy") })
+        {
+            Podman("exec", "checked", "busybox", command, "/ready");
+            podman(["healthcheck", "run", "checked"]);
+            pool.Await("checked", state);
+            pool.IsServedBy(state == "healthy" ? ["by-label", "checked"] : ["by-label"]);
+        }
+
+        Podman("kill", "-s", "HUP", "checked");
+        Podman("pause", "checked");
+        pool.Await("checked", "paused");
+        pool.IsServedBy("by-label");
+        Podman("unpause", "checked");
+        pool.Await("checked", "healthy");
+        Assert.Contains("connected to podman", Worker.Cli("status").Output, StringComparison.Ordinal);
+
+        var stop = Task.Run(() => podman(["stop", "--time", "50", "checked"]));
+        pool.Await("checked", "stopping");
+        pool.IsServedBy("by-label");
+        Podman("kill", "checked");
+        Wait.Until("the stop ends", () => stop.IsCompleted);
+
+        void Podman(params string[] arguments) => podman(arguments).Succeeded();
+
+        void Run(string name, params string[] options)
+        {
+            Podman(["run", "-d", "--name", name, .. options, PodmanCluster.Image, "sh", "-c", ServicePool.Server(name)]);
+            Wait.Until($"{name} listens", () => podman(["exec", name, "wget", "-qO-", "http://127.0.0.1/"]).Code == 0);
+        }
+    }
+}
