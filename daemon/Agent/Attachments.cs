@@ -17,6 +17,9 @@ internal sealed partial class Attachments(
     string nodeId, SnapshotFollower follower, LocalEndpoints endpoints, Func<Network, int> mtuOf, EventLogger events,
     ILogger<Attachments> logger)
 {
+    /// <summary>Whether a container that a plugin attaches gets traffic only once its runtime has been asked about it.</summary>
+    public Func<bool> AwaitsRuntime { get; set; } = () => false;
+
     /// <summary>The network that <see cref="NetworkCreateRequest.Name"/> refers to, if it has the options that a runtime asks for.</summary>
     /// <exception cref="RegistryException">There is no such network, or an option differs.</exception>
     public Network RequireNetwork(NetworkCreateRequest wanted)
@@ -59,6 +62,9 @@ internal sealed partial class Attachments(
             Netns = request.Netns,
             NetnsIdentity = identity,
             Interface = @interface,
+            Labels = request.Container is not null && AwaitsRuntime()
+                ? RuntimeStates.With(request.Labels, RuntimeState.Starting)
+                : request.Labels,
         }, cancellation);
         try
         {

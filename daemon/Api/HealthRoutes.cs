@@ -63,6 +63,7 @@ internal static class HealthRoutes
                 Address4 = backend.Address4,
                 Address6 = backend.Address6,
                 State = backend.Health,
+                Runtime = backend.Runtime,
                 Weight = backend.Weight,
                 Share = total == 0 ? 0 : (double)backends.WeightOf(backend, now) / total,
                 LiveFlows = flows?[backend.Endpoint.Id].Sum(entry => entry.LiveFlows),

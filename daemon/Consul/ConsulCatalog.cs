@@ -241,6 +241,7 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
         var (status, output) = backend.State switch
         {
             _ when forced => (Passing, "too few backends pass their health checks, so all backends get traffic (panic mode)"),
+            _ when backend.Runtime.Explain() is { } reason => (Critical, reason),
             EndpointState.Healthy => (Passing, "healthy"),
             EndpointState.Recovering => (Passing, "recovering: the backend's share of traffic is increasing (slow start)"),
             EndpointState.Draining => (Critical, "draining: the backend gets no new connections"),
@@ -249,7 +250,7 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
             EndpointState.Unreachable => (Critical, "unreachable"),
             _ => (Critical, "the backend is failing its health check"),
         };
-        var maintained = backend.State is EndpointState.Draining or EndpointState.Maintenance;
+        var maintained = backend.StoredState is EndpointState.Draining or EndpointState.Maintenance;
         var id = IdOf(backend);
         return new ConsulCheck
         {

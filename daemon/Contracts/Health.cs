@@ -127,6 +127,9 @@ public sealed record CheckStanding
 {
     public required string EndpointId { get; init; }
 
+    /// <summary>Name of the service that the results are for; null: the node runs an earlier release.</summary>
+    public string? Service { get; init; }
+
     /// <summary>Null: not enough results yet.</summary>
     public bool? Passing { get; init; }
 

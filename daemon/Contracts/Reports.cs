@@ -144,6 +144,9 @@ public sealed record BackendReport
     public IPAddress? Address4 { get; init; }
     public IPAddress? Address6 { get; init; }
     public EndpointState State { get; init; }
+
+    /// <summary>What the container's runtime reports; it is part of <see cref="State"/> already.</summary>
+    public RuntimeState Runtime { get; init; }
     public int Weight { get; init; }
 
     /// <summary>The share of new connections, 0..1, that follows from the weights.</summary>

@@ -4,6 +4,7 @@ using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Runtimes.Docker;
+using OverlayNet.Daemon.Runtimes.Podman;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
 using OverlayNet.Overlay;
@@ -15,7 +16,7 @@ namespace OverlayNet.Daemon.Diagnosis;
 /// nothing. All that can be seen from outside is checked by <c>overlaynet doctor</c>, which works without a daemon too.
 /// </summary>
 internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvider time, DockerRuntime? docker, string? dockerPluginError,
-    IReadOnlyList<ListenerFailure> listeners)
+    PodmanFollower? podman, IReadOnlyList<ListenerFailure> listeners)
 {
     private const int MostNames = 5;
     private static readonly TimeSpan PatienceWithWithdrawals = TimeSpan.FromSeconds(5), PatienceWithManagers = TimeSpan.FromSeconds(5);
@@ -38,6 +39,7 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
             ("daemon.loops", LoopHealth.Examine),
             (ListenerFailure.Check, () => listeners.Select(failure => failure.Finding)),
             ("docker", () => docker?.Examine(dockerPluginError) ?? []),
+            ("podman", () => podman?.Examine() ?? []),
         ];
         var findings = new List<Finding>();
         foreach (var (name, check) in checks)

@@ -13,8 +13,8 @@ namespace OverlayNet.Daemon.Diagnosis;
 internal static class StatusBuilder
 {
     /// <param name="lags">What the managers know of the nodes; null on a worker.</param>
-    /// <param name="docker">Null when Docker is not served.</param>
-    public static StatusReport Build(NodeAgent agent, IReadOnlyList<NodeLag>? lags, PartStatus? docker,
+    /// <param name="runtimes">Null for a container runtime that is not in use.</param>
+    public static StatusReport Build(NodeAgent agent, IReadOnlyList<NodeLag>? lags, IEnumerable<PartStatus?> runtimes,
         IReadOnlyList<ListenerFailure> listeners)
     {
         var snapshot = agent.Follower.Current;
@@ -60,7 +60,7 @@ internal static class StatusBuilder
                 .. TunnelFindings.Part(agent, applied),
                 .. PeerFindings.Parts(agent, applied),
                 LoopHealth.Part(applied),
-                .. docker is null ? [] : new[] { docker },
+                .. runtimes.OfType<PartStatus>(),
                 .. listeners.Select(failure => failure.Part with { Revision = applied }),
                 .. DamagedFiles.Parts(agent.Events.StateDirectory),
             ],

@@ -15,9 +15,12 @@ public static class CheckPlan
             return checks;
         foreach (var backend in snapshot.BackendsOn(nodeId))
         {
+            if (backend.Runtime == RuntimeState.Paused)
+                continue;
             // Without a check of its own it is only looked at on its way back from a failure of its node.
             var check = HealthTargets.CheckOf(snapshot, backend);
-            if (check is not null || backend.IsFailing || backend.State == EndpointState.Recovering)
+            if (check is not null
+                || backend.StoredState is EndpointState.Unhealthy or EndpointState.Unreachable or EndpointState.Recovering)
                 Add(checks, snapshot, nodeId, backend, check);
         }
         foreach (var task in tasks)
@@ -54,6 +57,7 @@ public static class CheckPlan
         checks[backend.Id] = new PlannedCheck(
             backend.Id, check, address, HealthTargets.PortOf(service, check), ObjectNames.Netns(nodeId, network),
             address.Equals(backend.Address4) ? own.Address4 : own.Address6, isOwn ? container.Netns : "", service?.Name ?? backend.Name,
-            isOwn, backend.IsPassing, !isOwn || backend.State is EndpointState.Starting or EndpointState.Unreachable, wanted is null);
+            isOwn, backend.IsPassing, !isOwn || backend.StoredState is EndpointState.Starting or EndpointState.Unreachable,
+            wanted is null);
     }
 }

@@ -62,12 +62,12 @@ internal sealed partial class HealthProber : IDisposable
         _thread.Start();
     }
 
-    /// <summary>The checks from now on. What is known of an endpoint stays known when its check changes.</summary>
+    /// <summary>The checks from now on. What is known of an endpoint stays known when its check changes, but not its service.</summary>
     public void Apply(IReadOnlyDictionary<string, PlannedCheck> checks)
     {
         lock (_gate)
         {
-            foreach (var gone in _targets.Keys.Where(id => !checks.ContainsKey(id)).ToList())
+            foreach (var gone in _targets.Keys.Where(id => checks.GetValueOrDefault(id)?.Name != _targets[id].Plan.Name).ToList())
             {
                 _targets.Remove(gone, out var target);
                 // Its places in the queue are outdated from now on.

@@ -30,6 +30,7 @@ internal sealed class HealthTarget(PlannedCheck plan)
     public CheckStanding? ToContract(bool watched) => Last is null ? null : new CheckStanding
     {
         EndpointId = Plan.EndpointId,
+        Service = Plan.Name,
         Passing = Standing.Verdict switch { Verdict.Passing => true, Verdict.Failing => false, _ => null },
         Outcome = Last.Outcome,
         InARow = InARow,

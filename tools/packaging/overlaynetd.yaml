@@ -116,6 +116,9 @@
 # Path of the Docker API socket, from which container names, labels and networks are read.
 #docker.socket: /run/docker.sock
 
+# Path of the podman API socket, from which container labels and health are read.
+#podman.socket: /run/podman/podman.sock
+
 # ADDRESS:PORT on which /metrics and /v1/sd/prometheus are served over TCP without authentication.
 # Default: off (unix socket only).
 #metrics.listen: 127.0.0.1:7376

@@ -61,7 +61,8 @@ public sealed class EndpointRegistry(RegistryCore core, Func<string, int, bool> 
         if (!changes)
             return written;
         core.Record(Kinds.Endpoint, "update", written.Value.Name, by, written.Revision,
-            $"{written.Value.State}, weight {written.Value.Weight}".ToLowerInvariant());
+            $"{written.Value.State}, weight {written.Value.Weight}".ToLowerInvariant() +
+                (RuntimeStates.Of(written.Value).Explain() is { } reason ? $", but {reason}" : ""));
         return written;
     }
 

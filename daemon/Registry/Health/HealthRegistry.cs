@@ -29,9 +29,9 @@ public sealed class HealthRegistry(RegistryCore core)
                     var services = new Dictionary<string, Service>();
                     foreach (var change in chunk)
                     {
-                        if (draft.Snapshot.FindBackend(change.EndpointId) is not { } server || server.State != change.From
+                        if (draft.Snapshot.FindBackend(change.EndpointId) is not { } server || server.StoredState != change.From
                             // Another manager has seen the same, or already more of a ramp.
-                            || (server.State == change.To && server.RampEighths >= change.RampEighths))
+                            || (server.StoredState == change.To && server.RampEighths >= change.RampEighths))
                             continue;
                         applied.Add(change);
                         if (server.Origin == BackendOrigin.External)

@@ -44,7 +44,7 @@ internal static class ServedServices
     private static Endpoint AsFirst(Backend further) => further.Endpoint with
     {
         ServiceId = further.ServiceId,
-        State = further.State,
+        State = further.StoredState,
         StateSinceUnixMs = further.StateSinceUnixMs,
         RampEighths = further.RampEighths,
         Weight = further.Weight,

@@ -94,7 +94,8 @@ public sealed partial class Snapshot
                 return;
             NetworkEndpoints.Add(endpoint.NetworkId, endpoint.Id);
             NodeEndpoints.Add(endpoint.NodeId, endpoint.Id);
-            if (Ails(endpoint.State) || endpoint.FurtherServices.Any(further => Ails(further.State)))
+            if (Ails(endpoint.State) || endpoint.FurtherServices.Any(further => Ails(further.State))
+                || RuntimeStates.Of(endpoint) == RuntimeState.Unhealthy)
                 Ailing.Add(endpoint.Id);
             foreach (var serviceId in endpoint.Served())
                 ServiceEndpoints.Add(serviceId, endpoint.Id);

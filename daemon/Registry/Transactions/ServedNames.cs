@@ -42,7 +42,7 @@ internal static class ServedNames
             return;
         foreach (var endpoint in draft.Snapshot.EndpointsOf(network))
         {
-            if (endpoint.Kind == EndpointKind.Container && !endpoint.Serves(service.Id) && !RuntimeLabels.IsConfiguredByRuntime(endpoint)
+            if (endpoint.Kind == EndpointKind.Container && !endpoint.Serves(service.Id) && !RuntimeLabels.IsFollowed(endpoint)
                 && endpoint.Aliases.Append(endpoint.Name).FirstOrDefault(names.Contains) is { } name)
                 throw Refuse.Conflict("name-taken", name == service.Name ? "name" : "aliases", name,
                     $"endpoint '{endpoint.Name}' of network '{network.Name}' already has this name or alias",

@@ -100,7 +100,8 @@ internal sealed partial class NetworkDriver(
                 Service = options.Service,
                 Aliases = options.Aliases,
                 Weight = options.Weight,
-                Labels = new(labels) { [RuntimeLabels.DockerEndpoint] = request.EndpointID },
+                // Docker cannot be asked about the container's HEALTHCHECK before the container has started.
+                Labels = new(RuntimeStates.With(labels, RuntimeState.Starting)) { [RuntimeLabels.DockerEndpoint] = request.EndpointID },
             });
         }
         return new CreateEndpointResponse(new EndpointInterface { MacAddress = given.MacAddress.Length > 0 ? "" : endpoint.Mac });

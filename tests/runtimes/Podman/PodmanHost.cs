@@ -52,6 +52,11 @@ public sealed class PodmanHost : IDisposable
         "nsenter", [$"--net=/run/netns/{Node.Netns}", "env", $"CONTAINERS_CONF={_directory}/containers.conf",
             $"CONTAINERS_STORAGE_CONF={_directory}/storage.conf", "podman", .. arguments]);
 
+    /// <summary>Serves podman's API on a socket.</summary>
+    public BackgroundProcess Serve(string socket) => BackgroundProcess.InHost(
+        "nsenter", $"--net=/run/netns/{Node.Netns}", "env", $"CONTAINERS_CONF={_directory}/containers.conf",
+        $"CONTAINERS_STORAGE_CONF={_directory}/storage.conf", "podman", "system", "service", "--time", "0", $"unix://{socket}");
+
     public void Dispose()
     {
         Run("rm", "--all", "--force", "--time", "0");

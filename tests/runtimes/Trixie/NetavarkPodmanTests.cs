@@ -54,6 +54,12 @@ public sealed class NetavarkHost : IDisposable
         $"CONTAINERS_CONF={_directory}/containers.conf", $"CONTAINERS_STORAGE_CONF={_directory}/storage.conf", "podman", .. arguments,
     ]);
 
+    /// <summary>Serves podman's API on a socket.</summary>
+    public BackgroundProcess Serve(string socket) => BackgroundProcess.InHost(
+        "nsenter", $"--mount=/proc/{Cluster.Number(_holder.Pid)}/ns/mnt", $"--net=/run/netns/{_node.Netns}", "env",
+        $"CONTAINERS_CONF={_directory}/containers.conf", $"CONTAINERS_STORAGE_CONF={_directory}/storage.conf",
+        "podman", "system", "service", "--time", "0", $"unix://{socket}");
+
     public void Dispose()
     {
         Run("rm", "--all", "--force", "--time", "0");

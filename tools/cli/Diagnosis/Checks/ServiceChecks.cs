@@ -80,6 +80,8 @@ internal static class ServiceChecks
                     $"backend {backend.Place()} of service {service.Name} gets no connections: " +
                         "its host name does not resolve to a usable address",
                     null, $"see 'overlaynet events' for the DNS error, and try 'dig {backend.Host}' on a manager");
+            foreach (var finding in RuntimeStateChecks.Run(backends, now))
+                yield return finding;
             // The daemon reports on backends in peer clusters, because it knows the routes to them.
             var members = backends.Own.All.Where(backend => backend.IsCandidate).ToList();
             var failed = members.Where(backend => backend.IsFailing)
@@ -88,7 +90,8 @@ internal static class ServiceChecks
                 continue;
             var since = failed.Max(backend => backend.StateSinceUnixMs) is > 0 and var moment ? $" (for {Text.Age(moment, now)})" : "";
             var names = string.Join(", ", failed.Select(
-                backend => $"{backend.Name}{(backend.NodeName.Length == 0 ? "" : $" on {backend.NodeName}")}: {Text.Word(backend.State)}"));
+                backend => $"{backend.Name}{(backend.NodeName.Length == 0 ? "" : $" on {backend.NodeName}")}: {Text.Word(backend.State)}" +
+                    RuntimeStateChecks.Detail(backend)));
             var remedy = $"run 'overlaynet service backends {service.Name}' to see the health check results; then start the servers, " +
                 "or correct the health check with 'overlaynet service update'";
             if (failed.Count == members.Count && backends.InPanic)
