@@ -29,17 +29,18 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
             if (portsOnly && endpoint.HandOver is null && port is not null && port.Flags.HasFlag(LinkFlags.LowerUp))
                 MendPort(endpoint, port, bridge, tables);
             else
-                Run(endpoint, port, bridge, tables);
+                Run(endpoint, port, bridge, tables, isSettled: endpoint.HandOver is null);
         }
     }
 
     /// <param name="port">Its port as it is; null: there is none.</param>
-    internal void Run(LocalEndpoint endpoint, Link? port, Link bridge, ForwardingTables tables)
+    /// <param name="isSettled">Its runtime has had the time to add a default route.</param>
+    internal void Run(LocalEndpoint endpoint, Link? port, Link bridge, ForwardingTables tables, bool isSettled = false)
     {
         var outcome = EndpointOutcome.Failed;
         string? @interface = null;
         account.Try(network.Name, $"attach endpoint {endpoint.Id}", () => (outcome, @interface) = endpoint.RuntimeConfigured
-            ? AttachByRuntime(endpoint, port, bridge, tables)
+            ? AttachByRuntime(endpoint, port, bridge, tables, isSettled)
             : Attach(endpoint, port, bridge, tables));
         if (outcome == EndpointOutcome.Gone && port is not null)
             tables.Leaving(port.Index);
@@ -88,7 +89,8 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
     /// The runtime takes the container's end from the host's namespace and configures it. Its namespace may come into
     /// being later than the pair; the pair ends with it.
     /// </summary>
-    private (EndpointOutcome, string?) AttachByRuntime(LocalEndpoint endpoint, Link? port, Link bridge, ForwardingTables tables)
+    private (EndpointOutcome, string?) AttachByRuntime(LocalEndpoint endpoint, Link? port, Link bridge, ForwardingTables tables,
+        bool isSettled)
     {
         using var container = OpenOrNull(endpoint.Netns);
         // The runtime has done its part once and will not again: a pair that was lost since is made inside.
@@ -117,14 +119,29 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
         // When the network's MTU shrinks, as by encryption, larger packets would be dropped without a word.
         if (peer.Mtu > mtu)
             account.Send(network.Name, inside, [.. LinkDifference.Requests(peer, new LinkChange { Mtu = mtu })]);
-        // Only where the runtime has configured the family.
-        var present = new RouteRoutes(inside).Dump(peer.Index);
-        var gateways = new[] { network.Gateway4, network.Gateway6 }.OfType<IPAddress>().Where(gateway => present.Exists(route =>
-            route is { Gateway: null, Table: RouteTable.Main } && route.Interface == peer.Index && route.Destination.Contains(gateway)));
-        // Docker may still be setting the link up, which is no damage; a failure is tried again with the next comparison.
-        foreach (var request in account.DryRun ? [] : ContainerRoutes.Difference(config, network, peer.Index, gateways, present))
-            request.TrySend(inside);
+        if (!account.DryRun)
+            AddRoutesBesideRuntime(endpoint, inside, peer.Index, isSettled);
         return (EndpointOutcome.Ready, peer.Name);
+    }
+
+    /// <summary>Docker may still be setting the link up, which is no damage. A failure is tried again with the next comparison.</summary>
+    private void AddRoutesBesideRuntime(LocalEndpoint endpoint, NetlinkSocket inside, int link, bool isSettled)
+    {
+        var egress = ContainerEgress.Read(inside);
+        var present = egress.Routes;
+        // Only where the runtime has configured the family.
+        var families = Families(endpoint).FindAll(family => present.Any(route =>
+            route is { Gateway: null, Table: RouteTable.Main } && route.Interface == link && route.Destination == family.Subnet));
+        var uplinks = Uplinks(families);
+        List<RouteRequest> requests =
+        [
+            .. ContainerRoutes.Difference(config, network, link, families.Select(family => family.Gateway).OfType<IPAddress>(), present),
+            .. egress.Missing(link, uplinks),
+            .. isSettled ? egress.DefaultRoutes(link, uplinks) : [],
+            .. egress.FollowOtherLinks(link, uplinks),
+        ];
+        foreach (var request in requests)
+            request.TrySend(inside);
     }
 
     private void MakePairForRuntime(LocalEndpoint endpoint, string name, Link bridge)
@@ -201,11 +218,7 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
     private bool MendInside(LocalEndpoint endpoint, NetworkNamespace container, NetlinkSocket inside, RouteLinks insideLinks, Link peer)
     {
         var addresses = new AddressTable();
-        List<(IPNetwork Subnet, IPAddress Address, IPAddress? Gateway)> families = [];
-        if (endpoint.Address4 is { } address4 && network.Subnet4 is { } subnet4)
-            families.Add((subnet4, address4, network.Gateway4));
-        if (endpoint.Address6 is { } address6 && network.Subnet6 is { } subnet6)
-            families.Add((subnet6, address6, network.Gateway6));
+        var families = Families(endpoint);
         if (endpoint.Address6 is not null)
         {
             // Runtimes switch IPv6 off in containers of their own IPv4-only networks.
@@ -222,30 +235,50 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
         var actual = new RouteAddresses(inside).Dump().Where(address => families.Any(family =>
             family.Subnet.Contains(address.Address) && family.Subnet.PrefixLength == address.PrefixLength));
         requests.AddRange(addresses.Difference(actual, [peer.Index]));
-        var present = new RouteRoutes(inside).Dump();
+        var egress = ContainerEgress.Read(inside);
+        var present = egress.Routes;
         foreach (var (subnet, address, gateway) in families)
             requests.AddRange(Routes(peer.Index, subnet, address, gateway, present));
         requests.AddRange(
             ContainerRoutes.Difference(config, network, peer.Index, families.Select(family => family.Gateway).OfType<IPAddress>(),
                 present));
-        return account.Send(network.Name, inside, requests);
+        var uplinks = Uplinks(families);
+        requests.AddRange([.. egress.Missing(peer.Index, uplinks), .. egress.DefaultRoutes(peer.Index, uplinks)]);
+        if (!account.Send(network.Name, inside, requests))
+            return false;
+        foreach (var request in (requests.Count == 0 ? egress : ContainerEgress.Read(inside)).FollowOtherLinks(peer.Index, uplinks))
+            request.TrySend(inside);
+        return true;
     }
 
-    private IEnumerable<RouteRequest> Routes(int peer, IPNetwork subnet, IPAddress address, IPAddress? gateway, List<Route> present)
+    private List<Family> Families(LocalEndpoint endpoint)
+    {
+        List<Family> families = [];
+        if (endpoint.Address4 is { } address4 && network.Subnet4 is { } subnet4)
+            families.Add(new Family(subnet4, address4, network.Gateway4));
+        if (endpoint.Address6 is { } address6 && network.Subnet6 is { } subnet6)
+            families.Add(new Family(subnet6, address6, network.Gateway6));
+        return families;
+    }
+
+    private List<ContainerEgress.Uplink> Uplinks(List<Family> families) =>
+    [
+        .. families.Where(family => !network.Internal && family.Gateway is not null)
+            .Select(family => new ContainerEgress.Uplink(family.Address, family.Gateway!)),
+    ];
+
+    private IEnumerable<RouteRequest> Routes(int peer, IPNetwork subnet, IPAddress address, IPAddress? gateway,
+        IReadOnlyList<Route> present)
     {
         var connected = new Route { Destination = subnet, Interface = peer, Source = address };
         if (!present.Any(route => route.Destination == subnet && route.Interface == peer && address.Equals(route.Source)))
             yield return RouteRoutes.Replacing(connected);
-        if (gateway is null)
+        if (!network.Internal || gateway is null)
             yield break;
-        var @default = new Route { Destination = NetworkPrefix.Containing(gateway, 0), Gateway = gateway, Interface = peer };
-        var defaults = present.Where(
-            route => route.Table == 254 && route.Type == RouteType.Unicast && route.Destination == @default.Destination).ToList();
-        var ours = defaults.FirstOrDefault(route => route.Interface == peer && gateway.Equals(route.Gateway));
-        if (network.Internal && ours is not null)
-            yield return RouteRoutes.Deleting(ours);
-        // The first network that a container joins leads outside; a second default route would only split its traffic.
-        else if (!network.Internal && defaults.Count == 0)
-            yield return RouteRoutes.Replacing(@default);
+        foreach (var route in present.Where(route => route.Destination.PrefixLength == 0 && route.Interface == peer
+            && gateway.Equals(route.Gateway)))
+            yield return RouteRoutes.Deleting(route);
     }
+
+    private readonly record struct Family(IPNetwork Subnet, IPAddress Address, IPAddress? Gateway);
 }

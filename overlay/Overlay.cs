@@ -25,6 +25,9 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
     private readonly Dictionary<string, NetworkNamespace> _held = [];
     private readonly AddressAnnouncer _announcer = new();
 
+    // The networks of the last pass, to find the containers that have left one since.
+    private IReadOnlyList<OverlayNetwork> _networks = [];
+
     // The tunnel as it was applied last, and its namespace among the held ones; null: there is none that can be used.
     private TunnelConfig? _tunnel;
     private NetworkNamespace? _tunnelNetns;
@@ -91,6 +94,8 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
         Announce(desired, account);
         foreach (var network in desired)
             account.Try(network.Name, $"apply network {network.Name}", () => Compare(account, config, network, host));
+        if (!dryRun)
+            ReleaseContainers(desired);
         return account.Report;
     }
 
@@ -134,7 +139,28 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
                     Compare(account, after, network, host);
             });
         }
+        ReleaseContainers(desired);
         return account.Report;
+    }
+
+    /// <summary>Routing rules do not go with a link, so they are removed from the containers that have left a network.</summary>
+    private void ReleaseContainers(List<OverlayNetwork> desired)
+    {
+        var changed = _networks.Except<OverlayNetwork>(desired, ReferenceEqualityComparer.Instance).SelectMany(old => old.Endpoints);
+        var staying = desired.Except<OverlayNetwork>(_networks, ReferenceEqualityComparer.Instance).SelectMany(now => now.Endpoints);
+        foreach (var left in changed.ExceptBy(staying.Select(endpoint => endpoint.Id), endpoint => endpoint.Id))
+        {
+            try
+            {
+                using var container = NamespaceIdentity.Open(left.Netns, left.NetnsIdentity);
+                ContainerEgress.Release(container);
+            }
+            catch (KernelException)
+            {
+                // The container has ended.
+            }
+        }
+        _networks = desired;
     }
 
     /// <returns>False when the network has to be compared entirely.</returns>

@@ -37,6 +37,9 @@ public sealed record RoutingRule
     public uint Table { get; init; } = 254;
     public RuleAction Action { get; init; } = RuleAction.ToTable;
 
+    /// <summary>Routes with a prefix of this length or a shorter one are passed over; null: none is.</summary>
+    public uint? SuppressPrefixLength { get; init; }
+
     /// <summary>RTPROT_*, who made it; 0: not said.</summary>
     public byte Protocol { get; init; }
 
@@ -47,14 +50,22 @@ public sealed record RoutingRule
 /// <summary>Routing policy rules by rtnetlink (linux/fib_rules.h), both families.</summary>
 public sealed class RouteRules(NetlinkSocket socket)
 {
-    private const ushort AttrDestination = 1, AttrSource = 2,
-        AttrIncoming = 3, AttrPriority = 6, AttrMark = 10, AttrTable = 15, AttrMask = 16, AttrOutgoing = 17, AttrProtocol = 21;
+    private const ushort AttrDestination = 1, AttrSource = 2, AttrIncoming = 3, AttrPriority = 6, AttrMark = 10,
+        AttrSuppressPrefixLength = 14, AttrTable = 15, AttrMask = 16, AttrOutgoing = 17, AttrProtocol = 21;
+    private const int EAFNOSUPPORT = 97;
 
     /// <exception cref="NetlinkException">The kernel refused.</exception>
     public List<RoutingRule> Dump()
     {
         var rules = Dump(Libc.AF_INET);
-        rules.AddRange(Dump(Libc.AF_INET6));
+        try
+        {
+            rules.AddRange(Dump(Libc.AF_INET6));
+        }
+        catch (NetlinkException e) when (e.Errno == EAFNOSUPPORT)
+        {
+            // The kernel was started without IPv6.
+        }
         return rules;
     }
 
@@ -105,6 +116,8 @@ public sealed class RouteRules(NetlinkSocket socket)
                 writer.U32(AttrMask, mask);
             if (rule.Action == RuleAction.ToTable)
                 writer.U32(AttrTable, rule.Table);
+            if (rule.SuppressPrefixLength is { } length)
+                writer.U32(AttrSuppressPrefixLength, length);
             if (rule.Protocol != 0)
                 writer.U8(AttrProtocol, rule.Protocol);
         });
@@ -130,6 +143,7 @@ public sealed class RouteRules(NetlinkSocket socket)
                 AttrPriority => rule with { Priority = attribute.U32 },
                 AttrMark => rule with { Mark = attribute.U32 },
                 AttrMask => rule with { MarkMask = attribute.U32 },
+                AttrSuppressPrefixLength when attribute.U32 != uint.MaxValue => rule with { SuppressPrefixLength = attribute.U32 },
                 AttrTable => rule with { Table = attribute.U32 },
                 AttrProtocol => rule with { Protocol = attribute.U8 },
                 _ => rule,

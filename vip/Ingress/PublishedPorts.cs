@@ -19,7 +19,7 @@ public sealed class PublishedPorts(string owner, string? hostNamespace = null, T
     private readonly NftBalancer _balancer = new(time ?? TimeProvider.System, Name, NftSchema.PublishedPrefix);
     private readonly HashSet<int> _publishNothing = [];
 
-    // By VNI, as of the last application: finding them out takes looks into the network's namespace and into containers.
+    // By VNI, as of the last application: networks that have not changed are not planned or read again.
     private Dictionary<int, List<VipNetwork>> _ways = [];
     private ILookup<int, HostTable>? _tables;
 
@@ -59,7 +59,7 @@ public sealed class PublishedPorts(string owner, string? hostNamespace = null, T
         var waysByVni = concerned.ToDictionary(network => network.Vni, network =>
             config.Settled.Contains(network.Vni) && _ways.TryGetValue(network.Vni, out var known)
                 ? known
-                : [.. WaysIn.Of(WaysIn.Any(network) ? WaysBack.Of(network) : network)]);
+                : [.. WaysIn.Of(network)]);
         var ways = config with { Networks = [.. waysByVni.Values.SelectMany(networks => networks)] };
         var inside = write ? _balancer.Apply(ways) : _balancer.Observe(ways);
         var changes = inside.Changes.ToList();
