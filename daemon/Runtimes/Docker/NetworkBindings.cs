@@ -6,7 +6,7 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 
 /// <summary>
 /// Which network of the cluster each of Docker's networks is. On disk, since Docker tells its network's id at the creation
-/// and never again, also not after a restart.
+/// and never again, also not after a restart. The entry of a removed network stays while stopped containers refer to it.
 /// </summary>
 internal sealed class NetworkBindings
 {
@@ -68,6 +68,13 @@ internal sealed class NetworkBindings
     {
         lock (_gate)
             return !_boundAt.TryGetValue(dockerNetworkId, out var at) || _time.GetElapsedTime(at) > SettleTime;
+    }
+
+    /// <summary>Docker is removing the network, so its absence from Docker's list is not a delay.</summary>
+    public void Settle(string dockerNetworkId)
+    {
+        lock (_gate)
+            _boundAt.Remove(dockerNetworkId);
     }
 
     public void Unbind(string dockerNetworkId)

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net;
 using System.Text.Json;
 using OverlayNet.Contracts;
@@ -13,46 +12,24 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 /// </summary>
 internal sealed partial class NetworkDriver(
     NodeAgent agent, DockerEndpoints endpoints, IpamDriver ipam, NetworkBindings bindings, NetworkMirror mirror,
-    IReadOnlyList<IPAddress> resolvers, ILogger logger)
+    GatewayChoice gateways, IReadOnlyList<IPAddress> resolvers, ILogger logger)
 {
-    /// <summary>Label of a network that <c>docker network create</c> made: the id of Docker's.</summary>
-    public const string CreatedByLabel = "overlaynet.docker.network";
-
-    public const string ProvisionalPrefix = "docker-";
-
     /// <summary>Label of an endpoint whose container has the routes to the resolver by it.</summary>
     private const string ResolverRouteLabel = "overlaynet.docker.resolver";
 
     private const string Generic = "com.docker.network.generic", Internal = "com.docker.network.internal";
-    private const string PortMap = "com.docker.network.portmap", MtuOption = "com.docker.network.driver.mtu";
-    private const string VniOption = "overlaynet.vni", EncryptedOption = "encrypted";
-    private static readonly string[] KnownOptions = [IpamDriver.NetworkOption, EncryptedOption, MtuOption, VniOption,
-        "com.docker.network.enable_ipv4", "com.docker.network.enable_ipv6"];
+    private const string PortMap = "com.docker.network.portmap";
 
     public async Task CreateNetworkAsync(CreateNetworkRequest request, PluginScope scope)
     {
         if (bindings.Find(request.NetworkID) is { } bound && endpoints.Snapshot.Networks.ContainsKey(bound))
             return;
         var options = GenericOptions(request.Options);
-        if (request.IPv4Data is not [var data4, ..])
-            throw Refuse.Invalid("subnet-missing", "subnet", null, "Docker's request to create the network has no IPv4 subnet",
-                "create the network with '--ipam-driver overlaynet'");
-        if (scope == PluginScope.Local && data4.AddressSpace != IpamDriver.AddressSpace)
-            throw Refuse.Invalid("ipam-foreign", "ipam-driver", data4.AddressSpace,
-                "other IPAM drivers assign addresses per host, which would cause duplicate addresses in the cluster",
-                "create the network with '--ipam-driver overlaynet'");
-        var wanted = new NetworkCreateRequest
-        {
-            // Docker does not tell a driver the network's name; it is taken over as soon as Docker's events say it.
-            Name = options.GetValueOrDefault(IpamDriver.NetworkOption) is { Length: > 0 } name ? name : ProvisionalName(request.NetworkID),
-            Subnet = data4.Pool,
-            Internal = request.Options?.GetValueOrDefault(Internal) is { ValueKind: JsonValueKind.True },
-            Encrypted = AsksForEncryption(options),
-            Labels = new() { [CreatedByLabel] = request.NetworkID },
-        };
-        // Swarm repeats this call whenever a task starts on a new node, which is too late to refuse the network's other options.
-        if (scope == PluginScope.Local)
-            wanted = WithLocalOptions(wanted, options, data4, request.IPv6Data?.FirstOrDefault());
+        // Swarm repeats this call whenever a task starts on a new node. SwarmDriver checked the options when it created the network.
+        var wanted = scope == PluginScope.Local
+            ? LocalRequest(request, options)
+            : NetworkCreateOptions.Essentials(request.NetworkID, options, request.IPv4Data);
+        wanted.Internal = request.Options?.GetValueOrDefault(Internal) is { ValueKind: JsonValueKind.True };
         var network = Existing(wanted) is not null ? agent.Attachments.RequireNetwork(wanted)
             : scope == PluginScope.Local ? await CreateAsync(wanted)
             : throw Refuse.NotFound(Kinds.Network, request.NetworkID, "the network no longer exists in the cluster",
@@ -64,7 +41,13 @@ internal sealed partial class NetworkDriver(
         Log.Bound(logger, request.NetworkID, network.Name);
     }
 
-    public Task DeleteNetworkAsync(NetworkRequest request) => mirror.ForgetAsync(request.NetworkID, CancellationToken.None);
+    public Task DeleteNetworkAsync(NetworkRequest request) => mirror.OnRemovingAsync(request.NetworkID);
+
+    public async Task<RequestAddressResponse> RequestAddressAsync(RequestAddressRequest request)
+    {
+        await mirror.NameNewNetworksAsync();
+        return await ipam.RequestAddressAsync(request);
+    }
 
     public async Task<CreateEndpointResponse> CreateEndpointAsync(CreateEndpointRequest request)
     {
@@ -116,9 +99,12 @@ internal sealed partial class NetworkDriver(
             throw Refuse.Invalid("sandbox-relative", "sandbox", request.SandboxKey,
                 "the container's network namespace path is not absolute",
                 "start dockerd with an absolute --exec-root");
+        // Docker can add the route only once, and a later network must not take it over. ContainerRoutes adds one for every network.
         var hasResolver = endpoint.Labels.ContainsKey(ResolverRouteLabel)
-            || !endpoints.All.Any(
-                other => other.Id != endpoint.Id && other.Netns == request.SandboxKey && other.Labels.ContainsKey(ResolverRouteLabel));
+            || !endpoints.All.Any(other => other.Id != endpoint.Id && other.Netns == request.SandboxKey);
+        // Docker publishes ports only through a bridge, and adds docker_gwbridge if no network offers a gateway.
+        var needsBridge = !network.Internal && Publishes(request.Options);
+        var offersGateway = !network.Internal && !needsBridge && !await gateways.KeepsDefaultRouteAsync(request.SandboxKey);
         (endpoint, var revision) = await endpoints.UpdateAsync(endpoint, new EndpointUpdateRequest
         {
             Netns = request.SandboxKey,
@@ -126,14 +112,12 @@ internal sealed partial class NetworkDriver(
             Labels = hasResolver ? new(endpoint.Labels) { [ResolverRouteLabel] = "yes" } : null,
         });
         await agent.Endpoints.ConnectAsync(endpoint, revision);
-        // Docker publishes ports only through docker_gwbridge, which it adds for want of another gateway.
-        var leadsOutside = !network.Internal && !Publishes(request.Options);
         return new JoinEndpointResponse(
             new InterfaceName(ObjectNames.HandOver(endpoint), "eth"),
-            leadsOutside ? network.Gateway4?.ToString() ?? "" : "",
-            leadsOutside ? network.Gateway6?.ToString() ?? "" : "",
+            offersGateway ? network.Gateway4?.ToString() ?? "" : "",
+            offersGateway ? network.Gateway6?.ToString() ?? "" : "",
             hasResolver ? [.. ResolverRoutes(network, endpoint)] : [],
-            DisableGatewayService: network.Internal);
+            DisableGatewayService: !offersGateway && !needsBridge);
     }
 
     public async Task LeaveAsync(EndpointRequest request)
@@ -172,9 +156,6 @@ internal sealed partial class NetworkDriver(
         }
         : []);
 
-    /// <summary>The name of a network whose name Docker has not told yet.</summary>
-    public static string ProvisionalName(string dockerId) => $"{ProvisionalPrefix}{dockerId[..Math.Min(12, dockerId.Length)]}";
-
     private Network Network(string dockerNetworkId) =>
         bindings.Find(dockerNetworkId) is { } id && endpoints.Snapshot.Networks.TryGetValue(id, out var network)
             ? network
@@ -192,25 +173,17 @@ internal sealed partial class NetworkDriver(
                 $"choose another subnet, or add -o {IpamDriver.NetworkOption}={owner.Name} to use the existing network");
     }
 
-    /// <summary>Swarm's <c>-o encrypted</c>, which has no value.</summary>
-    public static bool AsksForEncryption(IReadOnlyDictionary<string, string> options) =>
-        options.TryGetValue(EncryptedOption, out var value) && (string.IsNullOrEmpty(value) || (Booleans.Parse(value)
-            ?? throw Refuse.Invalid("invalid-field", EncryptedOption, value, "it is neither true nor false", "write --opt encrypted")));
-
-    private NetworkCreateRequest WithLocalOptions(NetworkCreateRequest wanted, Dictionary<string, string> options, IpamData data4,
-        IpamData? data6)
+    private NetworkCreateRequest LocalRequest(CreateNetworkRequest request, Dictionary<string, string> options)
     {
-        if (options.Keys.Except(KnownOptions).FirstOrDefault() is { } unknown)
-            throw Refuse.Invalid("invalid-option", unknown, options[unknown], "the driver does not have this option",
-                $"omit it; the supported options are {string.Join(", ", KnownOptions)}");
+        if (request.IPv4Data is [{ AddressSpace: not IpamDriver.AddressSpace and var space }, ..])
+            throw Refuse.Invalid("ipam-foreign", "ipam-driver", space,
+                "other IPAM drivers assign addresses per host, which would cause duplicate addresses in the cluster",
+                "create the network with '--ipam-driver overlaynet'");
+        var wanted = NetworkCreateOptions.All(request.NetworkID, options, request.IPv4Data, request.IPv6Data);
         return wanted with
         {
-            Subnet6 = data6?.Pool,
-            IpRange = Prefixes.Parse(data4.Pool) is var (address, length) ? ipam.TakeOffer(Prefixes.Of(address, length)) : null,
-            Gateway = data4.Gateway.Split('/')[0] is { Length: > 0 } gateway ? gateway : null,
-            Gateway6 = data6?.Gateway.Split('/')[0] is { Length: > 0 } gateway6 ? gateway6 : null,
-            Mtu = Number(options, MtuOption) ?? 0,
-            Vni = Number(options, VniOption),
+            IpRange = Prefixes.Parse(wanted.Subnet!) is var (address, length) ? ipam.TakeOffer(Prefixes.Of(address, length)) : null,
+            Labels = new() { [NetworkLabels.CreatedBy] = request.NetworkID, [NetworkLabels.CreatedOn] = agent.Membership.NodeId },
         };
     }
 
@@ -244,15 +217,6 @@ internal sealed partial class NetworkDriver(
 
     private static Dictionary<string, string> Strings(Dictionary<string, JsonElement> options) =>
         options.Where(entry => entry.Value.ValueKind == JsonValueKind.String).ToDictionary(entry => entry.Key, entry => $"{entry.Value}");
-
-    private static int? Number(Dictionary<string, string> options, string key)
-    {
-        if (!options.TryGetValue(key, out var text))
-            return null;
-        return int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
-            ? number
-            : throw Refuse.Invalid("invalid-option", key, text, "the value is not a number", $"use -o {key}=NUMBER");
-    }
 
     private static IPAddress? Address(string cidr, int bits) => cidr.Length > 0 ? Names.Address("ip", cidr.Split('/')[0], bits) : null;
 

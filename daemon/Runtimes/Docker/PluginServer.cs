@@ -126,7 +126,8 @@ internal sealed partial class PluginServer : IAsyncDisposable
             case "IpamDriver.RequestPool":
                 return Json(_runtime().Ipam.RequestPool(Read(body, json.RequestPoolRequest)), json.RequestPoolResponse);
             case "IpamDriver.RequestAddress":
-                return Json(await _runtime().Ipam.RequestAddressAsync(Read(body, json.RequestAddressRequest)), json.RequestAddressResponse);
+                return Json(await _runtime().Driver.RequestAddressAsync(Read(body, json.RequestAddressRequest)),
+                    json.RequestAddressResponse);
             case "IpamDriver.ReleaseAddress":
                 await _runtime().Ipam.ReleaseAddressAsync(Read(body, json.ReleaseAddressRequest));
                 break;

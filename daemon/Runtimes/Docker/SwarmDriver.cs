@@ -16,40 +16,44 @@ internal sealed class SwarmDriver(NodeAgent agent)
 
     public async Task<AllocateNetworkResponse> AllocateNetworkAsync(AllocateNetworkRequest request)
     {
-        var snapshot = agent.Follower.Current;
-        if (request.IPv4Data is not [var data4, ..] || Prefixes.Parse(data4.Pool) is not var (address, length))
-            throw Refuse.Invalid("subnet-missing", "subnet", null, "Docker Swarm's request to create the network has no IPv4 subnet",
-                "create the network with --subnet");
         var options = request.Options ?? [];
-        var named = options.GetValueOrDefault(IpamDriver.NetworkOption);
-        var network = snapshot.Networks.Values.FirstOrDefault(known => known.Labels.GetValueOrDefault(NetworkLabel) == request.NetworkID)
-            ?? await CreateAsync(request.NetworkID, named, Prefixes.Of(address, length), data4.Gateway,
-                NetworkDriver.AsksForEncryption(options));
+        // A new leader allocates every network again. One that exists keeps working, even with options that were once ignored.
+        var network = Find(request.NetworkID) ?? await CreateAsync(request, options);
         return new AllocateNetworkResponse(new Dictionary<string, string>(options) { [IpamDriver.NetworkOption] = network.Id });
     }
 
     public async Task FreeNetworkAsync(NetworkRequest request)
     {
-        if (agent.Follower.Current.Networks.Values.FirstOrDefault(
-            known => known.Labels.GetValueOrDefault(NetworkLabel) == request.NetworkID) is { } network)
+        if (Find(request.NetworkID) is { } network)
             await agent.Registry.DeleteNetworkAsync(network.Id, CancellationToken.None);
     }
 
-    private async Task<Network> CreateAsync(string swarmId, string? name, IPNetwork subnet, string gateway, bool encrypted)
+    private Network? Find(string swarmId) =>
+        agent.Follower.Current.Networks.Values.FirstOrDefault(known => known.Labels.GetValueOrDefault(NetworkLabel) == swarmId);
+
+    private async Task<Network> CreateAsync(AllocateNetworkRequest request, Dictionary<string, string> options)
     {
-        // The swarm gives addresses out from below; what we need ourselves (nodes' own addresses, VIPs) comes from the last quarter.
-        var quarter = subnet.PrefixLength + 2;
-        var range = Prefixes.Of(Prefixes.At(subnet, Prefixes.LastOffset(subnet)), quarter);
-        var (network, revision) = await agent.Registry.CreateNetworkAsync(new NetworkCreateRequest
+        try
         {
-            Name = name is { Length: > 0 } ? name : NetworkDriver.ProvisionalName(swarmId),
-            Subnet = subnet.ToString(),
-            IpRange = range.ToString(),
-            Gateway = gateway.Split('/')[0] is { Length: > 0 } address ? address : null,
-            Encrypted = encrypted,
-            Labels = new() { [NetworkLabel] = swarmId },
-        }, CancellationToken.None);
-        await agent.Follower.WaitForAsync(revision, CancellationToken.None);
-        return network;
+            var wanted = NetworkCreateOptions.All(request.NetworkID, options, request.IPv4Data, request.IPv6Data);
+            var (network, revision) = await agent.Registry.CreateNetworkAsync(wanted with
+            {
+                IpRange = Prefixes.Parse(wanted.Subnet!) is var (address, length) ? LastQuarter(Prefixes.Of(address, length)) : null,
+                Labels = new() { [NetworkLabel] = request.NetworkID },
+            }, CancellationToken.None);
+            await agent.Follower.WaitForAsync(revision, CancellationToken.None);
+            return network;
+        }
+        catch (RegistryException e)
+        {
+            // Swarm allocates after 'docker network create' has returned, and writes a refusal only to dockerd's log.
+            agent.Events.Append("docker", "network-refused", options.GetValueOrDefault(IpamDriver.NetworkOption) ?? request.NetworkID,
+                $"{e.Message} ({e.Error.Remedy})");
+            throw;
+        }
     }
+
+    /// <summary>Swarm assigns addresses from the start of the subnet, so node addresses and service VIPs come from its end.</summary>
+    private static string LastQuarter(IPNetwork subnet) =>
+        Prefixes.Of(Prefixes.At(subnet, Prefixes.LastOffset(subnet)), subnet.PrefixLength + 2).ToString();
 }

@@ -55,6 +55,10 @@ public sealed class DockerToolsTests(DockerCluster cluster) : IClassFixture<Dock
         one.Run("swarm", "init", "--advertise-addr", one.Node.Address, "--data-path-port", "7789");
         var token = one.Run("swarm", "join-token", "-q", "worker").Text;
         two.Run("swarm", "join", "--token", token, $"{one.Node.Address}:2377");
+        one.Run("network", "create", "-d", "overlaynet-swarm:latest", "-o", "overlaynet.network=refused", "-o", "colour=red", "refused");
+        Wait.Until("the unknown option is refused", () => one.Node.Cli("events").Output.Contains("colour", StringComparison.Ordinal));
+        Assert.NotEqual(0, cluster.Manager.TryCli("network", "inspect", "refused").Code);
+        one.Run("network", "rm", "refused");
         one.Run("network", "create", "-d", "overlaynet-swarm:latest", "--attachable", "--subnet", "10.63.0.0/24", "-o",
             "overlaynet.network=swarm-made", "swarm-made");
         one.Run("service", "create", "-d", "--name", "tasks-of-swarm", "--network", "swarm-made", "--replicas", "2", "--endpoint-mode",

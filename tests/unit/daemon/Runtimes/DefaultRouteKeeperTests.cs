@@ -1,0 +1,42 @@
+using System.Net;
+using static OverlayNet.Daemon.Runtimes.Docker.DefaultRouteKeeper;
+
+namespace OverlayNet.UnitTests.Daemon.Runtimes;
+
+public sealed class DefaultRouteKeeperTests
+{
+    private static readonly Candidate Edge = Network("edge", 1, overlay: true), Apps = Network("apps", 2, overlay: false);
+    private static readonly Candidate Bridge = Network("bridge", 3, overlay: false);
+
+    [Fact]
+    public void A_new_bridge_gives_the_route_back_only_to_an_overlay_network_that_had_it()
+    {
+        Assert.Same(Edge, Holder([Edge, Bridge], Bridge, []));
+        Assert.Null(Holder([Edge, Bridge, Apps], Apps, []));
+        Assert.Same(Edge, Holder([Edge, Bridge, Apps], Apps, Edge.Gateways));
+        // With -p, docker_gwbridge had the route.
+        Assert.Null(Holder([Edge with { IsKnownToDocker = false }, Bridge], Bridge, []));
+    }
+
+    [Fact]
+    public void Only_a_higher_priority_moves_the_route_to_the_new_network()
+    {
+        var (preferred, preferredBridge) = (Edge with { Priority = 1 }, Bridge with { Priority = 1 });
+
+        Assert.Null(Holder([Edge, Bridge], Edge, []));
+        Assert.Same(preferred, Holder([preferred, Bridge], preferred, []));
+        Assert.Null(Holder([Edge, preferredBridge], preferredBridge, Edge.Gateways));
+        var @internal = preferred with { Gateways = [] };
+        Assert.Null(Holder([@internal, Bridge], @internal, []));
+    }
+
+    [Fact]
+    public void After_a_disconnect_the_route_stays_where_it_was()
+    {
+        Assert.Same(Edge, Holder([Edge, Bridge], null, Edge.Gateways));
+        Assert.Null(Holder([Edge, Bridge], null, []));
+    }
+
+    private static Candidate Network(string name, byte subnet, bool overlay) =>
+        new(name, name, 0, [new IPAddress([10, subnet, 0, 1])], overlay, IsKnownToDocker: true);
+}
