@@ -116,7 +116,9 @@ internal sealed partial class Member : IAsyncDisposable
                 await member.StartListenerAsync();
             member.LookAtHost();
             member.Agent.Start();
-            member.Docker = options.DockerPluginSocket is null ? null : DockerRuntime.Start(options, member.Agent, time, loggers);
+            member.Docker = options.DockerPluginSocket is null
+                ? null
+                : DockerRuntime.Start(options, member.Agent, member.NodeHttp, time, loggers);
             member._followRole = Supervisor.LoopAsync("role", _ => member.FollowRoleAsync(), member._stop.Token, time);
             member._keepIdentity = Supervisor.LoopAsync("identity", _ => member.KeepIdentityAsync(), member._stop.Token, time);
             return member;
@@ -216,6 +218,7 @@ internal sealed partial class Member : IAsyncDisposable
             listen => new HandshakeQueue(_time).UseHttps(listen, ClusterTls.CreateServer(_identity, RefusedCertificate))));
         map(_remote);
         RemoteDiagnosisRoutes.Map(_remote, () => Services with { Starting = null }, Agent, _captures, _paths, _host);
+        NetworkUsers.Map(_remote, () => Services with { Starting = null }, () => Docker?.Users);
         await _remote.StartAsync();
     }
 

@@ -14,7 +14,7 @@ internal sealed class DockerException(string message, HttpStatusCode? status = n
     public HttpStatusCode? Status { get; } = status;
 }
 
-/// <summary>The Docker Engine API on its unix socket. Never called while Docker waits for an answer of ours: it may hold locks.</summary>
+/// <summary>The Docker Engine API on its unix socket. While Docker waits for our driver, it may hold a container's lock.</summary>
 /// <remarks>Every method throws <see cref="DockerException"/>.</remarks>
 internal sealed class DockerApi : IDisposable
 {
@@ -61,11 +61,12 @@ internal sealed class DockerApi : IDisposable
         }
     }
 
-    public async Task CreateNetworkAsync(DockerNetworkCreate network, CancellationToken cancellation)
+    public Task CreateNetworkAsync(DockerNetworkCreate network, CancellationToken cancellation) =>
+        PostAsync("networks/create", network, DockerJson.Default.DockerNetworkCreate, cancellation);
+
+    public async Task PostAsync<T>(string path, T body, JsonTypeInfo<T> type, CancellationToken cancellation)
     {
-        using var request = new HttpRequestMessage(
-            HttpMethod.Post, "networks/create")
-        { Content = JsonBody.Of(network, DockerJson.Default.DockerNetworkCreate) };
+        using var request = new HttpRequestMessage(HttpMethod.Post, path) { Content = JsonBody.Of(body, type) };
         using var response = await SendAsync(request, HttpCompletionOption.ResponseContentRead, cancellation);
     }
 
@@ -126,7 +127,7 @@ internal sealed class DockerApi : IDisposable
         }
     }
 
-    private async Task<T> GetAsync<T>(string path, JsonTypeInfo<T> type, CancellationToken cancellation)
+    public async Task<T> GetAsync<T>(string path, JsonTypeInfo<T> type, CancellationToken cancellation)
     {
         using var request = new HttpRequestMessage(HttpMethod.Get, path);
         using var response = await SendAsync(request, HttpCompletionOption.ResponseContentRead, cancellation);

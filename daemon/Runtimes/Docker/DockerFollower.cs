@@ -19,7 +19,7 @@ internal sealed record DockerState(string Text, string? Error);
 /// </summary>
 internal sealed partial class DockerFollower(
     NodeAgent agent, DockerEndpoints endpoints, DockerApi docker, NetworkMirror mirror, NetworkBindings bindings, TimeProvider time,
-    ILogger logger) : IAsyncDisposable
+    DefaultRouteKeeper routes, ILogger logger) : IAsyncDisposable
 {
     private const string Name = "docker";
     private static readonly TimeSpan FirstRetry = TimeSpan.FromMilliseconds(100), LastRetry = TimeSpan.FromSeconds(5);
@@ -112,6 +112,9 @@ internal sealed partial class DockerFollower(
 
     private void Heard(DockerEvent entry)
     {
+        routes.OnEvent(entry, _stop.Token);
+        if (mirror.IsAffectedBy(entry))
+            Want();
         switch (entry)
         {
             case { Type: "container", Action: "start" or "rename", Actor.ID: { Length: > 0 } id }:

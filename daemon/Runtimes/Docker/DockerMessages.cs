@@ -28,6 +28,7 @@ internal sealed record DockerNetwork
     public string Name { get; set; } = "";
     public string Driver { get; set; } = "";
     public string Scope { get; set; } = "";
+    public bool Attachable { get; init; }
     public DockerIpam? IPAM { get; init; }
     public Dictionary<string, string>? Options { get; init; }
     public Dictionary<string, string>? Labels { get; init; }
@@ -39,7 +40,6 @@ internal sealed record DockerNetworkCreate
     public bool CheckDuplicate { get; init; }
     public required string Driver { get; init; }
     public bool Internal { get; init; }
-    public bool Attachable { get; init; }
     public bool EnableIPv6 { get; init; }
     public required DockerIpam IPAM { get; init; }
     public required Dictionary<string, string> Options { get; init; }

@@ -14,7 +14,7 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
     private readonly DockerFollower _follower;
     private readonly string _pluginSocket;
 
-    private DockerRuntime(DaemonOptions options, NodeAgent agent, TimeProvider time, ILoggerFactory loggers)
+    private DockerRuntime(DaemonOptions options, NodeAgent agent, HttpClient nodeHttp, TimeProvider time, ILoggerFactory loggers)
     {
         var logger = loggers.CreateLogger<DockerRuntime>();
         _agent = agent;
@@ -26,10 +26,15 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
         Ipam = new IpamDriver(agent.Attachments, _endpoints, time);
         Swarm = new SwarmDriver(agent);
         _api = new DockerApi(options.DockerSocket);
+        var connections = new ContainerConnections(_api);
+        Users = new NetworkUsers(agent, _api, connections, bindings, nodeHttp);
         // Docker finds a driver by the name of its socket's file.
-        _mirror = new NetworkMirror(agent, _api, bindings, Path.GetFileNameWithoutExtension(_pluginSocket), logger);
-        Driver = new NetworkDriver(agent, _endpoints, Ipam, bindings, _mirror, options.ResolverAddresses, logger);
-        _follower = new DockerFollower(agent, _endpoints, _api, _mirror, bindings, time, logger);
+        _mirror = new NetworkMirror(agent, _api, connections, bindings, Users,
+            new SwarmLeaveRecovery(options.State, connections, time, logger), Path.GetFileNameWithoutExtension(_pluginSocket), logger);
+        Driver = new NetworkDriver(agent, _endpoints, Ipam, bindings, _mirror, new GatewayChoice(_api, connections),
+            options.ResolverAddresses, logger);
+        _follower = new DockerFollower(agent, _endpoints, _api, _mirror, bindings, time,
+            new DefaultRouteKeeper(_endpoints, connections, bindings, logger), logger);
     }
 
     public IpamDriver Ipam { get; }
@@ -38,9 +43,12 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
 
     public SwarmDriver Swarm { get; }
 
-    public static DockerRuntime Start(DaemonOptions options, NodeAgent agent, TimeProvider time, ILoggerFactory loggers)
+    public NetworkUsers Users { get; }
+
+    public static DockerRuntime Start(DaemonOptions options, NodeAgent agent, HttpClient nodeHttp, TimeProvider time,
+        ILoggerFactory loggers)
     {
-        var runtime = new DockerRuntime(options, agent, time, loggers);
+        var runtime = new DockerRuntime(options, agent, nodeHttp, time, loggers);
         runtime._follower.Start();
         return runtime;
     }
@@ -48,6 +56,7 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _follower.DisposeAsync();
+        _mirror.Dispose();
         _api.Dispose();
     }
 
