@@ -23,6 +23,7 @@ internal sealed partial class DockerFollower : IAsyncDisposable
     private readonly CancellationTokenSource _stop = new();
     private readonly NodeAgent _agent;
     private readonly NetworkMirror _mirror;
+    private readonly DefaultRouteKeeper _routes;
     private readonly RuntimeConnection _connection;
     private readonly ContainerFollower _containers;
     private readonly DockerEndpointRepair _repair;
@@ -34,9 +35,9 @@ internal sealed partial class DockerFollower : IAsyncDisposable
     private volatile string _version = "";
 
     public DockerFollower(NodeAgent agent, DockerEndpoints endpoints, DockerApi docker, NetworkMirror mirror, NetworkBindings bindings,
-        TimeProvider time, ILogger logger)
+        DefaultRouteKeeper routes, TimeProvider time, ILogger logger)
     {
-        (_agent, _mirror, _time, _logger) = (agent, mirror, time, logger);
+        (_agent, _mirror, _routes, _time, _logger) = (agent, mirror, routes, time, logger);
         _connection = new RuntimeConnection(Name, docker, Replay, time, logger);
         _containers = new ContainerFollower(Name, agent, new DockerContainerEndpoints(endpoints), _connection, time, logger, _stop.Token);
         _repair = new DockerEndpointRepair(agent, endpoints, bindings, _containers, time, logger);
@@ -78,6 +79,9 @@ internal sealed partial class DockerFollower : IAsyncDisposable
 
     private void OnEvent(DockerEvent entry)
     {
+        _routes.OnEvent(entry, _stop.Token);
+        if (_mirror.IsAffectedBy(entry))
+            _syncNow.Set();
         if (entry.Actor is not { ID: { Length: > 0 } id } actor)
             return;
         switch (entry.Type, entry.Action)
