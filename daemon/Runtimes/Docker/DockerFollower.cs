@@ -31,6 +31,7 @@ internal sealed partial class DockerFollower : IAsyncDisposable
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private Task _running = Task.CompletedTask;
+    private DateTimeOffset _connectedAt;
     private volatile string? _syncError;
     private volatile string _version = "";
 
@@ -73,13 +74,16 @@ internal sealed partial class DockerFollower : IAsyncDisposable
 
     private void OnConnected()
     {
-        _syncError = null;
+        (_syncError, _connectedAt) = (null, _time.GetUtcNow());
         _syncNow.Set();
     }
 
     private void OnEvent(DockerEvent entry)
     {
-        _routes.OnEvent(entry, _stop.Token);
+        var at = DateTimeOffset.UnixEpoch.AddTicks(entry.TimeNano / TimeSpan.NanosecondsPerTick);
+        // A replayed event would move the route of a container that has been running with it since.
+        if (at >= _connectedAt)
+            _routes.OnEvent(entry, _stop.Token);
         if (_mirror.IsAffectedBy(entry))
             _syncNow.Set();
         if (entry.Actor is not { ID: { Length: > 0 } id } actor)
@@ -87,7 +91,7 @@ internal sealed partial class DockerFollower : IAsyncDisposable
         switch (entry.Type, entry.Action)
         {
             case ("container", "kill") when StopSignals.Parse(actor.Attributes?.GetValueOrDefault("signal")) is { } signal:
-                _containers.Signal(id, signal, DateTimeOffset.UnixEpoch.AddTicks(entry.TimeNano / TimeSpan.NanosecondsPerTick));
+                _containers.Signal(id, signal, at);
                 break;
             case ("container", "start" or "rename" or "pause" or "unpause" or "health_status: healthy" or "health_status: unhealthy"):
                 _containers.Refresh(id);
