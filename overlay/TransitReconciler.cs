@@ -57,7 +57,7 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
             [.. LinkDifference.Requests(outside, new LinkChange { Up = true, Mtu = config.UnderlayMtu, Alias = mark.ToString() })]);
         var transit = new Transit(inside.Index, EnsureOutside(hostSocket, outside));
         EnsureHostRoutes(hostSocket, outside, transit);
-        if (network.Ingress is not null)
+        if (network.Ingress is not null || network.PublishesContainerPorts)
             EnsureLoopback(hostSocket, outside);
         return transit;
     }

@@ -34,6 +34,12 @@ internal static class CniPlugin
         }
         if (command == "VERSION")
             return Write(output, 0, json => WriteVersions(json, version ?? NewestVersion));
+        var known = Array.IndexOf(Versions, version) >= 0 ? version! : NewestVersion;
+        // The runtime calls DEL after a refused ADD, and nothing is attached then.
+        if (Rootless.IsCaller)
+            return command is "DEL" or "GC"
+                ? 0
+                : Fail(output, known, command == "STATUS" ? NotAvailable : InvalidEnvironment, Rootless.Problem, Rootless.Remedy);
         var path = socket ?? environment("OVERLAYNET_SOCKET") ?? "/run/overlaynet/overlaynet.sock";
         try
         {
@@ -44,7 +50,6 @@ internal static class CniPlugin
         catch (DaemonCallException e)
         {
             var code = command == "STATUS" ? NotAvailable : e.Away ? TryAgain : Io;
-            var known = Array.IndexOf(Versions, version) >= 0 ? version! : NewestVersion;
             return Fail(output, known, code, $"the OverlayNet daemon does not answer on {path}: {e.Message}",
                 "start overlaynetd ('systemctl start overlaynetd'), or set its socket path in the CNI configuration (\"socket\") or in " +
                     "OVERLAYNET_SOCKET");

@@ -131,7 +131,7 @@ public sealed record CniConfig
         var value => throw Invalid(name, value.GetRawText(), "the value is not a string", $"write \"{name}\": \"...\""),
     };
 
-    private static int? Number(JsonElement section, string name)
+    internal static int? Number(JsonElement section, string name)
     {
         if (!section.TryGetProperty(name, out var value))
             return null;
@@ -152,6 +152,6 @@ public sealed record CniConfig
 
     private static string? FirstOf(params string?[] values) => values.FirstOrDefault(value => !string.IsNullOrEmpty(value));
 
-    private static CniException Invalid(string field, string? value, string problem, string remedy) =>
+    internal static CniException Invalid(string field, string? value, string problem, string remedy) =>
         new(CniErrorCode.InvalidConfig, value is null ? $"{field}: {problem}" : $"{field} '{value}': {problem}", remedy);
 }

@@ -23,7 +23,7 @@ public static class CniErrorCode
     /// <summary>STATUS: no ADD can be served now.</summary>
     public const int NotAvailable = 50;
 
-    /// <summary>The registry refused: an address that is taken, a subnet that is full.</summary>
+    /// <summary>The registry refused: an address or port that is taken, a subnet that is full.</summary>
     public const int Refused = 100;
 
     /// <summary>CHECK: the container's network is not as ADD left it.</summary>

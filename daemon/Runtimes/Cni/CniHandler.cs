@@ -19,7 +19,7 @@ internal sealed class CniHandler(NodeAgent agent)
         CniVersions.RequireCommand(request.Command, config.CniVersion);
         return request.Command switch
         {
-            "ADD" => await AddAsync(config, CniAttachment.Of(request, needsNetns: true), cancellation),
+            "ADD" => await AddAsync(request, config, CniAttachment.Of(request, needsNetns: true), cancellation),
             "DEL" => await DeleteAsync(config, CniAttachment.Of(request, needsNetns: false)),
             "CHECK" => Check(config, CniAttachment.Of(request, needsNetns: true)),
             "GC" => await CollectAsync(config),
@@ -32,10 +32,11 @@ internal sealed class CniHandler(NodeAgent agent)
     private string EndpointId(CniConfig config, string containerId, string ifName) =>
         ContainerNames.EndpointId(agent.Membership.NodeId, config.Name, containerId, ifName);
 
-    private async Task<byte[]> AddAsync(CniConfig config, CniAttachment attachment, CancellationToken cancellation)
+    private async Task<byte[]> AddAsync(CniRequest request, CniConfig config, CniAttachment attachment, CancellationToken cancellation)
     {
-        if (config.Encrypted)
-            agent.Attachments.RequireNetwork(new NetworkCreateRequest { Name = config.Network, Encrypted = true });
+        CniOptions.RefuseUnsupported(request.Config, request.Args);
+        if (CniOptions.Requirements(request.Config, config) is { } requirements)
+            agent.Attachments.RequireNetwork(requirements);
         var attached = await agent.Attachments.AttachAsync(new AttachRequest
         {
             Network = config.Network,
@@ -47,12 +48,12 @@ internal sealed class CniHandler(NodeAgent agent)
             Aliases = [.. config.Aliases],
             Weight = config.Weight,
             Interface = attachment.IfName,
-            Labels = new Dictionary<string, string>(config.Labels)
+            Labels = HostPorts.AddTo(new(config.Labels)
             {
                 [NetworkLabel] = config.Name,
                 [ContainerLabel] = attachment.ContainerId,
                 [InterfaceLabel] = attachment.IfName,
-            },
+            }, CniOptions.Ports(request.Config)),
             Container = new RuntimeContainer("cni", config.Name, attachment.ContainerId, config.ContainerName, config.ContainerAliases),
         }, cancellation);
         return CniResult.Write(config, attached.Endpoint, attached.Network, attached.ClusterDomain, attachment.Netns, attachment.IfName,

@@ -37,6 +37,7 @@ internal static class CniRoute
         ("STATUS", _, _) => CniErrorCode.NotAvailable,
         (_, _, "netns-invalid" or "netns-gone" or "invalid-interface") => CniErrorCode.InvalidEnvironment,
         (_, _, "address-taken" or "mac-taken" or "subnet-full" or "already-attached" or "interface-taken") => CniErrorCode.Refused,
+        (_, _, "port-taken" or "port-held") => CniErrorCode.Refused,
         (_, _, "node-not-active" or "node-unknown" or "not-a-member") or (_, > 500, _) => CniErrorCode.TryAgain,
         (_, 500, _) => CniErrorCode.Io,
         _ => CniErrorCode.InvalidConfig,

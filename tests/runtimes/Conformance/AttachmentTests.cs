@@ -123,6 +123,9 @@ public sealed class AttachmentTests(AttachmentCluster world) : IClassFixture<Att
     [Theory]
     [InlineData("docker", "--internal", "is not internal")]
     [InlineData("netavark", "'internal':true", "is not internal")]
+    [InlineData("cni", "'internal':true", "is not internal")]
+    [InlineData("cni", "'mtu':1300", "has mtu 1450")]
+    [InlineData("cni", "'colour':'blue'", "colour")]
     [InlineData("docker", "--subnet 10.99.0.0/24", "has subnet 10.10.0.0/24")]
     [InlineData("netavark", "'subnets':[{'subnet':'10.99.0.0/24'}]", "has subnet 10.10.0.0/24")]
     [InlineData("docker", "--subnet 10.10.0.0/24 --gateway 10.10.0.9", "has gateway 10.10.0.1")]
@@ -227,11 +230,11 @@ public sealed class AttachmentTests(AttachmentCluster world) : IClassFixture<Att
     }
 
     [Fact]
-    public void Podmans_published_port_without_a_bridge_and_several_addresses_are_refused()
+    public void Podmans_port_of_an_unsupported_protocol_and_several_addresses_are_refused()
     {
         var container = (NetavarkWorkload)world.New("netavark", world.Worker, "refused");
-        container.Ports = JsonNode.Parse("""[{"host_ip":"","host_port":8080,"container_port":80,"protocol":"tcp","range":1}]""");
-        Assert.Contains("service create --network app --port 8080:80", container.Attach(), StringComparison.Ordinal);
+        container.Ports = JsonNode.Parse("""[{"host_ip":"","host_port":8080,"container_port":80,"protocol":"sctp","range":1}]""");
+        Assert.Contains("'sctp' is not a supported protocol", container.Attach(), StringComparison.Ordinal);
 
         (container.Ports, container.Addresses) = (null, new JsonArray("fd00:10::8", "fd00:10::9"));
         Assert.Contains("only one address", container.Attach(), StringComparison.Ordinal);

@@ -58,6 +58,30 @@ public sealed class PodmanTests(PodmanCluster world) : IClassFixture<PodmanClust
     }
 
     [Fact]
+    public void A_port_is_published_without_portmap_and_comes_back_after_a_restart()
+    {
+        var (host, node) = (world.Hosts[0], world.Cluster.Nodes[0]);
+        host.Run("run", "-d", "--name", "own", "--hostname", "own", "--network", "app-web", "-p", "18081-18082:80-81", PodmanCluster.Image,
+            "sh", "-c", PodmanCluster.Serve).Succeeded();
+        AssertAnswers();
+
+        host.Run("restart", "--time", "0", "own").Succeeded();
+        AssertAnswers();
+        host.Run("network", "reload", "own").Succeeded();
+        AssertAnswers();
+
+        host.Run("rm", "--force", "--time", "0", "own").Succeeded();
+        Assert.DoesNotContain("18081", Commands.AsRootIn(node.Netns, "nft", "list", "ruleset").Output, StringComparison.Ordinal);
+
+        void AssertAnswers()
+        {
+            Wait.Until("the server has started", () => host.Run("exec", "own", "wget", "-qO-", "http://127.0.0.1/").Code == 0);
+            Assert.Equal("own", Commands.In(world.Cluster.Outside, "curl", "-s", "-m", "5", $"http://{node.Address}:18081/").Text);
+            Assert.Equal("own", Commands.In(node.Netns, "curl", "-s", "-m", "5", "http://localhost:18081/").Text);
+        }
+    }
+
+    [Fact]
     public void A_container_whose_process_is_killed_is_withdrawn()
     {
         world.Hosts[0].Run("run", "-d", "--name", "victim", "--network", "app", PodmanCluster.Image, "sleep", "600").Succeeded();

@@ -16,7 +16,7 @@ public sealed class NetavarkHost : IDisposable
     public NetavarkHost(ClusterNode node)
     {
         _node = node;
-        _directory = Path.Combine(node.Directory, "podman");
+        _directory = Path.Combine(node.Directory, $"podman-{Guid.NewGuid():N}"[..13]);
         foreach (var name in new[] { "root", "run", "networks", "plugins", "tmp" })
             Directory.CreateDirectory(Path.Combine(_directory, name));
         File.WriteAllText(Path.Combine(_directory, "storage.conf"),
@@ -106,28 +106,106 @@ public sealed class NetavarkPodmanTests(CniCluster world) : IClassFixture<CniClu
     }
 
     [Fact]
-    public void A_published_port_is_refused_unless_a_bridge_network_carries_it()
+    public void A_published_port_answers_with_the_clients_address_whatever_other_networks_the_container_has()
     {
-        using var host = new NetavarkHost(world.Manager);
-        var root = Path.Combine(world.Cluster.Directory, "busybox-ports.tar");
-        BusyboxImage.WriteRoot(root);
-        host.Run("import", root, Image).Succeeded();
-        host.Run("network", "create", "-d", "overlaynet", "-o", "network=app", "overlay").Succeeded();
+        using var host = NewHost();
         host.Run("network", "create", "--disable-dns", "--subnet", "10.89.36.0/24", "bridged").Succeeded();
-        Assert.Contains("is not internal", host.Run("network", "create", "-d", "overlaynet", "-o", "network=app", "--internal", "no").Error,
-            StringComparison.Ordinal);
+        host.Run("network", "create", "-d", "overlaynet", "--internal", CniCluster.Internal).Succeeded();
 
-        Assert.Contains("--port 8080:80", host.Run("run", "--rm", "--network", "overlay", "-p", "8080:80", Image, "sh", "-c", "true").Error,
-            StringComparison.Ordinal);
-
-        // netavark sets the two networks up in random order.
-        for (var round = 0; round < 6; round++)
+        // netavark sets several networks up in random order.
+        foreach (var networks in Enumerable.Repeat("app,bridged", 6).Concat(["app", "app,backend", "backend,bridged"]))
         {
-            host.Run("run", "-d", "--name", "both", "--hostname", "both", "--network", "overlay", "--network", "bridged", "-p", "8080:80",
-                Image, "sh", "-c", PodmanCluster.Serve).Succeeded();
-            Wait.Until("the port answers", () => Commands.In(world.Manager.Netns, "curl", "-s", "-m", "2", "http://127.0.0.1:8080/").Text
-                == "both");
+            Serve(host, "both", "--network", networks, "-p", "8080:80");
+            Assert.Contains("192.0.2.254", Get(world.Cluster.Outside, $"{world.Manager.Address}:8080/cgi-bin/client"),
+                StringComparison.Ordinal);
+            Assert.Equal("both", Get(world.Manager.Netns, "127.0.0.1:8080"));
             host.Run("rm", "--force", "--time", "0", "both").Succeeded();
         }
     }
+
+    [Fact]
+    public void Ports_stay_on_their_address_and_survive_podmans_own_commands()
+    {
+        using var host = NewHost();
+        world.Manager.Cli("network", "create", "--subnet", "10.31.0.0/24", "plain");
+        host.Run("network", "create", "-d", "overlaynet", "plain").Succeeded();
+        Serve(host, "local", "--network", "app", "-p", "127.0.0.1:8081:80");
+        Serve(host, "public", "--network", "app", "-p", $"{world.Manager.Address}:8081:80");
+        Serve(host, "four", "--network", "plain", "-p", "8082:80");
+        Assert.Equal("four", Get(world.Manager.Netns, "localhost:8082"));
+
+        foreach (var command in (string[])["network reload local", "network connect plain local", "network disconnect app local"])
+        {
+            host.Run(command.Split(' ')).Succeeded();
+            Assert.Equal("local", Get(world.Manager.Netns, "127.0.0.1:8081"));
+            Assert.Equal("public", Get(world.Cluster.Outside, $"{world.Manager.Address}:8081"));
+        }
+        Assert.NotEqual(0, host.Run("run", "--rm", "--network", "app", "-p", "8081:80", Image, "sh", "-c", "true").Code);
+    }
+
+    [Fact]
+    public void A_pod_has_one_endpoint_with_the_pods_name_and_ports()
+    {
+        using var host = NewHost();
+        host.Run("pod", "create", "--name", "shop", "--network", "app", "-p", "8083:80", "--infra-image", Image, "--infra-command",
+            "/bin/sleep 600").Succeeded();
+        host.Run("run", "-d", "--name", "member", "--pod", "shop", Image, "sh", "-c", PodmanCluster.Serve).Succeeded();
+
+        Wait.Until("the pod's name leads to its server", () => host.Run("exec", "member", "wget", "-qO-",
+            "http://shop.app.overlay.internal/").Text == "shop");
+        Assert.Equal("shop", Get(world.Cluster.Outside, $"{world.Manager.Address}:8083"));
+        host.Run("pod", "rm", "--force", "--time", "0", "shop").Succeeded();
+        Assert.DoesNotContain("shop", world.Manager.Cli("endpoint", "ls").Output, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Every_option_takes_effect_or_is_answered_with_the_reason()
+    {
+        using var host = NewHost();
+        foreach (var (option, reason) in new[]
+        {
+            ("--internal", "is not internal"), ("--ipam-driver=dhcp", "ipam-driver 'dhcp'"), ("--interface-name=br7", "br7"),
+            ("--route=10.5.0.0/16,10.10.0.9", "static routes"), ("--dns=10.5.0.53", "10.5.0.53"), ("--opt=isolate=true", "isolate"),
+            ("--disable-dns", "dns=false"),
+        })
+        {
+            Assert.Contains(reason, host.Run("network", "create", "-d", "overlaynet", "-o", "network=app", option, "other").Error,
+                StringComparison.Ordinal);
+        }
+        Assert.Contains("only one address", Run("--network", "app:ip=10.10.0.8,ip=10.10.0.9", Image, "sh").Error, StringComparison.Ordinal);
+        Assert.Contains("0a:00:00:00:00:37", Run("--network", "app", "--mac-address", "0a:00:00:00:00:37", Image, "ip", "link").Output,
+            StringComparison.Ordinal);
+
+        host.Run("network", "create", "-d", "overlaynet", "-o", "network=app", "-o", "dns=false", "own-dns").Succeeded();
+        Assert.Contains("nameserver 10.5.0.53", Run("--network", "own-dns", "--dns", "10.5.0.53", Image, "cat", "/etc/resolv.conf").Output,
+            StringComparison.Ordinal);
+
+        host.Run("network", "create", "-d", "overlaynet", "--internal", CniCluster.Internal).Succeeded();
+        var isolated = Run("--network", CniCluster.Internal, "-p", "8084:80", Image, "ip", "route").Succeeded();
+        Assert.DoesNotContain("default", isolated.Output, StringComparison.Ordinal);
+        Assert.Contains("publishes no ports", isolated.Error, StringComparison.Ordinal);
+
+        CommandResult Run(params string[] arguments) => host.Run(["run", "--rm", .. arguments]);
+    }
+
+    private NetavarkHost NewHost()
+    {
+        var host = new NetavarkHost(world.Manager);
+        var root = Path.Combine(world.Cluster.Directory, "busybox.tar");
+        BusyboxImage.WriteRoot(root);
+        host.Run("import", root, Image).Succeeded();
+        host.Run("network", "create", "--ignore", "-d", "overlaynet", "app").Succeeded();
+        return host;
+    }
+
+    /// <summary>Starts a web server that answers with its name, and at /cgi-bin/client with the client's address.</summary>
+    private static void Serve(NetavarkHost host, string name, params string[] options)
+    {
+        host.Run(["run", "-d", "--name", name, "--hostname", name, .. options, Image, "sh", "-c",
+            "busybox mkdir /www/cgi-bin; printf '#!/bin/sh\\necho; echo $REMOTE_ADDR' >/www/cgi-bin/client; " +
+            $"busybox chmod +x /www/cgi-bin/client; {PodmanCluster.Serve}"]).Succeeded();
+        Wait.Until($"{name} has started", () => host.Run("exec", name, "wget", "-qO-", "http://127.0.0.1/").Code == 0);
+    }
+
+    private static string Get(string netns, string url) => Commands.In(netns, "curl", "-s", "-m", "5", $"http://{url}").Text;
 }

@@ -48,6 +48,10 @@ public sealed class NetavarkTests
     [InlineData("""{"name":"app","routes":[{"destination":"10.5.0.0/16"}]}""", "10.5.0.0/16")]
     [InlineData("""{"name":"app","network_dns_servers":["10.5.0.53"]}""", "10.5.0.53")]
     [InlineData("""{"name":"app","subnets":[{"subnet":"10.10.0.0/24","lease_range":{"start_ip":"10.10.0.9"}}]}""", "ip-range")]
+    [InlineData("""{"name":"app","network_interface":"br7"}""", "interface-name 'br7'")]
+    [InlineData("""{"name":"app","ipam_options":{"driver":"dhcp"}}""", "ipam-driver 'dhcp'")]
+    [InlineData("""{"name":"app","ipam_options":{"driver":"host-local"}}""", "ipam-driver 'host-local'")]
+    [InlineData("""{"name":"app","options":{"dns":"maybe"}}""", "dns=maybe")]
     public void Create_refuses_options_that_would_have_no_effect(string podman, string named) =>
         Assert.Contains(named, Assert.Throws<CommandFailure>(() => NetavarkPlugin.Requirements(NetavarkPlugin.Parse(podman))).Message,
             StringComparison.Ordinal);
@@ -72,22 +76,33 @@ public sealed class NetavarkTests
             NetavarkPlugin.Requirements(new JsonObject { ["name"] = "app", ["ipv6_enabled"] = true }), App with { Subnet6 = null })!.Code);
     }
 
+    [Theory]
+    [InlineData("'host_ip':'','host_port':8080,'container_port':80,'protocol':'tcp','range':1", "8080:80")]
+    [InlineData("'host_ip':'','host_port':8080,'container_port':80,'protocol':'','range':0", "8080:80")]
+    [InlineData("'host_ip':'::1','host_port':53,'container_port':5353,'protocol':'tcp,udp','range':2",
+        "[::1]:53-54:5353-5354,[::1]:53-54:5353-5354/udp")]
+    public void A_published_port_is_passed_on_as_a_label(string mapping, string label) =>
+        Assert.Equal(label, NetavarkPlugin.Attach(Publishing(mapping), "/run/netns/x").Labels![HostPorts.Label]);
+
     [Fact]
-    public void A_published_port_is_passed_on_unless_podman_has_given_the_container_a_bridge_address()
+    public void A_port_of_an_unsupported_protocol_is_refused() => Assert.Contains("'sctp'", Assert.Throws<CommandFailure>(
+        () => NetavarkPlugin.Attach(Publishing("'host_port':80,'container_port':80,'protocol':'sctp'"), "/run/netns/x")).Message,
+        StringComparison.Ordinal);
+
+    [Fact]
+    public void A_start_warns_of_what_it_cannot_refuse()
     {
-        using var directory = new TempDirectory();
-        var database = Path.Combine(directory.Path, "ipam.db");
-        var call = NetavarkPlugin.Parse(Call);
-        call["port_mappings"] = JsonNode.Parse("""[{"host_ip":"","host_port":8080,"container_port":80,"protocol":"tcp","range":1}]""");
+        var call = Publishing("'host_port':8080,'container_port':80");
+        Assert.Empty(NetavarkPlugin.Warnings(call, App));
+        Assert.Contains("is internal", Assert.Single(NetavarkPlugin.Warnings(call, App with { Internal = true })),
+            StringComparison.Ordinal);
 
-        Assert.Equal("8080:80", Port());
-        File.WriteAllText(database, "\0ids\0another-container");
-        Assert.Equal("8080:80", Port());
-        File.AppendAllText(database, $"\0{call["container_id"]}[\"10.88.0.2\"]");
-        Assert.Null(Port());
-
-        string? Port() => NetavarkPlugin.Attach(call, "/run/netns/x", database).Container!.PublishedPort;
+        call["network"]!["network_dns_servers"] = new JsonArray("10.5.0.53");
+        Assert.Contains("10.5.0.53", Assert.Single(NetavarkPlugin.Warnings(call, App)), StringComparison.Ordinal);
     }
+
+    private static JsonObject Publishing(string mapping) =>
+        NetavarkPlugin.Parse(Call.Replace("[],", $"[{{{mapping.Replace('\'', '"')}}}],", StringComparison.Ordinal));
 
     [Fact]
     public void Setup_asks_for_what_podman_was_asked_for()

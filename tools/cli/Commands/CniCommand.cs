@@ -32,7 +32,10 @@ internal static class CniCommand
             "Add the containers as backends of this service. Default: none.", ServiceCommands.ListPath, shell);
         var name = Inputs.Text("--name",
             "Name of the CNI network, as container runtimes list it. Default: the value of --network.", "NAME");
-        var portmap = new Option<bool>("--portmap") { Description = "Add the CNI portmap plugin, so that containers can publish ports." };
+        var portmap = new Option<bool>("--portmap")
+        {
+            Description = "Publish containers' ports with the CNI portmap plugin instead of OverlayNet.",
+        };
         var command = new CliCommand("config", "Print a CNI network configuration list for /etc/cni/net.d.",
             "cni config --network app --service web --name app-web") { network, service, name, portmap };
         command.SetAction(parsed =>
@@ -43,7 +46,10 @@ internal static class CniCommand
             // Only what differs from the default: the file is for people, too.
             if (parsed.GetValue(shell.Socket) is { } socket && socket != Shell.DefaultSocket)
                 plugin["socket"] = socket;
-            plugin["capabilities"] = new JsonObject { ["aliases"] = true, ["ips"] = true, ["mac"] = true };
+            var capabilities = new JsonObject { ["aliases"] = true, ["ips"] = true, ["mac"] = true };
+            if (!parsed.GetValue(portmap))
+                capabilities["portMappings"] = true;
+            plugin["capabilities"] = capabilities;
             var plugins = new JsonArray(plugin);
             if (parsed.GetValue(portmap))
                 plugins.Add(

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Api;
+using OverlayNet.Tools.Cni;
 using OverlayNet.Tools.Netavark;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -25,14 +26,15 @@ internal static class NetavarkCommand
         command.Subcommands.Add(info);
         command.Subcommands.Add(Verb(shell, "create",
             "Validate and complete a Podman network definition, read as JSON from standard input.", withNetns: false,
-            async (api, input, _, cancellation) =>
-                NetavarkPlugin.Create(input, await CheckAsync(api, NetavarkPlugin.Requirements(input), cancellation))));
+            (api, input, _, cancellation) => CreateAsync(api, input, cancellation)));
         command.Subcommands.Add(Verb(shell, "setup", "Attach a Podman container, described by JSON on standard input.", withNetns: true,
-            async (api, input, netns, cancellation) =>
-                NetavarkPlugin.Status(await AttachAsync(api, NetavarkPlugin.Attach(input, netns), cancellation))));
+            SetupAsync));
         command.Subcommands.Add(Verb(shell, "teardown", "Detach a Podman container, described by JSON on standard input.", withNetns: true,
             async (api, input, netns, cancellation) =>
             {
+                // podman also calls this after a refused setup.
+                if (IsRootless)
+                    return null;
                 try
                 {
                     await api.PostAsync("/v1/detach", NetavarkPlugin.Detach(input, netns), OverlayNetJson.Default.DetachRequest,
@@ -46,6 +48,39 @@ internal static class NetavarkCommand
             }));
         return command;
     }
+
+    private static bool IsRootless => Rootless.IsCaller || !Environment.IsPrivilegedProcess;
+
+    private static void RefuseRootless()
+    {
+        if (IsRootless)
+            throw new CommandFailure(ExitCodes.BadInput, Rootless.Problem, Rootless.Remedy);
+    }
+
+    private static async Task<JsonObject?> CreateAsync(ApiClient api, JsonObject podman, CancellationToken cancellation)
+    {
+        RefuseRootless();
+        var overlay = await CheckAsync(api, NetavarkPlugin.Requirements(podman), cancellation);
+        if (NetavarkPlugin.DnsWarning(podman) is { } warning)
+            Warn(warning);
+        return NetavarkPlugin.Create(podman, overlay);
+    }
+
+    private static async Task<JsonObject?> SetupAsync(ApiClient api, JsonObject call, string netns, CancellationToken cancellation)
+    {
+        RefuseRootless();
+        var request = NetavarkPlugin.Attach(call, netns);
+        var usesDns = NetavarkPlugin.UsesDns(call["network"]!.AsObject());
+        if (NetavarkPlugin.Isolation(call) is { } isolation)
+            await CheckAsync(api, isolation, cancellation);
+        var attached = await AttachAsync(api, request, cancellation);
+        foreach (var warning in NetavarkPlugin.Warnings(call, attached.Network))
+            Warn(warning);
+        return NetavarkPlugin.Status(attached, usesDns);
+    }
+
+    /// <summary>podman shows a plugin's standard error to its user.</summary>
+    private static void Warn(string text) => Console.Error.WriteLine($"overlaynet: warning: {text}");
 
     private static async Task<Network> CheckAsync(ApiClient api, NetworkCreateRequest wanted, CancellationToken cancellation)
     {
@@ -74,8 +109,8 @@ internal static class NetavarkCommand
         catch (CommandFailure e) when (e.Code == "unknown-field" && request.Container is { } container)
         {
             // The daemon has not been restarted since the upgrade, and gets the request that its own release would send.
-            if (container.PublishedPort is { } port)
-                await Console.Error.WriteLineAsync($"overlaynet: warning: port {port} is not published; publish a service's port instead");
+            foreach (var port in HostPorts.Entries(request.Labels))
+                Warn($"port {port} is not published until the upgraded overlaynetd is restarted");
             var name = DnsLabel.From(container.Name ?? container.Id);
             return await AttachAsync(api, request with { Container = null, Name = name, Aliases = [.. container.Aliases!] }, cancellation);
         }

@@ -1,5 +1,4 @@
 using System.Net;
-using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using OverlayNet.Contracts;
@@ -8,13 +7,12 @@ using OverlayNet.Tools.Output;
 
 namespace OverlayNet.Tools.Netavark;
 
-/// <summary>Translates between netavark's plugin API 1.0.0 (podman 5) and the daemon's attachment service.</summary>
+/// <summary>Translates between netavark's plugin API 1.0.0 (podman 5 and later) and the daemon's attachment service.</summary>
 internal static class NetavarkPlugin
 {
     public const string ApiVersion = "1.0.0";
-    private const string NetworkOption = "network", ServiceOption = "service";
+    private const string NetworkOption = "network", ServiceOption = "service", DnsOption = "dns";
     private const string ContainerLabel = "overlaynet.netavark.container";
-    private const string PodmanAddresses = "/run/containers/networks/ipam.db";
 
     /// <exception cref="CommandFailure">It is no JSON object.</exception>
     public static JsonObject Parse(string input)
@@ -39,15 +37,11 @@ internal static class NetavarkPlugin
     /// <exception cref="CommandFailure">An option has no counterpart.</exception>
     public static NetworkCreateRequest Requirements(JsonObject podman)
     {
-        RefuseUnknown(podman["options"], NetworkOption, ServiceOption);
+        RefuseUnknown(podman["options"], NetworkOption, ServiceOption, DnsOption);
+        _ = UsesDns(podman);
+        foreach (var (flag, value, reason) in Unsupported(podman))
+            throw new CommandFailure(ExitCodes.BadInput, $"{flag} '{value}': {reason}", $"omit --{flag}");
         var subnets = (podman["subnets"] as JsonArray ?? []).ToLookup(entry => Text(entry, "subnet")?.Contains(':') == true);
-        foreach (var (flag, value) in new[] { ("route", podman["routes"]), ("dns", podman["network_dns_servers"]) }
-            .Concat(subnets.SelectMany(family => family).Select(entry => ("ip-range", entry?["lease_range"]))))
-        {
-            if (value is not (null or JsonArray { Count: 0 }))
-                throw new CommandFailure(ExitCodes.BadInput, $"{flag} '{value.ToJsonString()}': the driver does not have this option",
-                    $"omit --{flag}");
-        }
         return new NetworkCreateRequest
         {
             Name = NetworkOf(podman),
@@ -58,6 +52,48 @@ internal static class NetavarkPlugin
             Gateway6 = Join(subnets[true].Select(entry => Text(entry, "gateway"))),
             Internal = (bool?)podman["internal"],
         };
+    }
+
+    /// <summary>
+    /// What a container's start must say instead of refusing: the network has an option from an earlier release or from
+    /// <c>podman network update</c>, or its ports depend on the container's other networks, which netavark does not name.
+    /// </summary>
+    public static IEnumerable<string> Warnings(JsonObject call, Network overlay)
+    {
+        foreach (var (flag, value, reason) in Unsupported(Section(call, "network")))
+            yield return $"the podman network's {flag} '{value}' has no effect: {reason}";
+        if (overlay.Internal && Ports(call).Any())
+            yield return HostPorts.InternalWarning(overlay);
+    }
+
+    /// <summary>
+    /// The warning of <c>podman network create --disable-dns</c>. It cannot be refused, because podman's Docker API also clears
+    /// <c>dns_enabled</c> for every plugin's network.
+    /// </summary>
+    public static string? DnsWarning(JsonObject podman) => (bool?)podman["dns_enabled"] == false && Option(podman, DnsOption) is null
+        ? $"containers use the overlay network's DNS server even with --disable-dns; to turn that off, use -o {DnsOption}=false"
+        : null;
+
+    /// <summary>Whether containers get the overlay network's DNS server. podman applies a container's --dns only if they do not.</summary>
+    public static bool UsesDns(JsonObject network) => Option(network, DnsOption) is not { } text || (Booleans.Parse(text)
+        ?? throw new CommandFailure(ExitCodes.BadInput, $"option '{DnsOption}={text}' is neither true nor false",
+            $"write {DnsOption}=false"));
+
+    /// <summary>The flags of <c>podman network create</c> in a network that have no counterpart.</summary>
+    private static IEnumerable<(string Flag, string Value, string Reason)> Unsupported(JsonObject network)
+    {
+        const string addresses = "the cluster assigns the addresses";
+        (string Flag, JsonNode? Value, string Reason)[] fields =
+        [
+            ("route", network["routes"], "the driver does not add static routes"),
+            ("dns", network["network_dns_servers"], "OverlayNet's DNS server forwards to the servers in the setting dns.upstreams"),
+            ("interface-name", network["network_interface"], "an overlay network has no bridge or parent interface on the host"),
+            .. (network["subnets"] as JsonArray ?? []).Select(entry => ("ip-range", entry?["lease_range"], addresses)),
+            .. (network["ipam_options"] as JsonObject ?? []).Where(option => (option.Key, $"{option.Value}") is not ("driver", "none"))
+                .Select(option => (option.Key == "driver" ? "ipam-driver" : "ipam-opt", option.Value, addresses)),
+        ];
+        return fields.Select(field => (field.Flag, Value: field.Value is JsonValue ? $"{field.Value}" : field.Value?.ToJsonString() ?? "",
+            field.Reason)).Where(field => field.Value is not ("" or "[]"));
     }
 
     /// <summary>The podman network, completed with the overlay network's settings. podman assigns no addresses itself.</summary>
@@ -74,23 +110,20 @@ internal static class NetavarkPlugin
         return result;
     }
 
+    /// <summary>What must still hold at each start: the overlay network may have been replaced by one that leads outside.</summary>
+    public static NetworkCreateRequest? Isolation(JsonObject call) => Section(call, "network") is var network
+        && (bool?)network["internal"] == true ? new NetworkCreateRequest { Name = NetworkOf(network), Internal = true } : null;
+
     public static DetachRequest Detach(JsonObject call, string netns) =>
         new() { Network = NetworkOf(Section(call, "network")), Netns = netns };
 
-    /// <param name="addressDatabase">podman's database of the addresses that it has assigned on its own networks.</param>
-    public static AttachRequest Attach(JsonObject call, string netns, string addressDatabase = PodmanAddresses)
+    public static AttachRequest Attach(JsonObject call, string netns)
     {
         var (network, options) = (Section(call, "network"), Section(call, "network_options"));
         RefuseUnknown(options["options"]);
         var addresses = Strings(options["static_ips"]);
         var containerId = Text(call, "container_id") ?? throw new CommandFailure(ExitCodes.BadInput,
             "container_id is missing from the netavark request");
-        // netavark passes the ports to every network of the container, in any order, and does not name the others. podman assigns the
-        // addresses of its bridge networks before that, and stores them under the container's id (containers/common, netavark/ipam.go).
-        var port = call["port_mappings"] is JsonArray and [{ } mapping, ..] && !(File.Exists(addressDatabase)
-            && File.ReadAllBytes(addressDatabase).AsSpan().IndexOf(Encoding.ASCII.GetBytes(containerId)) >= 0)
-            ? $"{mapping["host_port"]}:{mapping["container_port"]}"
-            : null;
         return new AttachRequest
         {
             Network = NetworkOf(network),
@@ -100,17 +133,25 @@ internal static class NetavarkPlugin
             Ip6 = Join(addresses.Where(address => address.Contains(':'))),
             Mac = Text(options, "static_mac"),
             Interface = Text(options, "interface_name"),
-            Labels = new Dictionary<string, string> { [ContainerLabel] = containerId },
+            Labels = HostPorts.AddTo(new() { [ContainerLabel] = containerId }, Ports(call)),
             Container = new RuntimeContainer("netavark", Text(network, "name") ?? "", containerId, Text(call, "container_name"),
-                Strings(options["aliases"]), port),
+                Strings(options["aliases"])),
         };
     }
 
+    /// <summary>A mapping may name several protocols, and a range of 0 is one port.</summary>
+    private static IEnumerable<HostPorts> Ports(JsonObject call) =>
+        from mapping in call["port_mappings"] as JsonArray ?? []
+        from protocol in (Text(mapping, "protocol") ?? "").Split(',')
+        select HostPorts.Create(Text(mapping, "host_ip"), protocol, Number(mapping, "host_port"), Number(mapping, "container_port"),
+                Math.Max(Number(mapping, "range"), 1), out var problem)
+            ?? throw new CommandFailure(ExitCodes.BadInput, $"publish '{mapping?.ToJsonString()}': {problem}", "correct or omit this -p");
+
     /// <summary>What podman shows of the attachment and writes into resolv.conf.</summary>
-    public static JsonObject Status(AttachResponse attached) => new()
+    public static JsonObject Status(AttachResponse attached, bool usesDns = true) => new()
     {
-        ["dns_search_domains"] = new JsonArray($"{attached.Network.Name}.{attached.ClusterDomain}"),
-        ["dns_server_ips"] = new JsonArray([.. attached.Dns.Select(address => (JsonNode)JsonValue.Create(address.ToString())!)]),
+        ["dns_search_domains"] = usesDns ? new JsonArray($"{attached.Network.Name}.{attached.ClusterDomain}") : [],
+        ["dns_server_ips"] = usesDns ? new JsonArray([.. attached.Dns.Select(address => (JsonNode)JsonValue.Create($"{address}")!)]) : [],
         ["interfaces"] = new JsonObject
         {
             [attached.Endpoint.Interface] = new JsonObject
@@ -135,7 +176,7 @@ internal static class NetavarkPlugin
     {
         if ((options as JsonObject)?.FirstOrDefault(option => !known.Contains(option.Key)) is { Key: { } name, Value: var value })
             throw new CommandFailure(ExitCodes.BadInput, $"option '{name}={value}' is unknown",
-                $"omit it; the options of 'podman network create' are {NetworkOption} and {ServiceOption}");
+                $"omit it; the options of 'podman network create' are {NetworkOption}, {ServiceOption} and {DnsOption}");
     }
 
     /// <summary>Several values stay together, so that the daemon refuses them.</summary>
@@ -151,6 +192,9 @@ internal static class NetavarkPlugin
         parent is JsonObject section && section[name] is JsonValue value && value.TryGetValue<string>(out var text) && text.Length > 0
             ? text
             : null;
+
+    private static int Number(JsonNode? parent, string name) =>
+        parent is JsonObject section && section[name] is JsonValue value && value.TryGetValue<int>(out var number) ? number : 0;
 
     private static List<string> Strings(JsonNode? list) =>
         list is JsonArray array ? [.. array.Select(entry => (string?)entry).OfType<string>()] : [];

@@ -1,0 +1,142 @@
+using System.Net;
+using OverlayNet.Kernel;
+using OverlayNet.Kernel.Netlink;
+using OverlayNet.Vip.Balancers;
+
+namespace OverlayNet.Vip.Ingress;
+
+/// <summary>Makes the kernel publish the ports of this node's containers (<see cref="ContainerPortTables"/>). Not thread-safe.</summary>
+/// <param name="owner">Tells this node's tables from those of another daemon on the same host.</param>
+internal sealed class ContainerPorts(string owner)
+{
+    private const string Name = "container ports";
+    private const uint MainTable = 254;
+    private readonly ContainerPortTables[] _families = [new(NfFamily.IPv4, owner), new(NfFamily.IPv6, owner)];
+
+    // VNIs of networks whose namespace is known to have none of these tables. Most networks are opened only once.
+    private readonly HashSet<int> _withoutTables = [];
+
+    /// <param name="nft">The host's ruleset.</param>
+    /// <param name="write">False: only report the differences.</param>
+    internal void Reconcile(VipConfig config, NetworkNamespace host, NfTables nft, bool write, List<VipChange> changes,
+        List<VipError> errors)
+    {
+        var present = _families.ToDictionary(tables => tables, tables => Elements(nft, tables.HostName));
+        var published = new List<NetworkForwards>();
+        foreach (var network in config.Networks)
+        {
+            if (network.Tasks.Any(task => task.Ports.Count > 0))
+                _withoutTables.Remove(network.Vni);
+            else if (_withoutTables.Contains(network.Vni))
+                continue;
+            try
+            {
+                var count = published.Count;
+                using var netns = NamedNamespaces.OpenPinned(network.Netns);
+                using var inside = NfTables.Open(netns);
+                foreach (var tables in _families)
+                {
+                    var forwards = Plan(network, netns, tables.Family, present[tables]);
+                    if (forwards is not null)
+                        published.Add(forwards);
+                    if (Update(netns, inside, tables.NetworkName, forwards is null ? null : tables.Network(forwards), write))
+                        changes.Add(new VipChange(Name, network.Name, network.Netns, $"{tables.NetworkName} updated"));
+                }
+                if (write && published.Count == count)
+                    _withoutTables.Add(network.Vni);
+            }
+            catch (KernelException e)
+            {
+                errors.Add(new VipError(Name, network.Name, null, network.Netns, e.Message, e is not NetlinkException && e.Errno == 2));
+            }
+        }
+        foreach (var tables in _families)
+        {
+            var networks = published.FindAll(network => IngressTables.FamilyOf(network.Inside) == tables.Family);
+            var table = networks.Count == 0 ? null : tables.Host(networks,
+                config.Networks.SelectMany(network => IngressTables.FrontsOf(network, tables.Family)),
+                Contested(config, networks, tables.Family, errors));
+            if (Update(host, nft, tables.HostName, table, write))
+                changes.Add(new VipChange(Name, "all", "host", $"{tables.HostName} updated"));
+        }
+    }
+
+    /// <returns>Null: the network publishes no container's port in this family.</returns>
+    private static NetworkForwards? Plan(VipNetwork network, NetworkNamespace netns, NfFamily family, List<NfElement> present)
+    {
+        var subnet = family == NfFamily.IPv4 ? network.Subnet4 : network.Subnet6;
+        var forwards = ContainerPortTables.Number(network,
+            from task in network.Tasks
+            let address = family == NfFamily.IPv4 ? task.Address4 : task.Address6
+            where address is not null && subnet is not null && task.Ports.Count > 0
+            let isDefaultRoute = HasDefaultRoute(task, subnet!.Value)
+            where isDefaultRoute is not null
+            from port in task.Ports
+            where port.Address is null || port.Address.AddressFamily == address.AddressFamily
+            select new PortForward(port, address, isDefaultRoute.Value), present);
+        return forwards.Count > 0 && PublishedPorts.UplinkAddresses(netns, network.Uplink)
+            .Find(address => IngressTables.FamilyOf(address) == family) is { } inside
+                ? new NetworkForwards(network, inside, forwards)
+                : null;
+    }
+
+    /// <summary>Whether a container's preferred default route goes through a subnet; null: the container has ended.</summary>
+    private static bool? HasDefaultRoute(VipTask task, IPNetwork subnet)
+    {
+        try
+        {
+            using var netns = NetworkNamespace.Open(task.NetnsPath);
+            using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
+            return new RouteRoutes(socket).Dump()
+                .Where(route => route is { Table: MainTable, Type: RouteType.Unicast, Destination.PrefixLength: 0 }
+                    && route.Destination.BaseAddress.AddressFamily == subnet.BaseAddress.AddressFamily)
+                .OrderBy(route => route.Metric).Select(route => route.Gateway).FirstOrDefault() is { } gateway && subnet.Contains(gateway);
+        }
+        catch (KernelException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Returns the services' published ports, and reports those that a container had taken before.</summary>
+    private static HashSet<IngressTables.Port> Contested(VipConfig config, List<NetworkForwards> networks, NfFamily family,
+        List<VipError> errors)
+    {
+        var services = config.Networks.SelectMany(network => IngressTables.PortsOf(network, family)).ToHashSet();
+        foreach (var network in networks)
+        {
+            foreach (var (port, container, _) in network.Forwards.Where(forward => services.Contains(new(forward.Port.Protocol,
+                forward.Port.Published)) && !(forward.Port.Bound is { } bound && IPAddress.IsLoopback(bound))))
+                errors.Add(new VipError(Name, network.Network.Name, null, "host",
+                    $"{(port.Protocol == VipPort.Tcp ? "tcp" : "udp")} port {port.Published} is published by the container {container}, " +
+                    "so a service's port with this number does not answer here; stop that container or publish another port"));
+        }
+        return services;
+    }
+
+    /// <param name="wanted">Null: there must be no such table.</param>
+    /// <returns>Whether the kernel differed.</returns>
+    private static bool Update(NetworkNamespace netns, NfTables nft, NfTable name, OwnedTable? wanted, bool write)
+    {
+        if (wanted?.IsIn(nft) ?? !OwnedTable.Exists(nft, name))
+            return false;
+        if (!write)
+            return true;
+        var changed = Elements(nft, name).ToHashSet();
+        changed.SymmetricExceptWith(wanted?.Elements ?? []);
+        if (wanted is null)
+            OwnedTable.Remove(nft, name);
+        else
+            wanted.Replace(nft);
+        // A UDP flow keeps its first translation while its client sends. No reply comes from the unspecified address, so all are deleted.
+        StaleFlows.Forget(netns, name.Family == NfFamily.IPv4 ? IPAddress.Any : IPAddress.IPv6Any,
+            ContainerPortTables.UdpPorts(changed), []);
+        return true;
+    }
+
+    private static List<NfElement> Elements(NfTables nft, NfTable table) => !OwnedTable.Exists(nft, table) ? [] :
+    [
+        .. nft.Sets(table).SelectMany(set => nft.Elements(table, set.Set.Name),
+            (set, element) => NfElement.Of(set.Set.Name, element.Key, element.Data)),
+    ];
+}
