@@ -30,6 +30,9 @@ public sealed class PackageTests
         Assert.True(keys.Count > 15);
         Assert.All(keys, key => Assert.Contains(documented, line => line.StartsWith($"#{key}:", StringComparison.Ordinal)));
 
+        // The Swarm plugin needs no further package: its programs run in its own root.
+        machine.Run("sh", "-c", "chroot $(overlaynet-docker-plugin)/rootfs /bin/sh -c '/bin/ln -s a /run/b && /bin/sleep 0'").Succeeded();
+
         Lay(machine);
         var links = Links(machine);
         var client = new SteadyClient(
