@@ -3,12 +3,12 @@ using OverlayNet.RuntimeTests.Docker;
 
 namespace OverlayNet.RuntimeTests.Package;
 
-/// <summary>The image of the Dockerfile, built on a Debian of debootstrap's and run as its head says.</summary>
+/// <summary>The image of the Dockerfile, built on a Debian of debootstrap's and run with a host's namespaces.</summary>
 public sealed class DockerfileTests
 {
     private const string Base = "overlaynet-test-base", Image = "overlaynet-test";
 
-    // linux/capability.h; the ones of the Dockerfile's head.
+    // linux/capability.h; those of docs/examples/compose.yaml that a single manager needs.
     private static readonly (string Name, int Bit)[] Capabilities =
     [
         ("NET_ADMIN", 12), ("NET_RAW", 13), ("NET_BIND_SERVICE", 10), ("SYS_ADMIN", 21), ("SYS_CHROOT", 18), ("SYS_PTRACE", 19),
@@ -23,6 +23,8 @@ public sealed class DockerfileTests
             File.ReadLines("/proc/self/status").First(line => line.StartsWith("CapBnd:", StringComparison.Ordinal))[7..].Trim(), 16);
         return Capabilities.Where(capability => (bounding >> capability.Bit & 1) != 0).Select(capability => capability.Name);
     }
+
+    internal static IEnumerable<string> Lacking() => Capabilities.Select(capability => capability.Name).Except(Given());
 
     [Fact]
     public void The_image_builds_without_a_network_and_serves_a_host()
@@ -41,9 +43,9 @@ public sealed class DockerfileTests
             $"| docker -H unix://{docker.Socket} import - {Base}").Succeeded();
 
         Commands.Run(TimeSpan.FromMinutes(5), "env", "DOCKER_BUILDKIT=0", "docker", "-H", $"unix://{docker.Socket}", "build", "--network",
-            "none", "--build-arg", $"BASE={Base}", "-t", Image, context).Succeeded();
+            "none", "--build-arg", $"BASE={Base}", "--build-arg", "PACKAGES=", "-t", Image, context).Succeeded();
 
-        // The daemon in its container, with the capabilities of the Dockerfile's head and no others.
+        // The daemon in its container, with these capabilities and no others.
         string[] state = ["/run/overlaynet", "/var/lib/overlaynet"];
         foreach (var directory in state)
             Directory.CreateDirectory(docker.Directory + directory);
