@@ -97,6 +97,9 @@ public sealed record OverlayNetwork
     /// </summary>
     public bool HostAccess { get; init; }
 
+    /// <summary>A container of this node publishes ports on the host through this network.</summary>
+    public bool PublishesContainerPorts { get; init; }
+
     /// <summary>Carried by the tunnel. Without one it is taken down rather than carried in the clear.</summary>
     public bool Encrypted { get; init; }
 

@@ -71,6 +71,9 @@ public sealed record VipTask
     public IPAddress? Address4 { get; init; }
     public IPAddress? Address6 { get; init; }
     public MacAddress Mac { get; init; }
+
+    /// <summary>The ports that it publishes on this host.</summary>
+    public IReadOnlyList<ContainerPort> Ports { get; init; } = [];
 }
 
 /// <summary>A service's virtual addresses and the real servers behind them.</summary>

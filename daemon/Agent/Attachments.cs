@@ -17,6 +17,8 @@ internal sealed partial class Attachments(
     string nodeId, SnapshotFollower follower, LocalEndpoints endpoints, Func<Network, int> mtuOf, EventLogger events,
     ILogger<Attachments> logger)
 {
+    private readonly HostPortClaims _hostPorts = new(() => endpoints.All, events);
+
     /// <summary>The network that <see cref="NetworkCreateRequest.Name"/> refers to, if it has the options that a runtime asks for.</summary>
     /// <exception cref="RegistryException">There is no such network, or an option differs.</exception>
     public Network RequireNetwork(NetworkCreateRequest wanted)
@@ -32,6 +34,7 @@ internal sealed partial class Attachments(
     {
         var identity = IdentityOf(request.Netns);
         CheckOptions(request);
+        using var ports = _hostPorts.Reserve(request, () => Known);
         var @interface = request.Interface ?? "eth0";
         var id = request.Container is { } container
             ? ContainerNames.EndpointId(nodeId, container.Network, container.Id, @interface)
@@ -99,10 +102,6 @@ internal sealed partial class Attachments(
         if (new[] { request.Ip, request.Ip6 }.FirstOrDefault(addresses => addresses?.Contains(',') == true) is { } several)
             throw Refuse.Invalid("invalid-address", "ip", several, "an endpoint can have only one address of each IP family",
                 "give one IPv4 address and one IPv6 address at most");
-        if (request.Container?.PublishedPort is { } port)
-            throw Refuse.Invalid("publish-unsupported", "publish", port,
-                "an overlay network does not publish a container's ports, and the container has no bridge network that would",
-                $"omit -p and publish a service's port instead: overlaynet service create --network {request.Network} --port {port} NAME");
     }
 
     /// <summary>Only the registry knows whether a name is free: this node's snapshot may lag, and lost endpoints give theirs up.</summary>

@@ -61,9 +61,8 @@ public sealed record AttachRequest : EndpointSpec
 /// <param name="Network">The runtime's own name for the network.</param>
 /// <param name="Name">The container's name, in any spelling; null: it has only its id.</param>
 /// <param name="Aliases">In any spelling; they are converted like the name.</param>
-/// <param name="PublishedPort">A port that the runtime expects this network to publish on the host, as HOST:CONTAINER.</param>
 public sealed record RuntimeContainer(
-    string Runtime, string Network, string Id, string? Name = null, IReadOnlyList<string>? Aliases = null, string? PublishedPort = null);
+    string Runtime, string Network, string Id, string? Name = null, IReadOnlyList<string>? Aliases = null);
 
 public sealed record AttachResponse
 {

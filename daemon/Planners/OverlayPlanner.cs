@@ -176,6 +176,7 @@ public static class OverlayPlanner
             Encrypted = network.Encrypted,
             PeerLinks = PeerPlanner.Links(snapshot, node, network),
             HostAccess = own is not null && !network.Internal && !SharesSubnet(snapshot, network),
+            PublishesContainerPorts = containers.Any(endpoint => HostPortPlanner.Publishes(network, endpoint)),
             Endpoints =
             [
                 .. containers

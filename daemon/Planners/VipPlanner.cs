@@ -135,6 +135,7 @@ public static class VipPlanner
                         Address4 = endpoint.Address4,
                         Address6 = endpoint.Address6,
                         Mac = MacAddress.Parse(endpoint.Mac),
+                        Ports = HostPortPlanner.Plan(network, endpoint),
                     }),
             ],
             Services = services,

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Net;
 
 namespace OverlayNet.Vip.Ingress;
 
@@ -13,14 +14,15 @@ public sealed record PortHolder(byte Protocol, ushort Port, int? Process, string
 
     /// <summary>Who listens on a port in the calling thread's network namespace, at any address; null: nobody.</summary>
     /// <param name="beyondLoopback">Not counting sockets bound to a loopback address, which published ports leave alone.</param>
-    public static PortHolder? Find(byte protocol, ushort port, bool beyondLoopback = false)
+    /// <param name="at">Counting only sockets that conflict with one bound to this address.</param>
+    public static PortHolder? Find(byte protocol, ushort port, bool beyondLoopback = false, IPAddress? at = null)
     {
         var name = protocol == VipPort.Tcp ? "tcp" : "udp";
         foreach (var file in new[] { $"/proc/thread-self/net/{name}", $"/proc/thread-self/net/{name}6" })
         {
             if (!File.Exists(file))
                 continue;
-            if (FindInode(File.ReadLines(file), protocol, port, beyondLoopback) is { } inode)
+            if (FindInode(File.ReadLines(file), protocol, port, beyondLoopback, at) is { } inode)
             {
                 var process = ProcessOf(inode);
                 return new PortHolder(protocol, port, process, process is null ? null : CommandOf(process.Value));
@@ -30,7 +32,8 @@ public sealed record PortHolder(byte Protocol, ushort Port, int? Process, string
     }
 
     /// <summary>The socket that listens on a port, from the lines of /proc/net/tcp and its like (proc_net_tcp.rst).</summary>
-    internal static string? FindInode(IEnumerable<string> lines, byte protocol, ushort port, bool beyondLoopback = false)
+    internal static string? FindInode(IEnumerable<string> lines, byte protocol, ushort port, bool beyondLoopback = false,
+        IPAddress? at = null)
     {
         var state = protocol == VipPort.Tcp ? Listening : Unconnected;
         foreach (var line in lines.Skip(1))
@@ -41,10 +44,20 @@ public sealed record PortHolder(byte Protocol, ushort Port, int? Process, string
                     CultureInfo.InvariantCulture, out var local) && local == port
                 && int.TryParse(fields[StateField], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var found)
                 && found == state
+                && (at is null || Conflicts(fields[LocalField].Split(':')[0], at.GetAddressBytes()))
                 && !(beyondLoopback && IsLoopback(fields[LocalField].AsSpan(0, fields[LocalField].LastIndexOf(':')))))
                 return fields[InodeField];
         }
         return null;
+    }
+
+    /// <param name="local">A socket's address, in words of four octets in host (little-endian) order.</param>
+    private static bool Conflicts(string local, byte[] address)
+    {
+        byte[] bound = [.. Convert.FromHexString(local).Chunk(4).SelectMany(word => Enumerable.Reverse(word))];
+        // A socket on all IPv6 addresses usually takes IPv4 too.
+        return bound.Length >= address.Length && (!bound.AsSpan().ContainsAnyExcept((byte)0)
+            || (bound.Length == address.Length && (bound.SequenceEqual(address) || !address.AsSpan().ContainsAnyExcept((byte)0))));
     }
 
     /// <summary>127.0.0.0/8, ::ffff:127.0.0.0/104 or ::1, in words of four octets in host (little-endian) order.</summary>

@@ -18,6 +18,7 @@ public sealed class PublishedPorts(string owner, string? hostNamespace = null, T
     private static readonly NfFamily[] Families = [NfFamily.IPv4, NfFamily.IPv6];
     private readonly NftBalancer _balancer = new(time ?? TimeProvider.System, Name, NftSchema.PublishedPrefix);
     private readonly HashSet<int> _publishNothing = [];
+    private readonly ContainerPorts _containers = new(owner);
 
     // By VNI, as of the last application: finding them out takes looks into the network's namespace and into containers.
     private Dictionary<int, List<VipNetwork>> _ways = [];
@@ -151,6 +152,7 @@ public sealed class PublishedPorts(string owner, string? hostNamespace = null, T
             _granted.Remove((table, IngressTables.Ports));
             _granted.Remove((table, IngressTables.LoopbackPorts));
         }
+        _containers.Reconcile(config, netns, nft, write, changes, errors);
         if (write)
             _generation = generation;
     }
@@ -193,7 +195,7 @@ public sealed class PublishedPorts(string owner, string? hostNamespace = null, T
         return true;
     }
 
-    private static List<IPAddress> UplinkAddresses(NetworkNamespace netns, string uplink)
+    internal static List<IPAddress> UplinkAddresses(NetworkNamespace netns, string uplink)
     {
         using var route = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
         var link = new RouteLinks(route).Get(uplink);

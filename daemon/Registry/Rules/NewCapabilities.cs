@@ -73,6 +73,11 @@ internal static class NewCapabilities
                 .Select(endpoint => $"endpoint {endpoint.Name}").Order(StringComparer.Ordinal),
             Stores = ["Endpoint.furtherServices"],
         },
+        new("Ports that a podman or CNI container publishes (-p)", "stop the container")
+        {
+            UsedBy = snapshot => snapshot.Endpoints.Values.Where(endpoint => HostPorts.Of(endpoint).Any())
+                .Select(endpoint => $"endpoint {endpoint.Name}").Order(StringComparer.Ordinal),
+        },
         new("External backends (--backend)", "overlaynet service update --backend '' SERVICE")
         {
             UsedBy = snapshot => snapshot.Services.Values.Where(service => service.Backends.Count > 0)

@@ -144,6 +144,9 @@ internal sealed class NftSchema(NfFamily family, int vni, byte? published = null
         var first = published is { } protocol
             ? new NfExpressions().MatchInputInterface(uplink).MatchL4Protocol(protocol)
             : new NfExpressions();
+        // The host and the CNI portmap plugin also send to containers' own addresses, at any port.
+        if (published is not null && subnet is { } containers)
+            first.MatchDestination(containers, inverted: true);
         var dispatch = RuleSpec.Of("a VIP's class", Vip(first, 0)
             .Map(NameOf(NftMap.Services), 0, _words).CtSet(NfCt.Mark, _words).Ct(NfCt.Mark, 0).VerdictMap(Classes, 0));
         RuleSpec[] rules = published is null && nodeAddress is null ? [KeepOlderConnections(), dispatch] : [dispatch];
