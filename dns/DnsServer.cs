@@ -44,7 +44,7 @@ public sealed partial class DnsServer : IDisposable
     private int _nextLoop;
     private bool _stopped;
 
-    private sealed record Listener(string? NetworkId, ListenerSocket? Udp, UdpLoop? Loop, ListenerSocket? Tcp)
+    private sealed record Listener(string? NetworkId, OpenClientResolver? Relay, ListenerSocket? Udp, UdpLoop? Loop, ListenerSocket? Tcp)
     {
         public ListenerView View
         {
@@ -72,7 +72,7 @@ public sealed partial class DnsServer : IDisposable
         _kernel = kernel;
         _workers = new WorkerPool(_cookies, _taps);
         _forwarder = new Forwarder(options, logger, _time);
-        _dispatcher = new ForwardDispatcher(_forwarder, _workers, options);
+        _dispatcher = new ForwardDispatcher(_forwarder, new QueryRelay(options, _time), _workers, options);
         _zone = MakeZone(_config);
         _nodes = MakeView("", NodesNetwork, _config, reverse: false);
         _tcp = new TcpServer(options, _workers, _dispatcher, _time);
@@ -153,18 +153,21 @@ public sealed partial class DnsServer : IDisposable
     /// <param name="udp">Bound to a specific address; null: none.</param>
     /// <param name="tcp">Listening; null: none.</param>
     /// <param name="leaveOpen">Whether the descriptors outlive this server: they are then never closed nor shut down.</param>
+    /// <param name="relay">For a listener that gets redirected queries: opens the resolver that a client meant to ask.</param>
     /// <exception cref="ArgumentException">The id is in use.</exception>
-    public void AddListener(string id, string? networkId, SafeHandle? udp, SafeHandle? tcp, bool leaveOpen)
+    public void AddListener(string id, string? networkId, SafeHandle? udp, SafeHandle? tcp, bool leaveOpen,
+        OpenClientResolver? relay = null)
     {
         lock (_lock)
         {
             ObjectDisposedException.ThrowIf(_stopped, this);
             if (_listeners.ContainsKey(id))
                 throw new ArgumentException($"DNS listener '{id}' already exists; remove it first.", nameof(id));
-            var view = MakeListenerView(networkId);
+            var view = MakeListenerView(networkId, relay);
             var loop = _udp[_nextLoop++ % _udp.Length];
             var listener = new Listener(
                 networkId,
+                relay,
                 udp is null
                     ? null
                     : new ListenerSocket(udp, leaveOpen,
@@ -180,7 +183,7 @@ public sealed partial class DnsServer : IDisposable
         }
     }
 
-    /// <inheritdoc cref="AddListener(string, string?, SafeHandle?, SafeHandle?, bool)"/>
+    /// <inheritdoc cref="AddListener(string, string?, SafeHandle?, SafeHandle?, bool, OpenClientResolver?)"/>
     /// <param name="id">Name for <see cref="RemoveListener"/>.</param>
     /// <param name="networkId">Whose clients ask here; null: the fixed listener.</param>
     /// <param name="udpFd">Descriptor, or -1.</param>
@@ -291,6 +294,9 @@ public sealed partial class DnsServer : IDisposable
                 || !view.Network.ListenerAddresses.SequenceEqual(network.ListenerAddresses);
             var names = view.Apply(network);
             _kernel?.Forget(_kernel.NumberOf(network.Id), [.. names.SelectMany(name => AskedForms(view, name))]);
+            // A new service here hides containers of that name from clients that also are on another network, and ask there.
+            foreach (var other in _sources[network.Id].SelectMany(source => source.NetworkIds).Distinct().Where(id => id != network.Id))
+                _kernel?.Forget(_kernel.NumberOf(other), [.. names.Select(name => (byte[])[.. name, 0])]);
             if (view.Label.Length == 0)
                 Log.BadNetworkName(_logger, network.Name);
         }
@@ -330,10 +336,10 @@ public sealed partial class DnsServer : IDisposable
         _scopes.Clear();
         _sources = _config.Sources.ToLookup(s => s.NetworkId);
         foreach (var listener in _listeners.Values)
-            listener.View = MakeListenerView(listener.NetworkId);
+            listener.View = MakeListenerView(listener.NetworkId, listener.Relay);
     }
 
-    private ListenerView MakeListenerView(string? networkId)
+    private ListenerView MakeListenerView(string? networkId, OpenClientResolver? relay = null)
     {
         Scope fallback;
         IPAddress[] addresses;
@@ -370,6 +376,7 @@ public sealed partial class DnsServer : IDisposable
         {
             ForwardedLabels = labels.Length == 0 ? null : new DomainSet(labels),
             OwnNetworkFirst = networkId is not null && _views.ContainsKey(networkId),
+            Relay = relay is null ? null : (relay, MakeListenerView(networkId)),
         };
     }
 

@@ -1,5 +1,6 @@
 using System.Net;
 using OverlayNet.Daemon.Keeper;
+using OverlayNet.Dns;
 using OverlayNet.Dns.InKernel;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Bpf;
@@ -22,7 +23,6 @@ internal sealed record AnsweredNetwork(string NetworkId, string Netns, IReadOnly
 /// </summary>
 internal sealed partial class AnsweringDevices(KernelAnswers? kernel, KeeperClient keeper, ILogger logger)
 {
-    private const int Port = 53;
     private readonly Dictionary<string, Answering> _networks = [];
     private readonly HashSet<string> _refused = [];
 
@@ -105,7 +105,7 @@ internal sealed partial class AnsweringDevices(KernelAnswers? kernel, KeeperClie
             using var route = NetlinkSocket.Open(NetlinkProtocol.Route);
             var links = new RouteLinks(route);
             var bridge = links.Require(Overlay.Overlay.BridgeName);
-            kernel!.Listen(id, network.NetworkId, network.Addresses, bridge.Mac ?? default, Port);
+            kernel!.Listen(id, network.NetworkId, network.Addresses, bridge.Mac ?? default, DnsPorts.Standard);
             foreach (var device in devices)
                 all &= Try($"{id}/{device}", () => Attach(id, $"{id}/{device}", device, links));
         });

@@ -72,7 +72,7 @@ internal sealed partial class DataPlane(
     public void Resume(Snapshot snapshot)
     {
         var config = dnsPlanner.Plan(snapshot, synced: true, time.GetUtcNow());
-        dns.Resume(config, AnsweredNetworks(snapshot, config, null, _ => true));
+        dns.Resume(config, AnsweredNetworks(snapshot, config, null, _ => true), dnsPlanner.PlanRedirects(snapshot));
     }
 
     public ApplyOutcome Apply(Snapshot snapshot, IReadOnlySet<string> suppressed, Comparison comparison)
@@ -293,19 +293,18 @@ internal sealed partial class DataPlane(
         using var span = Traces.Child("apply dns");
         var config = dnsPlanner.Plan(pass.Snapshot, synced: true, time.GetUtcNow(), pass.Suppressed);
         var networks = AnsweredNetworks(pass.Snapshot, config, overlayConfig, name => pass.Whole || pass.Scope.Networks.Contains(name));
-        if (dns.Apply(config, networks, pass.Compares) is not { } failures)
+        if (dns.Apply(config, networks, dnsPlanner.PlanRedirects(pass.Snapshot, pass.Suppressed), pass.Compares) is not { } failures)
         {
             _dnsPart.Reached(pass.Snapshot.Revision);
             return;
         }
         Count("dns", 0, 0, failures.Count);
-        foreach (var (address, error) in failures)
+        foreach (var (subject, action, error) in failures)
         {
-            Log.Failed(logger, "dns", address, "listen", error);
-            pass.Errors.TryAdd($"dns/{address}", error);
+            Log.Failed(logger, "dns", subject, action, error);
+            pass.Errors.TryAdd($"dns/{subject}", error);
         }
-        _dnsPart.Done(pass.Snapshot.Revision,
-            failures.Count > 0 ? failures.First() is var (address1, error1) ? $"{address1}: {error1}" : null : null, time.GetUtcNow());
+        _dnsPart.Done(pass.Snapshot.Revision, failures is [var first, ..] ? $"{first.Subject}: {first.Message}" : null, time.GetUtcNow());
     }
 
     private static void Count(string part, int changes, int mended, int errors)

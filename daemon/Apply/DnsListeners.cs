@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Win32.SafeHandles;
+using OverlayNet.Daemon.DnsRedirect;
 using OverlayNet.Daemon.Keeper;
 using OverlayNet.Dns;
 using OverlayNet.Kernel;
@@ -10,15 +11,15 @@ namespace OverlayNet.Daemon.Apply;
 /// <summary>One address the DNS server is to listen at.</summary>
 /// <param name="NetworkId">Whose clients ask there; null: the node itself.</param>
 /// <param name="Netns">Name of the namespace the address is in; null: the host's.</param>
-public sealed record DnsListenAddress(string? NetworkId, string? Netns, IPAddress Address);
+/// <param name="Port"><see cref="DnsPorts.Standard"/> or <see cref="DnsPorts.Redirected"/>.</param>
+public sealed record DnsListenAddress(string? NetworkId, string? Netns, IPAddress Address, int Port = DnsPorts.Standard);
 
 /// <summary>
 /// Keeps the server's sockets as desired: taken over from the keeper where a predecessor left them, else made inside
 /// the network's namespace and given to the keeper, so that a successor finds them with the queries that wait in them.
 /// </summary>
-internal sealed partial class DnsListeners(DnsServer server, KeeperClient keeper, ILogger logger)
+internal sealed partial class DnsListeners(DnsServer server, KeeperClient keeper, DnsRedirects redirects, ILogger logger)
 {
-    private const int Port = 53;
     private readonly Dictionary<string, (SafeFileHandle Udp, SafeFileHandle Tcp)> _open = [];
     private readonly Dictionary<string, string> _identities = [];
 
@@ -94,7 +95,7 @@ internal sealed partial class DnsListeners(DnsServer server, KeeperClient keeper
             using var netns = NamedNamespaces.OpenPinned(listen.Netns);
             _identities[listen.Netns] = identity = netns.Identity;
         }
-        return $"dns/{listen.Netns}/{identity}/{listen.Address}";
+        return $"dns/{listen.Netns}/{identity}/{listen.Address}{(listen.Port == DnsPorts.Standard ? "" : $":{listen.Port}")}";
     }
 
     private void Open(string key, DnsListenAddress listen)
@@ -115,13 +116,14 @@ internal sealed partial class DnsListeners(DnsServer server, KeeperClient keeper
             Log.Opened(logger, key);
         }
         _open[key] = (udp, tcp);
-        server.AddListener(key, listen.NetworkId, udp, tcp, leaveOpen: true);
+        server.AddListener(key, listen.NetworkId, udp, tcp, leaveOpen: true,
+            listen.Port == DnsPorts.Redirected ? redirects.RelayOf(listen.NetworkId!) : null);
     }
 
     private static (SafeFileHandle Udp, SafeFileHandle Tcp) Make(DnsListenAddress listen)
     {
         // Free bind: a v6 address may still be tentative.
-        var endPoint = new IPEndPoint(listen.Address, Port);
+        var endPoint = new IPEndPoint(listen.Address, listen.Port);
         if (listen.Netns is null)
             return DnsSockets.Open(endPoint, freeBind: true);
         using var netns = NamedNamespaces.OpenPinned(listen.Netns);

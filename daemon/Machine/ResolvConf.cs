@@ -5,21 +5,46 @@ using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Machine;
 
-/// <summary><c>/etc/netns/NAME/resolv.conf</c>, which <c>ip netns exec NAME</c> shows as /etc/resolv.conf. Only for namespaces with a
-/// name.</summary>
+/// <summary>
+/// <c>/etc/netns/NAME/resolv.conf</c>, which <c>ip netns exec NAME</c> shows as /etc/resolv.conf. Only for namespaces with a name. The
+/// file lists all networks of the namespace, and is removed when the namespace leaves the last one.
+/// </summary>
 public static class ResolvConf
 {
     private const string Root = "/etc/netns", FileName = "resolv.conf";
-    private const string Mark = "# written by overlaynetd";
+    private const string Mark = "# written by overlaynetd", OwnersMark = "# for endpoints";
 
-    public static void Write(string netnsPath, Network network, Snapshot snapshot)
+    // MAXNS of glibc and musl.
+    private const int MaxServers = 3;
+    private static readonly Lock Gate = new();
+
+    /// <param name="local">This node's endpoints, without those that are being removed.</param>
+    public static void Write(string netnsPath, IEnumerable<Endpoint> local, Snapshot snapshot, string root = Root)
     {
-        if (PathFor(netnsPath) is not { } path)
+        if (NameOf(netnsPath) is not { } name)
             return;
-        FileOps.CreateDirectory(Path.GetDirectoryName(path)!, FileOps.PublicDirectory);
-        var servers = new[] { network.Gateway4, network.Gateway6 }.OfType<IPAddress>().Select(address => $"nameserver {address}");
-        string[] lines = [Mark, .. servers, $"search {network.Name}.{snapshot.ClusterDomain}", ResolverOptions.Line];
-        FileOps.Write(path, string.Join('\n', lines) + "\n", FileOps.Public);
+        lock (Gate)
+            Update(Path.Combine(root, name, FileName), netnsPath, local, snapshot);
+    }
+
+    /// <summary>Takes an endpoint's network out of its namespace's file, if that file is ours.</summary>
+    /// <param name="local">This node's endpoints, without those that are being removed.</param>
+    /// <exception cref="IOException">The file is there and cannot be changed.</exception>
+    public static void Release(Endpoint endpoint, IEnumerable<Endpoint> local, Snapshot snapshot, string root = Root)
+    {
+        lock (Gate)
+        {
+            // A namespace that was attached by its process ID may have a name too.
+            var names = NameOf(endpoint.Netns) is { } own ? [own]
+                : Directory.Exists(root) ? Directory.GetDirectories(root).Select(directory => Path.GetFileName(directory)) : [];
+            foreach (var name in names)
+            {
+                var (path, netns) = (Path.Combine(root, name, FileName), NamedNamespaces.PathOf(name));
+                if (ReadOurs(path) is { } lines && (NameOf(endpoint.Netns) is not null || NamespaceKey.AreSame(netns, endpoint.Netns)
+                    || lines.Any(line => line.StartsWith(OwnersMark, StringComparison.Ordinal) && line.Split(' ').Contains(endpoint.Id))))
+                    Update(path, netns, local.Where(other => other.Id != endpoint.Id), snapshot);
+            }
+        }
     }
 
     /// <summary>Makes the files readable that earlier releases wrote with mode 0600, which let only root resolve names.</summary>
@@ -41,13 +66,6 @@ public static class ResolvConf
     }
 
     /// <summary>Removes the file if it is ours. Whoever removes the namespace may remove its directory in the same moment.</summary>
-    /// <exception cref="IOException">It is there and cannot be removed.</exception>
-    public static void Remove(string netnsPath)
-    {
-        if (PathFor(netnsPath) is { } path)
-            RemoveFile(path);
-    }
-
     internal static void RemoveFile(string path)
     {
         var directory = Path.GetDirectoryName(path)!;
@@ -65,8 +83,46 @@ public static class ResolvConf
         }
     }
 
-    private static string? PathFor(string netnsPath) =>
-        Path.GetDirectoryName(netnsPath) is "/run/netns" or "/var/run/netns"
-            ? Path.Combine(Root, Path.GetFileName(netnsPath), FileName)
-            : null;
+    private static void Update(string path, string netnsPath, IEnumerable<Endpoint> local, Snapshot snapshot)
+    {
+        var key = NamespaceKey.Of(netnsPath);
+        var owners = local.Where(endpoint => endpoint.Netns.Length > 0 && snapshot.Networks.ContainsKey(endpoint.NetworkId)
+                && (NameOf(endpoint.Netns) == NameOf(netnsPath) || NamespaceKey.Of(endpoint.Netns) == key))
+            .OrderBy(endpoint => endpoint.CreatedAtUnixMs).ThenBy(endpoint => endpoint.Id, StringComparer.Ordinal).ToList();
+        if (owners.Count == 0)
+        {
+            RemoveFile(path);
+            return;
+        }
+        var networks = owners.ConvertAll(endpoint => snapshot.Networks[endpoint.NetworkId]);
+        string[] lines =
+        [
+            Mark,
+            .. networks.SelectMany(network => new[] { network.Gateway4, network.Gateway6 }).OfType<IPAddress>().Distinct().Take(MaxServers)
+                .Select(address => $"nameserver {address}"),
+            $"search {string.Join(' ', networks.Select(network => $"{network.Name}.{snapshot.ClusterDomain}"))}",
+            ResolverOptions.Line,
+            $"{OwnersMark} {string.Join(' ', owners.Select(endpoint => endpoint.Id))}",
+        ];
+        if (ReadOurs(path)?.SequenceEqual(lines) == true)
+            return;
+        FileOps.CreateDirectory(Path.GetDirectoryName(path)!, FileOps.PublicDirectory);
+        // In place: running processes see this file through a bind mount.
+        FileOps.Write(path, string.Join('\n', lines) + "\n", FileOps.Public);
+    }
+
+    private static string[]? ReadOurs(string path)
+    {
+        try
+        {
+            return File.ReadAllLines(path) is [Mark, ..] lines ? lines : null;
+        }
+        catch (Exception e) when (e is FileNotFoundException or DirectoryNotFoundException)
+        {
+            return null;
+        }
+    }
+
+    private static string? NameOf(string netnsPath) =>
+        Path.GetDirectoryName(netnsPath) is "/run/netns" or "/var/run/netns" ? Path.GetFileName(netnsPath) : null;
 }

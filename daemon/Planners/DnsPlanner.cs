@@ -9,7 +9,9 @@ namespace OverlayNet.Daemon.Planners;
 /// From a snapshot to what the DNS server of one node answers. The same input gives the same output; parts that did
 /// not change since the plan before are the same objects, by which the server knows what it need not look at.
 /// </summary>
-public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnlyList<IPAddress> fixedAddresses)
+/// <param name="namespaceOf">Maps all paths of one network namespace to the same key; null: each path is a namespace of its own.</param>
+public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnlyList<IPAddress> fixedAddresses,
+    Func<string, string>? namespaceOf = null)
 {
     private const int SrvUnit = 8, MostDnsWeight = 255;
     private Dictionary<string, PlannedNetwork> _networks = [];
@@ -38,6 +40,18 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
             Forward = forward,
         };
     }
+
+    /// <summary>The containers of this node that may have Docker's resolver, whose queries are to be redirected.</summary>
+    public List<RedirectedContainer> PlanRedirects(Snapshot snapshot, IReadOnlySet<string>? suppressed = null) =>
+    [
+        .. ByContainer(snapshot.ContainersOn(nodeId).Where(endpoint => suppressed?.Contains(endpoint.Id) != true
+                && RedirectedContainer.MayHaveDockerResolver(endpoint)))
+            .Select(endpoints => RedirectedContainer.Of(endpoints, snapshot)).OfType<RedirectedContainer>(),
+    ];
+
+    /// <summary>One namespace may be attached by several paths, such as Docker's and /proc/PID/ns/net.</summary>
+    private IEnumerable<IEnumerable<Endpoint>> ByContainer(IEnumerable<Endpoint> endpoints) => endpoints.GroupBy(endpoint => endpoint.Netns)
+        .GroupBy(path => namespaceOf?.Invoke(path.Key) ?? path.Key, (_, paths) => paths.SelectMany(path => path));
 
     private List<DnsNode> PlanNodes(Snapshot snapshot)
     {
@@ -124,7 +138,9 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
         List<PlannedEndpoint>? before, DateTimeOffset now)
     {
         var known = before?.ToDictionary(endpoint => endpoint.Source.Id);
-        return [.. backends.Where(backend => backend.State != EndpointState.Starting || service?.Service.PublishNotReady == true)
+        // A container has its names from its attachment on. Before that, its endpoint only reserves an address.
+        return [.. backends.Where(backend => backend.State != EndpointState.Starting || backend.Endpoint.Netns.Length > 0
+                || service?.Service.PublishNotReady == true)
             .OrderBy(backend => backend.Endpoint.Id, StringComparer.Ordinal)
             .Select(one => PlanEndpoint(one, service?.EighthsOf(one, now) ?? 0, known?.GetValueOrDefault(one.Endpoint.Id)))];
     }
@@ -144,6 +160,7 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
             Weight = Math.Min(backend.Weight * SrvUnit, MostDnsWeight),
             State = backend.Health switch
             {
+                EndpointState.Starting => DnsEndpointState.Starting,
                 EndpointState.Recovering => DnsEndpointState.Recovering,
                 EndpointState.Draining => DnsEndpointState.Draining,
                 // A failing backend has a share in panic mode.
@@ -159,7 +176,7 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
     private List<DnsSource> PlanSources(Snapshot snapshot)
     {
         var sources = new List<DnsSource>();
-        foreach (var container in snapshot.ContainersOn(nodeId).GroupBy(endpoint => endpoint.Netns))
+        foreach (var container in ByContainer(_networks.Count > 1 ? snapshot.ContainersOn(nodeId) : []))
         {
             var all = container.Select(endpoint => endpoint.NetworkId).Distinct().Order(StringComparer.Ordinal).ToList();
             if (all.Count < 2)

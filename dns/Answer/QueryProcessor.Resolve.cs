@@ -52,14 +52,35 @@ internal sealed unsafe partial class QueryProcessor
             var entry = table.Find(name, relativeLength, hash);
             if (entry == null || (scope.IsNode && query.Labels > 1 && !IsBelowOwnName(ref query, name, table)))
                 continue;
+            // Compose gives a container its alias on all its networks, and the service may be on only one of them.
+            var isService = Entry.IsService(entry);
+            if (!isService && scope.HasSeveralNetworks && HasService(scope.Views, name, relativeLength, hash))
+                continue;
+            if (view.Relay is not null && network == scope.Views[^1])
+                return Withhold(WithheldAnswer.Node);
             Found(network, entry, "name found in one of the client's networks");
-            _unambiguous = query.Labels == 1;
+            _unambiguous = query.Labels == 1
+                && (isService || !view.OwnNetworkFirst || !HasService(view.Sources?.Views, name, relativeLength, hash));
             AnswerEntry(ref query, entry, zone, RootOwner);
             GC.KeepAlive(table);
             return true;
         }
 
         return NotFound(ref query, name, view, scope);
+    }
+
+    private static bool HasService(ReadOnlySpan<NetworkView> networks, byte* name, int length, uint hash)
+    {
+        foreach (var network in networks)
+        {
+            var table = network.Table;
+            var found = Entry.IsService(table.Find(name, length, hash));
+            GC.KeepAlive(table);
+            if (found)
+                return true;
+        }
+
+        return false;
     }
 
     /// <summary>
@@ -84,6 +105,8 @@ internal sealed unsafe partial class QueryProcessor
         {
             if (!scope.InternalOnly && MayLeave(ref query, view))
                 return false;
+            if (view.Relay is not null)
+                return Withhold(WithheldAnswer.UnknownLabel);
             Trace?.Because("single-label name not found in any of the client's networks");
             return Negative(Rcode.NxDomain, zone, RootOwner);
         }
@@ -103,7 +126,13 @@ internal sealed unsafe partial class QueryProcessor
             }
         }
 
-        return scope.InternalOnly && StaysInside(Rcode.NxDomain, zone, RootOwner);
+        return scope.InternalOnly && view.Relay is null && StaysInside(Rcode.NxDomain, zone, RootOwner);
+    }
+
+    private bool Withhold(WithheldAnswer answer)
+    {
+        Withheld = answer;
+        return false;
     }
 
     /// <summary>

@@ -71,6 +71,9 @@ internal sealed unsafe partial class QueryProcessor
             ? new ReadOnlySpan<byte>(_packet + Query.QuestionEnd, _recordSize)
             : default;
 
+    /// <summary>For the query handled last, if it was redirected and the result was <see cref="Forward"/>.</summary>
+    public WithheldAnswer Withheld { get; private set; }
+
     /// <summary>Set to learn how an answer came about; null on the query path.</summary>
     public AnswerTrace? Trace { get; set; }
 
@@ -88,6 +91,7 @@ internal sealed unsafe partial class QueryProcessor
     public int Process(byte* packet, int length, bool tcp, in ClientAddress client, ListenerView view, bool again = false)
     {
         Scope = null;
+        Withheld = WithheldAnswer.None;
         _owner = _first = null;
         _unambiguous = false;
         _recordSize = 0;
@@ -185,6 +189,16 @@ internal sealed unsafe partial class QueryProcessor
         return Finish(ref query, tcp, client);
     }
 
+    /// <summary>Answers the query handled last (which said <see cref="Forward"/>) with a whole message of the client's own resolver.</summary>
+    public int WriteRelayed(ReadOnlySpan<byte> answer, bool tcp, in ClientAddress client)
+    {
+        answer.CopyTo(new Span<byte>(_packet, Limits.Tcp));
+        _position = answer.Length;
+        _rcode = answer[Header.Flags2] & Header.RcodeMask;
+        Counters.Count((Rcode)_rcode);
+        return Tap(ref _scratch[0], tcp, client);
+    }
+
     /// <summary>An empty truncated answer that makes the client come back over TCP.</summary>
     public int Truncate(byte* packet, int length)
     {
@@ -233,6 +247,12 @@ internal sealed unsafe partial class QueryProcessor
         if (query.HasOpt)
             WriteOpt(ref query, tcp, client);
         WriteHeader(questions: 1);
+        return Tap(ref query, tcp, client);
+    }
+
+    /// <returns>The length of the finished answer.</returns>
+    private int Tap(ref ParsedQuery query, bool tcp, in ClientAddress client)
+    {
         for (var i = 0; i < _taps.Length; i++)
         {
             if (--_untilTap[i] > 0)

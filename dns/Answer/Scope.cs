@@ -34,6 +34,9 @@ internal sealed class Scope
 
     public NetworkView[] Views { get; }
 
+    /// <summary>Not counting the nodes' view.</summary>
+    public bool HasSeveralNetworks => Views.Length > 2;
+
     public bool InternalOnly { get; }
 
     /// <summary>The node itself asks, which is on no network and sees all.</summary>
@@ -79,6 +82,12 @@ internal sealed class ListenerView(ZoneInfo zone, Scope scope, SourceMap? source
     public bool OwnNetworkFirst { get; init; }
 
     public SourceMap? Sources { get; } = sources;
+
+    /// <summary>
+    /// On a listener for redirected queries: how to reach a client's own resolver, which gets the names that the cluster does not have,
+    /// and the view to answer from when that resolver has no answer. Null on other listeners.
+    /// </summary>
+    public (OpenClientResolver Open, ListenerView Fallback)? Relay { get; init; }
 
     public Scope ScopeOf(in ClientAddress client) =>
         Sources is null ? DefaultScope : Sources.Find(client) ?? DefaultScope;

@@ -119,6 +119,7 @@ public enum DnsEndpointState
     Recovering,
     Draining,
     Unhealthy,
+    Starting,
 }
 
 /// <summary>A container's attachment to one network.</summary>

@@ -41,7 +41,7 @@ internal sealed partial class AnswerProgram
     private AnswerProgram(AnswerMaps maps, int queriesPerSecond) => (_maps, _queriesPerSecond) = (maps, queriesPerSecond);
 
     /// <param name="listeners">Their number in <see cref="AnswerMaps.Listeners"/>.</param>
-    /// <param name="port">Port asked at, host order.</param>
+    /// <param name="port">Port asked at, host order, besides <see cref="DnsPorts.Redirected"/>.</param>
     /// <param name="queriesPerSecond">Of one client; what is beyond is left to the daemon. 0: no limit.</param>
     public static BpfInstruction[] Build(AnswerMaps maps, uint listeners, int port, int queriesPerSecond)
     {
@@ -107,7 +107,10 @@ internal sealed partial class AnswerProgram
         _b.Load(BpfSize.Byte, R1, R2, Ethernet + (six ? 6 : 9));
         _b.JumpIf(BpfCondition.NotEqual, R1, Udp, _pass);
         _b.Load(BpfSize.Half, R1, R2, 2 + udpAt);
+        var asked = new BpfLabel("to a listener's port");
+        _b.JumpIf(BpfCondition.Equal, R1, Swapped(DnsPorts.Redirected), asked);
         _b.JumpIf(BpfCondition.NotEqual, R1, Swapped(port), _pass);
+        _b.Mark(asked);
 
         _b.Move(R1, R6);
         _b.Move(R2, 0);

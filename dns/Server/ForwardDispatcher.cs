@@ -8,7 +8,8 @@ namespace OverlayNet.Dns.Server;
 /// Between the servers and the <see cref="Forwarder"/>: takes queries off the UDP threads, holds the caps on what is in
 /// flight, and turns what comes back into the client's answer.
 /// </summary>
-internal sealed class ForwardDispatcher(Forwarder forwarder, WorkerPool workers, DnsServerOptions options) : IForwardSink, IStreamForwarder
+internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, WorkerPool workers, DnsServerOptions options)
+    : IForwardSink, IStreamForwarder
 {
     /// <summary>Queries may wait, for each question that upstreams may be asked: libraries repeat theirs every second, and bursts take
     /// turns.</summary>
@@ -66,19 +67,29 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, WorkerPool workers,
 
     private async Task<byte[]> AnswerAsync(byte[] packet, bool tcp, ClientAddress client, ListenerView view)
     {
-        var result = Parse(packet, tcp, client, view) is { } query
+        if (view.Relay is var (open, fallback))
+        {
+            if (Parse(packet, tcp, client, view, out var withheld) is not null
+                && await relay.AskAsync(open, packet, tcp, client, withheld) is var (answer, failed) && (answer is not null || failed))
+                return Finish(packet, tcp, client, view, null, answer);
+            view = fallback;
+        }
+
+        var result = Parse(packet, tcp, client, view, out _) is { } query
             ? await forwarder.ResolveAsync(query, client)
             : (ForwardResult?)null;
         return Finish(packet, tcp, client, view, result);
     }
 
-    private unsafe UpstreamQuery? Parse(byte[] packet, bool tcp, in ClientAddress client, ListenerView view)
+    private unsafe UpstreamQuery? Parse(byte[] packet, bool tcp, in ClientAddress client, ListenerView view, out WithheldAnswer withheld)
     {
         var worker = workers.Rent();
         try
         {
             worker.Load(packet);
-            if (worker.Processor.Process(worker.Packet, packet.Length, tcp, client, view, again: true) != QueryProcessor.Forward)
+            var length = worker.Processor.Process(worker.Packet, packet.Length, tcp, client, view, again: true);
+            withheld = worker.Processor.Withheld;
+            if (length != QueryProcessor.Forward)
                 return null;
             ref var query = ref worker.Processor.Query;
             return new UpstreamQuery(
@@ -91,8 +102,9 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, WorkerPool workers,
         }
     }
 
-    /// <summary>The answer as the client gets it; SERVFAIL when <paramref name="result"/> is null.</summary>
-    private unsafe byte[] Finish(byte[] packet, bool tcp, in ClientAddress client, ListenerView view, ForwardResult? result)
+    /// <summary>The answer as the client gets it; SERVFAIL without a result or a relayed answer.</summary>
+    private unsafe byte[] Finish(byte[] packet, bool tcp, in ClientAddress client, ListenerView view, ForwardResult? result,
+        byte[]? relayed = null)
     {
         var worker = workers.Rent();
         try
@@ -101,7 +113,11 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, WorkerPool workers,
             var processor = worker.Processor;
             // The name may have become ours while the upstream was asked.
             var length = processor.Process(worker.Packet, packet.Length, tcp, client, view, again: true);
-            if (length == QueryProcessor.Forward)
+            if (length == QueryProcessor.Forward && relayed is not null)
+            {
+                length = processor.WriteRelayed(relayed, tcp, client);
+            }
+            else if (length == QueryProcessor.Forward)
             {
                 // Before anything is known, an upstream's NXDOMAIN proves nothing about a name that may be ours.
                 var unsure = result is { Answer.Rcode: Rcode.NxDomain } && !view.Zone.Synced;

@@ -235,7 +235,8 @@ internal sealed unsafe class UdpLoop : IDisposable
                 answer = _processor.Process(packet, length, tcp: false, client, view);
                 if (answer == QueryProcessor.Forward)
                 {
-                    answer = _forward.TryAnswerFromCache(_processor, packet, client, now);
+                    if (view.Relay is null)
+                        answer = _forward.TryAnswerFromCache(_processor, packet, client, now);
                     if (answer == QueryProcessor.Forward)
                     {
                         var address = new ReadOnlySpan<byte>(_addresses + i * AddressSize, (int)_receive[i].Header.NameLength);

@@ -11,6 +11,7 @@ internal enum ContributionKind : byte
     Tasks,
     Port,
     Endpoint,
+    EndpointAlias,
     ServicePointer,
     EndpointPointer,
 }
@@ -63,7 +64,7 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
         {
             length = 0;
             if (DnsName.TryAppend(alias, name, ref length))
-                sink.Add(name[..length], new(ContributionKind.Endpoint, endpoint));
+                sink.Add(name[..length], new(ContributionKind.EndpointAlias, endpoint));
         }
 
         if (reverse && !endpoint.External)
@@ -92,6 +93,8 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
     /// <summary>Adds the records a contribution stands for.</summary>
     public void Collect(object owner, in Contribution contribution, RecordSet records)
     {
+        if (!records.Admit(RankOf(contribution)))
+            return;
         switch (contribution.Kind)
         {
             case ContributionKind.Service:
@@ -103,7 +106,7 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
             case ContributionKind.Port:
                 CollectPort((DnsService)owner, (DnsPort)contribution.Detail!, records);
                 break;
-            case ContributionKind.Endpoint:
+            case ContributionKind.Endpoint or ContributionKind.EndpointAlias:
                 CollectEndpoint((DnsEndpoint)contribution.Detail!, records);
                 break;
             case ContributionKind.ServicePointer:
@@ -120,6 +123,19 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
     /// <summary>Endpoints that take new clients. In panic mode, the configuration gives failing endpoints as healthy.</summary>
     public static IEnumerable<DnsEndpoint> Serving(DnsService service) =>
         service.Endpoints.Where(endpoint => endpoint is { State: DnsEndpointState.Healthy or DnsEndpointState.Recovering, Weight: > 0 });
+
+    private static NameRank RankOf(in Contribution contribution) => contribution.Kind switch
+    {
+        ContributionKind.NonTerminal => NameRank.None,
+        ContributionKind.Service or ContributionKind.Tasks or ContributionKind.Port => NameRank.Service,
+        ContributionKind.EndpointAlias => ((DnsEndpoint)contribution.Detail!).State switch
+        {
+            DnsEndpointState.Starting or DnsEndpointState.Draining => NameRank.InactiveAlias,
+            DnsEndpointState.Unhealthy => NameRank.UnhealthyAlias,
+            _ => NameRank.Container,
+        },
+        _ => NameRank.Container,
+    };
 
     /// <summary>In units of a quarter of the configured weight, so that a recovering endpoint's share is a whole number.</summary>
     private static int QuarterWeight(DnsEndpoint endpoint) => endpoint.Weight * endpoint.Eighths / 2;
@@ -179,6 +195,7 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
                 DnsEndpointState.Healthy => "healthy",
                 DnsEndpointState.Recovering => "recovering",
                 DnsEndpointState.Draining => "draining",
+                DnsEndpointState.Starting => "starting",
                 _ => "unhealthy",
             },
             "weight=" + endpoint.Weight.ToString(System.Globalization.CultureInfo.InvariantCulture),

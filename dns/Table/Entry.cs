@@ -8,7 +8,7 @@ namespace OverlayNet.Dns.Table;
 /// <code>
 /// 0  u32 owner      who contributed the name (see NetworkView)
 /// 4  u32 size       of the whole entry
-/// 8  u8  flags      1: several contributions were merged
+/// 8  u8  flags      1: several contributions were merged, 2: the name of a service
 /// 9  u8  sets       number of RRsets
 /// 10 u8  nameLength
 /// 11 name           lower-case wire labels without the root octet
@@ -39,6 +39,7 @@ internal static unsafe class Entry
     public const int NameLengthAt = 10;
     public const int NameAt = 11;
     public const byte FlagMerged = 1;
+    public const byte FlagService = 2;
 
     public const int SetHead = 16;
     public const byte SetWeighted = 1;
@@ -46,6 +47,8 @@ internal static unsafe class Entry
     public const byte SetDrawn = 4;
 
     public static ReadOnlySpan<byte> Name(byte* entry) => new(entry + NameAt, entry[NameLengthAt]);
+
+    public static bool IsService(byte* entry) => entry != null && (entry[FlagsAt] & FlagService) != 0;
 
     public static int Size(byte* entry) => Unsafe.ReadUnaligned<int>(entry + SizeAt);
 

@@ -5,7 +5,8 @@ namespace OverlayNet.Dns.Table;
 /// <summary>
 /// The names of one network: turns services and endpoints into entries of an <see cref="AnswerTable"/> and keeps it
 /// up to date by difference. Several objects may give rise to the same name (an alias shared by two services, by every
-/// task of one): their records are merged. Each name that changes is published once per update with its final
+/// task of one): their records are merged by rank (<see cref="RecordSet.Admit"/>).
+/// Each name that changes is published once per update with its final
 /// content, so that a name that moves from one object to another is never absent in between.
 /// One writer; readers only use <see cref="Table"/>.
 /// </summary>

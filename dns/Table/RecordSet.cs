@@ -21,6 +21,7 @@ internal sealed class RecordSet
     private int _length;
     private int _limit;
     private bool _drawn;
+    private NameRank _rank;
 
     /// <param name="Weight">0..65535.</param>
     /// <param name="Port">Host order.</param>
@@ -37,6 +38,20 @@ internal sealed class RecordSet
         _txt.Clear();
         _limit = int.MaxValue;
         _drawn = false;
+        _rank = NameRank.None;
+    }
+
+    /// <summary>A name has only the records of its highest-ranking contributions. Drops those that rank lower.</summary>
+    /// <returns>Whether the records of a contribution with this rank are to be added.</returns>
+    public bool Admit(NameRank rank)
+    {
+        if (rank > _rank)
+        {
+            Clear();
+            _rank = rank;
+        }
+
+        return rank == _rank;
     }
 
     public void AddAddress(IPAddress address, int weight = 1)
@@ -97,7 +112,7 @@ internal sealed class RecordSet
         sets += Txt(ttl);
         BitConverter.TryWriteBytes(_buffer.AsSpan(Entry.OwnerAt), owner);
         BitConverter.TryWriteBytes(_buffer.AsSpan(Entry.SizeAt), _length);
-        _buffer[Entry.FlagsAt] = merged ? Entry.FlagMerged : (byte)0;
+        _buffer[Entry.FlagsAt] = (byte)((merged ? Entry.FlagMerged : 0) | (_rank == NameRank.Service ? Entry.FlagService : 0));
         _buffer[Entry.SetsAt] = (byte)sets;
         _buffer[Entry.NameLengthAt] = (byte)name.Length;
         return _buffer.AsSpan(0, _length);

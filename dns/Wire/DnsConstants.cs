@@ -1,5 +1,14 @@
 namespace OverlayNet.Dns;
 
+/// <summary>The ports that the server listens on, for UDP and TCP.</summary>
+public static class DnsPorts
+{
+    public const ushort Standard = 53;
+
+    /// <summary>For redirected queries to Docker's resolver. Those that Docker forwards arrive on the standard port.</summary>
+    public const ushort Redirected = 10053;
+}
+
 /// <summary>RR types (IANA "DNS parameters"); any other value may appear on the wire.</summary>
 public enum RrType : ushort
 {

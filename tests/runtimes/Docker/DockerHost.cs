@@ -41,10 +41,13 @@ public sealed class DockerHost : IDisposable
         System.IO.Directory.CreateDirectory("/run/docker/plugins");
         Commands.Run("mount", "--bind", Directory, Directory).Succeeded();
         Commands.Run("mount", "--make-shared", Directory).Succeeded();
+        File.WriteAllText(ResolvConf, $"nameserver {Cluster.OutsideAddress}\n");
         // The holder's other mounts go nowhere: what this host's root is shared with must not see the plugins of one node.
         _holder = Start("unshare", "--mount", "--propagation", "unchanged", "sh", "-c",
             $"mount --make-private / 2>/dev/null; mount --make-private /run 2>/dev/null; mount --bind {Directory}/plugins " +
-                $"/run/docker/plugins && {(root is null ? "" : OtherRoot.Enter(root) + " && ")}echo held && exec sleep infinity");
+                $"/run/docker/plugins && {(root is null ? "" : OtherRoot.Enter(root) + " && ")}" +
+                $"mount --make-private \"$(findmnt -no TARGET -T /etc/resolv.conf | tail -n 1)\" && " +
+                $"mount --bind {ResolvConf} /etc/resolv.conf && echo held && exec sleep infinity");
         if (_holder.StandardOutput.ReadLine() != "held")
             throw new InvalidOperationException("no mount namespace for dockerd");
     }
@@ -54,6 +57,9 @@ public sealed class DockerHost : IDisposable
     public string Directory { get; }
 
     public string Socket => $"{Directory}/docker.sock";
+
+    /// <summary>What dockerd sees as /etc/resolv.conf. It reads the file when a container starts.</summary>
+    public string ResolvConf => $"{Directory}/resolv.conf";
 
     public string LogFile => $"{Directory}/dockerd.log";
 
@@ -68,7 +74,7 @@ public sealed class DockerHost : IDisposable
             "exec", _root is null
                 ? Programs.Require("dockerd", Package)
                 : "dockerd", "--data-root", $"{Directory}/data", "--exec-root", $"{Directory}/exec", "--pidfile", $"{Directory}/docker.pid",
-            "-H", $"unix://{Socket}", "--dns", "169.254.53.53", "--log-level", "warn",
+            "-H", $"unix://{Socket}", "--log-level", "warn",
             "--add-runtime", $"{HookedRuntime}={Directory}/{HookedRuntime}", .. _options, $">>{LogFile}", "2>&1",
         ]);
         _dockerd = Start("nsenter", $"--mount=/proc/{Pid(_holder)}/ns/mnt", $"--net=/run/netns/{Node.Netns}", "sh", "-c", script);
@@ -85,6 +91,7 @@ public sealed class DockerHost : IDisposable
         var script = Path.Combine(AppContext.BaseDirectory, $"{HookedRuntime}-{Node.Name}");
         File.WriteAllText(script, $"#!/bin/sh\ncase \" $* \" in *\" create \"*) {command} ;; esac\nexec runc \"$@\"\n");
         File.SetUnixFileMode(script, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+        File.Delete(Path.Combine(Directory, HookedRuntime));
         File.CreateSymbolicLink(Path.Combine(Directory, HookedRuntime), script);
     }
 

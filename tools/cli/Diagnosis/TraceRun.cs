@@ -87,6 +87,8 @@ internal sealed class TraceRun(NodeView node, Func<string, string, string, Task<
         if (TraceWalk.Resolver(endpoint.Name, ContainerFiles.ResolvConf(endpoint), Resolvers(network),
             server => DnsProbe.AskStranger(client, server, node.Snapshot.ClusterDomain)) is { } resolver)
             hops.Add(resolver);
+        if (DockerRedirect.Missing(endpoint) is { } missing)
+            hops.Add(TraceWalk.Fault("resolver", endpoint.Name, DockerRedirect.Problem, missing, DockerRedirect.Remedy));
         if (TraceWalk.Hosts(endpoint, ContainerFiles.Hosts(endpoint), target.Name,
             [.. Expected(network, target.Name, DnsProbe.A), .. Expected(network, target.Name, DnsProbe.Aaaa)]) is { } hosts)
             hops.Add(hosts);

@@ -189,11 +189,12 @@ public sealed class DataPlaneTests
 
     private sealed class FakeDns(Steps steps) : IDnsPart
     {
-        public void Resume(DnsConfig config, IReadOnlyList<AnsweredNetwork> networks)
+        public void Resume(DnsConfig config, IReadOnlyList<AnsweredNetwork> networks, IReadOnlyList<RedirectedContainer> containers)
         {
         }
 
-        public IReadOnlyDictionary<string, string>? Apply(DnsConfig config, IReadOnlyList<AnsweredNetwork> networks, bool whole)
+        public IReadOnlyList<DnsFailure>? Apply(DnsConfig config, IReadOnlyList<AnsweredNetwork> networks,
+            IReadOnlyList<RedirectedContainer> containers, bool whole)
         {
             steps.Done.Add("names");
             return null;

@@ -1,4 +1,6 @@
+using System.Net;
 using OverlayNet.Daemon.Machine;
+using static OverlayNet.UnitTests.Daemon.Registry.TestRegistry;
 
 namespace OverlayNet.UnitTests.Daemon.Machine;
 
@@ -50,6 +52,23 @@ public sealed class ResolvConfTests : IDisposable
         ResolvConf.RemoveFile(File);
         Directory.CreateDirectory(Own);
         ResolvConf.RemoveFile(File);
+    }
+
+    [Fact]
+    public void The_file_follows_the_namespaces_networks_and_goes_with_the_last()
+    {
+        var back = Network("othernetwork", "back", 4098) with { Gateway4 = IPAddress.Parse("10.97.0.1"), Gateway6 = null };
+        var (first, second, other) = (Endpoint("e1", NodeA, 11, netns: "/run/netns/web"),
+            Endpoint("e2", NodeA, 12, network: back.Id, service: null, netns: "/var/run/netns/web"), Endpoint("e3", NodeA, 13));
+        var snapshot = With([first, second, other], networks: [Network(), back]);
+        ResolvConf.Write(second.Netns, [first, second, other], snapshot, _directory.Path);
+        Assert.Contains($"search {Network().Name}.{snapshot.ClusterDomain} back.{snapshot.ClusterDomain}", System.IO.File.ReadLines(File));
+
+        ResolvConf.Release(first, [second, other], snapshot, _directory.Path);
+        Assert.Equal(["nameserver 10.97.0.1", $"search back.{snapshot.ClusterDomain}"], System.IO.File.ReadAllLines(File)[1..3]);
+
+        ResolvConf.Release(second, [other], snapshot, _directory.Path);
+        Assert.False(Directory.Exists(Own));
     }
 
     public void Dispose() => _directory.Dispose();

@@ -47,6 +47,31 @@ public class DnsPlannerTests
     }
 
     [Fact]
+    public void One_namespace_under_two_paths_is_one_container()
+    {
+        var planner = new DnsPlanner(NodeA, new DnsForwardConfig(), [], _ => "the same");
+        var second = Network("othernetwork", "back", 4098);
+        var snapshot = With(
+            [Own(NodeA, 2), Own(NodeA, 3, second.Id), Endpoint("e1", NodeA, 11),
+                Endpoint("e2", NodeA, 12, network: second.Id, service: null, netns: "/proc/42/ns/net")],
+            networks: [Network(), second]);
+
+        Assert.Equal(4, planner.Plan(snapshot, synced: true, Now).Sources.Count);
+    }
+
+    [Fact]
+    public void A_starting_container_has_its_names_once_it_is_attached_but_gets_no_clients()
+    {
+        var snapshot = With(
+            [Own(NodeA, 2), Endpoint("e1", NodeB, 11, EndpointState.Starting),
+                Endpoint("e2", NodeB, 12, EndpointState.Starting, netns: "")]);
+
+        var service = new DnsPlanner(NodeA, new DnsForwardConfig(), []).Plan(snapshot, synced: true, Now).Networks[0].Services[0];
+
+        Assert.Equal([("e1", DnsEndpointState.Starting, 0)], service.Endpoints.Select(one => (one.Name, one.State, one.Eighths)));
+    }
+
+    [Fact]
     public void Well_known_ports_get_their_srv_name()
     {
         var planner = new DnsPlanner(NodeA, new DnsForwardConfig(), []);

@@ -3,8 +3,10 @@ using OverlayNet.Tools.Diagnosis.Readings;
 
 namespace OverlayNet.Tools.Diagnosis.Checks;
 
-/// <summary>Names that mean two things: one of a service and of an endpoint that is no member, and one that is somebody's outside,
-/// too.</summary>
+/// <summary>
+/// Names that resolve to the wrong thing: in a Docker container without its DNS redirect, for an endpoint that has the name of a service,
+/// and for an external host that has the name of a container.
+/// </summary>
 internal static class NameChecks
 {
     // As the daemon labels endpoints of Docker's containers (daemon/Registry/RuntimeLabels.cs).
@@ -14,7 +16,11 @@ internal static class NameChecks
     public static IEnumerable<Diagnosed> Run(CheckupInput input)
     {
         var networks = input.Networks.Select(network => network.Network).ToList();
-        return [.. Clashes(input.Node.Snapshot, networks), .. Hidden(input.Node.Snapshot, networks, name => Outside(input, name))];
+        return
+        [
+            .. MissingRedirects(input), .. Clashes(input.Node.Snapshot, networks),
+            .. Hidden(input.Node.Snapshot, networks, name => Outside(input, name)),
+        ];
     }
 
     /// <summary>Such names are refused where they are made; the registry may have some from before that, and they go on.</summary>
@@ -34,7 +40,7 @@ internal static class NameChecks
                 var service = owners[taken[0]].First().Name;
                 yield return Diagnosed.Error("dns.name-clash", endpoint.Name,
                     $"in network {network.Name}, this endpoint uses the name {Quoted(taken)} of service '{service}' but is not one of " +
-                        "its backends, so some of the service's clients reach this endpoint instead",
+                        "its backends; the name resolves to the service only, except on nodes with an older release",
                     $"on node {NodeOf(snapshot, endpoint)}, names: {string.Join(", ", endpoint.Aliases.Prepend(endpoint.Name))}",
                     DockersId(endpoint) is not null
                         ? $"re-create the container with another name, or with the label overlaynet.service={service} to make it a backend"
@@ -72,6 +78,13 @@ internal static class NameChecks
                         $"--alias {hidden[0]}");
         }
     }
+
+    private static IEnumerable<Diagnosed> MissingRedirects(CheckupInput input) =>
+        from endpoint in input.Networks.SelectMany(network => network.Local).Select(local => local.Endpoint).DistinctBy(one => one.Netns)
+        let missing = DockerRedirect.Missing(endpoint)
+        // The redirect is removed before the container has left its last network.
+        where missing is not null && input.Later()?.Endpoints.Any(now => now.Id == endpoint.Id && now.Netns == endpoint.Netns) != false
+        select Diagnosed.Error("dns.redirect", endpoint.Name, DockerRedirect.Problem, missing, DockerRedirect.Remedy);
 
     /// <summary>The node itself sees outside names whatever containers are called.</summary>
     private static List<string> Outside(CheckupInput input, string name) =>

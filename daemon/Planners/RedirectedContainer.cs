@@ -1,0 +1,62 @@
+using System.Net;
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Kernel;
+
+namespace OverlayNet.Daemon.Planners;
+
+/// <summary>A container whose queries to Docker's resolver are to reach this node's resolver first.</summary>
+/// <param name="Netns">A path of its network namespace, which may not exist yet.</param>
+/// <param name="NetnsIdentity">As in <see cref="Endpoint.NetnsIdentity"/>.</param>
+/// <param name="Links">Its networks, oldest attachment first. Queries use the first one whose interface is up.</param>
+public sealed record RedirectedContainer(string Netns, string? NetnsIdentity, IReadOnlyList<RedirectLink> Links)
+{
+    /// <summary>The endpoints of a container that was started with <c>--dns</c> have this label.</summary>
+    public const string OwnUpstreamsLabel = "overlaynet.docker.dns";
+
+    /// <summary>False: it was attached by its process ID, and only its namespace shows whether Docker runs it.</summary>
+    public bool IsAttachedByDocker { get; init; }
+
+    /// <summary>All its overlay networks are internal.</summary>
+    public bool IsInternal { get; init; }
+
+    /// <inheritdoc cref="OwnUpstreamsLabel"/>
+    public bool HasOwnUpstreams { get; init; }
+
+    /// <summary>Docker does not put its namespaces into /run/netns.</summary>
+    public static bool MayHaveDockerResolver(Endpoint endpoint) =>
+        RuntimeLabels.IsConfiguredByRuntime(endpoint) || NamespaceIdentity.IsNeeded(endpoint.Netns);
+
+    /// <param name="endpoints">Of one container.</param>
+    /// <returns>Null: it has no IPv4 address, and Docker's resolver is asked over IPv4.</returns>
+    public static RedirectedContainer? Of(IEnumerable<Endpoint> endpoints, Snapshot snapshot)
+    {
+        var all = endpoints.OrderBy(endpoint => endpoint.CreatedAtUnixMs).ThenBy(endpoint => endpoint.Id, StringComparer.Ordinal).ToList();
+        var links = new List<RedirectLink>();
+        foreach (var endpoint in all)
+        {
+            if (endpoint.Address4 is { } address
+                && snapshot.Networks.GetValueOrDefault(endpoint.NetworkId) is { Subnet4: { } subnet, Gateway4: { } gateway })
+                links.Add(new RedirectLink(endpoint.NetworkId, subnet, gateway, address, MacAddress.Parse(endpoint.Mac),
+                    endpoint.State == EndpointState.Starting));
+        }
+        var docker = all.Find(RuntimeLabels.IsConfiguredByRuntime);
+        return links.Count == 0 ? null : new RedirectedContainer((docker ?? all[0]).Netns, (docker ?? all[0]).NetnsIdentity, links)
+        {
+            IsAttachedByDocker = docker is not null,
+            IsInternal = all.TrueForAll(endpoint => snapshot.Networks.GetValueOrDefault(endpoint.NetworkId)?.Internal != false),
+            HasOwnUpstreams = all.Exists(endpoint => endpoint.Labels.ContainsKey(OwnUpstreamsLabel)),
+        };
+    }
+
+    public bool Equals(RedirectedContainer? other) => other is not null && Links.SequenceEqual(other.Links)
+        && (Netns, NetnsIdentity, IsAttachedByDocker, IsInternal, HasOwnUpstreams)
+        == (other.Netns, other.NetnsIdentity, other.IsAttachedByDocker, other.IsInternal, other.HasOwnUpstreams);
+
+    public override int GetHashCode() => Netns.GetHashCode(StringComparison.Ordinal);
+}
+
+/// <summary>A container's IPv4 attachment to one network.</summary>
+/// <param name="IsAttaching">Its interface may not be in the container yet.</param>
+public sealed record RedirectLink(string NetworkId, IPNetwork Subnet, IPAddress Gateway, IPAddress Address, MacAddress Mac,
+    bool IsAttaching);

@@ -1,0 +1,305 @@
+using OverlayNet.ClusterTests.Harness;
+using static OverlayNet.RuntimeTests.Docker.DockerDnsCluster;
+
+namespace OverlayNet.RuntimeTests.Docker;
+
+/// <summary>With this machine's Docker.</summary>
+public sealed class DockerDnsTests(DockerDnsCluster cluster) : DockerDnsScenarios(cluster), IClassFixture<DockerDnsCluster>;
+
+/// <summary>Installations from before the redirect have the resolver's address in daemon.json.</summary>
+public sealed class DockerDnsSettingTests
+{
+    [Fact]
+    public void Queries_that_Docker_forwards_to_the_resolver_do_not_loop()
+    {
+        using var cluster = DockerCluster.With("--dns", "169.254.53.53");
+        using var upstream = NameServer(cluster.Cluster.Outside, Cluster.OutsideAddress, PublicAnswer);
+        var host = cluster.Hosts[0];
+        cluster.CreateNetwork("old");
+        var vip = (string)cluster.Manager.CliJson("service", "create", "--network", "old", "--port", "80", "web")["vip4"]!;
+        host.Run("run", "-d", "--name", "client", "--network", "old", Images.Busybox, "sleep", "1d");
+        using var client = new OneSocketClient((string)host.Inspect("client")["NetworkSettings"]!["SandboxKey"]!);
+
+        Assert.Equal([vip, PublicAnswer, "rcode 3", "rcode 3"], ((string[])["web", "www.example", "nobody", "no.test"]).Select(client.Ask));
+        Assert.DoesNotContain("nobody", upstream.End("TERM"), StringComparison.Ordinal);
+    }
+}
+
+/// <summary>Docker containers without a <c>dns</c> setting in daemon.json. Each test has a network with a service <c>api</c>.</summary>
+public abstract class DockerDnsScenarios : IDisposable
+{
+    private static int _count;
+    private readonly DockerDnsCluster _cluster;
+    private readonly DockerHost _host;
+    private readonly BackgroundProcess _upstream;
+    private readonly string _network = $"dns{Cluster.Number(Interlocked.Increment(ref _count))}";
+    private readonly string _vip;
+
+    protected DockerDnsScenarios(DockerDnsCluster cluster)
+    {
+        (_cluster, _host) = (cluster, cluster.Hosts[1]);
+        cluster.CreateNetwork(_network);
+        _vip = CreateService(_network, "api");
+        _upstream = NameServer(cluster.Cluster.Outside, Cluster.OutsideAddress, PublicAnswer);
+    }
+
+    [Fact]
+    public void A_service_name_resolves_to_the_service_although_local_backends_have_it_as_alias_or_name()
+    {
+        Start("replica", "--network-alias", "api", "--label", "overlaynet.service=api");
+        Start("api", "--label", "overlaynet.service=api");
+        Start("client");
+        _host.Run("run", "-d", "--name", "glibc", "--network", _network, Images.Debian, "sleep", "1d");
+        Wait.Until("both are backends", () => Dig("client", "tasks.api").Count == 2);
+
+        Assert.Equal([_vip], _host.Exec("client", "resolve", "api").Lines);
+        Assert.Equal([_vip], _host.Exec("glibc", "getent", "ahostsv4", "api").Lines.Select(line => line.Split(' ')[0]).Distinct());
+        Assert.Equal([$"Address: {_vip}"],
+            _host.Exec("client", "nslookup", "api").Lines.Where(line => line.StartsWith("Address: ", StringComparison.Ordinal)));
+        Assert.Equal([_vip], Dig("client", "+tcp", "api"));
+        Assert.Equal([_vip], Dig("replica", $"api.{_network}"));
+        Assert.Equal([_vip], _host.Run("run", "--rm", "--network", _network, "--network-alias", "api", Images.Busybox, "resolve", "api")
+            .Lines);
+    }
+
+    [Fact]
+    public void Bridge_neighbours_and_a_containers_own_name_servers_keep_working()
+    {
+        using var own = NameServer(_cluster.Cluster.Outside, PrivateServer, PrivateAnswer);
+        Start("plain");
+        Start("custom", "--dns", PrivateServer, "--dns-search", "corp.example");
+        var neighbour = AddBridgeNeighbour("custom", "--network-alias", "node1");
+
+        foreach (var transport in (string[])["+notcp", "+tcp"])
+        {
+            Assert.Equal([PublicAnswer], Dig("plain", transport, "www.example"));
+            Assert.Equal([PrivateAnswer], Dig("custom", transport, "www.example"));
+            Assert.Equal([neighbour], Dig("custom", transport, "cache"));
+            Assert.Empty(Dig("plain", transport, "cache"));
+            Assert.Equal([_vip], Dig("custom", transport, "api"));
+        }
+        Assert.Equal([neighbour], Dig("custom", "node1"));
+        Assert.Equal([_host.Node.Address], Dig("custom", "node2"));
+        Assert.Equal([_cluster.Manager.Address], Dig("plain", "node1"));
+        Assert.Contains(PrivateAnswer, _host.Exec("custom", "nslookup", "intranet").Output, StringComparison.Ordinal);
+        Assert.StartsWith("cache.", Assert.Single(Dig("custom", "-x", neighbour)), StringComparison.Ordinal);
+        Assert.StartsWith("api.", Assert.Single(Dig("custom", "-x", _vip)), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void The_nodes_upstream_servers_replace_the_hosts()
+    {
+        using var hosts = NameServer(_cluster.Cluster.Outside, PrivateServer, PrivateAnswer);
+        _host.Node.Configure($"dns.resolvConf: {_host.ResolvConf}");
+        WithHostNameServer(PrivateServer, () =>
+        {
+            _host.Node.Stop();
+            _host.Node.Start();
+            Start("client");
+
+            Assert.Equal([PublicAnswer], Dig("client", "www.example"));
+            Assert.Equal([PublicAnswer], _host.Run("run", "--rm", "--network", _network, Images.Busybox, "resolve", "www.example").Lines);
+        });
+        Assert.DoesNotContain("www.example", hosts.End("TERM"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void An_internal_network_leaks_no_queries_and_may_have_its_own_name_server()
+    {
+        var closed = $"{_network}-closed";
+        _cluster.CreateNetwork(closed, "--internal");
+        var vip = CreateService(closed, "db");
+        using var server = _cluster.Cluster.Attach($"{_network}-ns", _host.Node, closed);
+        using var inside = NameServer(server.Netns, server.Address!, PrivateAnswer);
+        using var stub = NameServer(_host.Node.Netns, "127.0.0.53", PublicAnswer);
+        WithHostNameServer("127.0.0.53", () =>
+        {
+            Start("open");
+            StartOn(closed, "sealed");
+            StartOn(closed, "custom", "--dns", server.Address!);
+        });
+
+        Assert.Equal([vip], Dig("sealed", "db"));
+        Assert.Empty(Dig("sealed", "secret.example"));
+        Assert.Empty(Dig("sealed", "+tcp", "secret"));
+        Assert.Equal([PrivateAnswer], Dig("custom", "www.example"));
+        Assert.Equal([PublicAnswer], Dig("open", "www.example"));
+        Assert.DoesNotContain("secret", stub.End("TERM"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void One_socket_follows_restarts_of_dockerd_and_the_daemon()
+    {
+        Start("client");
+        var neighbour = AddBridgeNeighbour("client");
+        using var client = new OneSocketClient(Sandbox("client"));
+        string[] names = ["api", "cache", "www.example", "api"], answers = [_vip, neighbour, PublicAnswer, _vip];
+        Assert.Equal(answers, names.Select(client.Ask));
+
+        _host.Stop();
+        var withoutDocker = (client.Ask("api"), client.Ask("other.example"));
+        _host.Start();
+        Assert.Equal((_vip, PublicAnswer), withoutDocker);
+        Assert.Equal(answers, names.Select(client.Ask));
+
+        foreach (var end in new Action[] { _host.Node.Stop, _host.Node.Kill })
+        {
+            end();
+            client.Send("cache");
+            _host.Node.Start();
+            Assert.Equal(neighbour, client.Receive());
+            Assert.Equal(answers, names.Select(client.Ask));
+        }
+    }
+
+    [Fact]
+    public void While_the_daemon_is_down_the_kernel_and_Dockers_resolver_answer()
+    {
+        using var own = NameServer(_cluster.Cluster.Outside, PrivateServer, PrivateAnswer);
+        Start("client", "--dns", PrivateServer, "--network-alias", "api", "--label", "overlaynet.service=api");
+        var neighbour = AddBridgeNeighbour("client");
+        using var client = new OneSocketClient(Sandbox("client"));
+        Wait.Until("it is a backend", () => Dig("client", "tasks.api").Count == 1);
+        Assert.Equal(_vip, client.Ask("api"));
+
+        var netns = _host.Node.NetworkNamespace(_network);
+        _host.Node.Kill();
+        try
+        {
+            Wait.Until("the heartbeat has expired", () => !Commands.AsRootIn(netns,
+                "nft", "list", "set", "netdev", "overlaynet-dns", "alive").Succeeded().Output.Contains("elements"));
+            Assert.Equal([_vip, neighbour, PrivateAnswer], ((string[])["api", "cache", "www.example"]).Select(client.Ask));
+            Assert.Equal([neighbour], Dig("client", "+tcp", "cache"));
+        }
+        finally
+        {
+            _host.Node.Start();
+        }
+        Assert.Equal(_host.Address("client", _network), client.Ask("tasks.api"));
+    }
+
+    [Fact]
+    public void Names_follow_the_containers_networks_and_the_redirect_goes_with_the_last()
+    {
+        var back = $"{_network}-back";
+        _cluster.CreateNetwork(back, "--internal");
+        var db = CreateService(back, "db");
+        Start("client");
+        Start("replica", "--network-alias", "db");
+        var neighbour = AddBridgeNeighbour("client");
+        using var client = new OneSocketClient(Sandbox("client"));
+        Wait.Until("the alias resolves", () => client.Ask("db") == _host.Address("replica", _network));
+
+        _host.Run("network", "connect", back, "client");
+        Assert.Equal((_vip, db), (client.Ask("api"), client.Ask("db")));
+        _host.Run("network", "disconnect", _network, "client");
+        Assert.Equal((db, neighbour, PublicAnswer), (client.Ask("db"), client.Ask("cache"), client.Ask("www.example")));
+        _host.Run("network", "disconnect", back, "client");
+
+        Assert.Equal(neighbour, client.Ask("cache"));
+        Assert.DoesNotContain("overlaynet-dns", In("client", "nft", "list", "tables").Output, StringComparison.Ordinal);
+        Assert.Equal("0", In("client", "sysctl", "-n", "net.ipv4.conf.all.route_localnet").Text);
+    }
+
+    [Fact]
+    public void A_container_that_is_attached_by_its_process_ID_is_the_same_container()
+    {
+        var second = $"{_network}-second";
+        _cluster.CreateNetwork(second);
+        var db = CreateService(second, "db");
+        Start("client");
+        AddBridgeNeighbour("client");
+
+        _host.Node.Cli("attach", "--network", second, "--pid", _host.Inspect("client")["State"]!["Pid"]!.ToString());
+        Assert.Equal([_vip, db], Dig("client", "api", "db"));
+
+        _host.Run("network", "disconnect", _network, "client");
+        Assert.Equal([db], Dig("client", "api", "db"));
+    }
+
+    [Fact]
+    public void A_container_without_the_redirect_is_reported_and_gets_it()
+    {
+        Start("client", "--network-alias", "api", "--label", "overlaynet.service=api");
+        _host.Node.Cli("doctor");
+        _host.Node.Stop();
+        // As an earlier release leaves a container.
+        In("client", "nft", "delete", "table", "ip", "overlaynet-dns");
+        using var client = new OneSocketClient(Sandbox("client"));
+        var before = client.Ask("api");
+        var doctor = _host.Node.TryCli("doctor", "--json", "--state", _host.Node.State);
+        var trace = _host.Node.TryCli("trace", "--state", _host.Node.State, "client", "api:80");
+        _host.Node.Start();
+
+        Assert.Equal(_host.Address("client", _network), before);
+        Assert.Contains("dns.redirect", doctor.Output, StringComparison.Ordinal);
+        Assert.Contains("not redirected", trace.Output, StringComparison.Ordinal);
+        Wait.Until("the same socket gets the service VIP", () => client.Ask("api") == _vip);
+    }
+
+    [Fact]
+    public void Neighbours_cannot_reach_what_listens_on_a_containers_loopback_address()
+    {
+        _host.Run("run", "-d", "--name", "target", "--network", _network, Images.Busybox, "httpd", "-f", "-p", "127.0.0.2:80");
+        _host.Run("network", "create", $"{_network}-bridge");
+        _host.Run("network", "connect", $"{_network}-bridge", "target");
+        StartOn($"{_network}-bridge", "peer");
+        In("peer", "sh", "-c", "sysctl -qw net.ipv4.conf.all.route_localnet=1 && " +
+            $"ip route add table local 127.0.0.2 via {_host.Address("target", $"{_network}-bridge")}");
+
+        Assert.Equal(0, _host.Exec("target", "nc", "-w", "5", "127.0.0.2", "80", "-e", "true").Code);
+        Assert.NotEqual(0, _host.Exec("peer", "nc", "-w", "1", "127.0.0.2", "80", "-e", "true").Code);
+    }
+
+    public void Dispose()
+    {
+        GC.SuppressFinalize(this);
+        if (_host.TryRun("ps", "-aq").Lines is { Count: > 0 } containers)
+            _host.TryRun(["rm", "-f", .. containers]);
+        _upstream.Dispose();
+    }
+
+    private string CreateService(string network, string name) =>
+        (string)_cluster.Manager.CliJson("service", "create", "--network", network, "--port", "80", name)["vip4"]!;
+
+    private void Start(string name, params string[] options) => StartOn(_network, name, options);
+
+    private void StartOn(string network, string name, params string[] options)
+    {
+        _host.Run(["run", "-d", "--name", name, "--network", network, .. options, Images.Busybox, "sleep", "1d"]);
+        if (!network.EndsWith("-bridge", StringComparison.Ordinal))
+            Wait.Until($"{name} has its name", () => Dig(name, $"{name}.{network}.overlay.internal").Count > 0);
+    }
+
+    /// <returns>The address of the container <c>cache</c>, which shares a Docker bridge with the given one.</returns>
+    private string AddBridgeNeighbour(string container, params string[] options)
+    {
+        var bridge = $"{_network}-bridge";
+        _host.Run("network", "create", bridge);
+        StartOn(bridge, "cache", options);
+        _host.Run("network", "connect", bridge, container);
+        return _host.Address("cache", bridge);
+    }
+
+    private void WithHostNameServer(string address, Action action)
+    {
+        var before = File.ReadAllText(_host.ResolvConf);
+        File.WriteAllText(_host.ResolvConf, $"nameserver {address}\n");
+        try
+        {
+            action();
+        }
+        finally
+        {
+            File.WriteAllText(_host.ResolvConf, before);
+        }
+    }
+
+    private string Sandbox(string container) => (string)_host.Inspect(container)["NetworkSettings"]!["SandboxKey"]!;
+
+    private CommandResult In(string container, params string[] command) =>
+        Commands.Run("nsenter", [$"--net={Sandbox(container)}", .. command]).Succeeded();
+
+    private IReadOnlyList<string> Dig(string container, params string[] query) =>
+        In(container, ["dig", "@127.0.0.11", "+short", "+tries=1", "+time=10", .. query]).Lines;
+}
