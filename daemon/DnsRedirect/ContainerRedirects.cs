@@ -15,8 +15,8 @@ namespace OverlayNet.Daemon.DnsRedirect;
 /// </summary>
 internal sealed class ContainerRedirects : IDisposable
 {
-    private static readonly TimeSpan SettleTimeout = TimeSpan.FromSeconds(4);
-    private readonly Func<IReadOnlyList<IPAddress>> _replacedServers;
+    private static readonly TimeSpan SettleTimeout = TimeSpan.FromSeconds(4), InspectTimeout = TimeSpan.FromSeconds(2);
+    private readonly bool _hasNodeUpstreams;
     private readonly TimeProvider _time;
     private readonly BackgroundCloser _closer = new();
     private readonly MountWatch _mounts;
@@ -27,10 +27,10 @@ internal sealed class ContainerRedirects : IDisposable
     private volatile Dictionary<(string NetworkId, IPAddress Address), Redirect> _byAddress = [];
     private Dictionary<(string Netns, string? Identity), bool> _hasDockerResolver = [];
 
-    /// <param name="replacedServers">See <see cref="ContainerTable"/>.</param>
-    public ContainerRedirects(Func<IReadOnlyList<IPAddress>> replacedServers, TimeProvider time)
+    /// <param name="hasNodeUpstreams">See <see cref="DockerSandbox.OpenResolver"/>.</param>
+    public ContainerRedirects(bool hasNodeUpstreams, TimeProvider time)
     {
-        (_replacedServers, _time) = (replacedServers, time);
+        (_hasNodeUpstreams, _time) = (hasNodeUpstreams, time);
         // A container's process starts moments after Docker mounts its namespace, and the reconciler may be busy for longer than that.
         _mounts = new MountWatch(InstallPending);
     }
@@ -114,8 +114,12 @@ internal sealed class ContainerRedirects : IDisposable
             if (!_byAddress.TryGetValue((networkId, client), out var redirect)
                 || !await redirect.Settled.Task.WaitAsync(SettleTimeout, _time))
                 return null;
+            // Docker reports a container's --dns just after its process has started. All queries share one deadline for that.
+            if (_hasNodeUpstreams || redirect.Wanted.IsInternal)
+                await (redirect.Inspection ??= redirect.Inspected.Task.WaitAsync(InspectTimeout, _time))
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             using var sandbox = DockerSandbox.Open(redirect.Wanted);
-            return sandbox?.OpenResolver(type);
+            return sandbox?.OpenResolver(type, _hasNodeUpstreams);
         }
         catch (Exception e) when (e is TimeoutException or KernelException or SocketException)
         {
@@ -150,6 +154,8 @@ internal sealed class ContainerRedirects : IDisposable
         {
             var redirect = _byPath.GetOrAdd(container.Netns, _ => new Redirect { Wanted = container });
             redirect.Wanted = container;
+            if (container.HasOwnUpstreams is not null || !container.IsAttachedByDocker)
+                redirect.Inspected.TrySetResult();
             foreach (var link in container.Links)
                 byAddress[(link.NetworkId, link.Address)] = redirect;
         }
@@ -179,7 +185,7 @@ internal sealed class ContainerRedirects : IDisposable
             using var sandbox = _byPath.ContainsKey(wanted.Netns) ? DockerSandbox.Open(wanted) : null;
             if (sandbox is null)
                 return;
-            var changed = sandbox.Install(new LingeringSocket(_closer), _replacedServers()) || wanted != redirect.Installed;
+            var changed = sandbox.Install(new LingeringSocket(_closer)) || wanted != redirect.Installed;
             redirect.Installed = wanted;
             if (changed)
                 sandbox.ForgetDirectFlows();
@@ -206,5 +212,11 @@ internal sealed class ContainerRedirects : IDisposable
 
         /// <summary>Whether queries may be relayed; not known while the redirect is being installed.</summary>
         public TaskCompletionSource<bool> Settled { get; set; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        /// <summary>Nothing more will be learned about the container's name servers.</summary>
+        public TaskCompletionSource Inspected { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        /// <summary><see cref="Inspected"/>, with a timeout that runs from the first relayed query.</summary>
+        public Task? Inspection { get; set; }
     }
 }

@@ -1,9 +1,6 @@
-using System.Net;
-using System.Net.Sockets;
 using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Dns;
-using OverlayNet.Dns.Forward;
 
 namespace OverlayNet.Daemon.DnsRedirect;
 
@@ -13,8 +10,9 @@ namespace OverlayNet.Daemon.DnsRedirect;
 /// </summary>
 internal sealed class DnsRedirects(DaemonOptions options, TimeProvider time, ILogger logger) : IDisposable
 {
-    private const string HostResolvConf = "/etc/resolv.conf";
-    private readonly ContainerRedirects _containers = new(() => ReplacedServers(options), time);
+    private readonly ContainerRedirects _containers =
+        new(hasNodeUpstreams: options is not { Upstreams.Count: 0, DomainUpstreams.Count: 0, ResolvConf: "/etc/resolv.conf" }, time);
+
     private readonly NetworkRedirects _networks = new(time, logger);
 
     /// <inheritdoc cref="ContainerRedirects.Select"/>
@@ -49,15 +47,4 @@ internal sealed class DnsRedirects(DaemonOptions options, TimeProvider time, ILo
         _containers.Dispose();
         _networks.Dispose();
     }
-
-    /// <summary>
-    /// Docker forwards to the host's name servers. If this node is configured to use others, containers' queries to the host's go to
-    /// this node's resolver instead. Docker asks a server on a loopback address from the host's namespace, which is out of reach.
-    /// </summary>
-    private static List<IPAddress> ReplacedServers(DaemonOptions options) =>
-        options is { Upstreams.Count: 0, DomainUpstreams.Count: 0, ResolvConf: HostResolvConf } ? [] :
-        [
-            .. new[] { HostResolvConf, options.ResolvConf }.Distinct().SelectMany(HostNameServers.In).Distinct()
-                .Where(server => server.AddressFamily == AddressFamily.InterNetwork && !IPAddress.IsLoopback(server)),
-        ];
 }

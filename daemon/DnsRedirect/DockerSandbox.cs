@@ -36,12 +36,10 @@ internal sealed class DockerSandbox(RedirectedContainer container, NetworkNamesp
         return OwnedTable.Exists(kernel, ContainerTable.Table);
     }
 
-    /// <param name="replacedServers">See <see cref="ContainerTable"/>.</param>
     /// <returns>Whether the table had to be written.</returns>
-    public bool Install(LingeringSocket nft, IReadOnlyList<IPAddress> replacedServers) => netns.Run(() =>
+    public bool Install(LingeringSocket nft) => netns.Run(() =>
     {
-        var table = new ContainerTable(container, IsIsolated(HasOtherNetworks()) ? [] : ResolverPorts(),
-            container.IsInternal || container.HasOwnUpstreams ? [] : replacedServers);
+        var table = new ContainerTable(container, IsIsolated(HasOtherNetworks()) ? [] : ResolverPorts());
         var written = nft.Use(netns, kernel => Write(kernel, table));
         // After the table, which guards it.
         if (Sysctl.Read(RouteLocalnet) == Off)
@@ -69,8 +67,9 @@ internal sealed class DockerSandbox(RedirectedContainer container, NetworkNamesp
     }
 
     /// <summary>The socket goes through Docker's own NAT rule, so it finds the resolver's new port after dockerd restarts.</summary>
+    /// <param name="hasNodeUpstreams">This node is configured with other upstream servers than the host's, which Docker would use.</param>
     /// <returns>Null: the container is isolated.</returns>
-    public ClientResolver? OpenResolver(SocketType type) => netns.Run(() =>
+    public ClientResolver? OpenResolver(SocketType type, bool hasNodeUpstreams) => netns.Run(() =>
     {
         var hasOtherNetworks = HasOtherNetworks();
         if (IsIsolated(hasOtherNetworks))
@@ -79,7 +78,12 @@ internal sealed class DockerSandbox(RedirectedContainer container, NetworkNamesp
         try
         {
             socket.Bind(new IPEndPoint(ContainerTable.RelaySource, 0));
-            return new ClientResolver(socket, new(DockerDns.Resolver, DnsPorts.Standard), container.HasOwnUpstreams, hasOtherNetworks);
+            return new ClientResolver(socket, new IPEndPoint(DockerDns.Resolver, DnsPorts.Standard), container switch
+            {
+                { HasOwnUpstreams: true } => ClientUpstreams.Own,
+                { HasOwnUpstreams: false, IsInternal: false } when hasNodeUpstreams => ClientUpstreams.Node,
+                _ => ClientUpstreams.Host,
+            }, hasOtherNetworks);
         }
         catch
         {
@@ -110,7 +114,7 @@ internal sealed class DockerSandbox(RedirectedContainer container, NetworkNamesp
     /// Docker's resolver has nothing to add for such a container, and must not get its queries: older releases of Docker forward them
     /// from the host's namespace if the host's name server is on a loopback address (CVE-2024-29018).
     /// </summary>
-    private bool IsIsolated(bool hasOtherNetworks) => container is { IsInternal: true, HasOwnUpstreams: false } && !hasOtherNetworks;
+    private bool IsIsolated(bool hasOtherNetworks) => container is { IsInternal: true, HasOwnUpstreams: not true } && !hasOtherNetworks;
 
     private bool HasOtherNetworks()
     {

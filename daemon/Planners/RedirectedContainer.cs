@@ -11,8 +11,8 @@ namespace OverlayNet.Daemon.Planners;
 /// <param name="Links">Its networks, oldest attachment first. Queries use the first one whose interface is up.</param>
 public sealed record RedirectedContainer(string Netns, string? NetnsIdentity, IReadOnlyList<RedirectLink> Links)
 {
-    /// <summary>The endpoints of a container that was started with <c>--dns</c> have this label.</summary>
-    public const string OwnUpstreamsLabel = "overlaynet.docker.dns";
+    /// <summary>An endpoint label that says whether the container was started with <c>--dns</c> (<see cref="OwnUpstreams"/>).</summary>
+    public const string UpstreamsLabel = "overlaynet.docker.dns", OwnUpstreams = "own", DefaultUpstreams = "default";
 
     /// <summary>False: it was attached by its process ID, and only its namespace shows whether Docker runs it.</summary>
     public bool IsAttachedByDocker { get; init; }
@@ -20,8 +20,8 @@ public sealed record RedirectedContainer(string Netns, string? NetnsIdentity, IR
     /// <summary>All its overlay networks are internal.</summary>
     public bool IsInternal { get; init; }
 
-    /// <inheritdoc cref="OwnUpstreamsLabel"/>
-    public bool HasOwnUpstreams { get; init; }
+    /// <summary>It was started with <c>--dns</c>. Null: Docker has not said yet.</summary>
+    public bool? HasOwnUpstreams { get; init; }
 
     /// <summary>Docker does not put its namespaces into /run/netns.</summary>
     public static bool MayHaveDockerResolver(Endpoint endpoint) =>
@@ -41,11 +41,12 @@ public sealed record RedirectedContainer(string Netns, string? NetnsIdentity, IR
                     endpoint.State == EndpointState.Starting));
         }
         var docker = all.Find(RuntimeLabels.IsConfiguredByRuntime);
+        var upstreams = all.Select(endpoint => endpoint.Labels.GetValueOrDefault(UpstreamsLabel)).OfType<string>().FirstOrDefault();
         return links.Count == 0 ? null : new RedirectedContainer((docker ?? all[0]).Netns, (docker ?? all[0]).NetnsIdentity, links)
         {
             IsAttachedByDocker = docker is not null,
             IsInternal = all.TrueForAll(endpoint => snapshot.Networks.GetValueOrDefault(endpoint.NetworkId)?.Internal != false),
-            HasOwnUpstreams = all.Exists(endpoint => endpoint.Labels.ContainsKey(OwnUpstreamsLabel)),
+            HasOwnUpstreams = upstreams is null ? null : upstreams == OwnUpstreams,
         };
     }
 

@@ -6,9 +6,22 @@ namespace OverlayNet.Dns;
 /// <summary>The resolver that a client meant to ask before its query was redirected to this server: Docker's, in a container.</summary>
 /// <param name="Socket">Not connected yet; reaches <paramref name="Server"/>. The receiver closes it.</param>
 /// <param name="Server">Where the resolver listens.</param>
-/// <param name="HasOwnUpstreams">The client chose the servers for external names, so this server's upstreams are no substitute.</param>
+/// <param name="Upstreams">Who answers the client's external names.</param>
 /// <param name="HasOtherNetworks">The client is also on networks whose names only that resolver knows.</param>
-public sealed record ClientResolver(Socket Socket, IPEndPoint Server, bool HasOwnUpstreams, bool HasOtherNetworks);
+public sealed record ClientResolver(Socket Socket, IPEndPoint Server, ClientUpstreams Upstreams, bool HasOtherNetworks);
+
+/// <summary>The servers that a redirected client's external names go to.</summary>
+public enum ClientUpstreams
+{
+    /// <summary>The host's, through the client's resolver. This server's upstreams substitute while that resolver is not running.</summary>
+    Host,
+
+    /// <summary>Servers that the client chose, through its resolver. There is no substitute.</summary>
+    Own,
+
+    /// <summary>This server's. The client's resolver counts only for its own records.</summary>
+    Node,
+}
 
 /// <summary>Opens a socket to the resolver of the client at an address of one network.</summary>
 /// <returns>Null: the client has no resolver that may be asked.</returns>

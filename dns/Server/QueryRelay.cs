@@ -13,8 +13,18 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
     /// <summary>The TTL that Docker gives its own records, as opposed to those it forwards (libnetwork/resolver.go, respTTL).</summary>
     private const uint DockerTtl = 600;
 
-    // Docker answers its own names at once. Waiting longer only waits for its upstream servers, and this server has an answer already.
-    private static readonly TimeSpan NodeTimeout = TimeSpan.FromMilliseconds(500), LabelTimeout = TimeSpan.FromSeconds(2);
+    // Docker answers its own names at once. Waiting longer only waits for its upstream servers.
+    private static readonly TimeSpan OwnRecordTimeout = TimeSpan.FromMilliseconds(500), LabelTimeout = TimeSpan.FromSeconds(2);
+
+    /// <summary>Which answers of the client's resolver are passed on.</summary>
+    private enum Accepted
+    {
+        All,
+
+        /// <summary>This server's NXDOMAIN is better, because its TTL is short: the name may become a cluster name at any time.</summary>
+        ExistingNames,
+        OwnRecords,
+    }
 
     /// <returns>The answer for the client, if any. Without one, the server fails the query or else handles it like any other.</returns>
     public async Task<(byte[]? Answer, bool Failed)> AskAsync(OpenClientResolver open, byte[] query, bool tcp, ClientAddress client,
@@ -23,43 +33,45 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
         if (await open(client.ToIPAddress(), tcp ? SocketType.Stream : SocketType.Dgram) is not { } resolver)
             return (null, false);
         using var socket = resolver.Socket;
-        if (withheld == WithheldAnswer.Node && !resolver.HasOtherNetworks)
+        var accepted = withheld == WithheldAnswer.UnknownLabel ? Accepted.ExistingNames
+            : withheld == WithheldAnswer.Node || resolver.Upstreams == ClientUpstreams.Node ? Accepted.OwnRecords
+            : Accepted.All;
+        if (accepted == Accepted.OwnRecords && !resolver.HasOtherNetworks)
             return (null, false);
-        using var timeout = new CancellationTokenSource(withheld switch
+        using var timeout = new CancellationTokenSource(accepted switch
         {
-            WithheldAnswer.Node => NodeTimeout,
-            WithheldAnswer.UnknownLabel when !resolver.HasOwnUpstreams => LabelTimeout,
+            Accepted.OwnRecords => OwnRecordTimeout,
+            Accepted.ExistingNames when resolver.Upstreams != ClientUpstreams.Own => LabelTimeout,
             _ => options.ForwardTotal,
         }, time);
         try
         {
             await socket.ConnectAsync(resolver.Server, timeout.Token);
             var answer = await (tcp ? ExchangeStreamAsync(socket, query, timeout.Token) : ExchangeAsync(socket, query, timeout.Token));
-            return answer.Length >= Header.Size && Replaces(answer, withheld) ? (answer, false) : (null, withheld == WithheldAnswer.None);
+            return answer.Length >= Header.Size && IsAccepted(answer, accepted) ? (answer, false) : (null, accepted == Accepted.All);
         }
         catch (OperationCanceledException)
         {
-            return (null, withheld == WithheldAnswer.None);
+            return (null, accepted == Accepted.All);
         }
         catch (Exception e) when (e is SocketException or IOException)
         {
             // dockerd is not running, and its containers are.
-            return (null, resolver.HasOwnUpstreams);
+            return (null, accepted != Accepted.OwnRecords && resolver.Upstreams == ClientUpstreams.Own);
         }
     }
 
-    private static bool Replaces(byte[] answer, WithheldAnswer withheld)
+    private static bool IsAccepted(byte[] answer, Accepted accepted)
     {
         var reader = new MessageReader(answer);
-        return withheld switch
-        {
-            // This server's NXDOMAIN has a short TTL, because the name may become a cluster name at any time.
-            WithheldAnswer.UnknownLabel => reader.Rcode == (int)Rcode.NoError,
-            WithheldAnswer.Node => reader.Count(Header.AnCount) > 0
-                && reader.TryReadQuestion(stackalloc byte[Limits.NameLength], out _, out _, out _)
-                && reader.TryReadRecord(out var record) && record.Ttl == DockerTtl,
-            _ => true,
-        };
+        if (accepted != Accepted.OwnRecords)
+            return accepted == Accepted.All || reader.Rcode == (int)Rcode.NoError;
+        if (reader.Rcode != (int)Rcode.NoError || !reader.TryReadQuestion(stackalloc byte[Limits.NameLength], out _, out var type, out _))
+            return false;
+        // For a container without an IPv6 address, Docker sends an empty answer. Unlike a forwarded one, it has no SOA record.
+        return reader.Count(Header.AnCount) == 0
+            ? type == RrType.AAAA && reader.Count(Header.NsCount) == 0
+            : reader.TryReadRecord(out var record) && record.Ttl == DockerTtl;
     }
 
     private static async Task<byte[]> ExchangeAsync(Socket socket, byte[] query, CancellationToken cancellation)

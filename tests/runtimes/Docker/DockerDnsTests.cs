@@ -78,6 +78,8 @@ public abstract class DockerDnsScenarios : IDisposable
             Assert.Empty(Dig("plain", transport, "cache"));
             Assert.Equal([_vip], Dig("custom", transport, "api"));
         }
+        Assert.Equal([PrivateAnswer],
+            _host.Run("run", "--rm", "--network", _network, "--dns", PrivateServer, Images.Busybox, "resolve", "first.example").Lines);
         Assert.Equal([neighbour], Dig("custom", "node1"));
         Assert.Equal([_host.Node.Address], Dig("custom", "node2"));
         Assert.Equal([_cluster.Manager.Address], Dig("plain", "node1"));
@@ -90,15 +92,14 @@ public abstract class DockerDnsScenarios : IDisposable
     public void The_nodes_upstream_servers_replace_the_hosts()
     {
         using var hosts = NameServer(_cluster.Cluster.Outside, PrivateServer, PrivateAnswer);
-        _host.Node.Configure($"dns.resolvConf: {_host.ResolvConf}");
         WithHostNameServer(PrivateServer, () =>
         {
-            _host.Node.Stop();
-            _host.Node.Start();
             Start("client");
+            var neighbour = AddBridgeNeighbour("client");
 
-            Assert.Equal([PublicAnswer], Dig("client", "www.example"));
             Assert.Equal([PublicAnswer], _host.Run("run", "--rm", "--network", _network, Images.Busybox, "resolve", "www.example").Lines);
+            Assert.Equal([PublicAnswer], Dig("client", "other.example"));
+            Assert.Equal([neighbour], _host.Exec("client", "resolve", $"cache.{_network}-bridge").Lines);
         });
         Assert.DoesNotContain("www.example", hosts.End("TERM"), StringComparison.Ordinal);
     }
@@ -220,7 +221,9 @@ public abstract class DockerDnsScenarios : IDisposable
     [Fact]
     public void A_container_without_the_redirect_is_reported_and_gets_it()
     {
-        Start("client", "--network-alias", "api", "--label", "overlaynet.service=api");
+        _host.Run("run", "-d", "--name", "client", "--network", _network, "--network-alias", "api", "--label", "overlaynet.service=api",
+            Images.Busybox, "httpd", "-f");
+        Wait.Until("it is a backend", () => Dig("client", "tasks.api").Count == 1);
         _host.Node.Cli("doctor");
         _host.Node.Stop();
         // As an earlier release leaves a container.

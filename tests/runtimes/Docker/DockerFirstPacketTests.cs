@@ -80,13 +80,13 @@ public sealed class DockerFirstPacketTests : IClassFixture<DockerCluster>, IDisp
     public void The_first_query_is_answered_when_the_process_starts_before_the_daemon_sees_its_namespace()
     {
         const string target = "tcp,nft,80";
+        var netns = _host.Node.NetworkNamespace(_network.Name);
         var daemon = Cluster.Number(_host.Node.Pid);
         _host.BeforeRuntime($"kill -STOP {daemon}");
         try
         {
             _host.Run(["run", "-d", "--name", "asks-early", "--runtime", DockerHost.HookedRuntime, "--network", _network.Name, .. Image,
                 "sh", "-c", $"{Client} {target}; exec sleep 1d"]);
-            var netns = _host.Node.NetworkNamespace(_network.Name);
             Wait.Until("the query that Docker forwarded waits for the daemon", () =>
                 Commands.AsRootIn(netns, "ss", "-Hlun", "sport", "=", ":10053").Text.Split(' ', StringSplitOptions.RemoveEmptyEntries)
                     is [_, not "0", ..]);
