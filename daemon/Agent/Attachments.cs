@@ -87,7 +87,7 @@ internal sealed partial class Attachments(
             ?? throw Refuse.NotFound(Kinds.Endpoint, request.Endpoint ?? $"{request.Netns} on network {request.Network}",
                 "the endpoint is not on this node", "list the endpoints with 'overlaynet endpoint ls'");
         await endpoints.RemoveAsync(endpoint);
-        ResolvConf.Remove(endpoint.Netns);
+        ResolvConf.Release(endpoint, endpoints.All, follower.Current);
     }
 
     private Snapshot Known => follower.Synced
@@ -149,7 +149,7 @@ internal sealed partial class Attachments(
         }
         var network = follower.Current.Networks[endpoint.NetworkId];
         if (request.WriteResolvConf)
-            ResolvConf.Write(request.Netns, network, follower.Current);
+            ResolvConf.Write(request.Netns, endpoints.All, follower.Current);
         return new AttachResponse
         {
             Endpoint = endpoint,
@@ -163,7 +163,7 @@ internal sealed partial class Attachments(
 
     private Endpoint? Find(string networkReference, string netns) =>
         netns.Length > 0 && follower.Current.Find(Kinds.Network, networkReference).Value is { } network
-            ? endpoints.All.FirstOrDefault(endpoint => endpoint.NetworkId == network.Id && endpoint.Netns == netns)
+            ? endpoints.All.FirstOrDefault(endpoint => endpoint.NetworkId == network.Id && NamespaceKey.AreSame(endpoint.Netns, netns))
             : null;
 
     private static string? IdentityOf(string path)

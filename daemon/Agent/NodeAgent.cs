@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Configuration;
+using OverlayNet.Daemon.DnsRedirect;
 using OverlayNet.Daemon.FloatingVips;
 using OverlayNet.Daemon.Health;
 using OverlayNet.Daemon.Keeper;
@@ -39,6 +40,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     private readonly ILogger _logger;
     private readonly PromisePeers? _promises;
     private readonly CutOff _cutOff;
+    private readonly DnsRedirects _dnsRedirects;
     private readonly KernelAnswers? _kernelAnswers;
     private volatile HostState _host;
     private long _hostReadAt;
@@ -80,15 +82,17 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         void Tell(string kind, string action, string name, string message, long revision) =>
             events.Append(kind, action, name, message, revision);
         PeerProber = new PeerProber(membership.NodeId, Follower, () => Reconciler!.Wake(), Tell, time);
+        _dnsRedirects = new DnsRedirects(options, time, loggers.CreateLogger<DnsRedirects>());
         Plane = new DataPlane(
             _overlay,
             _balancers,
             new DnsPart(
                 Dns,
-                new DnsListeners(Dns, _keeper, loggers.CreateLogger<DnsListeners>()),
+                new DnsListeners(Dns, _keeper, _dnsRedirects, loggers.CreateLogger<DnsListeners>()),
                 new AnsweringDevices(_kernelAnswers, _keeper, loggers.CreateLogger<AnsweringDevices>()),
-                new HostResolverAddresses(options.ResolverAddresses)),
-            new DnsPlanner(membership.NodeId, Forwarding(options), options.ResolverAddresses),
+                new HostResolverAddresses(options.ResolverAddresses),
+                _dnsRedirects),
+            new DnsPlanner(membership.NodeId, Forwarding(options), options.ResolverAddresses, NamespaceKey.Of),
             () => new NodeFacts(membership.NodeId, membership.Address, _host.Mtu, options.VxlanPort, options.ResolverAddresses)
             {
                 Tunnel = TunnelKeys?.Current is { } keys
@@ -187,7 +191,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         if (_promises is not null)
             await _promises.DisposeAsync();
         End(("names", Dns.Dispose), ("in-kernel DNS answers", () => _kernelAnswers?.Dispose()), ("balancers", _balancers.Dispose),
-            ("overlay", _overlay.Dispose), ("keeper", _keeper.Dispose));
+            ("overlay", _overlay.Dispose), ("DNS redirects", _dnsRedirects.Dispose), ("keeper", _keeper.Dispose));
         _stop.Dispose();
     }
 

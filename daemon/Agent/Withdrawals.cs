@@ -84,7 +84,7 @@ public sealed partial class Withdrawals(string state, RegistryClient registry, S
     private void Add(string id, Endpoint? endpoint, string reason)
     {
         var name = endpoint?.Name ?? id;
-        if (!_underWay.TryAdd(id, new PendingWithdrawal(name, endpoint?.Netns ?? "", time.GetTimestamp())))
+        if (!_underWay.TryAdd(id, new PendingWithdrawal(name, endpoint, time.GetTimestamp())))
             return;
         reconciler.Suppress(id);
         _gone.Writer.TryWrite(id);
@@ -115,7 +115,9 @@ public sealed partial class Withdrawals(string state, RegistryClient registry, S
         }
         if (File.Exists(Path.Combine(_directory, id)))
             FileOps.Delete(Path.Combine(_directory, id));
-        Supervisor.Guard(Name, pending.Netns, () => ResolvConf.Remove(pending.Netns));
+        if (pending.Endpoint is { Netns.Length: > 0 } left)
+            Supervisor.Guard(Name, left.Netns, () => ResolvConf.Release(
+                left, follower.Current.ContainersOn(left.NodeId).Where(other => !Contains(other.Id)), follower.Current));
         _underWay.TryRemove(id, out _);
         pending.Done.SetResult();
     }
@@ -135,7 +137,7 @@ public sealed partial class Withdrawals(string state, RegistryClient registry, S
 
 /// <summary>An endpoint that is gone from this node and that the registry still has.</summary>
 /// <param name="Since">Timestamp of its end.</param>
-public sealed record PendingWithdrawal(string Name, string Netns, long Since)
+public sealed record PendingWithdrawal(string Name, Endpoint? Endpoint, long Since)
 {
     /// <summary>What the managers said last; null: they have not refused.</summary>
     public string? Refusal { get; set; }

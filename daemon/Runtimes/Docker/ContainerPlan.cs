@@ -1,5 +1,6 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
+using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.Daemon.Runtimes.Docker;
@@ -38,6 +39,9 @@ internal static class ContainerPlan
             endpoint.Aliases);
         problem ??= reserved is null ? null : $"{reserved} (the label {DriverOptions.ServiceKey} adds a container to a service)";
         var labels = new Dictionary<string, string>(endpoint.Labels) { [RuntimeLabels.DockerContainer] = container.Id };
+        if (container.HostConfig is { } host)
+            labels[RedirectedContainer.UpstreamsLabel] =
+                host.Dns is { Count: > 0 } ? RedirectedContainer.OwnUpstreams : RedirectedContainer.DefaultUpstreams;
         var change = new EndpointUpdateRequest
         {
             Name = name == endpoint.Name ? null : name,
@@ -46,7 +50,7 @@ internal static class ContainerPlan
             Service = unknown || services.SequenceEqual(before) ? null : string.Join(',', services),
             Weight = options.Weight is { } weight && weight != endpoint.Weight
                 && endpoint.Labels.GetValueOrDefault(RuntimeLabels.DockerContainer) is null ? weight : null,
-            Labels = endpoint.Labels.GetValueOrDefault(RuntimeLabels.DockerContainer) == container.Id ? null : labels,
+            Labels = labels.ToHashSet().SetEquals(endpoint.Labels) ? null : labels,
         };
         return (change == new EndpointUpdateRequest() ? null : change, problem);
     }

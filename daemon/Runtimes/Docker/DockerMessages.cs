@@ -51,6 +51,12 @@ internal sealed record DockerContainerEntry
     public string Id { get; set; } = "";
 }
 
+internal sealed record DockerHostConfig
+{
+    /// <summary>The container's own <c>--dns</c> servers.</summary>
+    public List<string>? Dns { get; init; }
+}
+
 internal sealed record DockerContainerConfig
 {
     public Dictionary<string, string>? Labels { get; init; }
@@ -83,6 +89,7 @@ internal sealed record DockerContainer
     /// <summary>With a slash in front.</summary>
     public string Name { get; set; } = "";
     public DockerContainerConfig? Config { get; init; }
+    public DockerHostConfig? HostConfig { get; init; }
     public DockerContainerState? State { get; init; }
     public DockerContainerNetworks? NetworkSettings { get; init; }
 }
