@@ -1,5 +1,6 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
+using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.Daemon.Runtimes.Docker;
@@ -65,11 +66,12 @@ internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container
     /// <returns>Null: they are up to date.</returns>
     private Dictionary<string, string>? Labels(ContainerEndpoint attached, RuntimeState state)
     {
-        if (attached.WasInspected && RuntimeStates.Of(attached.Endpoint) == state)
-            return null;
         var labels = RuntimeStates.With(attached.Endpoint.Labels, state);
         labels[attached.IdLabel] = container.Id;
-        return labels;
+        if (attached.Docker is not null && container.HostConfig is { } host)
+            labels[RedirectedContainer.UpstreamsLabel] =
+                host.Dns is { Count: > 0 } ? RedirectedContainer.OwnUpstreams : RedirectedContainer.DefaultUpstreams;
+        return labels.ToHashSet().SetEquals(attached.Endpoint.Labels) ? null : labels;
     }
 
     private IEnumerable<string> HostNames(DockerContainerEndpoint? docker)

@@ -52,6 +52,13 @@ internal sealed record DockerContainerEntry
     public string Id { get; set; } = "";
 }
 
+internal sealed record DockerHostConfig
+{
+    /// <summary>The container's own <c>--dns</c> servers.</summary>
+    public List<string>? Dns { get; init; }
+    public string? UTSMode { get; init; }
+}
+
 internal sealed record DockerContainerConfig
 {
     public Dictionary<string, string>? Labels { get; init; }
@@ -63,11 +70,6 @@ internal sealed record DockerContainerConfig
 
     /// <summary>In seconds; null: 10; negative: unlimited.</summary>
     public long? StopTimeout { get; init; }
-}
-
-internal sealed record DockerHostConfig
-{
-    public string? UTSMode { get; init; }
 }
 
 /// <summary>One run of a HEALTHCHECK.</summary>

@@ -72,7 +72,7 @@ public sealed class ContainerisedDaemonTests
         Directory.CreateDirectory($"{home}/out");
         Directory.CreateDirectory($"{home}/docs/examples");
         File.Copy(package, $"{home}/out/{Path.GetFileName(package)}");
-        File.Copy(Environment.GetEnvironmentVariable("OVERLAYNET_COMPOSE") ?? Programs.Require("docker-compose", "docker-compose"),
+        File.Copy(Programs.Compose,
             $"{home}/docker-compose");
         foreach (var file in (string[])["Dockerfile", ".dockerignore"])
             machine.Bring(Path.Combine(Tree.Root, file));

@@ -1,0 +1,75 @@
+using System.Buffers.Binary;
+using System.Net;
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Planners;
+using OverlayNet.Dns;
+using OverlayNet.Kernel.Netlink;
+using static OverlayNet.Daemon.DnsRedirect.RedirectRules;
+
+namespace OverlayNet.Daemon.DnsRedirect;
+
+/// <summary>The nftables table in a container's namespace that sends queries for Docker's resolver to a network's gateway. Pure.</summary>
+/// <param name="dockerPorts">The real ports of Docker's resolver, by protocol, for queries that <see cref="NetworkTables"/> returns.</param>
+internal sealed class ContainerTable(RedirectedContainer container, IReadOnlyList<(byte Protocol, int Port)> dockerPorts)
+{
+    public static readonly NfTable Table = new(NfFamily.IPv4, DockerDns.Table);
+
+    /// <summary>
+    /// The source of the daemon's own queries to Docker's resolver, which are not redirected. Unlike a packet mark, an address also
+    /// keeps their conntrack entries apart from those of a client that had the same source port.
+    /// </summary>
+    public static readonly IPAddress RelaySource = IPAddress.Parse("127.0.53.53");
+
+    private const string ChooseChain = "choose-network";
+    private static readonly IPNetwork Loopback = IPNetwork.Parse("127.0.0.0/8");
+
+    /// <param name="checksLinks">False for a namespace that a user namespace owns, where newer kernels do not let rules write packets.</param>
+    public OwnedTable Build(bool checksLinks)
+    {
+        return new OwnedTable(Table)
+            .With(new NfChain(ChooseChain), checksLinks
+                ? [.. container.Links.Select(RedirectIfUp), ("no network is up", SetDestination(new NfExpressions(), DockerDns.Resolver))]
+                : [("redirect", Redirect(new NfExpressions(), container.Links.OrderBy(link => link.IsAttaching).First()))])
+            .With(NfChain.Base("output", "nat", NfHook.Output, NatPriority),
+                from protocol in Protocols
+                select ("queries to Docker's resolver", To(protocol).MatchDestination(Only(DockerDns.Resolver))
+                    .MatchSource(Only(RelaySource), inverted: true).Verdict(NfVerdict.Jump(ChooseChain))))
+            // Unlike plain source NAT, masquerading forgets its flows when the interface leaves: a long-lived socket then moves on.
+            .With(NfChain.Base("postrouting", "nat", NfHook.PostRouting, NfPriority.SourceNat - 10),
+                from link in container.Links
+                from protocol in Protocols
+                select ("ask from the container's address",
+                    To(protocol, DnsPorts.Redirected).MatchDestination(Only(link.Gateway)).Masquerade()))
+            .With(NfChain.Base("prerouting", "nat", NfHook.PreRouting, NatPriority),
+                from link in container.Links
+                from docker in dockerPorts
+                select ("returned while overlaynetd is down", To(docker.Protocol, DnsPorts.Redirected).MatchSource(Only(link.Gateway))
+                    .TranslateTo(DockerDns.Resolver, docker.Port)))
+            // The redirect needs route_localnet, which would let neighbours reach what listens on the container's loopback addresses.
+            .With(NfChain.Base("loopback-guard", "filter", NfHook.PreRouting, NfPriority.Raw),
+                ("to loopback from outside", FromOutside().MatchDestination(Loopback).Verdict(NfVerdict.Drop)),
+                ("from loopback from outside", FromOutside().MatchSource(Loopback).Verdict(NfVerdict.Drop)));
+    }
+
+    private static NfExpressions Redirect(NfExpressions e, RedirectLink link) => e.TranslateTo(link.Gateway, DnsPorts.Redirected);
+
+    private static NfExpressions FromOutside() => new NfExpressions().MatchInputInterface("lo", inverted: true);
+
+    /// <summary>
+    /// Docker adds and removes interfaces without telling the driver when, so the rule tests for itself whether the container has the
+    /// address and whether the link is up (only then is there a broadcast route). nftables can look up only a packet's own addresses,
+    /// so the rule writes each into the packet, and the chain restores the destination before it ends.
+    /// </summary>
+    private static (string, NfExpressions) RedirectIfUp(RedirectLink link)
+    {
+        var broadcast = link.Subnet.BaseAddress.GetAddressBytes();
+        BinaryPrimitives.WriteUInt32BigEndian(broadcast,
+            BinaryPrimitives.ReadUInt32BigEndian(broadcast) | uint.MaxValue >> link.Subnet.PrefixLength);
+        var rule = SetDestination(new NfExpressions(), link.Address).DestinationType(NfCompare.Equal, Local);
+        SetDestination(rule, new IPAddress(broadcast)).DestinationType(NfCompare.Equal, Broadcast);
+        return ("redirect if this network is up", Redirect(SetDestination(rule, DockerDns.Resolver), link));
+    }
+
+    private static NfExpressions SetDestination(NfExpressions e, IPAddress address) =>
+        e.Immediate(0, address.GetAddressBytes()).Store(DestinationAt);
+}

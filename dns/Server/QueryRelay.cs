@@ -1,0 +1,98 @@
+using System.Buffers.Binary;
+using System.Net.Sockets;
+using OverlayNet.Dns.Answer;
+
+namespace OverlayNet.Dns.Server;
+
+/// <summary>
+/// Passes a redirected query, unchanged, to the resolver that the client meant to ask. Answers are never cached or shared: they depend
+/// on the client's other networks and its own upstream servers.
+/// </summary>
+internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
+{
+    /// <summary>The TTL that Docker gives its own records, as opposed to those it forwards (libnetwork/resolver.go, respTTL).</summary>
+    private const uint DockerTtl = 600;
+
+    // Docker answers its own names at once. Waiting longer only waits for its upstream servers.
+    private static readonly TimeSpan OwnRecordTimeout = TimeSpan.FromMilliseconds(500), LabelTimeout = TimeSpan.FromSeconds(2);
+
+    /// <summary>Which answers of the client's resolver are passed on.</summary>
+    private enum Accepted
+    {
+        All,
+
+        /// <summary>This server's NXDOMAIN is better, because its TTL is short: the name may become a cluster name at any time.</summary>
+        ExistingNames,
+        OwnRecords,
+    }
+
+    /// <returns>The answer for the client, if any. Without one, the server fails the query or else handles it like any other.</returns>
+    public async Task<(byte[]? Answer, bool Failed)> AskAsync(OpenClientResolver open, byte[] query, bool tcp, ClientAddress client,
+        WithheldAnswer withheld)
+    {
+        if (await open(client.ToIPAddress(), tcp ? SocketType.Stream : SocketType.Dgram) is not { } resolver)
+            return (null, false);
+        using var socket = resolver.Socket;
+        var accepted = withheld == WithheldAnswer.UnknownLabel ? Accepted.ExistingNames
+            : withheld == WithheldAnswer.Node || resolver.Upstreams == ClientUpstreams.Node ? Accepted.OwnRecords
+            : Accepted.All;
+        if (accepted == Accepted.OwnRecords && !resolver.HasOtherNetworks)
+            return (null, false);
+        using var timeout = new CancellationTokenSource(accepted switch
+        {
+            Accepted.OwnRecords => OwnRecordTimeout,
+            Accepted.ExistingNames when resolver.Upstreams != ClientUpstreams.Own => LabelTimeout,
+            _ => options.ForwardTotal,
+        }, time);
+        try
+        {
+            await socket.ConnectAsync(resolver.Server, timeout.Token);
+            var answer = await (tcp ? ExchangeStreamAsync(socket, query, timeout.Token) : ExchangeAsync(socket, query, timeout.Token));
+            return answer.Length >= Header.Size && IsAccepted(answer, accepted) ? (answer, false) : (null, accepted == Accepted.All);
+        }
+        catch (OperationCanceledException)
+        {
+            return (null, accepted == Accepted.All);
+        }
+        catch (Exception e) when (e is SocketException or IOException)
+        {
+            // dockerd is not running, and its containers are.
+            return (null, accepted != Accepted.OwnRecords && resolver.Upstreams == ClientUpstreams.Own);
+        }
+    }
+
+    private static bool IsAccepted(byte[] answer, Accepted accepted)
+    {
+        var reader = new MessageReader(answer);
+        if (accepted != Accepted.OwnRecords)
+            return accepted == Accepted.All || reader.Rcode == (int)Rcode.NoError;
+        if (reader.Rcode != (int)Rcode.NoError || !reader.TryReadQuestion(stackalloc byte[Limits.NameLength], out _, out var type, out _))
+            return false;
+        // For a container without an IPv6 address, Docker sends an empty answer. Unlike a forwarded one, it has no SOA record.
+        return reader.Count(Header.AnCount) == 0
+            ? type == RrType.AAAA && reader.Count(Header.NsCount) == 0
+            : reader.TryReadRecord(out var record) && record.Ttl == DockerTtl;
+    }
+
+    private static async Task<byte[]> ExchangeAsync(Socket socket, byte[] query, CancellationToken cancellation)
+    {
+        await socket.SendAsync(query, cancellation);
+        // Learn the size first, so that a waiting query holds no buffer.
+        await socket.ReceiveAsync(new byte[1], SocketFlags.Peek, cancellation);
+        var answer = new byte[socket.Available];
+        await socket.ReceiveAsync(answer, cancellation);
+        return answer;
+    }
+
+    private static async Task<byte[]> ExchangeStreamAsync(Socket socket, byte[] query, CancellationToken cancellation)
+    {
+        await using var stream = new NetworkStream(socket);
+        var length = new byte[sizeof(ushort)];
+        BinaryPrimitives.WriteUInt16BigEndian(length, (ushort)query.Length);
+        await stream.WriteAsync((byte[])[.. length, .. query], cancellation);
+        await stream.ReadExactlyAsync(length, cancellation);
+        var answer = new byte[BinaryPrimitives.ReadUInt16BigEndian(length)];
+        await stream.ReadExactlyAsync(answer, cancellation);
+        return answer;
+    }
+}
