@@ -14,8 +14,8 @@ namespace OverlayNet.Daemon.Agent;
 /// of <see cref="LocalEndpoints"/>. Docker's protocol spreads these steps over several calls, so its driver calls them one by one.
 /// </summary>
 internal sealed partial class Attachments(
-    string nodeId, SnapshotFollower follower, LocalEndpoints endpoints, Func<Network, int> mtuOf, EventLogger events,
-    ILogger<Attachments> logger)
+    string nodeId, SnapshotFollower follower, LocalEndpoints endpoints, AddressReserve reserve, Func<Network, int> mtuOf,
+    EventLogger events, ILogger<Attachments> logger)
 {
     /// <summary>The network that <see cref="NetworkCreateRequest.Name"/> refers to, if it has the options that a runtime asks for.</summary>
     /// <exception cref="RegistryException">There is no such network, or an option differs.</exception>
@@ -58,6 +58,7 @@ internal sealed partial class Attachments(
             Weight = request.Weight ?? 1,
             Netns = request.Netns,
             NetnsIdentity = identity,
+            RestartName = RestartName(request),
             Interface = @interface,
         }, cancellation);
         try
@@ -79,15 +80,30 @@ internal sealed partial class Attachments(
     public async Task DetachAsync(DetachRequest request)
     {
         var snapshot = Known;
-        // A name can stand for one endpoint on each network. Those whose removal is already queued come last.
+        // A name can stand for one endpoint on each network. Repeating a detach whose removal is still queued is not an error.
         var endpoint = (request.Endpoint is { Length: > 0 } reference
-            ? snapshot.Find(Kinds.Endpoint, reference).Candidates.Where(e => e.NodeId == nodeId)
-                .OrderByDescending(endpoints.All.Contains).FirstOrDefault()
+            ? new[] { snapshot, follower.Committed }.SelectMany(one => one.Find(Kinds.Endpoint, reference).Candidates)
+                .FirstOrDefault(e => e.NodeId == nodeId)
             : Find(request.Network ?? "", request.Netns ?? ""))
             ?? throw Refuse.NotFound(Kinds.Endpoint, request.Endpoint ?? $"{request.Netns} on network {request.Network}",
                 "the endpoint is not on this node", "list the endpoints with 'overlaynet endpoint ls'");
         await endpoints.RemoveAsync(endpoint);
         ResolvConf.Remove(endpoint.Netns);
+        // A runtime also detaches a container that it only stops.
+        if (!Reserves.BelongsToRuntime(endpoint))
+            reserve.Forget(endpoint.Id);
+    }
+
+    /// <inheritdoc cref="Endpoint.RestartName"/>
+    private string? RestartName(AttachRequest request)
+    {
+        if (request.Container is { } container)
+            return ContainerNames.Of(container.Name, container.Id);
+        // A service that gives up lost endpoints lets a replacement on another node take their addresses.
+        var snapshot = follower.Current;
+        var services = ContainerNames.Services(snapshot, snapshot.Find(Kinds.Network, request.Network).Value, request.Service).Ids;
+        return services.Exists(id => snapshot.Services[id].Disconnect is { LostAfterSeconds: > 0 }) ? null
+            : request.Name ?? (NamespaceIdentity.IsNeeded(request.Netns) ? null : NameFromPath(request.Netns));
     }
 
     private Snapshot Known => follower.Synced

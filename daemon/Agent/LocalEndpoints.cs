@@ -10,11 +10,12 @@ namespace OverlayNet.Daemon.Agent;
 
 /// <summary>
 /// The steps in the life of this node's container endpoints, for every runtime: create, connect, mark as ready, remove. A write returns
-/// once this node's snapshot has it, so that the runtime's next call finds it. Refusals are a <see cref="RegistryException"/>.
+/// once this node's snapshot has it, so that the runtime's next call finds it. Only a container that is new to the node
+/// needs a manager (see <see cref="EndpointWriter"/>). Refusals are a <see cref="RegistryException"/>.
 /// </summary>
 internal sealed partial class LocalEndpoints(
-    string nodeId, RegistryClient registry, SnapshotFollower follower, Reconciler reconciler, RemoteReadiness remotes,
-    Withdrawals withdrawals, ILogger<LocalEndpoints> logger)
+    string nodeId, EndpointWriter writer, SnapshotFollower follower, Reconciler reconciler, RemoteReadiness remotes,
+    ILogger<LocalEndpoints> logger)
 {
     private static readonly TimeSpan BuildTimeout = TimeSpan.FromSeconds(15), ManagerSilence = TimeSpan.FromSeconds(5);
     private readonly ConcurrentDictionary<string, byte> _markingReady = new();
@@ -27,21 +28,17 @@ internal sealed partial class LocalEndpoints(
 
     /// <summary>Without those whose removal is queued.</summary>
     public IEnumerable<Endpoint> All => follower.Current is var snapshot && snapshot.Nodes.TryGetValue(nodeId, out var node)
-        ? snapshot.EndpointsOf(node).Where(endpoint => endpoint.Kind == EndpointKind.Container && !withdrawals.Contains(endpoint.Id))
+        ? snapshot.EndpointsOf(node).Where(endpoint => endpoint.Kind == EndpointKind.Container)
         : [];
 
     /// <summary>Allocates the addresses. The endpoint is in the state 'starting'.</summary>
     /// <param name="required">Aliases that the user gave explicitly.</param>
-    public async Task<(Endpoint Endpoint, long Revision)> CreateAsync(EndpointCreateRequest request, IEnumerable<string> required,
-        CancellationToken cancellation)
-    {
-        await withdrawals.FlushAsync(request.Id);
-        return await WriteAsync(request.Aliases, required,
-            aliases => registry.CreateEndpointAsync(request with { Aliases = aliases }, cancellation));
-    }
+    public Task<(Endpoint Endpoint, long Revision)> CreateAsync(EndpointCreateRequest request, IEnumerable<string> required,
+        CancellationToken cancellation) =>
+        WriteAsync(request.Aliases, required, aliases => writer.CreateAsync(request with { Aliases = aliases }, cancellation));
 
-    public Task<(Endpoint Endpoint, long Revision)> UpdateAsync(Endpoint endpoint, EndpointUpdateRequest request) => WriteAsync(
-        request.Aliases, [], aliases => registry.UpdateEndpointAsync(endpoint.Id, request with { Aliases = aliases }, default));
+    public Task<(Endpoint Endpoint, long Revision)> UpdateAsync(Endpoint endpoint, EndpointUpdateRequest request) =>
+        WriteAsync(request.Aliases, [], aliases => writer.UpdateAsync(endpoint.Id, request with { Aliases = aliases }));
 
     /// <summary>Waits until the endpoint is in this node's kernel and the network's other nodes can send to it.</summary>
     public async Task ConnectAsync(Endpoint endpoint, long revision)
@@ -72,21 +69,9 @@ internal sealed partial class LocalEndpoints(
     /// <summary>Removes an endpoint. Without a manager, the endpoint is disconnected on this node and its removal is queued.</summary>
     public async Task RemoveAsync(Endpoint endpoint)
     {
-        if (withdrawals.Contains(endpoint.Id))
-            return;
-        using var timeout = new CancellationTokenSource(TeardownTimeout);
-        try
-        {
-            var revision = await registry.DeleteEndpointAsync(endpoint.Id, timeout.Token);
-            await AppliedAsync(endpoint, revision);
-            Log.Removed(logger, endpoint.Id, endpoint.Name, revision);
-        }
-        catch (Exception e) when (e is OperationCanceledException or RegistryException { Status: StatusCodes.Status503ServiceUnavailable })
-        {
-            if (registry.Session is { IsOurs: false })
-                throw e as RegistryException ?? Refuse.Unavailable("no manager has confirmed this node's identity");
-            withdrawals.Queue(endpoint, "it was detached while no manager was reachable");
-        }
+        var revision = await writer.RemoveAsync(endpoint);
+        await AppliedAsync(endpoint, revision);
+        Log.Removed(logger, endpoint.Id, endpoint.Name, revision);
     }
 
     /// <summary>
@@ -108,11 +93,11 @@ internal sealed partial class LocalEndpoints(
     {
         try
         {
-            await registry.UpdateEndpointAsync(endpoint.Id, new() { State = EndpointState.Healthy, Interface = @interface }, default);
+            await writer.UpdateAsync(endpoint.Id, new() { State = EndpointState.Healthy, Interface = @interface });
             _interrupted!.TryRemove(endpoint.Id, out _);
             Log.Ready(logger, endpoint.Id, endpoint.Name, @interface);
         }
-        catch (Exception e) when (e is RegistryException or OperationCanceledException)
+        catch (Exception e) when (e is RegistryException or IOException)
         {
             Log.NotReady(logger, endpoint.Id, endpoint.Name, e.Reason());
         }
@@ -123,17 +108,13 @@ internal sealed partial class LocalEndpoints(
     }
 
     /// <summary>Older managers refuse aliases with underscores or dots; the container then gets only their other spelling.</summary>
-    private async Task<(Endpoint Endpoint, long Revision)> WriteAsync(List<string>? aliases, IEnumerable<string> required,
+    private static async Task<(Endpoint Endpoint, long Revision)> WriteAsync(List<string>? aliases, IEnumerable<string> required,
         Func<List<string>?, Task<(Endpoint Endpoint, long Revision)>> write)
     {
         var plain = aliases?.FindAll(alias => required.Contains(alias) || !alias.AsSpan().ContainsAny('_', '.'));
         try
         {
-            var written = await write(aliases);
-            // If this times out, so does the wait for the kernel that follows, and that one is rolled back.
-            await follower.WaitForAsync(written.Revision, default).WaitAsync(BuildTimeout)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            return written;
+            return await write(aliases);
         }
         catch (RegistryException e) when (e.Error.Code == "invalid-name" && plain?.Count < aliases?.Count)
         {

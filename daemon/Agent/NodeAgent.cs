@@ -39,6 +39,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     private readonly ILogger _logger;
     private readonly PromisePeers? _promises;
     private readonly CutOff _cutOff;
+    private readonly JournalCommitter _committer;
+    private readonly EndpointWriter _writer;
     private readonly KernelAnswers? _kernelAnswers;
     private volatile HostState _host;
     private long _hostReadAt;
@@ -58,6 +60,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         var traces = new AppliedTraces();
         Follower.Traced += message => traces.Heard(message, membership.NodeId);
         Follower.Load();
+        Journal = new EndpointJournal(new JournalFiles(options.State, time), Follower, time);
+        Journal.Resume();
         Sysctls = new HostSysctls(Path.Combine(options.State, SysctlsFile));
         // The node has run under a release that turned forwarding on for all traffic, and kept no record of it.
         foreach (var name in Sysctls.IsNew && Follower.Synced ? Overlay.Overlay.ForwardingSysctls : [])
@@ -109,16 +113,21 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         Features = [.. probed, .. inKernel, tunnel];
         SayFeatures();
         Reconciler = new Reconciler(Follower, Plane, options.ResyncInterval, time, loggers.CreateLogger<Reconciler>());
-        Withdrawals = new Withdrawals(options.State, registry, Follower, Reconciler, Tell, time, loggers.CreateLogger<Withdrawals>());
+        Heartbeat = new Heartbeat(registry, options.HeartbeatInterval, Compose, time, loggers.CreateLogger<Heartbeat>());
+        var contact = new ManagerContact(() => Heartbeat.Acknowledged, () => Heartbeat.Trouble is not null, options.HeartbeatInterval, time);
+        _committer = new JournalCommitter(membership.NodeId, Journal, registry, Follower, contact, Tell, time,
+            loggers.CreateLogger<JournalCommitter>());
+        Reserve = new AddressReserve(membership.NodeId, options.State, Journal, registry, Follower, contact, time);
+        Reserve.Resume();
+        _writer = new EndpointWriter(membership.NodeId, registry, Follower, contact, Journal, _committer, Reserve, Tell, time,
+            loggers.CreateLogger<EndpointWriter>());
         _monitor = new OverlayMonitor(null, Heard);
-        Endpoints = new LocalEndpoints(membership.NodeId, registry, Follower, Reconciler,
-            new RemoteReadiness(registry, Follower, loggers.CreateLogger<RemoteReadiness>()), Withdrawals,
-            loggers.CreateLogger<LocalEndpoints>());
-        Attachments = new Attachments(membership.NodeId, Follower, Endpoints, MtuOf, Tell, loggers.CreateLogger<Attachments>());
+        Endpoints = new LocalEndpoints(membership.NodeId, _writer, Follower, Reconciler,
+            new RemoteReadiness(registry, Follower, contact, loggers.CreateLogger<RemoteReadiness>()), loggers.CreateLogger<LocalEndpoints>());
+        Attachments = new Attachments(membership.NodeId, Follower, Endpoints, Reserve, MtuOf, Tell, loggers.CreateLogger<Attachments>());
         Health = new HealthAgent(
             membership.NodeId, registry, Follower, Reconciler, () => Plane.Draining,
             Tell, time, loggers);
-        Heartbeat = new Heartbeat(registry, options.HeartbeatInterval, Compose, time, loggers.CreateLogger<Heartbeat>());
         _cutOff = new CutOff(
             options.State, Follower, Reconciler, Heartbeat, Tell, time);
         KeyRotation = TunnelKeys is null ? null : new(TunnelKeys, options.TunnelRotation, Follower, Reconciler.Wake, Tell, time);
@@ -140,7 +149,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     public DataPlane Plane { get; }
     public LocalEndpoints Endpoints { get; }
     public Attachments Attachments { get; }
-    public Withdrawals Withdrawals { get; }
+    public EndpointJournal Journal { get; }
+    public AddressReserve Reserve { get; }
     public Heartbeat Heartbeat { get; }
     public FloatingVipRunner FloatingVips { get; }
     public HealthAgent Health { get; }
@@ -159,12 +169,13 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     {
         Reconciler.Applied += AfterApply;
         Reconciler.Applied += Endpoints.OnApplied;
-        Withdrawals.Resume();
         _cutOff.Resume();
         _running.Add(_cutOff.RunAsync(_stop.Token));
         _running.Add(Follower.RunAsync(_stop.Token));
         _running.Add(PeerProber.RunAsync(_stop.Token));
-        _running.Add(Withdrawals.RunAsync(_stop.Token));
+        _running.Add(_committer.RunAsync(_stop.Token));
+        _running.Add(Reserve.RunAsync(_stop.Token));
+        _running.Add(new UncommittedHealth(Journal, Follower, Health.Standing, _time).RunAsync(_stop.Token));
         _running.AddRange(Health.Start(_stop.Token));
         _running.Add(Supervisor.JobAsync("reconciler's start", "", StartReconcilerAsync, _stop.Token, _time));
         if (KeyRotation is not null)
@@ -236,7 +247,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     private void Heard(OverlayEvent what)
     {
         if (what is EndpointVanished vanished)
-            Withdrawals.Withdraw(vanished.EndpointId, "its network namespace no longer exists");
+            _writer.Withdraw(vanished.EndpointId, "its network namespace no longer exists");
         else if (what is NamespaceAppeared)
             Reconciler.Wake();
         else if (what is HostChanged)
@@ -248,7 +259,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     private void AfterApply(ApplyOutcome outcome)
     {
         foreach (var id in outcome.Gone)
-            Withdrawals.Withdraw(id, "its network namespace no longer exists");
+            _writer.Withdraw(id, "its network namespace no longer exists");
         // In a large cluster every change would bring the managers a heartbeat of each node; the next regular one tells it, too.
         if (Follower.Current.Nodes.Count <= MostEagerNodes)
             Heartbeat.Wake();

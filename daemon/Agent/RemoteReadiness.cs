@@ -7,7 +7,8 @@ namespace OverlayNet.Daemon.Agent;
 
 /// <summary>Holds back a container's start until the other nodes of its network can send to it, so that its first packet is
 /// answered.</summary>
-public sealed partial class RemoteReadiness(RegistryClient registry, SnapshotFollower follower, ILogger<RemoteReadiness> logger)
+internal sealed partial class RemoteReadiness(RegistryClient registry, SnapshotFollower follower, ManagerContact contact,
+    ILogger<RemoteReadiness> logger)
 {
     // A manager gives up on slow nodes after 5 s. This bounds the wait for a manager that does not answer.
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(6);
@@ -17,7 +18,8 @@ public sealed partial class RemoteReadiness(RegistryClient registry, SnapshotFol
     public async Task WaitAsync(Endpoint endpoint, long revision)
     {
         var snapshot = follower.Current;
-        if (!snapshot.Nodes.Keys.Any(id => id != endpoint.NodeId && snapshot.NodeEndpoint(id, endpoint.NetworkId) is not null))
+        if (contact.IsAway || !follower.Committed.Endpoints.ContainsKey(endpoint.Id)
+            || !snapshot.Nodes.Keys.Any(id => id != endpoint.NodeId && snapshot.NodeEndpoint(id, endpoint.NetworkId) is not null))
             return;
         using var timeout = new CancellationTokenSource(Timeout);
         try

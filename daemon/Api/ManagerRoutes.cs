@@ -76,6 +76,7 @@ internal static class ManagerRoutes
         new(Post, "/v1/nodes/{id}/heartbeat", Access.OwnNode, "Internal: send a node's heartbeat", HeartbeatAsync,
             Default.HeartbeatRequest, Default.HeartbeatResponse, Quiet: true),
 
+        .. ReserveRoutes.All,
         .. VipRoutes.All,
         .. FederationRoutes.All,
         .. ApplyRoutes.All,

@@ -6,7 +6,7 @@ namespace OverlayNet.Daemon.Apply;
 /// <summary>Makes the kernel and the DNS server of this node reflect a snapshot. Idempotent; called from one thread.</summary>
 public interface IDataPlane
 {
-    /// <param name="suppressed">Ids of this node's endpoints that are gone although the registry does not know it yet.</param>
+    /// <param name="suppressed">Ids of endpoints to plan without, although the snapshot has them.</param>
     /// <param name="comparison">Where to look for what somebody else has changed. Elsewhere only what differs from the call before is
     /// brought about, which is much quicker.</param>
     ApplyOutcome Apply(Snapshot snapshot, IReadOnlySet<string> suppressed, Comparison comparison);

@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Sync;
@@ -26,16 +25,15 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
     // After a firewall reload the host is without our rules until then.
     private static readonly TimeSpan HostDelay = TimeSpan.FromMilliseconds(2);
     private readonly Signal _wake = new();
-    private readonly ConcurrentDictionary<string, byte> _suppressed = new();
     private readonly Lock _gate = new();
-    private readonly List<(long Incarnation, long Revision, TaskCompletionSource<ApplyOutcome> Done)> _waiters = [];
+    private readonly List<(long Incarnation, long Revision, long LocalVersion, TaskCompletionSource<ApplyOutcome> Done)> _waiters = [];
     private ImmutableHashSet<string> _stopped = [];
     private ApplyOutcome _last = new();
     private Thread? _thread;
     private volatile bool _stopping;
     private long _periodicAt, _mendAt = long.MaxValue;
     private Comparison _toMend = Comparison.None;
-    private long _comparedRevision = -1, _busySince = Idle;
+    private long _comparedRevision = -1, _busySince = Idle, _appliedLocalVersion;
 
     /// <summary>The newest application's result.</summary>
     public ApplyOutcome Last => Volatile.Read(ref _last);
@@ -53,7 +51,7 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
     public TimeSpan BusyFor => Volatile.Read(ref _busySince) is var since and not Idle ? time.GetElapsedTime(since) : TimeSpan.Zero;
 
     /// <summary>Endpoints that the registry has and that are planned without.</summary>
-    public IReadOnlySet<string> Suppressed => Volatile.Read(ref _stopped).Union(_suppressed.Keys);
+    public IReadOnlySet<string> Suppressed => Volatile.Read(ref _stopped);
 
     /// <summary>Called after each application, on the reconciler's thread.</summary>
     public event Action<ApplyOutcome>? Applied;
@@ -93,13 +91,6 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
         _wake.Set();
     }
 
-    /// <summary>An endpoint of this node is gone: plan without it although the registry still has it.</summary>
-    public void Suppress(string endpointId)
-    {
-        _suppressed[endpointId] = 0;
-        _wake.Set();
-    }
-
     /// <summary>Plans without these endpoints, wherever they are, until told otherwise: their services are stopped on this node.</summary>
     public void SetStopped(ImmutableHashSet<string> endpointIds)
     {
@@ -109,15 +100,16 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
         Mend();
     }
 
-    /// <summary>The first application that reflects at least that revision; the last one when it does already.</summary>
+    /// <summary>The first application that reflects at least that revision and the local changes so far; may be the last one.</summary>
     public Task<ApplyOutcome> ApplyThroughAsync(long revision)
     {
         var done = new TaskCompletionSource<ApplyOutcome>(TaskCreationOptions.RunContinuationsAsynchronously);
         lock (_gate)
         {
-            if (_last.Revision >= revision)
+            var localVersion = follower.LocalVersion;
+            if (_last.Revision >= revision && _appliedLocalVersion >= localVersion)
                 return Task.FromResult(_last);
-            _waiters.Add((follower.Current.Incarnation, revision, done));
+            _waiters.Add((follower.Current.Incarnation, revision, localVersion, done));
         }
         _wake.Set();
         return done.Task;
@@ -155,8 +147,8 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
             if (!first)
                 Volatile.Write(ref _busySince, time.GetTimestamp());
             first = false;
+            var localVersion = follower.LocalVersion;
             var snapshot = follower.Current;
-            ForgetSuppressed(snapshot);
             ApplyOutcome outcome;
             try
             {
@@ -168,7 +160,7 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
                 Log.Failed(logger, e, snapshot.Revision);
                 outcome = new ApplyOutcome { Revision = Last.Revision, Errors = new Dictionary<string, string> { [""] = e.Reason() } };
             }
-            Complete(outcome, snapshot.Incarnation);
+            Complete(outcome, snapshot.Incarnation, localVersion);
             Supervisor.Raise(Name, Applied, outcome);
         }
     }
@@ -199,26 +191,19 @@ public sealed partial class Reconciler(SnapshotFollower follower, IDataPlane pla
 
     private long Ticks(TimeSpan span) => (long)(span.TotalSeconds * time.TimestampFrequency);
 
-    private void ForgetSuppressed(Snapshot snapshot)
-    {
-        foreach (var id in _suppressed.Keys)
-        {
-            if (!snapshot.Endpoints.ContainsKey(id))
-                _suppressed.TryRemove(id, out _);
-        }
-    }
-
-    private void Complete(ApplyOutcome outcome, long incarnation)
+    private void Complete(ApplyOutcome outcome, long incarnation, long localVersion)
     {
         List<TaskCompletionSource<ApplyOutcome>> done = [];
         lock (_gate)
         {
             Volatile.Write(ref _last, outcome);
+            _appliedLocalVersion = localVersion;
             if (outcome.ComparedRevision is { } compared)
                 Interlocked.Exchange(ref _comparedRevision, compared);
             for (var i = _waiters.Count - 1; i >= 0; i--)
             {
-                if (_waiters[i].Revision > outcome.Revision && _waiters[i].Incarnation == incarnation)
+                if ((_waiters[i].Revision > outcome.Revision && _waiters[i].Incarnation == incarnation)
+                    || _waiters[i].LocalVersion > localVersion)
                     continue;
                 done.Add(_waiters[i].Done);
                 _waiters.RemoveAt(i);

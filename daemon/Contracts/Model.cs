@@ -234,6 +234,12 @@ public sealed record Endpoint
     /// </summary>
     public string? NetnsIdentity { get; init; }
 
+    /// <summary>
+    /// The name by which its node recognises the container when it starts again; its addresses are reserved for the node when it is
+    /// removed. Null for Docker, whose requests do not identify the container, and for a namespace that is not expected back.
+    /// </summary>
+    public string? RestartName { get; init; }
+
     /// <summary>Name of the interface inside the namespace.</summary>
     public string Interface { get; set; } = "eth0";
     public IReadOnlyDictionary<string, string> Labels { get; set; } = NoLabels.Instance;

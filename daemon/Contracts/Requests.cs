@@ -98,6 +98,9 @@ public sealed record EndpointCreateRequest : EndpointSpec
 
     /// <inheritdoc cref="Endpoint.NetnsIdentity"/>
     public string? NetnsIdentity { get; init; }
+
+    /// <inheritdoc cref="Endpoint.RestartName"/>
+    public string? RestartName { get; init; }
     public string Interface { get; set; } = "eth0";
 }
 

@@ -33,8 +33,9 @@ public sealed record RegistryChange
     public FloatingVip? Vip { get; init; }
     public VipHolder? VipHolder { get; init; }
     public Peer? Peer { get; init; }
+    public Reservation? Reservation { get; init; }
 
-    /// <summary>The kind of a deleted object: node, network, service, endpoint, vip or vip-holder.</summary>
+    /// <summary>The kind of a deleted object: node, network, service, endpoint, vip, vip-holder, peer or reservation.</summary>
     public string? DeletedKind { get; init; }
     public string? DeletedId { get; init; }
 }
@@ -57,6 +58,9 @@ public sealed record RegistrySnapshot
 
     /// <summary>Null: none.</summary>
     public IReadOnlyList<Peer>? Peers { get; init; }
+
+    /// <summary>Null: none.</summary>
+    public IReadOnlyList<Reservation>? Reservations { get; init; }
 }
 
 /// <summary>One event a person may want to read later.</summary>

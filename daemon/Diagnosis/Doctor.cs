@@ -18,7 +18,7 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
     IReadOnlyList<ListenerFailure> listeners)
 {
     private const int MostNames = 5;
-    private static readonly TimeSpan PatienceWithWithdrawals = TimeSpan.FromSeconds(5), PatienceWithManagers = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan PendingTimeout = TimeSpan.FromSeconds(5), PatienceWithManagers = TimeSpan.FromSeconds(5);
 
     public DoctorReport Examine()
     {
@@ -34,7 +34,7 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
             ("desired-state", DesiredState),
             ("state.slow-disk", () => DiskAndClock.Disk(options.State, agent.Membership.Role == NodeRole.Manager)),
             ("clock.certificate", () => DiskAndClock.Clock(options.State, time.GetUtcNow())),
-            ("withdrawals", Withdrawals),
+            ("withdrawals", PendingChanges),
             ("daemon.loops", LoopHealth.Examine),
             (ListenerFailure.Check, () => listeners.Select(failure => failure.Finding)),
             ("docker", () => docker?.Examine(dockerPluginError) ?? []),
@@ -134,22 +134,34 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
         }
     }
 
-    private IEnumerable<Finding> Withdrawals()
+    private IEnumerable<Finding> PendingChanges() => agent.Journal.Pending
+        .Where(entry => time.GetElapsedTime(entry.Since) >= PendingTimeout).GroupBy(entry => entry.Edit.IsRemoval)
+        .Select(group => group.Key ? PendingRemovals([.. group]) : PendingEndpoints([.. group]));
+
+    private static Finding PendingRemovals(List<PendingChange> pending) => new()
     {
-        if (agent.Withdrawals.PendingFor(PatienceWithWithdrawals) is not { Count: > 0 } pending)
-            yield break;
-        yield return new Finding
-        {
-            Severity = "error",
-            Check = "withdrawals.pending",
-            Object = string.Join(", ", pending.Take(MostNames).Select(endpoint => endpoint.Name)) +
-                (pending.Count > MostNames ? $" and {pending.Count - MostNames} more" : ""),
-            Message = $"{(pending.Count == 1 ? "a stopped container is" : $"{pending.Count} stopped containers are")} still registered " +
-                "with the managers, so other nodes keep sending traffic to dead endpoints",
-            Evidence = pending[0].Refusal,
-            Remedy = "restore the connection to the managers, or remove the endpoint on a manager: overlaynet endpoint rm NAME",
-        };
-    }
+        Severity = "error",
+        Check = "withdrawals.pending",
+        Object = NamesOf(pending),
+        Message = $"{(pending.Count == 1 ? "a stopped container is" : $"{pending.Count} stopped containers are")} still registered " +
+            "with the managers, so other nodes keep sending traffic to dead endpoints",
+        Evidence = pending[0].Refusal,
+        Remedy = "restore the connection to the managers, or remove the endpoint on a manager: overlaynet endpoint rm NAME",
+    };
+
+    private static Finding PendingEndpoints(List<PendingChange> pending) => new()
+    {
+        Severity = "error",
+        Check = "endpoints.pending",
+        Object = NamesOf(pending),
+        Message = $"{(pending.Count == 1 ? "a container" : $"{pending.Count} containers")} started or changed without a manager; " +
+            "this is in effect on this node, but other nodes do not know it yet",
+        Evidence = pending[0].Refusal,
+        Remedy = "restore the connection to the managers; the node then reports the changes by itself",
+    };
+
+    private static string NamesOf(List<PendingChange> pending) => string.Join(", ", pending.Take(MostNames).Select(entry => entry.Name)) +
+        (pending.Count > MostNames ? $" and {pending.Count - MostNames} more" : "");
 
     private IEnumerable<Finding> Underlay()
     {

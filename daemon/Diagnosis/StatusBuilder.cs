@@ -21,6 +21,7 @@ internal static class StatusBuilder
         var applied = agent.Reconciler.AppliedRevision;
         var since = agent.Follower.SinceContact;
         var reachable = since is { } silence && silence < TimeSpan.FromSeconds(5);
+        var pending = agent.Journal.Pending.ToLookup(entry => entry.Edit.IsRemoval, entry => entry.Id);
         var paths = (agent.Plane.Vip?.Paths ?? []).ToLookup(path => path.ServiceId);
         return new StatusReport
         {
@@ -49,11 +50,12 @@ internal static class StatusBuilder
                 {
                     Name = "agent",
                     Revision = applied,
-                    Ok = reachable && !agent.Follower.Stale && agent.Withdrawals.Pending == 0,
+                    Ok = reachable && !agent.Follower.Stale && pending.Count == 0,
                     LastError = !reachable
                         ? $"{agent.Heartbeat.Trouble ?? "managers unreachable"}; using cached cluster state"
                         : agent.Follower.Stale ? "the managers have lost quorum; this node's cluster state may be out of date" : null,
-                    Detail = $"{agent.Withdrawals.Pending} endpoint removals pending, " +
+                    Detail = $"{pending[true].Count()} endpoint removals pending, " +
+                        (pending.Contains(false) ? $"{pending[false].Count()} endpoints waiting for a manager, " : "") +
                         $"heartbeat delay {agent.Heartbeat.LatenessMs:0.0} ms (max {agent.Heartbeat.WorstLatenessMs:0} ms)",
                 },
                 .. IdentityFindings.Part(agent, applied),
@@ -77,7 +79,7 @@ internal static class StatusBuilder
                 .Select(network => OfNetwork(agent, snapshot, network))],
             Services = [.. snapshot.Services.Values.OrderBy(service => service.Name, StringComparer.Ordinal)
                 .Select(service => OfService(snapshot, service, agent.PeerProber.Ways, paths[service.Id].FirstOrDefault()))],
-            PendingRemovals = agent.Withdrawals.Ids is [_, ..] ids ? ids : null,
+            PendingRemovals = pending.Contains(true) ? [.. pending[true]] : null,
             Missing = [.. agent.Features.Where(feature => !feature.Present).Select(feature => $"{feature.Name}: {feature.Otherwise}")],
         };
     }

@@ -61,6 +61,7 @@ internal sealed partial class HealthAgent
                     Aliases = [.. endpoint.Aliases],
                     Weight = endpoint.Weight,
                     Netns = endpoint.Netns,
+                    RestartName = endpoint.RestartName,
                     Interface = endpoint.Interface,
                     Labels = new Dictionary<string, string>(endpoint.Labels),
                 }, cancellation);

@@ -104,6 +104,9 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
             ? [HealthViews.Of(_follower.Current.Nodes.GetValueOrDefault(_nodeId)?.Name ?? _nodeId, standing, _time.GetUtcNow())]
             : [];
 
+    /// <inheritdoc cref="HealthProber.Standing"/>
+    public CheckStanding? Standing(string backendId) => _prober.Standing(backendId);
+
     /// <summary>Of what is held, only a manager knows more than this.</summary>
     public string? Held(string endpointId) =>
         _follower.Held.ContainsKey(endpointId)

@@ -44,6 +44,7 @@ public static class KernelFeatures
         features.Add(
             new KernelFeature(IngressNodes.Feature, false, true,
                 "published ports are open only on nodes that have a container on the network"));
+        features.Add(new KernelFeature(Reserves.Feature, false, true, "containers need a manager to start again"));
         features.Add(new KernelFeature(NewCapabilities.VipSettingsFeature, false, true,
             "floating VIPs support only the settings of the previous release"));
         features.Add(new KernelFeature("nft", true, Tries(() => NetlinkSocket.Open(NetlinkProtocol.Netfilter).Dispose()),

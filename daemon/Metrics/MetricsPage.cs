@@ -93,7 +93,7 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
         page.Gauge("overlaynet_apply_failing_objects", "Network objects that this node failed to configure in the kernel last time",
             reconciler.Last.Errors.Count);
         page.Gauge("overlaynet_withdrawals_pending",
-            "Endpoints of stopped containers that are not yet removed from the cluster state", agent.Withdrawals.Pending);
+            "Endpoints of stopped containers that are not yet removed from the cluster state", agent.Journal.Removals.Count);
         page.Gauge("overlaynet_part_ok", "1 if the daemon subsystem in the 'part' label applied its last update without errors",
             agent.Plane.Parts.Select(part => new Sample(part.Ok ? 1 : 0, ("part", part.Name))));
         page.Gauge("overlaynet_part_revision", "Cluster state revision that the daemon subsystem in the 'part' label has applied",

@@ -29,6 +29,8 @@ public sealed class ClusterRegistry : IAsyncDisposable
 
     public EndpointRegistry Endpoints { get; }
 
+    public ReserveRegistry Reserves => new(_core);
+
     public NetworkRegistry Networks => new(_core);
 
     public ServiceRegistry Services => new(_core);

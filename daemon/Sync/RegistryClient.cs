@@ -47,6 +47,18 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
             SendAsync(HttpMethod.Patch, $"/v1/endpoints/{id}", request, OverlayNetJson.Default.EndpointUpdateRequest,
                 OverlayNetJson.Default.Endpoint, cancellation);
 
+    /// <summary>Stores an endpoint that this node created from its reserve.</summary>
+    /// <inheritdoc cref="CreateEndpointAsync"/>
+    public Task<(Endpoint Endpoint, long Revision)> CommitEndpointAsync(Endpoint endpoint, CancellationToken cancellation) =>
+        SendAsync(HttpMethod.Post, $"/v1/nodes/{endpoint.NodeId}/endpoints", endpoint, OverlayNetJson.Default.Endpoint,
+            OverlayNetJson.Default.Endpoint, cancellation);
+
+    /// <returns>A revision that has the change.</returns>
+    /// <inheritdoc cref="CreateEndpointAsync"/>
+    public async Task<long> ChangeReserveAsync(string nodeId, ReserveRequest request, CancellationToken cancellation) =>
+        (await SendAsync(HttpMethod.Post, $"/v1/nodes/{nodeId}/reserve", request, OverlayNetJson.Default.ReserveRequest,
+            OverlayNetJson.Default.ListReservation, cancellation)).Item2;
+
     /// <inheritdoc cref="CreateEndpointAsync"/>
     public Task<(Service Service, long Revision)> CreateServiceAsync(ServiceCreateRequest request, CancellationToken cancellation) =>
         SendAsync(HttpMethod.Post, "/v1/services", request, OverlayNetJson.Default.ServiceCreateRequest, OverlayNetJson.Default.Service,

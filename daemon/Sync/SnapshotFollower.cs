@@ -28,9 +28,14 @@ public sealed partial class SnapshotFollower(
     // The whole is written each time: a large registry that changes often must not keep the processor busy with that. 5 s at 50,000.
     private static readonly TimeSpan SaveDelayPerEndpoint = TimeSpan.FromMilliseconds(0.1);
     private readonly Lock _gate = new();
-    private Snapshot _current = Snapshot.Empty;
+    private readonly Lock _saving = new();
 
-    // What managers say; _current is that and what is held.
+    // Made at first use: when many containers end at once, most versions are never read.
+    private Lazy<Snapshot> _current = new(Snapshot.Empty);
+    private Func<LocalChanges> _local = () => LocalChanges.None;
+    private long _localVersion;
+
+    // What managers say; _current is that, what is held, and the local changes.
     private Snapshot _registry = Snapshot.Empty;
     private ImmutableDictionary<string, Endpoint> _held = ImmutableDictionary<string, Endpoint>.Empty;
     private TaskCompletionSource _changed = NewSignal();
@@ -44,8 +49,17 @@ public sealed partial class SnapshotFollower(
     // A change that could not be taken in would come again, and fail again.
     private bool _wantsWhole;
 
-    /// <summary>The newest registry this node knows, with what it holds (see <see cref="Held"/>).</summary>
-    public Snapshot Current => Volatile.Read(ref _current);
+    /// <summary>The newest registry this node knows, with what it holds (see <see cref="Held"/>) and its local changes.</summary>
+    public Snapshot Current => Volatile.Read(ref _current).Value;
+
+    /// <summary>The newest registry as the managers have it.</summary>
+    public Snapshot Committed => Volatile.Read(ref _registry);
+
+    /// <summary>The registry that the next run of the daemon would start from.</summary>
+    public Snapshot Saved => Volatile.Read(ref _saved) ?? Snapshot.Empty;
+
+    /// <summary>Counts the calls of <see cref="SetLocal"/>, which change <see cref="Current"/> without changing its revision.</summary>
+    public long LocalVersion => Volatile.Read(ref _localVersion);
 
     /// <summary>Endpoints that this node goes on using although a registry of another incarnation lacks them; by id.</summary>
     public IReadOnlyDictionary<string, Endpoint> Held => Volatile.Read(ref _held);
@@ -102,11 +116,11 @@ public sealed partial class SnapshotFollower(
     /// <summary>Completes once <see cref="Current"/> is at least that new, or of another incarnation.</summary>
     public async Task WaitForAsync(long revision, CancellationToken cancellation)
     {
-        var incarnation = Current.Incarnation;
+        var incarnation = Committed.Incarnation;
         while (true)
         {
             var changed = Changed;
-            if (Current.Revision >= revision || Current.Incarnation != incarnation)
+            if (Committed.Revision >= revision || Committed.Incarnation != incarnation)
                 return;
             await changed.WaitAsync(cancellation);
         }
@@ -117,6 +131,33 @@ public sealed partial class SnapshotFollower(
     {
         lock (_gate)
             Publish(_registry, _held.Remove(endpointId));
+    }
+
+    /// <summary>Shows this node's uncommitted changes in <see cref="Current"/>.</summary>
+    /// <param name="local">Always gives the same changes; called when they are needed.</param>
+    public void SetLocal(Func<LocalChanges> local)
+    {
+        lock (_gate)
+        {
+            _local = local;
+            if (Synced)
+                Publish(_registry, _held);
+            Interlocked.Increment(ref _localVersion);
+        }
+    }
+
+    /// <summary>Writes the newest registry to disk now. What is held is left out: after a restart it would count as committed.</summary>
+    /// <exception cref="IOException">The disk refuses.</exception>
+    public void Save()
+    {
+        lock (_saving)
+        {
+            var snapshot = Committed;
+            if (!Synced || ReferenceEquals(snapshot, _saved))
+                return;
+            file.Save(snapshot);
+            Volatile.Write(ref _saved, snapshot);
+        }
     }
 
     /// <summary>Follows until cancelled.</summary>
@@ -163,7 +204,7 @@ public sealed partial class SnapshotFollower(
             watchdog.CancelAfter(Silence);
             Volatile.Write(ref _lastContact, time.GetTimestamp());
             Stale = message.Stale == true;
-            if (message.Snapshot is null && message.Changes is null && message.Revision <= Current.Revision)
+            if (message.Snapshot is null && message.Changes is null && message.Revision <= Committed.Revision)
             {
                 _confirmed.TrySetResult();
                 if (Twinned(_registry) is var twin && !ReferenceEquals(twin, _registry))
@@ -178,7 +219,7 @@ public sealed partial class SnapshotFollower(
                 && message.Incarnation != known.Incarnation && message.Incarnation != _assertedIncarnation)
             {
                 // Until the new registry knows what is here, the old one is gone by: it may have come from an older backup.
-                await reassert(known, message, watchdog.Token);
+                await reassert(_local().ApplyTo(known), message, watchdog.Token);
                 _assertedIncarnation = message.Incarnation;
                 return;
             }
@@ -190,9 +231,9 @@ public sealed partial class SnapshotFollower(
                 DaemonInstruments.StreamEvents.Add(1, DaemonInstruments.Tag("event", "relisted"));
                 Log.Relisted(logger, next.Incarnation, next.Revision);
             }
-            var before = Current;
             var held = SnapshotProtection.StillHeld(Volatile.Read(ref _held), next, message.Changes ?? []);
-            if (before.Incarnation != next.Incarnation && SnapshotProtection.Held(before, next) is { IsEmpty: false } lost)
+            if (known.Incarnation != next.Incarnation
+                && SnapshotProtection.Held(known.With([.. Held.Values]), next) is { IsEmpty: false } lost)
             {
                 held = held.SetItems(lost);
                 Log.Holding(logger, lost.Count, next.Incarnation, next.Revision);
@@ -223,7 +264,8 @@ public sealed partial class SnapshotFollower(
         {
             _registry = registry = Twinned(registry);
             Volatile.Write(ref _held, held);
-            Volatile.Write(ref _current, registry.With([.. held.Values]));
+            var local = _local;
+            Volatile.Write(ref _current, new(() => local().ApplyTo(registry.With([.. held.Values]))));
             Synced = true;
             changed = _changed;
             _changed = NewSignal();
@@ -242,11 +284,9 @@ public sealed partial class SnapshotFollower(
             var changed = Changed;
             if (Synced && Volatile.Read(ref _registry) is var snapshot && !ReferenceEquals(snapshot, _saved))
             {
-                // Without what is held: after a restart nobody would know that the registry never had it.
                 try
                 {
-                    file.Save(snapshot);
-                    _saved = snapshot;
+                    Save();
                 }
                 catch (IOException e)
                 {

@@ -6,9 +6,36 @@ namespace OverlayNet.Daemon.Registry;
 /// <summary>Adds an endpoint, with its addresses and index keys, to a transaction, or removes one.</summary>
 internal static class EndpointPlans
 {
+    /// <summary>Validates a request, and gives the endpoint without its network, services and addresses.</summary>
+    public static Endpoint Template(EndpointCreateRequest request)
+    {
+        if (request.Kind != EndpointKind.Container)
+            throw Refuse.Invalid("invalid-kind", "kind", "node",
+                "an endpoint of kind 'node' cannot be created by request; each node creates its own automatically",
+                "use kind 'container'");
+        if (request.Netns.Length > 0 && request.Netns[0] != '/')
+            throw Refuse.Invalid("invalid-netns", "netns", request.Netns, "expected an absolute path", "write it as /run/netns/NAME");
+        return new Endpoint
+        {
+            Id = Names.Id("id", request.Id),
+            Name = Names.Served("name", request.Name),
+            NodeId = request.NodeId,
+            NetworkId = "",
+            Mac = "",
+            Weight = Names.Weight(request.Weight),
+            Aliases = Names.HostNames("aliases", request.Aliases),
+            Netns = request.Netns,
+            NetnsIdentity = request.NetnsIdentity,
+            RestartName = request.RestartName is null ? null : Limits.Shown(request.RestartName),
+            Interface = Names.Interface(request.Interface),
+            Labels = Names.UserLabels(request.Labels),
+        };
+    }
+
+    /// <param name="isRestart">The container ran on the node before, so the node need not be active.</param>
     public static Endpoint Create(
         Draft draft, Endpoint template, string networkReference, string? serviceReference, List<string>? health, IPAddress? ip,
-        IPAddress? ip6, string? mac, out bool isNew)
+        IPAddress? ip6, string? mac, out bool isNew, bool isRestart = false)
     {
         isNew = false;
         if (!draft.Snapshot.Nodes.TryGetValue(template.NodeId, out var node))
@@ -21,7 +48,7 @@ internal static class EndpointPlans
                 : throw Refuse.Conflict("id-taken", "id", template.Id, $"endpoint '{existing.Name}' already has this id",
                     "choose another id");
         }
-        if (node.Availability != NodeAvailability.Active)
+        if (node.Availability != NodeAvailability.Active && !isRestart)
             throw Refuse.Conflict("node-not-active", "node", node.Name,
                 $"the node does not accept new endpoints (availability: {node.Availability})".ToLowerInvariant(),
                 $"activate it with 'overlaynet node activate {node.Name}', or attach on another node");
@@ -42,14 +69,6 @@ internal static class EndpointPlans
         ServedNames.Check(draft, network, template, null);
 
         isNew = true;
-        draft.GuardAlive(Kinds.Network.Key(network.Id));
-        draft.GuardAlive(Kinds.Node.Key(node.Id));
-        draft.Mark(Keys.NodeMembers(node.Id), template.Id);
-        foreach (var served in services)
-        {
-            draft.GuardAlive(Kinds.Service.Key(served.Id));
-            draft.Mark(Keys.ServiceMembers(served.Id), template.Id);
-        }
         var (address4, address6) = draft.Allocate(network, Kinds.Endpoint.Key(template.Id), ip, ip6, "ip", "ip6");
         var endpoint = template with
         {
@@ -62,10 +81,54 @@ internal static class EndpointPlans
             StateSinceUnixMs = draft.NowUnixMs,
             CreatedAtUnixMs = draft.NowUnixMs,
         };
-        draft.Put(endpoint);
-        draft.Claim(Keys.EndpointName(network.Id, endpoint.Name), endpoint.Id);
-        ClaimMac(draft, network, endpoint);
+        Insert(draft, network, endpoint);
         EnsureNodeEndpoint(draft, network, node);
+        return endpoint;
+    }
+
+    /// <summary>
+    /// Stores an endpoint that its node created from its reserve, as the node has it. It replaces an endpoint with the same id and
+    /// addresses: an earlier version of itself, or the container's previous endpoint.
+    /// </summary>
+    public static Endpoint Commit(Draft draft, Endpoint endpoint)
+    {
+        var node = draft.Snapshot.Nodes.GetValueOrDefault(endpoint.NodeId) ?? throw Refuse.NodeUnknown(endpoint.NodeId);
+        var network = draft.Snapshot.Networks.GetValueOrDefault(endpoint.NetworkId)
+            ?? throw Refuse.Conflict("network-gone", "network", endpoint.NetworkId, "the network no longer exists in the cluster",
+                "start the container on another network");
+        if (endpoint.Address4 is null != network.Subnet4 is null || endpoint.Address6 is null != network.Subnet6 is null)
+            throw Refuse.Invalid("invalid-address", "ip", Addresses(endpoint), $"expected one address in each subnet of '{network.Name}'",
+                "give address4 and address6 as the network requires");
+        endpoint = ServedServices.Keep(endpoint, id => draft.Snapshot.Services.GetValueOrDefault(id)?.NetworkId == network.Id) with
+        {
+            Mac = MacAddresses.Wanted(endpoint.Mac, network, (endpoint.Address4 ?? endpoint.Address6)!),
+        };
+        var before = draft.Snapshot.Endpoints.GetValueOrDefault(endpoint.Id);
+        if (before is not null && (before.NodeId != node.Id || before.Kind != EndpointKind.Container))
+            throw Refuse.Conflict("id-taken", "id", endpoint.Id, $"endpoint '{before.Name}' already has this id", "choose another id");
+        if (before is not null && (before.NetworkId, before.Mac, Addresses(before)) != (network.Id, endpoint.Mac, Addresses(endpoint)))
+            throw Refuse.Conflict("endpoint-differs", "id", endpoint.Id, $"endpoint '{before.Name}' has this id and other addresses",
+                "remove that endpoint first");
+        if (before?.Name != endpoint.Name)
+            ThrowIfNamed(draft.Snapshot, network, endpoint.Name);
+        ServedNames.Check(draft, network, endpoint, before);
+        if (before is null)
+        {
+            draft.Allocate(network, Kinds.Endpoint.Key(endpoint.Id), endpoint.Address4, endpoint.Address6, "ip", "ip6", reserveOf: node.Id);
+            Insert(draft, network, endpoint);
+            EnsureNodeEndpoint(draft, network, node);
+            return endpoint;
+        }
+        // A repeated commit must not undo what an operator decided in between.
+        if (before.CreatedAtUnixMs == endpoint.CreatedAtUnixMs && before.State is EndpointState.Draining or EndpointState.Maintenance)
+            endpoint = endpoint with { State = before.State, StateSinceUnixMs = before.StateSinceUnixMs };
+        JoinServices(draft, endpoint);
+        draft.Put(endpoint);
+        if (before.Name != endpoint.Name)
+        {
+            draft.Release(Keys.EndpointName(network.Id, before.Name));
+            draft.Claim(Keys.EndpointName(network.Id, endpoint.Name), endpoint.Id);
+        }
         return endpoint;
     }
 
@@ -80,19 +143,30 @@ internal static class EndpointPlans
         endpoint = ServedServices.Keep(endpoint, draft.Snapshot.Services.ContainsKey);
         if (draft.Reclaim(network, Kinds.Endpoint.Key(endpoint.Id), endpoint.Address4, endpoint.Address6) is { } why)
             return (why, false);
+        Insert(draft, network, endpoint);
+        return (null, true);
+    }
+
+    /// <summary>Stores a new endpoint whose addresses are allocated, with its index keys.</summary>
+    private static void Insert(Draft draft, Network network, Endpoint endpoint)
+    {
         draft.GuardAlive(Kinds.Network.Key(network.Id));
         draft.GuardAlive(Kinds.Node.Key(endpoint.NodeId));
         draft.Mark(Keys.NodeMembers(endpoint.NodeId), endpoint.Id);
+        JoinServices(draft, endpoint);
+        draft.Put(endpoint);
+        if (endpoint.Kind == EndpointKind.Container)
+            draft.Claim(Keys.EndpointName(network.Id, endpoint.Name), endpoint.Id);
+        ClaimMac(draft, network, endpoint);
+    }
+
+    private static void JoinServices(Draft draft, Endpoint endpoint)
+    {
         foreach (var service in endpoint.Served())
         {
             draft.GuardAlive(Kinds.Service.Key(service));
             draft.Mark(Keys.ServiceMembers(service), endpoint.Id);
         }
-        draft.Put(endpoint);
-        if (endpoint.Kind == EndpointKind.Container)
-            draft.Claim(Keys.EndpointName(network.Id, endpoint.Name), endpoint.Id);
-        ClaimMac(draft, network, endpoint);
-        return (null, true);
     }
 
     /// <summary>The check of an endpoint itself; settings alone change the one it has, or else its service's.</summary>
@@ -163,21 +237,11 @@ internal static class EndpointPlans
             draft.GuardAlive(Kinds.Endpoint.Key(id));
             return;
         }
-        var (address4, address6) = draft.Allocate(network, Kinds.Endpoint.Key(id), null, null, "ip", "ip6");
-        var endpoint = new Endpoint
-        {
-            Id = id,
-            Name = $"node-{node.Name}",
-            Kind = EndpointKind.Node,
-            NodeId = node.Id,
-            NetworkId = network.Id,
-            Address4 = address4,
-            Address6 = address6,
-            Mac = MacAddresses.Derive(network.Id, (address4 ?? address6)!),
-            State = EndpointState.Healthy,
-            Interface = "",
-            CreatedAtUnixMs = draft.NowUnixMs,
-        };
+        // The reserve may be gaining addresses for this endpoint right now.
+        draft.GuardUnchanged(Keys.NodeMembers(node.Id));
+        var (reserved4, reserved6) = Reserves.NodeAddresses(draft.Snapshot, node.Id, network.Id);
+        var (address4, address6) = draft.Allocate(network, Kinds.Endpoint.Key(id), reserved4, reserved6, "ip", "ip6", reserveOf: node.Id);
+        var endpoint = Reserves.NewNodeEndpoint(node, network, address4, address6) with { CreatedAtUnixMs = draft.NowUnixMs };
         draft.Put(endpoint);
         ClaimMac(draft, network, endpoint);
     }
@@ -207,30 +271,48 @@ internal static class EndpointPlans
         draft.Claim(Keys.Mac(network.Id, endpoint.Mac), endpoint.Id);
     }
 
-    public static void Remove(Draft draft, Network network, Endpoint endpoint)
+    /// <summary>Removes a container's endpoint, and the node's own with the last one. The node keeps what a restart needs.</summary>
+    public static void RemoveContainer(Draft draft, Endpoint endpoint)
+    {
+        var network = draft.Snapshot.Networks[endpoint.NetworkId];
+        Remove(draft, network, endpoint, reserve: IsReservedAfter(draft, endpoint));
+        RemoveNodeEndpointWithout(draft, network, endpoint.NodeId, endpoint);
+    }
+
+    private static bool IsReservedAfter(Draft draft, Endpoint endpoint) =>
+        Reserves.IsRestartable(endpoint) && Reserves.IsEnabled(draft.Snapshot, endpoint.NodeId);
+
+    /// <param name="reserve">Its addresses stay with its node; otherwise they are freed.</param>
+    public static void Remove(Draft draft, Network network, Endpoint endpoint, bool reserve = false)
     {
         draft.Delete(Kinds.Endpoint.Key(endpoint.Id));
-        draft.Free(network.Id, endpoint.Address4);
-        draft.Free(network.Id, endpoint.Address6);
+        foreach (var address in Reserves.AddressesOf(endpoint))
+        {
+            if (reserve)
+                draft.Reserve(endpoint.NodeId, network.Id, address, forNode: endpoint.Kind == EndpointKind.Node);
+            else
+                draft.Free(network.Id, address);
+        }
         if (endpoint.Kind == EndpointKind.Container)
             draft.Release(Keys.EndpointName(network.Id, endpoint.Name));
         if (IsClaimed(network, endpoint))
             draft.Release(Keys.Mac(network.Id, endpoint.Mac));
     }
 
-    /// <param name="leavingId">The container's endpoint that goes in the same draft, if any.</param>
+    /// <param name="leaving">The container's endpoint that goes in the same draft, if any.</param>
     /// <returns>Whether the node's own endpoint goes.</returns>
-    public static bool RemoveNodeEndpointWithout(Draft draft, Network network, string nodeId, string? leavingId)
+    public static bool RemoveNodeEndpointWithout(Draft draft, Network network, string nodeId, Endpoint? leaving)
     {
         if (draft.Snapshot.NodeEndpoint(nodeId, network.Id) is not { } own
             || !draft.Snapshot.Nodes.TryGetValue(nodeId, out var node)
-            || draft.Snapshot.EndpointsOf(node).Any(e => e.NetworkId == network.Id && e.Id != own.Id && e.Id != leavingId))
+            || draft.Snapshot.EndpointsOf(node).Any(e => e.NetworkId == network.Id && e.Id != own.Id && e.Id != leaving?.Id))
             return false;
         draft.GuardUnchanged(Keys.NodeMembers(nodeId));
-        Remove(draft, network, own);
+        Remove(draft, network, own,
+            reserve: (leaving is not null && IsReservedAfter(draft, leaving)) || Reserves.Of(draft.Snapshot, nodeId, network.Id).Count > 0);
         return true;
     }
 
     public static string Addresses(Endpoint endpoint) =>
-        string.Join(", ", new[] { endpoint.Address4, endpoint.Address6 }.Where(a => a is not null));
+        string.Join(", ", Reserves.AddressesOf(endpoint));
 }

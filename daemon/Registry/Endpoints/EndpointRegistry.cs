@@ -13,26 +13,7 @@ public sealed class EndpointRegistry(RegistryCore core, Func<string, int, bool> 
     public async Task<Written<Endpoint>> CreateAsync(
         EndpointCreateRequest request, string by = "local", CancellationToken cancel = default)
     {
-        if (request.Kind != EndpointKind.Container)
-            throw Refuse.Invalid("invalid-kind", "kind", "node",
-                "an endpoint of kind 'node' cannot be created by request; each node creates its own automatically",
-                "use kind 'container'");
-        if (request.Netns.Length > 0 && request.Netns[0] != '/')
-            throw Refuse.Invalid("invalid-netns", "netns", request.Netns, "expected an absolute path", "write it as /run/netns/NAME");
-        var template = new Endpoint
-        {
-            Id = Names.Id("id", request.Id),
-            Name = Names.Served("name", request.Name),
-            NodeId = request.NodeId,
-            NetworkId = "",
-            Mac = "",
-            Weight = Names.Weight(request.Weight),
-            Aliases = Names.HostNames("aliases", request.Aliases),
-            Netns = request.Netns,
-            NetnsIdentity = request.NetnsIdentity,
-            Interface = Names.Interface(request.Interface),
-            Labels = Names.UserLabels(request.Labels),
-        };
+        var template = EndpointPlans.Template(request);
         var (ip, ip6) = (Names.OptionalAddress("ip", request.Ip, 32), Names.OptionalAddress("ip6", request.Ip6, 128));
         await MakeRoomAsync(request, cancel);
         var isNew = false;
@@ -65,8 +46,30 @@ public sealed class EndpointRegistry(RegistryCore core, Func<string, int, bool> 
         return written;
     }
 
-    /// <summary>Removes an endpoint and frees its addresses; the last of a node on a network takes the node's own endpoint with
-    /// it.</summary>
+    /// <inheritdoc cref="EndpointPlans.Commit"/>
+    public async Task<Written<Endpoint>> CommitAsync(Endpoint endpoint, string by = "local", CancellationToken cancel = default)
+    {
+        // Validated like a request to create it.
+        EndpointPlans.Template(new EndpointCreateRequest
+        {
+            Id = endpoint.Id,
+            Name = endpoint.Name,
+            Kind = endpoint.Kind,
+            NodeId = endpoint.NodeId,
+            Network = endpoint.NetworkId,
+            Weight = endpoint.Weight,
+            Aliases = [.. endpoint.Aliases],
+            Netns = endpoint.Netns,
+            Interface = endpoint.Interface,
+            Labels = new(endpoint.Labels),
+        });
+        var written = await core.WriteAsync(draft => EndpointPlans.Commit(draft, endpoint), cancel);
+        core.Record(Kinds.Endpoint, "create", endpoint.Name, by, written.Revision,
+            $"{EndpointPlans.Addresses(endpoint)}, from the node's reserve");
+        return written;
+    }
+
+    /// <inheritdoc cref="EndpointPlans.RemoveContainer"/>
     public async Task<Written<Endpoint>> RemoveAsync(
         string reference, string? network, string by = "local", CancellationToken cancel = default)
     {
@@ -79,9 +82,7 @@ public sealed class EndpointRegistry(RegistryCore core, Func<string, int, bool> 
             draft =>
             {
                 var current = draft.Require(Kinds.Endpoint, endpoint.Id, reference);
-                var home = draft.Snapshot.Networks[current.NetworkId];
-                EndpointPlans.Remove(draft, home, current);
-                EndpointPlans.RemoveNodeEndpointWithout(draft, home, current.NodeId, current.Id);
+                EndpointPlans.RemoveContainer(draft, current);
                 return current;
             }, cancel);
         // Two removals at once may each have left the node's own endpoint to the other.
@@ -169,9 +170,7 @@ public sealed class EndpointRegistry(RegistryCore core, Func<string, int, bool> 
                     || (draft.Snapshot.Nodes.ContainsKey(current.NodeId)
                         && !isNodeSilent(current.NodeId, draft.Snapshot.Services[current.ServiceId!].Disconnect!.LostAfterSeconds)))
                     return false;
-                var home = draft.Snapshot.Networks[current.NetworkId];
-                EndpointPlans.Remove(draft, home, current);
-                EndpointPlans.RemoveNodeEndpointWithout(draft, home, current.NodeId, current.Id);
+                EndpointPlans.RemoveContainer(draft, current);
                 return true;
             }, cancel);
         if (written.Value)

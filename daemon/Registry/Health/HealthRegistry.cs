@@ -60,7 +60,8 @@ public sealed class HealthRegistry(RegistryCore core)
         return done;
     }
 
-    private static Endpoint After(Endpoint endpoint, Backend server, HealthChange change) => server.Id == endpoint.Id
+    /// <summary>An endpoint after a change of one of its backends.</summary>
+    internal static Endpoint After(Endpoint endpoint, Backend server, HealthChange change) => server.Id == endpoint.Id
         ? endpoint with { State = change.To, RampEighths = change.RampEighths, StateSinceUnixMs = change.SinceUnixMs }
         : endpoint with
         {

@@ -94,7 +94,8 @@ internal static class NewCapabilities
 
     /// <summary>Stored fields in the form of <see cref="NewCapability.Stores"/>.</summary>
     public static IReadOnlyList<string> Harmless { get; } =
-        ["FloatingVip.announceMs", "FloatingVip.givenUp", "FloatingVip.startupDelayMs", "Node.retiredKey", "Node.session", "Node.tunnel",
+        ["Endpoint.restartName",
+            "FloatingVip.announceMs", "FloatingVip.givenUp", "FloatingVip.startupDelayMs", "Node.retiredKey", "Node.session", "Node.tunnel",
             "Network.vniGiven", "Service.publishMode", "VipTrack.timeoutMs"];
 
     /// <summary>What is in use of <paramref name="capabilities"/>.</summary>

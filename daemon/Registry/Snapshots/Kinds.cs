@@ -50,8 +50,13 @@ public static class Kinds
         (change => change.Peer, peer => new() { Peer = peer }),
         (whole => whole.Peers, (whole, all) => whole with { Peers = all is [] ? null : all }));
 
+    /// <summary>An address in a node's reserve.</summary>
+    public static readonly ObjectKind<Reservation> Reservation = new("reservation", OverlayNetJson.Default.Reservation, one => one.Id,
+        (change => change.Reservation, reservation => new() { Reservation = reservation }),
+        (whole => whole.Reservations, (whole, all) => whole with { Reservations = all is [] ? null : all }));
+
     /// <summary>Each kind comes after the kinds that its objects refer to.</summary>
-    public static readonly ObjectKind[] All = Numbered(Node, Network, Service, Endpoint, Vip, VipHolder, Peer);
+    public static readonly ObjectKind[] All = Numbered(Node, Network, Service, Endpoint, Vip, VipHolder, Peer, Reservation);
 
     internal static ObjectKind<T> Of<T>() where T : class => All.OfType<ObjectKind<T>>().Single();
 

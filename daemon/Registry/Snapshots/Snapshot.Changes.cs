@@ -14,14 +14,17 @@ public sealed partial class Snapshot
     /// What has changed since an earlier snapshot, in the commonest case: nothing but endpoints. It costs what has changed, however large
     /// the registry is.
     /// </summary>
-    /// <returns>Null: other objects have changed too, or this snapshot is not known to descend from that one.</returns>
+    /// <returns>Null: other objects have changed too, or the two snapshots have no known common ancestor.</returns>
     public IReadOnlyList<EndpointChange>? EndpointChangesSince(Snapshot earlier)
     {
-        if (!SharesAllExcept(earlier, Kinds.Endpoint, Kinds.VipHolder))
+        if (!SharesAllExcept(earlier, Kinds.Endpoint, Kinds.VipHolder, Kinds.Reservation))
             return null;
         var ids = new HashSet<string>();
-        for (var step = _history; step != earlier._history; step = step.Before)
+        // A node's uncommitted changes branch off from the registry's history, so both sides may have steps of their own.
+        for (var (step, other) = (_history, earlier._history); step != other; step = step.Before)
         {
+            if (step.Entries < other.Entries)
+                (step, other) = (other, step);
             if (step.Before is null)
                 return null;
             ids.UnionWith(step.EndpointIds);
@@ -38,7 +41,7 @@ public sealed partial class Snapshot
 
         public List<string> EndpointIds { get; private init; } = [];
 
-        private int Entries { get; init; }
+        public int Entries { get; init; }
 
         public History Then(List<string> endpointIds) => endpointIds.Count == 0 ? this
             : Entries + endpointIds.Count > MostEntries ? new History()

@@ -78,6 +78,9 @@ public sealed partial class Snapshot
     /// <summary>Other clusters by id.</summary>
     public ImmutableDictionary<string, Peer> Peers => All(Kinds.Peer);
 
+    /// <summary>The addresses that nodes keep for stopped containers, by id.</summary>
+    public ImmutableDictionary<string, Reservation> Reservations => All(Kinds.Reservation);
+
     /// <summary>
     /// The services that loops look at every second: those with external backends, passive ejection or rules for disconnection.
     /// </summary>
@@ -138,11 +141,14 @@ public sealed partial class Snapshot
     }
 
     /// <summary>The same revision with further endpoints, or other versions of some.</summary>
-    public Snapshot With(IReadOnlyCollection<Endpoint> endpoints)
+    /// <param name="without">Ids of endpoints to leave out.</param>
+    public Snapshot With(IReadOnlyCollection<Endpoint> endpoints, IReadOnlyCollection<string>? without = null)
     {
-        if (endpoints.Count == 0)
+        if (endpoints.Count == 0 && without is not { Count: > 0 })
             return this;
         var builder = new Builder(this) { Revision = Revision };
+        foreach (var id in without ?? [])
+            builder.Delete(Kinds.Endpoint, id);
         foreach (var endpoint in endpoints)
             builder.Put(Kinds.Endpoint, endpoint);
         return new Snapshot(builder);
@@ -228,7 +234,7 @@ public sealed partial class Snapshot
     /// </summary>
     public bool SharesNetwork(Snapshot other, string networkId) =>
         ClusterId == other.ClusterId
-        && SharesAllExcept(other, Kinds.Service, Kinds.Endpoint, Kinds.VipHolder)
+        && SharesAllExcept(other, Kinds.Service, Kinds.Endpoint, Kinds.VipHolder, Kinds.Reservation)
         && ReferenceEquals(_networkEndpoints.GetValueOrDefault(networkId, NoIds),
             other._networkEndpoints.GetValueOrDefault(networkId, NoIds))
         && ReferenceEquals(_networkServices.GetValueOrDefault(networkId, NoIds),
@@ -236,7 +242,7 @@ public sealed partial class Snapshot
 
     /// <summary>The same for a service of this snapshot: itself, its real servers, and all nodes.</summary>
     public bool SharesService(Snapshot other, Service service) =>
-        SharesAllExcept(other, Kinds.Service, Kinds.Endpoint, Kinds.VipHolder, Kinds.Vip, Kinds.Network)
+        SharesAllExcept(other, Kinds.Service, Kinds.Endpoint, Kinds.VipHolder, Kinds.Vip, Kinds.Network, Kinds.Reservation)
         && (ReferenceEquals(Services, other.Services) || ReferenceEquals(service, other.Services.GetValueOrDefault(service.Id)))
         && ReferenceEquals(_serviceEndpoints.GetValueOrDefault(service.Id), other._serviceEndpoints.GetValueOrDefault(service.Id));
 

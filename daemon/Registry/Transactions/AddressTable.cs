@@ -72,6 +72,15 @@ internal readonly struct AddressPool
         return address.Equals(_gateway) ? "this is the gateway address" : null;
     }
 
+    public bool IsHalfTaken
+    {
+        get
+        {
+            var taken = _table.Entries.Where(entry => entry.Value.Owner is not null).Select(entry => entry.Key).Concat(_table.Pending);
+            return (UInt128)taken.Count(Contains) * 2 > _last - _first;
+        }
+    }
+
     public bool Contains(IPAddress address) =>
         address.AddressFamily == _prefix.BaseAddress.AddressFamily && _prefix.Contains(address);
 

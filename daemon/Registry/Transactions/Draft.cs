@@ -101,17 +101,18 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
     /// Addresses for an object, of each family the network has. Unless asked for, the IPv6 address has the same place in its
     /// prefix as the IPv4 address in its own, when that is free.
     /// </summary>
+    /// <param name="reserveOf">Id of a node whose reservations of the wanted addresses are used up; null: they are in the way.</param>
     /// <exception cref="RegistryException">An address that was asked for cannot be had, or none is left.</exception>
     public (IPAddress? Address4, IPAddress? Address6) Allocate(
-        Network network, string ownerKey, IPAddress? wanted4, IPAddress? wanted6, string field4, string field6)
+        Network network, string ownerKey, IPAddress? wanted4, IPAddress? wanted6, string field4, string field6, string? reserveOf = null)
     {
         if (State.Waiting.Count > 0)
             throw Recovering();
         var table = State.Addresses(network.Id);
         var (pool4, pool6) = (AddressPool.V4(table, network), AddressPool.V6(table, network));
         // Checked before anything is taken: a refusal must leave no trace.
-        CheckWanted(table, pool4, network, wanted4, field4, network.Subnet4);
-        CheckWanted(table, pool6, network, wanted6, field6, network.Subnet6);
+        CheckWanted(table, pool4, network, wanted4, field4, network.Subnet4, reserveOf);
+        CheckWanted(table, pool6, network, wanted6, field6, network.Subnet6, reserveOf);
 
         IPAddress? address4 = null, address6 = null;
         if (pool4 is not null)
@@ -143,7 +144,7 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
         var table = State.Addresses(network.Id);
         var isIp4 = wanted.AddressFamily == System.Net.Sockets.AddressFamily.InterNetwork;
         CheckWanted(table, isIp4 ? AddressPool.V4(table, network) : AddressPool.V6(table, network), network, wanted, field,
-            isIp4 ? network.Subnet4 : network.Subnet6);
+            isIp4 ? network.Subnet4 : network.Subnet6, reserveOf: null);
         Take(table, network, wanted, ownerKey);
         Free(network.Id, before);
         TouchNetwork(network);
@@ -157,8 +158,9 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
         var table = State.Addresses(network.Id);
         foreach (var address in addresses)
         {
-            if (address is not null && (table.Pending.Contains(address)
-                || (table.Entries.TryGetValue(address, out var entry) && entry.Owner is { } owner && owner != ownerKey)))
+            // A reservation in a restored registry is older than the running endpoint that has the address.
+            if (address is not null && (table.Pending.Contains(address) || (table.Entries.TryGetValue(address, out var entry)
+                && entry.Owner is { } owner && owner != ownerKey && ReservationOf(table, address) is null)))
                 return $"address {address} is now allocated to something else";
         }
         foreach (var address in addresses)
@@ -194,6 +196,35 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
             Write(Keys.Address(networkId, address), AddressValue.FreedAt(NowUnixMs));
     }
 
+    /// <summary>Reserves for a node an address that this transaction has allocated, or takes from one of the node's endpoints.</summary>
+    public void Reserve(string nodeId, string networkId, IPAddress address, bool forNode)
+    {
+        var id = RegistryCore.NewId();
+        Put(new Reservation { Id = id, NodeId = nodeId, NetworkId = networkId, Address = address, ForNode = forNode, CreatedAtUnixMs = NowUnixMs });
+        Write(Keys.Address(networkId, address), AddressValue.Of(Kinds.Reservation.Key(id)));
+    }
+
+    /// <summary>Ends a reservation and frees its address into quarantine.</summary>
+    public void Unreserve(Reservation reservation)
+    {
+        DeleteReservation(reservation);
+        Free(reservation.NetworkId, reservation.Address);
+    }
+
+    /// <summary>Reserves the next free address of one family for a node, unless half of the pool is taken.</summary>
+    /// <returns>Whether it did.</returns>
+    public bool ReserveNext(string nodeId, Network network, bool v6, bool forNode)
+    {
+        var table = State.Addresses(network.Id);
+        if (State.Waiting.Count > 0 || (v6 ? AddressPool.V6(table, network) : AddressPool.V4(table, network)) is not { IsHalfTaken: false } pool
+            || pool.Next(v6 ? table.Last6 : table.Last4, NowUnixMs, quarantine) is not { } address)
+            return false;
+        Take(table, network, address, ownerKey: "");
+        Reserve(nodeId, network.Id, address, forNode);
+        RememberAllocation(network, table, v6 ? null : address, v6 ? address : null);
+        return true;
+    }
+
     /// <summary>Forgets an address whose quarantine is over.</summary>
     public void Forget(string networkId, IPAddress address, AddressEntry entry)
     {
@@ -208,8 +239,17 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
         _puts[key] = new Put(key, value);
     }
 
+    // Needs no tombstone: a reservation's id is chosen anew with each attempt.
+    private void DeleteReservation(Reservation reservation)
+    {
+        GuardUnchanged(Kinds.Reservation.Key(reservation.Id));
+        Release(Kinds.Reservation.Key(reservation.Id));
+    }
+
     private void Take(AddressTable table, Network network, IPAddress address, string ownerKey)
     {
+        if (ReservationOf(table, address) is { } reservation)
+            DeleteReservation(reservation);
         var key = Keys.Address(network.Id, address);
         _guards[key] = Store.Guard.Unchanged(key, table.Entries.GetValueOrDefault(address).ModRevision);
         Write(key, AddressValue.Of(ownerKey));
@@ -227,7 +267,7 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
     }
 
     private void CheckWanted(
-        AddressTable table, AddressPool? pool, Network network, IPAddress? wanted, string field, IPNetwork? subnet)
+        AddressTable table, AddressPool? pool, Network network, IPAddress? wanted, string field, IPNetwork? subnet, string? reserveOf)
     {
         if (wanted is null)
             return;
@@ -245,10 +285,28 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
         if (table.Pending.Contains(wanted))
             throw Refuse.Conflict("address-taken", field, wanted.ToString(), "the address is being allocated to another request",
                 "choose another address, or leave it out");
-        if (table.Entries.TryGetValue(wanted, out var entry) && entry.Owner is not null)
-            throw Refuse.Conflict("address-taken", field, wanted.ToString(), $"the address is in use by {Describe(entry.Owner)}",
+        if (table.Entries.GetValueOrDefault(wanted).Owner is not { } owner)
+            return;
+        if (ReservationOf(table, wanted) is not { } reservation)
+            throw Refuse.Conflict("address-taken", field, wanted.ToString(), $"the address is in use by {Describe(owner)}",
                 "choose another address, or leave it out");
+        if (reservation.NodeId == reserveOf)
+            return;
+        var node = NodeName(reservation);
+        throw Recallable([reservation], Refuse.Conflict("address-taken", field, wanted.ToString(),
+            $"node '{node}' has reserved the address for a stopped container, and has not released it",
+            $"choose another address, start the daemon on that node, or remove the node if it will not return: overlaynet node rm {node}"));
     }
+
+    private Reservation? ReservationOf(AddressTable table, IPAddress address) =>
+        table.Entries.GetValueOrDefault(address).Owner?.Split('/') is [var kind, var id] && kind == Kinds.Reservation
+            ? Snapshot.Reservations.GetValueOrDefault(id)
+            : null;
+
+    private string NodeName(Reservation reservation) => Snapshot.Nodes.GetValueOrDefault(reservation.NodeId)?.Name ?? reservation.NodeId;
+
+    private static RegistryException Recallable(List<Reservation> reservations, RegistryException refusal) =>
+        new(refusal.Status, refusal.Error) { ReservedBy = reservations };
 
     private RegistryException Recovering()
     {
@@ -274,7 +332,14 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
         return $"{kind} '{name ?? id}'";
     }
 
-    private static RegistryException Exhausted(Network network, IPNetwork subnet) => Refuse.Conflict(
-        "subnet-full", "network", network.Name, $"every address of {network.IpRange4 ?? subnet} is taken",
-        "remove endpoints that are no longer needed ('overlaynet endpoint ls'), or create a network with a larger subnet");
+    private RegistryException Exhausted(Network network, IPNetwork subnet)
+    {
+        const string remedy = "remove endpoints that are no longer needed ('overlaynet endpoint ls'), or create a network with a larger subnet";
+        var range = Prefixes.Bits(subnet.BaseAddress) == 32 ? network.IpRange4 ?? subnet : subnet;
+        var reserved = Snapshot.Reservations.Values.Where(one => one.NetworkId == network.Id && range.Contains(one.Address)).ToList();
+        var nodes = Names.Some([.. reserved.Select(NodeName).Distinct().Order(StringComparer.Ordinal)]);
+        return Recallable(reserved, Refuse.Conflict("subnet-full", "network", network.Name,
+            $"every address of {range} is taken" + (reserved.Count > 0 ? $"; {reserved.Count} are reserved for stopped containers on {nodes}" : ""),
+            reserved.Count > 0 ? $"start the daemon on those nodes or remove them ('overlaynet node rm'), {remedy}" : remedy));
+    }
 }

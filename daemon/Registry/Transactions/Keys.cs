@@ -58,7 +58,7 @@ internal static class Keys
     public static string Published(PortProtocol protocol, int port) =>
         $"idx/published/{(protocol == PortProtocol.Tcp ? "tcp" : "udp")}/{port}";
 
-    /// <summary>Who has an address (<c>endpoint/ID</c>, <c>service/ID</c>), or when it was freed (<c>freed/UNIX-MS</c>).</summary>
+    /// <summary>Who has an address (the key of an endpoint, service or reservation), or when it was freed (<c>freed/UNIX-MS</c>).</summary>
     public static string Address(string networkId, IPAddress address) => $"{AddressPrefix}{networkId}/{Hex(address)}";
 
     /// <summary>

@@ -75,7 +75,19 @@ public sealed class RegistryCore
         limit.CancelAfter(WriteTimeout);
         try
         {
-            return await WriteWithinAsync(plan, limit.Token);
+            var recall = new AddressRecall(this);
+            while (true)
+            {
+                try
+                {
+                    return await WriteWithinAsync(plan, limit.Token);
+                }
+                catch (RegistryException e) when (e.ReservedBy.Count > 0)
+                {
+                    if (!await recall.TryAsync(e.ReservedBy, limit.Token))
+                        throw;
+                }
+            }
         }
         catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
         {

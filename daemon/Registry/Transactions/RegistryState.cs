@@ -51,6 +51,9 @@ internal sealed class RegistryState
         return table;
     }
 
+    /// <summary>A state without keys, on which an agent can plan a transaction to learn its result.</summary>
+    public static RegistryState Of(Snapshot snapshot) => new() { Snapshot = snapshot };
+
     /// <summary>All of it once more, to be changed without a trace here.</summary>
     public RegistryState Copy()
     {

@@ -2,7 +2,7 @@ using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Registry;
 
-/// <summary>Forgets freed addresses whose quarantine is long over, and deletions of long ago.</summary>
+/// <summary>Forgets freed addresses whose quarantine is long over, deletions of long ago, and orphaned reservations.</summary>
 internal sealed partial class RegistrySweeper(RegistryCore core)
 {
     private const int MaxForgotten = 200;
@@ -18,6 +18,7 @@ internal sealed partial class RegistrySweeper(RegistryCore core)
         {
             try
             {
+                await FreeOrphanedReservationsAsync(core, stop);
                 while ((await core.WriteAsync(ForgetFreed, stop)).Value == RegistryCore.MaxChunk)
                 {
                 }
@@ -30,6 +31,23 @@ internal sealed partial class RegistrySweeper(RegistryCore core)
                 Log.SweepPutOff(core.Logger, e.Reason());
             }
         }
+    }
+
+    /// <summary>Frees the reservations of removed nodes and networks, which may be too many for the transaction of the removal.</summary>
+    public static async Task FreeOrphanedReservationsAsync(RegistryCore core, CancellationToken cancel)
+    {
+        while ((await core.WriteAsync(FreeOrphans, cancel)).Value == RegistryCore.MaxChunk)
+        {
+        }
+    }
+
+    private static int FreeOrphans(Draft draft)
+    {
+        var orphans = draft.Snapshot.Reservations.Values
+            .Where(one => !draft.Snapshot.Nodes.ContainsKey(one.NodeId) || !draft.Snapshot.Networks.ContainsKey(one.NetworkId))
+            .Take(RegistryCore.MaxChunk).ToList();
+        orphans.ForEach(draft.Unreserve);
+        return orphans.Count;
     }
 
     private static int ForgetGone(Draft draft)

@@ -11,6 +11,9 @@ public sealed class RegistryException(int status, ErrorBody error, Exception? ca
     public int Status { get; } = status;
 
     public ErrorBody Error { get; } = error;
+
+    /// <summary>Reservations that caused the refusal; the request may succeed once a node has released one of them.</summary>
+    internal IReadOnlyList<Reservation> ReservedBy { get; init; } = [];
 }
 
 /// <summary>The refusals, in one form: field, value, what is wrong with it, what to do.</summary>

@@ -35,7 +35,7 @@ internal sealed class DockerEndpoints(NodeAgent agent, TimeProvider time)
     public TimeSpan? SinceTouched(Endpoint endpoint) => _touched.TryGetValue(endpoint.Id, out var at) ? time.GetElapsedTime(at) : null;
 
     /// <summary>Reserves addresses for a container that Docker is about to start.</summary>
-    /// <exception cref="RegistryException">The addresses cannot be had, or no manager answers.</exception>
+    /// <exception cref="RegistryException">The addresses cannot be had, or neither a manager nor the reserve gives any.</exception>
     public async Task<Endpoint> ReserveAsync(Network network, IPAddress? ip, IPAddress? ip6)
     {
         var id = RandomNumberGenerator.GetHexString(16, lowercase: true);

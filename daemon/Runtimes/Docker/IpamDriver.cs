@@ -3,6 +3,7 @@ using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Runtimes.Docker;
 
@@ -21,8 +22,8 @@ internal sealed class IpamDriver(Attachments attachments, DockerEndpoints endpoi
     private const string OfNetwork = "network/", OfSubnet = "subnet/";
     private static readonly Dictionary<string, string> NoData = [];
 
-    /// <summary>How long an IPv4 address waits for the request of its IPv6 counterpart, which Docker sends next.</summary>
-    private static readonly TimeSpan PairTimeout = TimeSpan.FromSeconds(2);
+    /// <summary>How long an IPv4 address, once answered, waits for the request of its IPv6 counterpart, which Docker sends next.</summary>
+    private static readonly TimeSpan PairTimeout = TimeSpan.FromSeconds(5), PairPoll = TimeSpan.FromMilliseconds(50);
 
     // Subnets handed to Docker for networks that it has not created yet, and the part to give addresses from.
     private readonly ConcurrentDictionary<IPNetwork, string> _offered = new();
@@ -91,30 +92,54 @@ internal sealed class IpamDriver(Attachments attachments, DockerEndpoints endpoi
         }
         // One lease has both addresses. Docker asks for IPv4 first and for IPv6 right after; other containers wait between.
         var pair = _pairs.GetOrAdd(network.Id, _ => new PairGate());
-        if (!v6)
-        {
-            await pair.Gate.WaitAsync(PairTimeout);
-            pair.Lease = await endpoints.ReserveAsync(network, wanted, null);
-            return Answer(pair.Lease.Address4!, subnet);
-        }
-        var half = Interlocked.Exchange(ref pair.Lease, null)
-            ?? throw Refuse.Conflict("address-pair", "ip6", request.Address,
-                "Docker requested an IPv6 address without first requesting an IPv4 address",
-                "start the container again");
+        return Answer(v6 ? await CompletePairAsync(pair, network, wanted) : await BeginPairAsync(pair, network, wanted), subnet);
+    }
+
+    private async Task<IPAddress> BeginPairAsync(PairGate pair, Network network, IPAddress? wanted)
+    {
+        await pair.Gate.WaitAsync();
         try
         {
-            if (wanted is not null && !wanted.Equals(half.Address6))
+            var half = pair.Lease = await endpoints.ReserveAsync(network, wanted, null);
+            Supervisor.Begin("docker", half.Id, () => OpenWhenAbandonedAsync(pair, network, half));
+            return half.Address4!;
+        }
+        catch
+        {
+            pair.Gate.Release();
+            throw;
+        }
+    }
+
+    private async Task<IPAddress> CompletePairAsync(PairGate pair, Network network, IPAddress? wanted)
+    {
+        var lease = Interlocked.Exchange(ref pair.Lease, null)
+            ?? throw Refuse.Conflict("address-pair", "ip6", wanted?.ToString(),
+                "Docker requested an IPv6 address without first requesting an IPv4 address", "start the container again");
+        try
+        {
+            if (wanted is not null && !wanted.Equals(lease.Address6))
             {
-                await endpoints.RemoveAsync(half);
-                half = await endpoints.ReserveAsync(network, half.Address4, wanted);
+                await endpoints.RemoveAsync(lease);
+                lease = await endpoints.ReserveAsync(network, lease.Address4, wanted);
             }
-            return Answer(half.Address6!, subnet);
+            return lease.Address6!;
         }
         finally
         {
-            if (pair.Gate.CurrentCount == 0)
-                pair.Gate.Release();
+            pair.Gate.Release();
         }
+    }
+
+    /// <summary>Lets the next container in if Docker uses or releases the lease without asking for IPv6, or never comes back.</summary>
+    private async Task OpenWhenAbandonedAsync(PairGate pair, Network network, Endpoint half)
+    {
+        var answered = time.GetTimestamp();
+        while (ReferenceEquals(pair.Lease, half) && time.GetElapsedTime(answered) < PairTimeout
+            && endpoints.At(network, half.Address4!) is { } lease && DockerEndpoints.IsLease(lease))
+            await Task.Delay(PairPoll, time);
+        if (ReferenceEquals(Interlocked.CompareExchange(ref pair.Lease, null, half), half))
+            pair.Gate.Release();
     }
 
     public async Task ReleaseAddressAsync(ReleaseAddressRequest request)
@@ -180,6 +205,8 @@ internal sealed class IpamDriver(Attachments attachments, DockerEndpoints endpoi
     private sealed class PairGate
     {
         public readonly SemaphoreSlim Gate = new(1, 1);
+
+        /// <summary>Whoever takes it opens the gate.</summary>
         public Endpoint? Lease;
     }
 }

@@ -18,6 +18,9 @@ internal sealed class FakePlane : IDataPlane
         }
     }
 
+    /// <summary>The snapshot of the last call.</summary>
+    public Snapshot? Last { get; private set; }
+
     /// <summary>Called for each revision that is applied; may throw, or take its time.</summary>
     public Action<long> Applying { get; set; } = _ => { };
 
@@ -26,6 +29,7 @@ internal sealed class FakePlane : IDataPlane
         var whole = comparison.Whole || comparison.Periodic;
         lock (_gate)
             _calls.Add((snapshot.Revision, suppressed, whole));
+        Last = snapshot;
         Applying(snapshot.Revision);
         return new ApplyOutcome { Revision = snapshot.Revision, ComparedRevision = whole ? snapshot.Revision : null };
     }

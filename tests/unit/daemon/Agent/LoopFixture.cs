@@ -29,7 +29,7 @@ internal sealed class LoopFixture : IAsyncDisposable
         Follower = new SnapshotFollower(Manager.Client(), file, TimeProvider.System, NullLogger<SnapshotFollower>.Instance);
         Follower.Load();
         Reconciler = new Reconciler(Follower, Plane, Resync, Time, NullLogger<Reconciler>.Instance);
-        Withdrawals = NewWithdrawals();
+        Parts = new EndpointParts(NodeA, _directory.Path, Manager.Client(), Follower, () => true, TimeProvider.System);
     }
 
     public ManualTime Time { get; } = new();
@@ -37,16 +37,21 @@ internal sealed class LoopFixture : IAsyncDisposable
     public FakePlane Plane { get; } = new();
     public SnapshotFollower Follower { get; }
     public Reconciler Reconciler { get; }
-    public Withdrawals Withdrawals { get; }
+    public EndpointParts Parts { get; }
+    public EndpointJournal Journal => Parts.Journal;
 
-    /// <summary>As the next run of the daemon makes it, on the same state directory.</summary>
-    public Withdrawals NewWithdrawals() => new(_directory.Path, Manager.Client(), Follower, Reconciler, (_, _, _, _, _) => { },
-        TimeProvider.System, NullLogger<Withdrawals>.Instance);
+    /// <summary>As the next run of the daemon reads it from the same state directory.</summary>
+    public EndpointJournal ResumedJournal()
+    {
+        var follower = new SnapshotFollower(Manager.Client(), new SnapshotFile(_directory.Path), Time, NullLogger<SnapshotFollower>.Instance);
+        follower.Load();
+        return new EndpointParts(NodeA, _directory.Path, Manager.Client(), follower, () => true, Time).Journal;
+    }
 
     public void Start()
     {
         _running.Add(Follower.RunAsync(_stop.Token));
-        _running.Add(Withdrawals.RunAsync(_stop.Token));
+        _running.Add(Parts.Committer.RunAsync(_stop.Token));
         Reconciler.Start(_stop.Token);
     }
 

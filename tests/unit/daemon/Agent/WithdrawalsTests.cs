@@ -1,5 +1,7 @@
 using System.Net;
+using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.UnitTests.Daemon.Registry;
 
 namespace OverlayNet.UnitTests.Daemon.Agent;
 
@@ -13,12 +15,12 @@ public sealed class WithdrawalsTests
         loop.Manager.Answer = _ => status;
         loop.Start();
 
-        loop.Withdrawals.Withdraw("e1", "its network namespace is gone");
+        loop.Parts.Writer.Withdraw("e1", "its network namespace is gone");
 
-        await Eventually.True(() => loop.Plane.Calls is [.., var last] && last.Suppressed.Contains("e1"));
-        Assert.Equal(1, loop.Withdrawals.Pending);
+        await Eventually.True(() => loop.Plane.Last?.Endpoints.ContainsKey("e1") == false);
+        Assert.Single(loop.Journal.Removals);
         status = HttpStatusCode.OK;
-        await Eventually.True(() => loop.Withdrawals.Pending == 0);
+        await Eventually.True(() => loop.Journal.Removals.Count == 0);
     }
 
     [Fact]
@@ -29,14 +31,14 @@ public sealed class WithdrawalsTests
             ? HttpStatusCode.Conflict
             : HttpStatusCode.OK;
         loop.Start();
-        loop.Withdrawals.Withdraw("e1", "its network namespace is gone");
-        await Eventually.True(() => loop.Withdrawals.PendingFor(TimeSpan.Zero) is [{ Refusal: not null }]);
+        loop.Parts.Writer.Withdraw("e1", "its network namespace is gone");
+        await Eventually.True(() => loop.Journal.Removals is [{ Refusal: not null }]);
 
-        loop.Withdrawals.Withdraw("e2", "its network namespace is gone");
+        loop.Parts.Writer.Withdraw("e2", "its network namespace is gone");
 
-        await Eventually.True(() => loop.Withdrawals.PendingFor(TimeSpan.Zero) is [{ Name: "e1" }]);
+        await Eventually.True(() => loop.Journal.Removals is [{ Name: "e1" }]);
         loop.Manager.Answer = _ => HttpStatusCode.OK;
-        await Eventually.True(() => loop.Withdrawals.Pending == 0);
+        await Eventually.True(() => loop.Journal.Removals.Count == 0);
     }
 
     [Fact]
@@ -48,12 +50,12 @@ public sealed class WithdrawalsTests
             ? throw new InvalidDataException("what no manager says")
             : HttpStatusCode.OK;
         loop.Start();
-        loop.Withdrawals.Withdraw("e1", "its network namespace is gone");
+        loop.Parts.Writer.Withdraw("e1", "its network namespace is gone");
         await Eventually.True(() => Volatile.Read(ref asked) > 0);
 
-        loop.Withdrawals.Withdraw("e2", "its network namespace is gone");
+        loop.Parts.Writer.Withdraw("e2", "its network namespace is gone");
 
-        await Eventually.True(() => loop.Withdrawals.Pending == 0);
+        await Eventually.True(() => loop.Journal.Removals.Count == 0);
     }
 
     [Fact]
@@ -62,21 +64,21 @@ public sealed class WithdrawalsTests
         await using var loop = new LoopFixture();
         loop.Manager.Answer = _ => HttpStatusCode.ServiceUnavailable;
         loop.Start();
-        loop.Withdrawals.Queue(loop.Follower.Current.Endpoints["e1"], "detached");
+        await loop.Parts.Writer.RemoveAsync(loop.Follower.Current.Endpoints["e1"]);
+        var again = new EndpointCreateRequest { Id = "e1", Name = "e1", NodeId = TestRegistry.NodeA, Network = TestRegistry.Net };
 
         Assert.Equal(["e1"], Resumed());
-        Assert.Equal(503, (await Assert.ThrowsAsync<RegistryException>(() => loop.Withdrawals.FlushAsync("e1"))).Status);
+        var refusal = await Assert.ThrowsAsync<RegistryException>(() => loop.Parts.Writer.CreateAsync(again, default));
+        Assert.Equal(503, refusal.Status);
+        Assert.Contains("is not removed yet", refusal.Message, StringComparison.Ordinal);
 
         loop.Manager.Answer = _ => HttpStatusCode.OK;
-        await Eventually.True(() => loop.Withdrawals.Pending == 0);
-        await loop.Withdrawals.FlushAsync("e1");
+        await Eventually.True(() => loop.Journal.Removals.Count == 0);
+        // Now the request reaches the manager.
+        loop.Manager.Answer = _ => HttpStatusCode.Conflict;
+        Assert.Equal(409, (await Assert.ThrowsAsync<RegistryException>(() => loop.Parts.Writer.CreateAsync(again, default))).Status);
         Assert.Empty(Resumed());
 
-        IEnumerable<string> Resumed()
-        {
-            var next = loop.NewWithdrawals();
-            next.Resume();
-            return next.PendingFor(TimeSpan.Zero).Select(pending => pending.Name);
-        }
+        IEnumerable<string> Resumed() => loop.ResumedJournal().Removals.Select(pending => pending.Name);
     }
 }

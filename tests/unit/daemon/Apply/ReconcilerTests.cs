@@ -115,14 +115,17 @@ public sealed class ReconcilerTests
     public async Task What_is_gone_is_planned_without_until_the_registry_has_dropped_it()
     {
         await using var loop = new LoopFixture();
+        loop.Manager.Answer = _ => System.Net.HttpStatusCode.ServiceUnavailable;
         loop.Start();
-        loop.Reconciler.Suppress("e1");
-        await Eventually.True(() => loop.Plane.Calls is [.., var last] && last.Suppressed.SetEquals(["e1"]));
+        await loop.Reconciler.ApplyThroughAsync(7).WaitAsync(LoopFixture.Patience);
+        loop.Journal.Remove("e1", durably: false);
+        await loop.Reconciler.ApplyThroughAsync(7).WaitAsync(LoopFixture.Patience);
+        Assert.Equal(["e1"], loop.Follower.Committed.Endpoints.Keys.Except(loop.Plane.Last!.Endpoints.Keys));
 
         var revision = await loop.Change(new RegistryChange { DeletedKind = "endpoint", DeletedId = "e1" });
         await loop.Reconciler.ApplyThroughAsync(revision).WaitAsync(LoopFixture.Patience);
 
-        Assert.Empty(loop.Plane.Calls[^1].Suppressed);
+        Assert.Same(loop.Follower.Committed, loop.Plane.Last);
     }
 
     [Fact]
@@ -145,7 +148,7 @@ public sealed class ReconcilerTests
             var calls = loop.Plane.Calls.Count;
             loop.Reconciler.Wake();
             loop.Reconciler.Mend();
-            loop.Reconciler.Suppress("e1");
+            loop.Journal.Remove("e1", durably: false);
             loop.Reconciler.SetStopped(["e2"]);
             Assert.Equal(calls, loop.Plane.Calls.Count);
         }

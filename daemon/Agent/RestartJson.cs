@@ -1,0 +1,13 @@
+using System.Text.Json.Serialization;
+using OverlayNet.Contracts;
+
+namespace OverlayNet.Daemon.Agent;
+
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
+    Converters = [typeof(IPAddressConverter), typeof(CamelCaseEnumConverter<EndpointState>), typeof(CamelCaseEnumConverter<EndpointKind>),
+        typeof(CamelCaseEnumConverter<CheckKind>)])]
+[JsonSerializable(typeof(EndpointEdit))]
+[JsonSerializable(typeof(ReserveRecord))]
+internal sealed partial class RestartJson : JsonSerializerContext;

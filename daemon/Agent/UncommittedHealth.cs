@@ -1,0 +1,53 @@
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Sync;
+using OverlayNet.Kernel.Loops;
+
+namespace OverlayNet.Daemon.Agent;
+
+/// <summary>Decides the health of backends that no manager knows yet, by this node's own checks.</summary>
+/// <param name="standing">This node's results for a backend, by its id.</param>
+internal sealed class UncommittedHealth(EndpointJournal journal, SnapshotFollower follower, Func<string, CheckStanding?> standing,
+    TimeProvider time)
+{
+    private static readonly TimeSpan Period = TimeSpan.FromMilliseconds(100);
+
+    public Task RunAsync(CancellationToken cancellation) => Supervisor.LoopAsync("uncommitted health", async stop =>
+    {
+        while (!stop.IsCancellationRequested)
+        {
+            var changed = follower.Changed;
+            await (Decide() ? Task.Delay(Period, time, stop) : changed.WaitAsync(stop));
+        }
+    }, cancellation, time);
+
+    /// <returns>Whether any such backend has a health check.</returns>
+    private bool Decide()
+    {
+        lock (journal.Gate)
+        {
+            var any = false;
+            foreach (var endpoint in journal.Created)
+            {
+                var after = endpoint;
+                foreach (var backend in Backend.AllOf(endpoint, null).Where(one => HealthTargets.CheckOf(follower.Committed, one) is not null))
+                {
+                    any = true;
+                    if (Next(backend.State, standing(backend.Id)?.Passing) is { } state)
+                        after = HealthRegistry.After(after, backend,
+                            new HealthChange(backend.Id, backend.State, state, 0, time.GetUtcNow().ToUnixTimeMilliseconds(), ""));
+                }
+                if (!ReferenceEquals(after, endpoint))
+                    journal.Update(after, new EndpointUpdateRequest());
+            }
+            return any;
+        }
+    }
+
+    private static EndpointState? Next(EndpointState state, bool? passing) => (state, passing) switch
+    {
+        (EndpointState.Starting or EndpointState.Unhealthy, true) => EndpointState.Healthy,
+        (EndpointState.Healthy, false) => EndpointState.Unhealthy,
+        _ => null,
+    };
+}

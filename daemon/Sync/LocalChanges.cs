@@ -1,0 +1,33 @@
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Registry;
+
+namespace OverlayNet.Daemon.Sync;
+
+/// <summary>Changes of this node's endpoints that are in effect here although the registry's snapshot may not have them. Pure.</summary>
+/// <param name="Removed">Ids.</param>
+public sealed record LocalChanges(IReadOnlyList<Endpoint> Created, IReadOnlyList<Endpoint> Updated, IReadOnlyList<string> Removed)
+{
+    public static LocalChanges None { get; } = new([], [], []);
+
+    public Snapshot ApplyTo(Snapshot registry)
+    {
+        var puts = Updated.Where(endpoint => registry.Endpoints.ContainsKey(endpoint.Id)).ToList();
+        var hidden = Removed.Where(registry.Endpoints.ContainsKey).ToHashSet();
+        foreach (var created in Created.GroupBy(endpoint => (endpoint.NodeId, endpoint.NetworkId)))
+        {
+            if (!registry.Nodes.TryGetValue(created.Key.NodeId, out var node)
+                || !registry.Networks.TryGetValue(created.Key.NetworkId, out var network))
+                continue;
+            puts.AddRange(created);
+            if (registry.NodeEndpoint(node.Id, network.Id) is null && Reserves.NodeEndpoint(registry, node, network) is { } own)
+                puts.Add(own);
+            // An address is reused only after its endpoint has ended, but a restart of the daemon may have forgotten that removal.
+            var (ids, addresses) = (created.Select(one => one.Id).ToHashSet(), created.SelectMany(Reserves.AddressesOf).ToHashSet());
+            hidden.UnionWith(registry.EndpointsOf(node)
+                .Where(other => other.NetworkId == network.Id && !ids.Contains(other.Id) && Reserves.AddressesOf(other).Any(addresses.Contains))
+                .Select(other => other.Id));
+        }
+        return registry.With([.. puts.Where(endpoint => !hidden.Contains(endpoint.Id))
+            .Select(endpoint => endpoint.Served().All(registry.Services.ContainsKey) ? endpoint : ServedServices.Keep(endpoint, registry.Services.ContainsKey))], hidden);
+    }
+}
