@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
@@ -23,7 +24,12 @@ internal sealed record ReserveRecord
 
 /// <param name="Id">Of the reservation.</param>
 /// <param name="Revision">A revision of <paramref name="Incarnation"/> that has the reservation.</param>
-internal sealed record ReleasedAddress(string Id, string NetworkId, System.Net.IPAddress Address, long Incarnation, long Revision);
+internal sealed record ReleasedAddress(string Id, string NetworkId, IPAddress Address, long Incarnation, long Revision)
+{
+    /// <summary>Whether a snapshot is from after the reservation ended.</summary>
+    public bool IsSettledIn(Snapshot snapshot) =>
+        !snapshot.Reservations.ContainsKey(Id) && (snapshot.Incarnation, snapshot.Revision).CompareTo((Incarnation, Revision)) >= 0;
+}
 
 /// <summary>
 /// This node's side of its address reserve: remembers which containers may start again, and keeps the reservations in step with them.
@@ -38,7 +44,8 @@ internal sealed class AddressReserve(string nodeId, string state, EndpointJourna
 
     // Docker's list of containers lags behind its endpoints, so what seems to be in excess is kept for a moment.
     private static readonly TimeSpan DockerDelay = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50), Period = TimeSpan.FromSeconds(1), GrowRetry = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50), Period = TimeSpan.FromSeconds(1),
+        GrowRetry = TimeSpan.FromSeconds(30);
 
     // After a long power-off, containers get time to start before their claims expire.
     private static readonly TimeSpan ExpiryDelay = TimeSpan.FromHours(1);
@@ -54,7 +61,8 @@ internal sealed class AddressReserve(string nodeId, string state, EndpointJourna
     {
         try
         {
-            _record = _saved = StateFile.Read(_file, RestartJson.Default.ReserveRecord, ReserveRecord.KnownFormat, one => one.Format) ?? _record;
+            _record = _saved = StateFile.Read(_file, RestartJson.Default.ReserveRecord, ReserveRecord.KnownFormat, one => one.Format)
+                ?? _record;
         }
         catch (InvalidDataException e)
         {
@@ -102,10 +110,14 @@ internal sealed class AddressReserve(string nodeId, string state, EndpointJourna
     public bool IsRestart(EndpointCreateRequest request)
     {
         Track();
-        return follower.Current.Find(Kinds.Network, request.Network).Value is { } network && Reserves.IsEnabled(follower.Committed, nodeId)
-            && (IsDocker(request)
-                ? _record.Claims.Exists(claim => claim.NetworkId == network.Id && claim is { IsDocker: true, IsNew: false })
-                : RestartClaims.Find(_record.Claims, network.Id, request) is not null);
+        var committed = follower.Committed;
+        if (committed.Find(Kinds.Network, request.Network).Value is not { } network || !Reserves.IsEnabled(committed, nodeId))
+            return false;
+        if (!IsDocker(request))
+            return RestartClaims.Find(_record.Claims, network.Id, request) is not null;
+        // The power may have failed before Docker listed the container as started.
+        return _record.Claims.Exists(claim => claim.NetworkId == network.Id && claim is { IsDocker: true, IsNew: false })
+            || committed.ContainersOn(nodeId).Any(one => one.NetworkId == network.Id && RuntimeLabels.IsConfiguredByRuntime(one));
     }
 
     /// <summary>Plans a restarted container's endpoint by the registry's rules. Hold the journal's lock until it is recorded.</summary>
@@ -115,14 +127,15 @@ internal sealed class AddressReserve(string nodeId, string state, EndpointJourna
     {
         Track();
         var snapshot = follower.Current;
-        var (node, network) = (snapshot.Nodes.GetValueOrDefault(nodeId) ?? throw Refuse.NodeUnknown(nodeId), Resolve.Network(snapshot, request.Network));
+        var node = snapshot.Nodes.GetValueOrDefault(nodeId) ?? throw Refuse.NodeUnknown(nodeId);
+        var network = Resolve.Network(snapshot, request.Network);
         var claim = IsDocker(request) ? null : RestartClaims.Find(_record.Claims, network.Id, request);
-        if (new ReservePlan(follower.Committed, snapshot, node, network, _record)
-            .Choose(claim, Names.OptionalAddress("ip", request.Ip, 32), Names.OptionalAddress("ip6", request.Ip6, 128)) is not var (ip, ip6))
+        var (wanted4, wanted6) = (Names.OptionalAddress("ip", request.Ip, 32), Names.OptionalAddress("ip6", request.Ip6, 128));
+        if (new ReservePlan(follower.Committed, snapshot, node, network, _record).Choose(claim, wanted4, wanted6) is not var (ip, ip6))
             return null;
         var draft = new Draft(RegistryState.Of(snapshot), time.GetUtcNow().ToUnixTimeMilliseconds(), TimeSpan.Zero);
-        return EndpointPlans.Create(draft, EndpointPlans.Template(request), network.Id, request.Service, request.Health, ip, ip6, request.Mac,
-            out _, isRestart: true);
+        return EndpointPlans.Create(draft, EndpointPlans.Template(request), network.Id, request.Service, request.Health, ip, ip6,
+            request.Mac, out _, isRestart: true);
     }
 
     public Task RunAsync(CancellationToken cancellation) => Supervisor.LoopAsync(Name, async stop =>
@@ -181,14 +194,10 @@ internal sealed class AddressReserve(string nodeId, string state, EndpointJourna
             if (!committed.Nodes.TryGetValue(nodeId, out var node))
                 return [];
             var plans = committed.Reservations.Values.Where(one => one.NodeId == nodeId).Select(one => one.NetworkId)
-                .Union(_record.Claims.Select(claim => claim.NetworkId)).Order(StringComparer.Ordinal).Select(committed.Networks.GetValueOrDefault)
-                .OfType<Network>().Select(network => new ReservePlan(committed, current, node, network, _record)).ToList();
-            var excess = plans.SelectMany(plan => plan.Excess.Select(one => (Reservation: one, plan.HasDockerContainers))).ToList();
-            _excessSince = excess.ToDictionary(one => one.Reservation.Id, one => _excessSince.GetValueOrDefault(one.Reservation.Id, time.GetTimestamp()));
-            var released = _record.Released
-                .RemoveAll(one => !saved.Reservations.ContainsKey(one.Id) && (saved.Incarnation, saved.Revision).CompareTo((one.Incarnation, one.Revision)) >= 0)
-                .AddRange(excess.Where(one => !one.HasDockerContainers || time.GetElapsedTime(_excessSince[one.Reservation.Id]) >= DockerDelay)
-                    .Select(one => one.Reservation).Union(plans.SelectMany(plan => plan.Recalled))
+                .Union(_record.Claims.Select(claim => claim.NetworkId)).Where(committed.Networks.ContainsKey).Order(StringComparer.Ordinal)
+                .Select(id => new ReservePlan(committed, current, node, committed.Networks[id], _record)).ToList();
+            var released = _record.Released.RemoveAll(one => one.IsSettledIn(saved))
+                .AddRange(DueExcess(plans).Union(plans.SelectMany(plan => plan.Recalled))
                     .Select(one => new ReleasedAddress(one.Id, one.NetworkId, one.Address, committed.Incarnation, committed.Revision)));
             if (released != _record.Released)
                 _record = _record with { Released = released };
@@ -197,6 +206,18 @@ internal sealed class AddressReserve(string nodeId, string state, EndpointJourna
                 ? []
                 : [.. plans.Select(plan => plan.Shortage).OfType<ReserveSize>()];
         }
+    }
+
+    private List<Reservation> DueExcess(List<ReservePlan> plans)
+    {
+        var now = time.GetTimestamp();
+        var delayed = plans.Where(plan => plan.HasDockerContainers).SelectMany(plan => plan.Excess).ToList();
+        _excessSince = delayed.ToDictionary(one => one.Id, one => _excessSince.GetValueOrDefault(one.Id, now));
+        return
+        [
+            .. plans.Where(plan => !plan.HasDockerContainers).SelectMany(plan => plan.Excess),
+            .. delayed.Where(one => time.GetElapsedTime(_excessSince[one.Id], now) >= DockerDelay),
+        ];
     }
 
     /// <returns>What is on disk now.</returns>

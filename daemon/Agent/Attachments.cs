@@ -17,7 +17,7 @@ internal sealed partial class Attachments(
     string nodeId, SnapshotFollower follower, LocalEndpoints endpoints, AddressReserve reserve, Func<Network, int> mtuOf,
     EventLogger events, ILogger<Attachments> logger)
 {
-    /// <summary>The network that <see cref="NetworkCreateRequest.Name"/> refers to, if it has the options that a runtime asks for.</summary>
+    /// <summary>The network named in a request, if it has the options that a runtime asks for.</summary>
     /// <exception cref="RegistryException">There is no such network, or an option differs.</exception>
     public Network RequireNetwork(NetworkCreateRequest wanted)
     {

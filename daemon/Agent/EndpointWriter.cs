@@ -35,10 +35,12 @@ internal sealed partial class EndpointWriter(string nodeId, RegistryClient regis
         try
         {
             if (journal.Find(request.Id) is { } previous)
-                throw Refuse.Unavailable($"the container's previous endpoint {previous.Name} is not removed yet: {previous.Refusal ?? "no answer"}");
+                throw Refuse.Unavailable(
+                    $"the container's previous endpoint {previous.Name} is not removed yet: {previous.Refusal ?? "no answer"}");
             var timeout = contact.IsAway && follower.Silent > ManagerSilence ? LastChance
                 : isRestart && HasAddresses(request) ? ManagerContact.WriteTimeout : (TimeSpan?)null;
-            var created = await SeenAsync(await contact.WriteAsync(limit => registry.CreateEndpointAsync(request, limit), timeout, cancellation));
+            var created = await SeenAsync(
+                await contact.WriteAsync(limit => registry.CreateEndpointAsync(request, limit), timeout, cancellation));
             reserve.Track();
             return created;
         }
@@ -63,7 +65,8 @@ internal sealed partial class EndpointWriter(string nodeId, RegistryClient regis
         {
             try
             {
-                return await SeenAsync(await contact.WriteAsync(limit => registry.UpdateEndpointAsync(id, request, limit), ManagerContact.WriteTimeout));
+                return await SeenAsync(
+                    await contact.WriteAsync(limit => registry.UpdateEndpointAsync(id, request, limit), ManagerContact.WriteTimeout));
             }
             catch (RegistryException e) when (ManagerContact.IsUnanswered(e) && !isCopy)
             {
@@ -104,7 +107,8 @@ internal sealed partial class EndpointWriter(string nodeId, RegistryClient regis
         }
         if (Queue(endpoint, "it was detached, and no manager has confirmed that yet", durably: true) is { } entry)
         {
-            await ((Task)Task.WhenAny(entry.Done.Task, entry.Postponed.Task)).WaitAsync(contact.IsAway ? RemovalChance : ManagerContact.WriteTimeout, time)
+            await ((Task)Task.WhenAny(entry.Done.Task, entry.Postponed.Task))
+                .WaitAsync(contact.IsAway ? RemovalChance : ManagerContact.WriteTimeout, time)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         return follower.Committed.Revision;
@@ -156,7 +160,7 @@ internal sealed partial class EndpointWriter(string nodeId, RegistryClient regis
         {
             try
             {
-                return reserve.Plan(request) is not null || Own().Any(endpoint => HasEnded(endpoint, withUnfinished: true));
+                return reserve.Plan(request) is not null || Restartable().Any(endpoint => HasEnded(endpoint, withUnfinished: true));
             }
             catch (RegistryException)
             {
@@ -168,13 +172,13 @@ internal sealed partial class EndpointWriter(string nodeId, RegistryClient regis
 
     private bool RemoveEnded(bool withUnfinished)
     {
-        var ended = Own().Where(endpoint => HasEnded(endpoint, withUnfinished)).ToList();
+        var ended = Restartable().Where(endpoint => HasEnded(endpoint, withUnfinished)).ToList();
         ended.ForEach(endpoint => Queue(endpoint, "its network namespace no longer exists", durably: true));
         return ended.Count > 0;
     }
 
-    private IEnumerable<Endpoint> Own() => follower.Current is var snapshot && snapshot.Nodes.TryGetValue(nodeId, out var node)
-        ? snapshot.EndpointsOf(node).Where(endpoint => endpoint.Kind == EndpointKind.Container)
+    private IEnumerable<Endpoint> Restartable() => follower.Current is var snapshot && snapshot.Nodes.TryGetValue(nodeId, out var node)
+        ? snapshot.EndpointsOf(node).Where(Reserves.IsRestartable)
         : [];
 
     /// <param name="withUnfinished">Also what Docker was starting before this daemon began. It creates the namespace last.</param>
@@ -215,8 +219,10 @@ internal sealed partial class EndpointWriter(string nodeId, RegistryClient regis
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         var snapshot = follower.Current;
-        return (snapshot.Endpoints.GetValueOrDefault(endpoint.Id) ?? throw Refuse.NotFound(Kinds.Endpoint, endpoint.Name,
-            "the endpoint was removed while it was being set up", "see 'overlaynet events', and start the container again"), snapshot.Revision);
+        return snapshot.Endpoints.TryGetValue(endpoint.Id, out var current)
+            ? (current, snapshot.Revision)
+            : throw Refuse.NotFound(Kinds.Endpoint, endpoint.Name, "the endpoint was removed while it was being set up",
+                "see 'overlaynet events', and start the container again");
     }
 
     private async Task<(Endpoint Endpoint, long Revision)> SeenAsync((Endpoint Endpoint, long Revision) written)

@@ -107,12 +107,14 @@ internal sealed partial class JournalCommitter(string nodeId, EndpointJournal jo
         if (code == "name-taken" && Renamed(edit, endpoint, refusal.Error) is { } renamed)
         {
             journal.Amend(entry, edit, renamed);
-            events("endpoint", "name-taken", endpoint.Name, $"{refusal.Message}; the endpoint is named {renamed.Endpoint!.Name}", snapshot.Revision);
+            events("endpoint", "name-taken", endpoint.Name, $"{refusal.Message}; the endpoint is named {renamed.Endpoint!.Name}",
+                snapshot.Revision);
             return true;
         }
         // Unless the snapshot shows who has the address, the obstacle may be a delayed request of this node.
         var isFinal = edit.IsCreation
-            ? code is "network-gone" or "id-taken" || (code is "address-taken" or "mac-taken" && (rivals.Any() || IsUsedElsewhere(snapshot, endpoint)))
+            ? code is "network-gone" or "id-taken"
+                || (code is "address-taken" or "mac-taken" && (rivals.Any() || IsUsedElsewhere(snapshot, endpoint)))
             : refusal.Status is StatusCodes.Status400BadRequest or StatusCodes.Status404NotFound || code is "name-taken" or "node-too-old";
         if (!isFinal)
             return false;
@@ -126,7 +128,8 @@ internal sealed partial class JournalCommitter(string nodeId, EndpointJournal jo
     private bool IsUsedElsewhere(Snapshot snapshot, Endpoint endpoint) =>
         snapshot.Services.Values.Where(service => service.NetworkId == endpoint.NetworkId)
             .SelectMany(service => new[] { service.Vip4, service.Vip6 })
-            .Concat(snapshot.Reservations.Values.Where(one => one.NetworkId == endpoint.NetworkId && one.NodeId != nodeId).Select(one => one.Address))
+            .Concat(snapshot.Reservations.Values.Where(one => one.NetworkId == endpoint.NetworkId && one.NodeId != nodeId)
+                .Select(one => one.Address))
             .Intersect(Reserves.AddressesOf(endpoint)).Any();
 
     /// <summary>The change without a name that was taken meanwhile. A container's name stays as an alias, as for any namesake.</summary>
@@ -145,7 +148,8 @@ internal sealed partial class JournalCommitter(string nodeId, EndpointJournal jo
         }
         return name == endpoint.Name && aliases.Count == endpoint.Aliases.Count
             ? null
-            : new EndpointEdit(endpoint with { Name = name, Aliases = aliases }, edit.Update is { } update ? update with { Name = name, Aliases = aliases } : null);
+            : new EndpointEdit(endpoint with { Name = name, Aliases = aliases },
+                edit.Update is { } update ? update with { Name = name, Aliases = aliases } : null);
     }
 
     private static partial class Log

@@ -114,7 +114,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         SayFeatures();
         Reconciler = new Reconciler(Follower, Plane, options.ResyncInterval, time, loggers.CreateLogger<Reconciler>());
         Heartbeat = new Heartbeat(registry, options.HeartbeatInterval, Compose, time, loggers.CreateLogger<Heartbeat>());
-        var contact = new ManagerContact(() => Heartbeat.Acknowledged, () => Heartbeat.Trouble is not null, options.HeartbeatInterval, time);
+        var contact = new ManagerContact(
+            () => Heartbeat.Acknowledged, () => Heartbeat.Trouble is not null, options.HeartbeatInterval, time);
         _committer = new JournalCommitter(membership.NodeId, Journal, registry, Follower, contact, Tell, time,
             loggers.CreateLogger<JournalCommitter>());
         Reserve = new AddressReserve(membership.NodeId, options.State, Journal, registry, Follower, contact, time);
@@ -123,7 +124,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
             loggers.CreateLogger<EndpointWriter>());
         _monitor = new OverlayMonitor(null, Heard);
         Endpoints = new LocalEndpoints(membership.NodeId, _writer, Follower, Reconciler,
-            new RemoteReadiness(registry, Follower, contact, loggers.CreateLogger<RemoteReadiness>()), loggers.CreateLogger<LocalEndpoints>());
+            new RemoteReadiness(registry, Follower, contact, loggers.CreateLogger<RemoteReadiness>()),
+            loggers.CreateLogger<LocalEndpoints>());
         Attachments = new Attachments(membership.NodeId, Follower, Endpoints, Reserve, MtuOf, Tell, loggers.CreateLogger<Attachments>());
         Health = new HealthAgent(
             membership.NodeId, registry, Follower, Reconciler, () => Plane.Draining,

@@ -42,22 +42,22 @@ internal sealed class ReservePlan
             snapshot.EndpointsOf(node).Where(endpoint => endpoint.NetworkId == network.Id && endpoint.Kind == EndpointKind.Container);
     }
 
-    private IEnumerable<int> Families => new[] { _network.Subnet4, _network.Subnet6 }.OfType<IPNetwork>().Select(one => Prefixes.Bits(one.BaseAddress));
+    private IEnumerable<int> Families =>
+        new[] { _network.Subnet4, _network.Subnet6 }.OfType<IPNetwork>().Select(one => Prefixes.Bits(one.BaseAddress));
 
     /// <summary>Addresses for a container that starts again.</summary>
     /// <param name="claim">Null for Docker, whose request does not identify the container.</param>
     /// <returns>Null: the reserve does not have them.</returns>
     public (IPAddress? Address4, IPAddress? Address6)? Choose(RestartClaim? claim, IPAddress? wanted4, IPAddress? wanted6)
     {
-        // Docker asks for the IPv4 address first, and may replace the IPv6 address that comes with it by the container's --ip6.
         claim ??= _claims.Find(other => other.IsDocker && wanted4 is not null && wanted4.Equals(other.Address4));
-        var address4 = Choose(32, wanted4, claim);
-        var address6 = Choose(128, wanted6, claim) ?? (wanted6 is not null ? null : _claims
-            .Where(other => other is { IsDocker: true, Address4: null } && claim is null).Select(other => other.Address6).FirstOrDefault(IsFree));
-        return _isEnabled && _hasNodeAddresses && address4 is null == _network.Subnet4 is null && address6 is null == _network.Subnet6 is null
-            && (wanted4 is null || address4 is not null) && (wanted6 is null || address6 is not null)
-            ? (address4, address6)
-            : null;
+        var (address4, address6) = (Choose(32, wanted4, claim), Choose(128, wanted6, claim));
+        // Docker asks for the IPv4 address first, and replaces the IPv6 address that comes with it if the container has only --ip6.
+        if (claim is null && wanted6 is null)
+            address6 ??= _claims.Find(other => other is { IsDocker: true, Address4: null } && IsFree(other.Address6))?.Address6;
+        var isComplete = (address4 is not null || (_network.Subnet4 is null && wanted4 is null))
+            && (address6 is not null || (_network.Subnet6 is null && wanted6 is null));
+        return _isEnabled && _hasNodeAddresses && isComplete ? (address4, address6) : null;
     }
 
     /// <summary>Reservations that a manager has recalled and that the node can do without.</summary>
@@ -80,7 +80,8 @@ internal sealed class ReservePlan
     {
         get
         {
-            int Missing(int bits) => Families.Contains(bits) ? Math.Max(0, Needed(bits, withNew: false) - _free.Count(one => IsUnclaimed(one, bits))) : 0;
+            int Missing(int bits) =>
+                Families.Contains(bits) ? Math.Max(0, Needed(bits, withNew: false) - _free.Count(one => IsUnclaimed(one, bits))) : 0;
             int Size(int bits) => Missing(bits) + _reservations.Count(one => !one.ForNode && Prefixes.Bits(one.Address) == bits);
             return _isEnabled && (Missing(32) + Missing(128) > 0 || (!_hasNodeAddresses && _claims.Exists(claim => !claim.IsNew)))
                 ? new ReserveSize(_network.Id, Size(32), Size(128))
@@ -101,7 +102,8 @@ internal sealed class ReservePlan
     private int Needed(int bits, bool withNew)
     {
         var docker = _claims.Count(claim => claim.IsDocker && claim.Address(bits) is null && (withNew || !claim.IsNew))
-            - _running.Where(RuntimeLabels.IsConfiguredByRuntime).SelectMany(Reserves.AddressesOf).Count(address => IsUnclaimed(address, bits));
+            - _running.Where(RuntimeLabels.IsConfiguredByRuntime).SelectMany(Reserves.AddressesOf)
+                .Count(address => IsUnclaimed(address, bits));
         return Math.Max(0, docker) + _claims.Count(claim => claim.StoppedAtUnixMs is not null && !IsFree(claim.Address(bits)));
     }
 

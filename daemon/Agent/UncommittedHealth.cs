@@ -30,7 +30,8 @@ internal sealed class UncommittedHealth(EndpointJournal journal, SnapshotFollowe
             foreach (var endpoint in journal.Created)
             {
                 var after = endpoint;
-                foreach (var backend in Backend.AllOf(endpoint, null).Where(one => HealthTargets.CheckOf(follower.Committed, one) is not null))
+                foreach (var backend in Backend.AllOf(endpoint, null)
+                    .Where(one => HealthTargets.CheckOf(follower.Committed, one) is not null))
                 {
                     any = true;
                     if (Next(backend.State, standing(backend.Id)?.Passing) is { } state)

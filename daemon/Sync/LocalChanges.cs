@@ -24,10 +24,13 @@ public sealed record LocalChanges(IReadOnlyList<Endpoint> Created, IReadOnlyList
             // An address is reused only after its endpoint has ended, but a restart of the daemon may have forgotten that removal.
             var (ids, addresses) = (created.Select(one => one.Id).ToHashSet(), created.SelectMany(Reserves.AddressesOf).ToHashSet());
             hidden.UnionWith(registry.EndpointsOf(node)
-                .Where(other => other.NetworkId == network.Id && !ids.Contains(other.Id) && Reserves.AddressesOf(other).Any(addresses.Contains))
+                .Where(other => other.NetworkId == network.Id && !ids.Contains(other.Id)
+                    && Reserves.AddressesOf(other).Any(addresses.Contains))
                 .Select(other => other.Id));
         }
-        return registry.With([.. puts.Where(endpoint => !hidden.Contains(endpoint.Id))
-            .Select(endpoint => endpoint.Served().All(registry.Services.ContainsKey) ? endpoint : ServedServices.Keep(endpoint, registry.Services.ContainsKey))], hidden);
+        return registry.With([.. puts.Where(endpoint => !hidden.Contains(endpoint.Id)).Select(WithoutRemovedServices)], hidden);
+
+        Endpoint WithoutRemovedServices(Endpoint endpoint) =>
+            endpoint.Served().All(registry.Services.ContainsKey) ? endpoint : ServedServices.Keep(endpoint, registry.Services.ContainsKey);
     }
 }

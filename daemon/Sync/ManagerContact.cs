@@ -2,7 +2,7 @@ using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.Daemon.Sync;
 
-/// <summary>Whether a write to the registry is worth waiting for. Heartbeats find that out, so that each container does not have to.</summary>
+/// <summary>Whether a write to the registry is worth waiting for. Heartbeats find that out once for all containers.</summary>
 /// <param name="acknowledged">See <see cref="Heartbeat.Acknowledged"/>.</param>
 /// <param name="isFailing">Whether the last heartbeat failed.</param>
 /// <param name="interval">Between heartbeats.</param>
@@ -40,7 +40,8 @@ internal sealed class ManagerContact(Func<long> acknowledged, Func<bool> isFaili
             Volatile.Write(ref _succeeded, time.GetTimestamp());
             return result;
         }
-        catch (Exception e) when (IsUnanswered(e) || (e is OperationCanceledException or IOException && !cancellation.IsCancellationRequested))
+        catch (Exception e) when (IsUnanswered(e)
+            || (e is OperationCanceledException or IOException && !cancellation.IsCancellationRequested))
         {
             Volatile.Write(ref _failed, time.GetTimestamp());
             if (e is RegistryException)

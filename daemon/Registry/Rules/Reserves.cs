@@ -62,5 +62,6 @@ internal static class Reserves
         Interface = "",
     };
 
-    public static IEnumerable<IPAddress> AddressesOf(Endpoint endpoint) => new[] { endpoint.Address4, endpoint.Address6 }.OfType<IPAddress>();
+    public static IEnumerable<IPAddress> AddressesOf(Endpoint endpoint) =>
+        new[] { endpoint.Address4, endpoint.Address6 }.OfType<IPAddress>();
 }

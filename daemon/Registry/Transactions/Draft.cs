@@ -200,7 +200,15 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
     public void Reserve(string nodeId, string networkId, IPAddress address, bool forNode)
     {
         var id = RegistryCore.NewId();
-        Put(new Reservation { Id = id, NodeId = nodeId, NetworkId = networkId, Address = address, ForNode = forNode, CreatedAtUnixMs = NowUnixMs });
+        Put(new Reservation
+        {
+            Id = id,
+            NodeId = nodeId,
+            NetworkId = networkId,
+            Address = address,
+            ForNode = forNode,
+            CreatedAtUnixMs = NowUnixMs,
+        });
         Write(Keys.Address(networkId, address), AddressValue.Of(Kinds.Reservation.Key(id)));
     }
 
@@ -216,7 +224,8 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
     public bool ReserveNext(string nodeId, Network network, bool v6, bool forNode)
     {
         var table = State.Addresses(network.Id);
-        if (State.Waiting.Count > 0 || (v6 ? AddressPool.V6(table, network) : AddressPool.V4(table, network)) is not { IsHalfTaken: false } pool
+        if (State.Waiting.Count > 0
+            || (v6 ? AddressPool.V6(table, network) : AddressPool.V4(table, network)) is not { IsHalfTaken: false } pool
             || pool.Next(v6 ? table.Last6 : table.Last4, NowUnixMs, quarantine) is not { } address)
             return false;
         Take(table, network, address, ownerKey: "");
@@ -334,12 +343,16 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
 
     private RegistryException Exhausted(Network network, IPNetwork subnet)
     {
-        const string remedy = "remove endpoints that are no longer needed ('overlaynet endpoint ls'), or create a network with a larger subnet";
         var range = Prefixes.Bits(subnet.BaseAddress) == 32 ? network.IpRange4 ?? subnet : subnet;
+        var problem = $"every address of {range} is taken";
+        var remedy = "remove endpoints that are no longer needed ('overlaynet endpoint ls'), or create a network with a larger subnet";
         var reserved = Snapshot.Reservations.Values.Where(one => one.NetworkId == network.Id && range.Contains(one.Address)).ToList();
-        var nodes = Names.Some([.. reserved.Select(NodeName).Distinct().Order(StringComparer.Ordinal)]);
-        return Recallable(reserved, Refuse.Conflict("subnet-full", "network", network.Name,
-            $"every address of {range} is taken" + (reserved.Count > 0 ? $"; {reserved.Count} are reserved for stopped containers on {nodes}" : ""),
-            reserved.Count > 0 ? $"start the daemon on those nodes or remove them ('overlaynet node rm'), {remedy}" : remedy));
+        if (reserved.Count > 0)
+        {
+            var nodes = Names.Some([.. reserved.Select(NodeName).Distinct().Order(StringComparer.Ordinal)]);
+            problem += $"; {reserved.Count} are reserved for stopped containers on {nodes}";
+            remedy = $"start the daemon on those nodes or remove them ('overlaynet node rm'), {remedy}";
+        }
+        return Recallable(reserved, Refuse.Conflict("subnet-full", "network", network.Name, problem, remedy));
     }
 }

@@ -11,13 +11,16 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 internal sealed class DockerClaims(NodeAgent agent, DockerApi docker, NetworkBindings bindings, TimeProvider time) : IAsyncDisposable
 {
     private const string Name = "docker claims";
-    private static readonly TimeSpan Retry = TimeSpan.FromSeconds(1), Period = TimeSpan.FromSeconds(30), Pause = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan Retry = TimeSpan.FromSeconds(1), Period = TimeSpan.FromSeconds(30),
+        Pause = TimeSpan.FromMilliseconds(100);
     private readonly CancellationTokenSource _stop = new();
-    private readonly Channel<bool> _due = Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
+    private readonly Channel<bool> _due = Channel.CreateBounded<bool>(
+        new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
     private Task _running = Task.CompletedTask;
 
     public void Start() => _running = Task.WhenAll(
-        Supervisor.LoopAsync($"{Name} events", FollowAsync, _stop.Token, time), Supervisor.LoopAsync(Name, ListWhenDueAsync, _stop.Token, time));
+        Supervisor.LoopAsync($"{Name} events", FollowAsync, _stop.Token, time),
+        Supervisor.LoopAsync(Name, ListWhenDueAsync, _stop.Token, time));
 
     public async ValueTask DisposeAsync()
     {
@@ -77,9 +80,10 @@ internal sealed class DockerClaims(NodeAgent agent, DockerApi docker, NetworkBin
                 ? snapshot.Networks.GetValueOrDefault(bound)
                 : snapshot.Find(Kinds.Network, name).Value;
             // Swarm chooses its tasks' addresses, and moves them between nodes.
-            if (network is not null && !network.Labels.ContainsKey(SwarmDriver.NetworkLabel))
-                yield return new RestartClaim(network.Id, container.Id, Address(settings?.IPAMConfig?.IPv4Address),
-                    Address(settings?.IPAMConfig?.IPv6Address)) { IsDocker = true, IsNew = container.State == "created" };
+            if (network is null || network.Labels.ContainsKey(SwarmDriver.NetworkLabel))
+                continue;
+            var (ip, ip6) = (Address(settings?.IPAMConfig?.IPv4Address), Address(settings?.IPAMConfig?.IPv6Address));
+            yield return new RestartClaim(network.Id, container.Id, ip, ip6) { IsDocker = true, IsNew = container.State == "created" };
         }
     }
 

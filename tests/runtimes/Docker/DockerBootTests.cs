@@ -25,6 +25,14 @@ public abstract class DockerBootScenarios(DockerCluster cluster) : IDisposable
     [Fact]
     public void After_a_power_cut_with_the_worker_first_every_container_returns_and_works()
     {
+        foreach (var node in cluster.Cluster.Nodes)
+        {
+            node.Stop();
+            node.Configure("tunnel.userspace: true");
+            node.Start();
+        }
+        Wait.Until("every node has its key", () =>
+            cluster.Manager.CliJson("node", "ls").AsArray().All(node => node!["tunnel"] is not null));
         cluster.CreateNetwork("cut-net", "--subnet", "10.71.0.0/24", "--subnet6", "fd00:71::/64");
         cluster.CreateNetwork("cut-safe", "--encrypted");
         cluster.Manager.Cli("service", "create", "--network", "cut-net", "--port", "8471:80", "--health", "tcp:80", "shop");
@@ -98,7 +106,8 @@ public abstract class DockerBootScenarios(DockerCluster cluster) : IDisposable
                 var state = _worker.Inspect("crashing")["State"]!;
                 Commands.Run("kill", "-KILL", state["Pid"]!.ToString()).Succeeded();
                 Wait.Until("the container has restarted", () => _worker.Inspect("crashing")["State"] is { } now
-                    && (string?)now["Status"] == "running" && (string?)now["StartedAt"] != (string?)state["StartedAt"], Timeout, _worker.LogTail);
+                    && (string?)now["Status"] == "running" && (string?)now["StartedAt"] != (string?)state["StartedAt"], Timeout,
+                        _worker.LogTail);
             }
             Assert.Equal("many29", Ask(_worker, "crashing", "many29"));
         }

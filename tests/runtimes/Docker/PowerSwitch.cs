@@ -39,7 +39,15 @@ public static class PowerSwitch
     public static void Boot(DockerHost host)
     {
         host.Node.Start();
-        host.Start();
+        try
+        {
+            host.Start();
+        }
+        catch (TimeoutException)
+        {
+            // dockerd answers only when it has started all its containers, which takes minutes on a busy machine.
+            Commands.Run(TimeSpan.FromMinutes(5), "curl", "-sSf", "--unix-socket", host.Socket, "http://docker/_ping").Succeeded();
+        }
     }
 
     private static void Clear(DockerHost host, IReadOnlyList<string> namespaces)

@@ -5,7 +5,7 @@ using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.UnitTests.Daemon.Agent;
 
-/// <summary>Random histories of starts, stops, outages, lost answers and crashes, in a subnet that is too small for all containers.</summary>
+/// <summary>Random histories of starts, stops, outages, lost answers and crashes, in a subnet too small for all containers.</summary>
 public sealed class AddressReserveProperties
 {
     private const int Steps = 250;
@@ -72,10 +72,12 @@ public sealed class AddressReserveProperties
                 // No manager, a drained node, or no address left.
             }
             var users = Running.Select(one => one.Endpoint!)
-                .Concat(Running.Select(one => one.Node).Distinct().Select(one => one.Follower.Current.NodeEndpoint(one.Id, cluster.Network.Id)!))
+                .Concat(Running.Select(one => one.Node).Distinct()
+                    .Select(one => one.Follower.Current.NodeEndpoint(one.Id, cluster.Network.Id)!))
                 .SelectMany(endpoint => Reserves.AddressesOf(endpoint).Select(address => (Address: address, endpoint.Name)))
                 .Concat(cluster.Registry.Current.Services.Values.Select(service => (Address: service.Vip4!, service.Name)));
-            Assert.Empty(users.GroupBy(user => user.Address).Where(same => same.Count() > 1).Select(same => $"step {step}: {string.Join(", ", same)}"));
+            Assert.Empty(users.GroupBy(user => user.Address).Where(same => same.Count() > 1)
+                .Select(same => $"step {step}: {string.Join(", ", same)}"));
         }
 
         public async Task FinishAsync()

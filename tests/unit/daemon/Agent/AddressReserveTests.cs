@@ -47,12 +47,14 @@ public sealed class AddressReserveTests
     }
 
     [Fact]
-    public async Task A_container_that_keeps_crashing_fills_neither_the_journal_nor_takes_a_fixed_address()
+    public async Task A_container_that_keeps_crashing_neither_fills_the_journal_nor_takes_a_fixed_address()
     {
         await using var cluster = await SimulatedCluster.StartAsync();
         var (node, ip) = (cluster.Nodes[1], IPAddress.Parse("10.5.0.77"));
-        node.Parts.Reserve.SetDockerClaims([new(cluster.Network.Id, "fixed", ip) { IsDocker = true }, new(cluster.Network.Id, "loop") { IsDocker = true }]);
-        foreach (var endpoint in new[] { await node.StartDockerAsync("first-fixed", "fixed", ip), await node.StartDockerAsync("first-loop", "loop") })
+        node.Parts.Reserve.SetDockerClaims(
+            [new(cluster.Network.Id, "fixed", ip) { IsDocker = true }, new(cluster.Network.Id, "loop") { IsDocker = true }]);
+        Endpoint[] first = [await node.StartDockerAsync("first-fixed", "fixed", ip), await node.StartDockerAsync("first-loop", "loop")];
+        foreach (var endpoint in first)
             await node.Parts.Writer.RemoveAsync(endpoint);
         await node.SettleAsync();
         node.Link = ManagerLink.Down;
@@ -144,7 +146,8 @@ public sealed class AddressReserveTests
         var reserve = cluster.Nodes[1].Parts.Reserve;
 
         // Containers that stopped under an earlier release, and one that never ran.
-        reserve.SetDockerClaims(Enumerable.Range(0, 4).Select(i => new RestartClaim(cluster.Network.Id, $"c{i}") { IsDocker = true, IsNew = i == 0 }));
+        reserve.SetDockerClaims(Enumerable.Range(0, 4)
+            .Select(i => new RestartClaim(cluster.Network.Id, $"c{i}") { IsDocker = true, IsNew = i == 0 }));
         await Eventually.True(() => cluster.Registry.Current.Reservations.Count == 2 * (3 + 1));
 
         reserve.SetDockerClaims([]);

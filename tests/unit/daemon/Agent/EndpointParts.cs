@@ -11,7 +11,8 @@ internal sealed class EndpointParts
     public EndpointParts(string nodeId, string state, RegistryClient client, SnapshotFollower follower, Func<bool> hasHeartbeats,
         TimeProvider time)
     {
-        var contact = new ManagerContact(() => hasHeartbeats() ? time.GetTimestamp() : 0, () => !hasHeartbeats(), TimeSpan.FromSeconds(1), time);
+        var contact = new ManagerContact(
+            () => hasHeartbeats() ? time.GetTimestamp() : 0, () => !hasHeartbeats(), TimeSpan.FromSeconds(1), time);
         Journal = new EndpointJournal(new JournalFiles(state, time), follower, time);
         Journal.Resume();
         Committer = new(nodeId, Journal, client, follower, contact, (_, _, _, _, _) => { }, time, NullLogger<JournalCommitter>.Instance);

@@ -43,7 +43,8 @@ internal sealed class LoopFixture : IAsyncDisposable
     /// <summary>As the next run of the daemon reads it from the same state directory.</summary>
     public EndpointJournal ResumedJournal()
     {
-        var follower = new SnapshotFollower(Manager.Client(), new SnapshotFile(_directory.Path), Time, NullLogger<SnapshotFollower>.Instance);
+        var follower = new SnapshotFollower(Manager.Client(), new SnapshotFile(_directory.Path), Time,
+            NullLogger<SnapshotFollower>.Instance);
         follower.Load();
         return new EndpointParts(NodeA, _directory.Path, Manager.Client(), follower, () => true, Time).Journal;
     }

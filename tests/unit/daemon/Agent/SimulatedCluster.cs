@@ -19,14 +19,16 @@ internal sealed class SimulatedCluster(TempDirectory directory, SqliteStore stor
     {
         var (directory, time) = (new TempDirectory(), new FastTime(speed));
         var store = SqliteStore.Open(new SqliteStoreOptions { Path = directory.File("registry.db") });
-        var registry = await ClusterRegistry.StartAsync(store, new ClusterRegistryOptions { Time = time, NodeTimeout = TimeSpan.FromDays(1) });
+        var registry = await ClusterRegistry.StartAsync(store,
+            new ClusterRegistryOptions { Time = time, NodeTimeout = TimeSpan.FromDays(1) });
         var nodes = new List<SimulatedNode>();
         for (var i = 1; i <= 3; i++)
         {
             var node = RegistryFixture.Node(i) with { Version = "1", Features = olderManager && i == 1 ? [] : [Reserves.Feature] };
             nodes.Add(new SimulatedNode(registry, (await registry.Nodes.RegisterAsync(node)).Value.Id, time));
         }
-        var network = await registry.Networks.CreateAsync(new NetworkCreateRequest { Name = "net", Subnet = subnet, Subnet6 = "fd00:5::/64" });
+        var network = await registry.Networks.CreateAsync(
+            new NetworkCreateRequest { Name = "net", Subnet = subnet, Subnet6 = "fd00:5::/64" });
         foreach (var node in nodes)
         {
             await node.StartAsync();

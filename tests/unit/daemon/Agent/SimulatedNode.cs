@@ -40,7 +40,8 @@ internal sealed class SimulatedNode(ClusterRegistry registry, string id, TimePro
     {
         await StopAsync();
         _stop = new();
-        var client = new RegistryClient(new HttpClient(this, disposeHandler: false), new ManagerSelector(() => [Address], id, () => Address, time), time);
+        var client = new RegistryClient(new HttpClient(this, disposeHandler: false),
+            new ManagerSelector(() => [Address], id, () => Address, time), time);
         Follower = new SnapshotFollower(client, new SnapshotFile(_directory.Path), time, NullLogger<SnapshotFollower>.Instance);
         Follower.Load();
         Parts = new EndpointParts(id, _directory.Path, client, Follower, () => Link == ManagerLink.Up, time);
@@ -65,8 +66,8 @@ internal sealed class SimulatedNode(ClusterRegistry registry, string id, TimePro
     /// <summary>Starts a container as Docker does: addresses first, the rest later.</summary>
     public async Task<Endpoint> StartDockerAsync(string endpointId, string name, IPAddress? ip = null)
     {
-        var (lease, _) = await Parts.Writer.CreateAsync(
-            Request(endpointId, $"docker-{endpointId}") with { Ip = ip?.ToString(), Labels = new() { [RuntimeLabels.DockerEndpoint] = "" } }, default);
+        var request = Request(endpointId, $"docker-{endpointId}") with { Labels = new() { [RuntimeLabels.DockerEndpoint] = "" } };
+        var (lease, _) = await Parts.Writer.CreateAsync(request with { Ip = ip?.ToString() }, default);
         return (await Parts.Writer.UpdateAsync(lease.Id, new() { Name = name, Netns = Netns, State = EndpointState.Healthy })).Endpoint;
     }
 
@@ -110,18 +111,21 @@ internal sealed class SimulatedNode(ClusterRegistry registry, string id, TimePro
         base.Dispose(disposing);
     }
 
-    private EndpointCreateRequest Request(string endpointId, string name) => new() { Id = endpointId, Name = name, NodeId = id, Network = "net" };
+    private EndpointCreateRequest Request(string endpointId, string name) =>
+        new() { Id = endpointId, Name = name, NodeId = id, Network = "net" };
 
     private async Task<(string Json, long Revision)> WriteAsync(string method, string[] path, byte[] body, CancellationToken cancel)
     {
         var json = OverlayNetJson.Default;
         if (path[^1] == "reserve")
-            return ("[]", (await registry.Reserves.ChangeAsync(id, JsonSerializer.Deserialize(body, json.ReserveRequest)!, cancel)).Revision);
+            return ("[]", (await registry.Reserves.ChangeAsync(id, JsonSerializer.Deserialize(body, json.ReserveRequest)!, cancel))
+                .Revision);
         var written = await ((method, path[2]) switch
         {
             ("POST", "nodes") => registry.Endpoints.CommitAsync(JsonSerializer.Deserialize(body, json.Endpoint)!, id, cancel),
             ("POST", _) => registry.Endpoints.CreateAsync(JsonSerializer.Deserialize(body, json.EndpointCreateRequest)!, id, cancel),
-            ("PATCH", _) => registry.Endpoints.UpdateAsync(path[3], null, JsonSerializer.Deserialize(body, json.EndpointUpdateRequest)!, id, cancel),
+            ("PATCH", _) => registry.Endpoints.UpdateAsync(path[3], null, JsonSerializer.Deserialize(body, json.EndpointUpdateRequest)!, id,
+                cancel),
             _ => registry.Endpoints.RemoveAsync(path[3], null, id, cancel),
         });
         return (JsonSerializer.Serialize(written.Value, json.Endpoint), written.Revision);
@@ -129,13 +133,17 @@ internal sealed class SimulatedNode(ClusterRegistry registry, string id, TimePro
 
     private async Task WatchAsync(PipeWriter stream, CancellationToken stop)
     {
-        for (var (sent, flush) = (-1L, default(FlushResult)); !stop.IsCancellationRequested && !flush.IsCompleted; await Task.Delay(2, CancellationToken.None))
+        var (sent, flush) = (-1L, default(FlushResult));
+        while (!stop.IsCancellationRequested && !flush.IsCompleted)
         {
-            if (registry.Current is not { } current || current.Revision == sent || Link != ManagerLink.Up)
+            await Task.Delay(2, CancellationToken.None);
+            var current = registry.Current;
+            if (current.Revision == sent || Link != ManagerLink.Up)
                 continue;
-            var message = new WatchMessage { Incarnation = current.Incarnation, Revision = sent = current.Revision, Snapshot = current.ToContract() };
-            flush = await stream.WriteAsync((byte[])[.. JsonSerializer.SerializeToUtf8Bytes(message, OverlayNetJson.Default.WatchMessage), (byte)'\n'],
-                CancellationToken.None);
+            sent = current.Revision;
+            var message = new WatchMessage { Incarnation = current.Incarnation, Revision = sent, Snapshot = current.ToContract() };
+            byte[] line = [.. JsonSerializer.SerializeToUtf8Bytes(message, OverlayNetJson.Default.WatchMessage), (byte)'\n'];
+            flush = await stream.WriteAsync(line, CancellationToken.None);
         }
         await stream.CompleteAsync();
     }
