@@ -97,8 +97,7 @@ internal sealed partial class DataPlane(
         var whole = comparison.Whole || _applied is null || _troubled;
         var errors = new Dictionary<string, string>();
         // A difference although nothing else is desired than before was made by somebody else.
-        var mending = _applied is { } last && last.Node == node
-            && snapshot.Revision == last.Basis.Snapshot.Revision && suppressed.SetEquals(last.Basis.Suppressed);
+        var mending = _applied is { } last && last.Node == node && last.Basis.IsSame(snapshot, suppressed);
         var known = !whole && _applied!.Node == node ? _applied : null;
         var overlayNext = OverlayPlanner.Plan(snapshot, node, suppressed, known is null ? null : (known.Basis, known.Overlay));
         var vipNext = VipPlanner.Plan(snapshot, node.NodeId, suppressed, time.GetUtcNow(), known is null ? null : (known.Basis, known.Vip),
@@ -181,7 +180,7 @@ internal sealed partial class DataPlane(
         var differences = new List<(string, string, string)>();
         // What is due by time, such as the next step of a slow start, is desired only from the next application on.
         var (wantedOverlay, wantedVip) =
-            _applied is { } last && last.Basis.Snapshot.Revision == snapshot.Revision && suppressed.SetEquals(last.Basis.Suppressed)
+            _applied is { } last && last.Basis.IsSame(snapshot, suppressed)
                 ? (last.Overlay, last.Vip)
                 : (OverlayPlanner.Plan(snapshot, node, suppressed),
                     VipPlanner.Plan(snapshot, node.NodeId, suppressed, time.GetUtcNow(), ways: node.Ways));

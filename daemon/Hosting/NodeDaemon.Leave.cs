@@ -37,8 +37,8 @@ internal sealed partial class NodeDaemon
             NodeIdentity.Delete(options.State);
             FileOps.Delete(Path.Combine(options.State, "snapshot.json"));
             FileOps.Delete(Path.Combine(options.State, TunnelKeys.FileName));
-            if (Path.Combine(options.State, Withdrawals.DirectoryName) is var removals && Directory.Exists(removals))
-                Directory.Delete(removals, recursive: true);
+            FileOps.Delete(Path.Combine(options.State, AddressReserve.FileName));
+            new JournalFiles(options.State, time).DeleteAll();
             Log.Left(_logger, self.NodeId);
             return left;
         }

@@ -48,6 +48,10 @@ internal sealed class DockerApi : IDisposable
     public Task<List<DockerContainerEntry>> ContainersAsync(CancellationToken cancellation) =>
         GetAsync("containers/json", DockerJson.Default.ListDockerContainerEntry, cancellation);
 
+    /// <summary>Stopped containers too.</summary>
+    public Task<List<DockerListedContainer>> AllContainersAsync(CancellationToken cancellation) =>
+        GetAsync("containers/json?all=1", DockerListJson.Default.ListDockerListedContainer, cancellation);
+
     /// <returns>Null when it is gone.</returns>
     public async Task<DockerContainer?> ContainerAsync(string id, CancellationToken cancellation)
     {

@@ -12,6 +12,7 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
     private readonly DockerApi _api;
     private readonly NetworkMirror _mirror;
     private readonly DockerFollower _follower;
+    private readonly DockerClaims _claims;
     private readonly string _pluginSocket;
 
     private DockerRuntime(DaemonOptions options, NodeAgent agent, TimeProvider time, ILoggerFactory loggers)
@@ -26,6 +27,7 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
         Ipam = new IpamDriver(agent.Attachments, _endpoints, time);
         Swarm = new SwarmDriver(agent);
         _api = new DockerApi(options.DockerSocket);
+        _claims = new DockerClaims(agent, _api, bindings, time);
         // Docker finds a driver by the name of its socket's file.
         _mirror = new NetworkMirror(agent, _api, bindings, Path.GetFileNameWithoutExtension(_pluginSocket), logger);
         Driver = new NetworkDriver(agent, _endpoints, Ipam, bindings, _mirror, options.ResolverAddresses, logger);
@@ -42,12 +44,14 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
     {
         var runtime = new DockerRuntime(options, agent, time, loggers);
         runtime._follower.Start();
+        runtime._claims.Start();
         return runtime;
     }
 
     public async ValueTask DisposeAsync()
     {
         await _follower.DisposeAsync();
+        await _claims.DisposeAsync();
         _api.Dispose();
     }
 
