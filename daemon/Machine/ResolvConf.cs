@@ -28,21 +28,22 @@ public static class ResolvConf
     }
 
     /// <summary>Takes an endpoint's network out of its namespace's file, if that file is ours.</summary>
+    /// <param name="left">Path of the namespace that the endpoint has left.</param>
     /// <param name="local">This node's endpoints, without those that are being removed.</param>
     /// <exception cref="IOException">The file is there and cannot be changed.</exception>
-    public static void Release(Endpoint endpoint, IEnumerable<Endpoint> local, Snapshot snapshot, string root = Root)
+    public static void Release(string endpointId, string left, IEnumerable<Endpoint> local, Snapshot snapshot, string root = Root)
     {
         lock (Gate)
         {
             // A namespace that was attached by its process ID may have a name too.
-            var names = NameOf(endpoint.Netns) is { } own ? [own]
+            var names = NameOf(left) is { } own ? [own]
                 : Directory.Exists(root) ? Directory.GetDirectories(root).Select(directory => Path.GetFileName(directory)) : [];
             foreach (var name in names)
             {
                 var (path, netns) = (Path.Combine(root, name, FileName), NamedNamespaces.PathOf(name));
-                if (ReadOurs(path) is { } lines && (NameOf(endpoint.Netns) is not null || NamespaceKey.AreSame(netns, endpoint.Netns)
-                    || lines.Any(line => line.StartsWith(OwnersMark, StringComparison.Ordinal) && line.Split(' ').Contains(endpoint.Id))))
-                    Update(path, netns, local.Where(other => other.Id != endpoint.Id), snapshot);
+                if (ReadOurs(path) is { } lines && (NameOf(left) is not null || NamespaceKey.AreSame(netns, left)
+                    || lines.Any(line => line.StartsWith(OwnersMark, StringComparison.Ordinal) && line.Split(' ').Contains(endpointId))))
+                    Update(path, netns, local.Where(other => other.Id != endpointId), snapshot);
             }
         }
     }

@@ -5,7 +5,11 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 
 /// <summary>A container's entry for one of its networks, running or not.</summary>
 /// <param name="NetworkName">The name under which the container has stored the network.</param>
-internal sealed record ContainerConnection(string ContainerId, bool IsRunning, string NetworkName, ListedEndpoint Endpoint);
+internal sealed record ContainerConnection(string ContainerId, bool IsRunning, string NetworkName, ListedEndpoint Endpoint)
+{
+    /// <summary>The container has never been started.</summary>
+    public bool IsNew { get; init; }
+}
 
 /// <summary>The part of the Docker Engine API that tells which networks containers are connected to, and connects them.</summary>
 /// <remarks>Every method throws <see cref="DockerException"/>.</remarks>
@@ -16,7 +20,10 @@ internal sealed class ContainerConnections(DockerApi docker)
     [
         .. from container in await docker.GetAsync("containers/json?all=1", ConnectionJson.Default.ListListedContainer, cancellation)
            from network in container.NetworkSettings?.Networks ?? []
-           select new ContainerConnection(container.Id, container.State is "running" or "paused", network.Key, network.Value),
+           select new ContainerConnection(container.Id, container.State is "running" or "paused", network.Key, network.Value)
+           {
+               IsNew = container.State == "created",
+           },
     ];
 
     /// <returns>Null: the container is no longer on the network.</returns>
@@ -47,7 +54,10 @@ internal sealed record ListedEndpoint
     public string EndpointID { get; set; } = "";
     public string MacAddress { get; set; } = "";
     public string Gateway { get; set; } = "";
+    public StaticAddresses? IPAMConfig { get; init; }
 }
+
+internal sealed record StaticAddresses(string? IPv4Address, string? IPv6Address);
 
 /// <summary>What the user chose for a container on one network.</summary>
 internal sealed record EndpointSettings

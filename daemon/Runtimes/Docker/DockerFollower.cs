@@ -24,6 +24,7 @@ internal sealed partial class DockerFollower : IAsyncDisposable
     private readonly NodeAgent _agent;
     private readonly NetworkMirror _mirror;
     private readonly DefaultRouteKeeper _routes;
+    private readonly DockerClaims _claims;
     private readonly RuntimeConnection _connection;
     private readonly ContainerFollower _containers;
     private readonly DockerEndpointRepair _repair;
@@ -36,9 +37,9 @@ internal sealed partial class DockerFollower : IAsyncDisposable
     private volatile string _version = "";
 
     public DockerFollower(NodeAgent agent, DockerEndpoints endpoints, DockerApi docker, NetworkMirror mirror, NetworkBindings bindings,
-        DefaultRouteKeeper routes, TimeProvider time, ILogger logger)
+        DefaultRouteKeeper routes, DockerClaims claims, TimeProvider time, ILogger logger)
     {
-        (_agent, _mirror, _routes, _time, _logger) = (agent, mirror, routes, time, logger);
+        (_agent, _mirror, _routes, _claims, _time, _logger) = (agent, mirror, routes, claims, time, logger);
         _connection = new RuntimeConnection(Name, docker, Replay, time, logger);
         _containers = new ContainerFollower(Name, agent, new DockerContainerEndpoints(endpoints), _connection, time, logger, _stop.Token);
         _repair = new DockerEndpointRepair(agent, endpoints, bindings, _containers, time, logger);
@@ -55,6 +56,7 @@ internal sealed partial class DockerFollower : IAsyncDisposable
     public void Start() => _running = Task.WhenAll(
         Supervisor.LoopAsync("docker events", stop => _connection.RunAsync(() => true, OnConnected, OnEvent, stop), _stop.Token, _time),
         Supervisor.LoopAsync(Name, SyncPeriodicallyAsync, _stop.Token, _time),
+        Supervisor.LoopAsync("docker claims", stop => _claims.RunAsync(() => _connection.IsConnected, stop), _stop.Token, _time),
         Supervisor.LoopAsync("docker changes", WatchNetworksAsync, _stop.Token, _time),
         Supervisor.LoopAsync("docker endpoints", _ => _containers.WatchEndpointsAsync(), _stop.Token, _time));
 
@@ -76,6 +78,7 @@ internal sealed partial class DockerFollower : IAsyncDisposable
     {
         (_syncError, _connectedAt) = (null, _time.GetUtcNow());
         _syncNow.Set();
+        _claims.Refresh();
     }
 
     private void OnEvent(DockerEvent entry)
@@ -84,6 +87,8 @@ internal sealed partial class DockerFollower : IAsyncDisposable
         // A replayed event would move the route of a container that has been running with it since.
         if (at >= _connectedAt)
             _routes.OnEvent(entry, _stop.Token);
+        if (entry.Action is "create" or "start" or "destroy" or "connect" or "disconnect")
+            _claims.Refresh();
         if (_mirror.IsAffectedBy(entry))
             _syncNow.Set();
         if (entry.Actor is not { ID: { Length: > 0 } id } actor)

@@ -34,7 +34,8 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
         Driver = new NetworkDriver(agent, _endpoints, Ipam, bindings, _mirror, new GatewayChoice(_api, connections),
             options.ResolverAddresses, logger);
         _follower = new DockerFollower(agent, _endpoints, _api, _mirror, bindings,
-            new DefaultRouteKeeper(_endpoints, connections, bindings, logger), time, logger);
+            new DefaultRouteKeeper(_endpoints, connections, bindings, logger), new DockerClaims(agent, connections, bindings, time), time,
+            logger);
     }
 
     public IpamDriver Ipam { get; }

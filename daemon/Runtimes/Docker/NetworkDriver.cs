@@ -125,20 +125,13 @@ internal sealed partial class NetworkDriver(
     {
         if (endpoints.Find(request.EndpointID) is not { Netns.Length: > 0 } endpoint)
             return;
-        try
+        var (left, revision) = await endpoints.UpdateAsync(endpoint, new EndpointUpdateRequest
         {
-            var (left, revision) = await endpoints.UpdateAsync(endpoint, new EndpointUpdateRequest
-            {
-                State = EndpointState.Starting,
-                Netns = "",
-                Labels = endpoint.Labels.Where(label => label.Key != ResolverRouteLabel).ToDictionary(),
-            }).WaitAsync(agent.Endpoints.TeardownTimeout);
-            await agent.Endpoints.AppliedAsync(left, revision);
-        }
-        catch (Exception e) when (e is TimeoutException or RegistryException { Status: StatusCodes.Status503ServiceUnavailable })
-        {
-            // No manager. Docker calls DeleteEndpoint next, which queues the removal.
-        }
+            State = EndpointState.Starting,
+            Netns = "",
+            Labels = endpoint.Labels.Where(label => label.Key != ResolverRouteLabel).ToDictionary(),
+        });
+        await agent.Endpoints.AppliedAsync(left, revision);
     }
 
     public async Task DeleteEndpointAsync(EndpointRequest request)
