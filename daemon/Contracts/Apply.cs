@@ -14,6 +14,9 @@ public sealed record WantedObject
 /// </summary>
 public sealed record ApplyRequest
 {
+    /// <summary>The label with the name of the cluster file that created an object. Replacing the object's labels keeps it.</summary>
+    public const string SetLabel = "overlaynet.set";
+
     /// <summary>Objects that this request makes belong to the set of this name; null: to none.</summary>
     public string? Set { get; init; }
     public List<WantedObject> Objects { get; set; } = [];

@@ -69,7 +69,11 @@ internal static class Pages
                 """,
         },
         new("docs/floating-vips.md"),
-        new("docs/moving.md") { Files = [("vrrp_instance", "/root/keepalived.conf", "true"), ("consul.listen:", Settings, "true")] },
+        new("docs/moving.md")
+        {
+            Files = [("name: shop", "/root/compose.yaml", "true"), ("vrrp_instance", "/root/keepalived.conf", "true"),
+                ("consul.listen:", Settings, "true")],
+        },
         new("docs/consul.md") { Files = [("listen: 127.0.0.1:8500", Settings, "true")] },
         new("docs/files.md") { Files = [("# shop.yaml", "/root/shop.yaml", "true")] },
         new("docs/api.md"),

@@ -1,12 +1,8 @@
-using System.Collections;
 using System.CommandLine;
-using OverlayNet.Kernel;
 using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Import;
-using OverlayNet.Tools.Import.Compose;
 using OverlayNet.Tools.Import.Consul;
 using OverlayNet.Tools.Import.Keepalived;
-using OverlayNet.Tools.Import.Swarm;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
 
@@ -16,15 +12,13 @@ namespace OverlayNet.Tools.Commands;
 /// one.</summary>
 internal static class ImportCommand
 {
-    private const string DockerSocket = "/var/run/docker.sock";
-
     public static Command Create(Shell shell) => new CliCommand("import",
         "Convert a keepalived, Compose, Swarm or Consul configuration into a file for 'overlaynet apply'. Unsupported settings are " +
             "reported.", "import compose > cluster.yaml")
     {
         Keepalived(shell),
-        Compose(),
-        Swarm(),
+        ImportDockerCommands.Compose(shell),
+        ImportDockerCommands.Swarm(shell),
         Consul(shell),
     };
 
@@ -59,106 +53,6 @@ internal static class ImportCommand
         return command;
     }
 
-    private static CliCommand Compose()
-    {
-        var files = new Argument<string[]>("FILE")
-        {
-            Description = "Compose files; later files override earlier ones. Default: the Compose file in the current directory.",
-            Arity = ArgumentArity.ZeroOrMore
-        };
-        var command = new CliCommand("compose",
-            "Convert the networks and services of a Docker Compose project, with their ports, aliases and labels.",
-            "import compose > cluster.yaml",
-            "import compose compose.yaml compose.prod.yaml > cluster.yaml") { files };
-        command.SetAction(parsed => Write(parsed, (into, problems) =>
-        {
-            var named = parsed.GetValue(files) is { Length: > 0 } given ? given : ["."];
-            var environment = Environment.GetEnvironmentVariables().Cast<DictionaryEntry>().ToDictionary(entry => (string)entry.Key,
-                entry => (string?)entry.Value ?? "");
-            if (new ComposeFiles(environment, into, problems).Read(named.SelectMany(ComposeFilesOf)) is { } project)
-                new ComposeImport(into).Read(project);
-        }));
-        return command;
-    }
-
-    /// <summary>In a folder, what compose itself takes, and its override.</summary>
-    private static IEnumerable<string> ComposeFilesOf(string name)
-    {
-        if (!Directory.Exists(name))
-            return [name];
-        string? First(params string[] names) => names.Select(file => Path.Combine(name, file)).FirstOrDefault(File.Exists);
-        var main = First("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml")
-            ?? throw new CommandFailure(ExitCodes.BadInput, $"there is no compose file in {Path.GetFullPath(name)}",
-                "give the path of a Compose file: overlaynet import compose FILE");
-        return new[] { main, First("compose.override.yaml", "compose.override.yml", "docker-compose.override.yaml",
-            "docker-compose.override.yml") }.OfType<string>();
-    }
-
-    private static CliCommand Swarm()
-    {
-        var files = new Argument<string[]>("FILE")
-        {
-            Description = "Files with the output of 'docker network inspect' and 'docker service inspect'. Default: query Docker on this " +
-                "host, which must be a Swarm manager.",
-            Arity = ArgumentArity.ZeroOrMore
-        };
-        var socket = new Option<string>("--docker")
-        {
-            Description = $"Path of the Docker API socket. Default: {DockerSocket}.",
-            HelpName = "PATH",
-            DefaultValueFactory = _ => DockerSocket,
-        };
-        var command = new CliCommand("swarm", "Convert Docker Swarm overlay networks and services.", "import swarm > cluster.yaml",
-            "import swarm networks.json services.json > cluster.yaml") { socket, files };
-        command.SetAction(async (parsed, cancellation) =>
-        {
-            var texts = parsed.GetValue(files) is { Length: > 0 } given
-                ? [.. given.Select(file => (file, InputFiles.ReadOne(file)))]
-                : await AskAsync(parsed.GetValue(socket)!, cancellation);
-            return Write(parsed, (into, problems) =>
-            {
-                var import = new SwarmImport(into);
-                foreach (var (file, text) in texts)
-                {
-                    if (JsonTree.Read(file, text, problems) is { } answer)
-                        import.Read(answer);
-                }
-                import.Finish();
-            });
-        });
-        return command;
-    }
-
-    private static async Task<List<(string, string)>> AskAsync(string socket, CancellationToken cancellation)
-    {
-        using var docker = new HttpClient(UnixHttp.Handler(socket))
-        {
-            BaseAddress = new Uri("http://docker"),
-            Timeout = TimeSpan.FromSeconds(30),
-        };
-        var answers = new List<(string, string)>();
-        foreach (var path in new[] { "/networks", "/services" })
-        {
-            try
-            {
-                using var answer = await docker.GetAsync(path, cancellation);
-                var text = await answer.Content.ReadAsStringAsync(cancellation);
-                if (!answer.IsSuccessStatusCode)
-                    throw new CommandFailure(ExitCodes.Failed, $"the Docker API request {path} failed: {text.Trim()}",
-                        "run this command on a Swarm manager, or give files with the output of 'docker network inspect' and 'docker " +
-                            "service inspect'");
-                answers.Add((path, text));
-            }
-            catch (HttpRequestException e)
-            {
-                throw new CommandFailure(ExitCodes.Failed, $"Docker does not answer on {socket}: {(e.InnerException ?? e).Reason()}",
-                    "run this command as root on a Swarm manager, or give files with the output of 'docker network inspect' and 'docker " +
-                        "service inspect'");
-            }
-        }
-        return answers;
-    }
-
     private static CliCommand Consul(Shell shell)
     {
         var files = new Argument<string[]>("FILE|DIR")
@@ -176,8 +70,9 @@ internal static class ImportCommand
             var import = new ConsulImport(into, parsed.GetValue(network), parsed.GetValue(address));
             foreach (var (file, text) in InputFiles.Read(parsed.GetValue(files)!, ".json", ".hcl"))
             {
-                var tree = text.TrimStart().StartsWith('{') ? JsonTree.Read(file, text, problems) : HclTree.Read(file, text, problems);
-                if (tree is MapNode map)
+                IEnumerable<FileNode?> trees =
+                    text.TrimStart().StartsWith('{') ? JsonTree.Read(file, text, problems) : new[] { HclTree.Read(file, text, problems) };
+                foreach (var map in trees.OfType<MapNode>())
                     import.Read(map);
             }
             import.Finish();
@@ -189,12 +84,13 @@ internal static class ImportCommand
         Objects.ReferenceOption("--network", "Network for the imported services. Default: a new network named lan.",
             NetworkCommands.ListPath, shell);
 
-    private static int Write(ParseResult parsed, Action<Imported, List<Problem>> import)
+    /// <param name="beforePrinting">Runs once the import has succeeded.</param>
+    public static int Write(ParseResult parsed, Action<Imported, List<Problem>> import, Action? beforePrinting = null)
     {
         var (into, problems) = (new Imported(), new List<Problem>());
         import(into, problems);
         var error = parsed.InvocationConfiguration.Error;
-        foreach (var problem in problems)
+        foreach (var problem in problems.Distinct())
             error.WriteLine(problem);
         if (problems.Count > 0)
             throw new CommandFailure(ExitCodes.BadInput, "nothing was written: the input files contain errors",
@@ -205,7 +101,8 @@ internal static class ImportCommand
             throw new CommandFailure(ExitCodes.BadInput,
                 "nothing was written: the input contains no network, service or floating VIP to import",
                 "read the notes above, and check that you gave the right files");
-        ClusterFileWriter.Write(parsed.InvocationConfiguration.Output, into.Objects);
+        beforePrinting?.Invoke();
+        ClusterFileWriter.Write(parsed.InvocationConfiguration.Output, into.Objects, into.Set);
         return ExitCodes.Ok;
     }
 }

@@ -18,8 +18,11 @@ internal static class ClusterFileWriter
         _ => new FileObject("vips", item.Vip!.Name, ObjectWords.Of(item)),
     }));
 
-    public static void Write(TextWriter output, IEnumerable<FileObject> objects)
+    /// <param name="set">The file's <c>name:</c>; null: none.</param>
+    public static void Write(TextWriter output, IEnumerable<FileObject> objects, string? set = null)
     {
+        if (set is not null)
+            output.WriteLine($"name: {YamlText.Plain(set)}");
         var sections = objects.ToLookup(item => item.Section);
         foreach (var section in new[] { "networks", "services", "vips" })
             Section(output, section, [.. sections[section]]);

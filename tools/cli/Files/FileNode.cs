@@ -16,7 +16,11 @@ internal sealed record Problem(Place Place, string Message, string Remedy)
 }
 
 /// <summary>A part of a structured file, whichever language it is written in.</summary>
-internal abstract record FileNode(Place Place);
+internal abstract record FileNode(Place Place)
+{
+    /// <summary>The node's YAML tag, such as <c>!reset</c>; null: it has none.</summary>
+    public string? Tag { get; init; }
+}
 
 /// <param name="IsQuoted">So that <c>"null"</c> is a word and <c>null</c> is nothing.</param>
 internal sealed record TextNode(Place Place, string Text, bool IsQuoted = false) : FileNode(Place)

@@ -6,22 +6,25 @@ namespace OverlayNet.Tools.Files;
 /// <summary>JSON as a tree with places; comments and a comma too many, which other programs take as well, do no harm.</summary>
 internal static class JsonTree
 {
-    /// <returns>Null: it cannot be read, which is among the problems.</returns>
-    public static FileNode? Read(string file, string text, List<Problem> problems)
+    /// <returns>The top-level values, of which <c>cat</c> and <c>docker inspect --format</c> write several; those before an
+    /// error.</returns>
+    public static List<FileNode> Read(string file, string text, List<Problem> problems)
     {
         var bytes = Encoding.UTF8.GetBytes(text);
-        var reader = new Utf8JsonReader(
-            bytes, new JsonReaderOptions { AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip });
+        var reader = new Utf8JsonReader(bytes,
+            new JsonReaderOptions { AllowTrailingCommas = true, AllowMultipleValues = true, CommentHandling = JsonCommentHandling.Skip });
+        var values = new List<FileNode>();
         try
         {
-            return reader.Read() ? Node(file, bytes, ref reader) : null;
+            while (reader.Read())
+                values.Add(Node(file, bytes, ref reader));
         }
         catch (JsonException e)
         {
             problems.Add(new Problem(new Place(file, (int)(e.LineNumber ?? 0) + 1, (int)(e.BytePositionInLine ?? 0) + 1), "invalid JSON",
                 "check the commas, quotation marks and braces on this line and the previous line"));
-            return null;
         }
+        return values;
     }
 
     private static FileNode Node(string file, byte[] text, ref Utf8JsonReader reader)

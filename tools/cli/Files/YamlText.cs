@@ -22,11 +22,11 @@ internal static class YamlText
         // A number that is meant as one, an address or a prefix; everything else that begins with a digit might be anything.
         return char.IsAsciiLetter(text[0]) || text[0] == '/' || (text.All(char.IsAsciiDigit) && (text[0] != '0' || text.Length == 1))
             || (text.All(c => char.IsAsciiDigit(c) || c is '.' or '/') && text.Count(c => c == '.') == 3)
-            // 30s, 500ms
-            || (text.TrimStart([.. "0123456789"]) is { Length: > 0 } unit && unit.All(char.IsAsciiLetterLower));
+            // 30s or 500ms, but not 0xff
+            || (text.TrimStart([.. "0123456789"]) is [not 'x', ..] unit && unit.All(char.IsAsciiLetterLower));
     }
 
-    private static string Quoted(string text)
+    public static string Quoted(string text)
     {
         var quoted = new StringBuilder("\"");
         foreach (var c in text)
@@ -38,7 +38,7 @@ internal static class YamlText
                 '\n' => "\\n",
                 '\t' => "\\t",
                 '\r' => "\\r",
-                < ' ' or '\u007f' or '\u0085' or '\u2028' or '\u2029' or '\ufeff' =>
+                < ' ' or (>= '\u007f' and <= '\u009f') or '\u2028' or '\u2029' or '\ufeff' or >= '\ufffe' =>
                     string.Create(CultureInfo.InvariantCulture, $"\\u{(int)c:x4}"),
                 _ => c.ToString(),
             });

@@ -66,6 +66,8 @@ internal sealed class YamlTree
             MappingStart => Map(place, depth),
             _ => throw new YamlException(at.Start, at.End, "expected a value, a list or a mapping"),
         };
+        if (at is NodeEvent { Tag.IsEmpty: false } tagged)
+            node = node with { Tag = tagged.Tag.Value };
         if (at is NodeEvent { Anchor.IsEmpty: false } anchored)
             _anchors[anchored.Anchor.Value] = node;
         return node;
@@ -90,7 +92,7 @@ internal sealed class YamlTree
             var value = Node(depth + 1);
             if (key is not TextNode { Text: var name })
                 _problems.Add(new Problem(key.Place, "a list or a mapping cannot be a key", "write 'key: value'"));
-            else if (name == "<<")
+            else if (key is TextNode { Text: "<<", IsQuoted: false })
                 merged.AddRange((value is ListNode several ? several.Items : [value]).OfType<MapNode>().SelectMany(map => map.Entries));
             else if (entries.FirstOrDefault(entry => entry.Key == name) is { } first)
                 _problems.Add(new Problem(key.Place, $"key '{name}' is already defined in line {Output.Text.Number(first.Place.Line)}",

@@ -8,6 +8,9 @@ internal sealed class Imported
 {
     private readonly Dictionary<(string Section, string From), string> _names = [];
 
+    /// <summary>The file's <c>name:</c>, which keeps its objects apart from those of other files; null: none.</summary>
+    public string? Set { get; set; }
+
     public List<FileObject> Objects { get; } = [];
 
     /// <summary>In the order of the files.</summary>

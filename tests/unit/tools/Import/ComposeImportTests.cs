@@ -1,26 +1,20 @@
 using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Import;
 using OverlayNet.Tools.Import.Compose;
-using OverlayNet.UnitTests.Daemon;
 
 namespace OverlayNet.UnitTests.Tools.Import;
 
-/// <summary>Compose files are put together as compose does it.</summary>
-public sealed class ComposeImportTests : IDisposable
+/// <summary>Compose files are read as Compose reads them. ComposeDifferentialTests compares with Compose itself.</summary>
+public sealed class ComposeImportTests : ImportFixture
 {
-    private readonly TempDirectory _folder = new();
-
-    public void Dispose() => _folder.Dispose();
-
     [Fact]
-    public void A_project_becomes_networks_and_services()
+    public async Task A_project_becomes_networks_and_services()
     {
-        File.WriteAllText(_folder.File(".env"), "PORT=8080\nTIER=\"front end\" # quoted\nEMPTY=\n");
-        File.WriteAllText(_folder.File("base.yaml"),
+        Write("shop/.env", "PORT=8080\nTIER=\"front end\" # quoted\nEMPTY=\n");
+        Write("shop/base.yaml",
             "services:\n  web:\n    image: nginx\n    expose: [9000]\n    deploy: {labels: {tier: base, team: \"${TEAM:-none}\"}}\n");
-        var (written, notes) = Import(
+        var (written, notes) = await Compose(
             """
-            name: shop
             services:
               web:
                 extends: {file: base.yaml, service: web}
@@ -40,6 +34,7 @@ public sealed class ComposeImportTests : IDisposable
               my_db:
                 networks: [back]
                 deploy: {endpoint_mode: dnsrr}
+                environment: {PASSWORD: "${SECRET:?}"}
                 healthcheck: {test: "pg_isready -U ${EMPTY:-postgres}"}
               agent:
                 network_mode: host
@@ -53,38 +48,37 @@ public sealed class ComposeImportTests : IDisposable
 
         Assert.Equal(
             """
+            name: shop
             networks:
-              front:
+              shop-front:
                 subnet: 10.20.0.0/24
                 subnet6: fd00:20::/64
                 gateway: 10.20.0.9
                 mtu: 1400
-              back:
+                labels: {overlaynet.imported-from: shop_front}
+              shop-back:
                 internal: true
+                labels: {overlaynet.imported-from: shop_back}
             services:
               - name: web
-                network: front
-                ports: ["8080:80", "9443:443", "5353:53/udp", 9000]
+                network: shop-front
+                ports: ["8080:80", "5353:53/udp", 9000]
+                all-ports: true
                 aliases: [www]
-                health: http:80/ready
-                health-interval: 90s
-                health-failures: 3
                 labels: {tier: "front end", team: none}
               - name: web
-                network: back
-                ports: [80, 443, "53/udp", 9000]
-                health: http:80/ready
-                health-interval: 90s
-                health-failures: 3
+                network: shop-back
+                ports: [80, "53/udp", 9000]
+                all-ports: true
                 labels: {tier: "front end", team: none}
               - name: my_db
-                network: back
+                network: shop-back
                 endpoint-mode: dnsrr
-                health: tcp:5432
 
             """, written);
-        Assert.Equal(["127.0.0.1", "(host)"],
-            new[] { "127.0.0.1", "(host)" }.Where(word => notes.Any(note => note.Message.Contains(word, StringComparison.Ordinal))));
+        Assert.All(["127.0.0.1", "(host)"], word => Assert.Contains(word, notes, StringComparison.Ordinal));
+        await Apply(written);
+        Assert.All(Registry.Current.Services.Values, service => Assert.True(service.Health is null && service.ForwardsEveryPort()));
     }
 
     [Theory]
@@ -94,65 +88,151 @@ public sealed class ComposeImportTests : IDisposable
     [InlineData("${EMPTY-x}", "")]
     [InlineData("${EMPTY:-x}", "x")]
     [InlineData("${A:+set}${B+set}", "set")]
+    [InlineData("${A:-${B:?}}", "1")]
     [InlineData("100%$", "100%$")]
+    [InlineData("$5", "$5")]
     public void Variables_are_put_in_as_compose_does_it(string text, string expected)
     {
-        var variables = new ComposeVariables(new Dictionary<string, string> { ["A"] = "1", ["EMPTY"] = "" }, new Imported());
+        var problems = new List<Problem>();
+        var variables = new ComposeVariables(new Dictionary<string, string> { ["A"] = "1", ["EMPTY"] = "" }, new Imported(), problems);
 
-        Assert.Equal(expected, ((TextNode)variables.In(new TextNode(new Place("x", 1, 1), text))).Text);
+        Assert.Equal(expected, variables.In(new Place("x", 1, 1), text));
+        Assert.Empty(problems);
     }
 
     [Theory]
-    [InlineData("\"3000-3002\"", "3000 3001 3002")]
-    [InlineData("\"9090-9091:8080-8081\"", "9090:8080 9091:8081")]
-    [InlineData("\"[::1]:6001:6001/udp\"", "6001:6001/udp")]
-    [InlineData("\"8000-9000:80\"", "8000:80")]
-    [InlineData("80:80/sctp", "")]
-    public void Ports_have_all_their_forms(string port, string expected)
+    [InlineData("\"9090:8080\"", "9090:8080", null)]
+    [InlineData("\"0.0.0.0:80:80\", \"[::]:80:80\"", "80:80", null)]
+    [InlineData("\"3000-3002\"", "", "3000-3002")]
+    [InlineData("\"9090-9091:8080-8081\"", "", "9090-9091:8080-8081")]
+    [InlineData("\"[::1]:6001:6001/udp\"", "", "[::1]:6001:6001/udp")]
+    [InlineData("\"::1:6001:6001\"", "", "[::1]:6001:6001")]
+    [InlineData("\"127.0.0.1::80\"", "", "127.0.0.1::80")]
+    [InlineData("{host_ip: 127.0.0.1, published: 81, target: 80}", "", "127.0.0.1:81:80")]
+    [InlineData("\"8000-9000:80\"", "", "8000-9000:80")]
+    [InlineData("\"0:80\"", "", "80")]
+    [InlineData("\"53:5353/udp\"", "", "53:5353/udp")]
+    [InlineData("80:80/sctp", "", "80:80/sctp")]
+    [InlineData("\"80:80\", {published: 81, target: 81, mode: host}", "80:80", "81:81")]
+    public async Task Ports_have_all_their_forms(string ports, string moved, string? kept)
     {
-        var tree = (MapNode)YamlTree.Read("x", $"ports: [{port}]", [])[0];
+        var (written, notes) = await Compose($"services: {{web: {{ports: [{ports}]}}}}");
 
-        Assert.Equal(expected, string.Join(' ', ComposePorts.Of(tree, new Imported(), out _)));
+        await Apply(written);
+        Assert.Equal([$"shop-default/web {moved}".TrimEnd()], Services());
+        Assert.Equal(kept is null ? [] : [kept], notes.Split("(-p ").Skip(1).Select(rest => rest.Split(')')[0]));
+    }
+
+    [Theory]
+    [InlineData("{ports: [\"443:443\"], networks: [b]}", "shop-a/web 80:80 443:443", "shop-b/web 80 443")]
+    [InlineData("{ports: [\"443:443\"], networks: !reset [b]}", "shop-default/web 80:80 443:443")]
+    [InlineData("{ports: !reset []}", "shop-a/web")]
+    [InlineData("{ports: !reset null}", "shop-a/web")]
+    [InlineData("{ports: !override [\"127.0.0.1:80:80\"]}", "shop-a/web")]
+    [InlineData("{ports: [{published: 80, target: 80}], networks: {a: {aliases: [www]}}}", "shop-a/web www 80:80")]
+    [InlineData("{ports: , networks: !override [b]}", "shop-b/web 80:80")]
+    [InlineData("!override {image: other}", "shop-default/web")]
+    public async Task A_later_file_is_laid_over_the_one_before(string later, params string[] expected)
+    {
+        var (written, _) = await Compose("services: {web: {ports: [\"80:80\"], networks: [a]}}\nnetworks: {a: , b: }\n",
+            Write("more.yaml", $"services: {{web: {later}}}\n"));
+
+        await Apply(written);
+        Assert.Equal(expected, Services());
+    }
+
+    [Theory]
+    [InlineData("True", true)]
+    [InlineData("yes", true)]
+    [InlineData("\"${UNSET_BY_TESTS:-on}\"", true)]
+    [InlineData("FALSE", false)]
+    [InlineData("no", false)]
+    public async Task Booleans_are_read_in_every_spelling(string word, bool expected)
+    {
+        await Apply((await Compose($"services: {{web: {{}}}}\nnetworks: {{default: {{internal: {word}}}}}")).Output);
+
+        Assert.Equal(expected, Assert.Single(Registry.Current.Networks.Values).Internal);
+    }
+
+    [Theory]
+    [InlineData("services: {web: {}}\nnetworks: {default: {internal: maybe}}", "'maybe' is neither true nor false")]
+    [InlineData("services: {web: {networks: [a]}}", "used but not defined")]
+    [InlineData("services: {web: {network_mode: host, networks: [a]}}\nnetworks: {a: }", "both network_mode and networks")]
+    [InlineData("services: {web: {ports: ['${BIND_BY_TESTS:?set it}:80:80']}}", "must be set: set it")]
+    [InlineData("services: {web: {ports: ['${BIND:80:80']}}", "not a valid variable reference")]
+    [InlineData("services: {web: {ports: ['localhost:80:80']}}", "not a valid port mapping")]
+    [InlineData("services: {web: {ports: ['80-81:80-82']}}", "not a valid port mapping")]
+    [InlineData("services: {web: {ports: '80:80'}}", "a single value as 'ports'")]
+    [InlineData("services: {web: {deploy: {endpoint_mode: rr}}}", "no endpoint mode 'rr'")]
+    [InlineData("services: {a: {extends: b}, b: {extends: a}}", "extends itself")]
+    [InlineData("services: {a: {extends: b}}", "no service 'b' to extend")]
+    [InlineData("include: [compose.yaml]", "includes itself")]
+    [InlineData("include: ['oci://example/app']", "no such file")]
+    [InlineData("services: {web: {}}\nnetworks: {default: {ipam: {config: [{subnet: 10.1.0.0/24, gateway: 10.2.0.1}]}}}", "gateway")]
+    public Task What_cannot_be_read_is_refused_with_the_reason(string text, string reason) =>
+        AssertRefused(reason, "compose", Write("shop/compose.yaml", text));
+
+    [Theory]
+    [InlineData(null, null, null, null, "myshop")]
+    [InlineData(null, null, null, "file", "file")]
+    [InlineData(null, null, "dotenv", "file", "dotenv")]
+    [InlineData(null, "variable", "dotenv", "file", "variable")]
+    [InlineData("flag", "variable", "dotenv", "file", "flag")]
+    public void The_project_name_has_the_precedence_of_compose(string? flag, string? variable, string? dotEnv, string? file,
+        string expected)
+    {
+        Write("My.Shop/.env", $"COMPOSE_PROJECT_NAME={dotEnv}");
+        var options = new ComposeOptions([Write("My.Shop/compose.yaml", $"name: {file}\nservices: {{}}")],
+            variable is null ? [] : new Dictionary<string, string> { ["COMPOSE_PROJECT_NAME"] = variable });
+
+        Assert.Equal(expected, ComposeProject.Load(options with { Name = flag }, new Imported(), [])!.Name);
+    }
+
+    [Theory]
+    [InlineData("", null, "web")]
+    [InlineData("COMPOSE_PROFILES=debug, other", null, "debugger web")]
+    [InlineData("COMPOSE_PROFILES=debug", "ops", "admin web")]
+    [InlineData("", "*", "admin debugger web")]
+    public async Task Only_services_of_active_profiles_are_imported(string dotEnv, string? flag, string expected)
+    {
+        Write("shop/.env", dotEnv);
+        await Apply((await Compose("services: {web: {}, debugger: {profiles: [debug]}, admin: {profiles: [x, ops]}}",
+            flag is null ? [] : ["--profile", flag])).Output);
+
+        Assert.Equal(expected, string.Join(' ', Services().Select(service => service.Split('/')[1])));
     }
 
     [Fact]
-    public void A_later_file_is_laid_over_the_one_before()
+    public async Task Links_become_aliases_unless_two_services_want_the_name()
     {
-        File.WriteAllText(_folder.File("more.yaml"), "services: {web: {ports: [\"443:443\"], networks: !reset [b]}}\n");
-        var (written, _) = Import("services: {web: {ports: [\"80:80\"], networks: [a]}}\nnetworks: {a: , b: }\n", "more.yaml");
-
-        Assert.Contains("ports: [\"80:80\", \"443:443\"]", written, StringComparison.Ordinal);
-    }
-
-    [Fact]
-    public void Booleans_and_durations_are_read_or_get_a_note()
-    {
-        var (written, notes) = Import(
+        var (written, notes) = await Compose(
             """
-            networks:
-              front: {internal: True}
-              back: {internal: maybe}
             services:
-              web:
-                networks: [front, back]
-                healthcheck: {test: pg_isready, interval: 1h0.5s, timeout: "30"}
+              web: {links: ["db:database"], networks: {default: {aliases: [app, www.example.com]}}, container_name: site, hostname: box}
+              api: {networks: {default: {aliases: [app, db]}}}
+              db: {}
+              vpn-client: {network_mode: "service:db"}
             """);
 
-        Assert.Single(written.Split('\n'), line => line.Contains("internal: true", StringComparison.Ordinal));
-        Assert.Contains("health-interval: 3600500ms", written, StringComparison.Ordinal);
-        Assert.DoesNotContain("health-timeout", written, StringComparison.Ordinal);
-        Assert.All(["'maybe' is neither true nor false", "'30' is not a duration"],
-            text => Assert.Contains(notes, note => note.ToString().Contains(text, StringComparison.Ordinal)));
+        await Apply(written);
+        Assert.Equal(["shop-default/api", "shop-default/db database", "shop-default/web"], Services());
+        Assert.All(["'app'", "'www.example.com'", "'vpn-client'"], word => Assert.Contains(word, notes, StringComparison.Ordinal));
     }
 
-    private (string Written, List<Problem> Notes) Import(string text, params string[] more)
+    [Fact]
+    public async Task Static_addresses_are_never_assigned_automatically()
     {
-        File.WriteAllText(_folder.File("compose.yaml"), text);
-        var (import, problems) = (new Imported(), new List<Problem>());
-        var project = new ComposeFiles(new Dictionary<string, string>(), import, problems)
-            .Read([_folder.File("compose.yaml"), .. more.Select(_folder.File)]);
-        Assert.Empty(problems);
-        new ComposeImport(import).Read(project!);
-        return (KeepalivedImportTests.Written(import), import.Notes);
+        const string text = """
+            services: {db: {networks: {default: {ipv4_address: 10.5.0.2}}}}
+            networks: {default: {enable_ipv6: true, ipam: {config: [{subnet: 10.5.0.0/24, aux_addresses: {router: 10.5.0.200}}]}}}
+            """;
+        await Apply((await Compose(text)).Output);
+
+        var network = Assert.Single(Registry.Current.Networks.Values);
+        Assert.Equal(("10.5.0.128/26", true), (network.IpRange4.ToString(), network.Subnet6 is not null));
+        await AssertRefused("has static addresses", "compose", "-p", "second", PathOf("shop/compose.yaml"));
     }
+
+    private Task<(string Output, string Notes)> Compose(string text, params string[] more) =>
+        Import(["compose", Write("shop/compose.yaml", text), .. more]);
 }

@@ -1,6 +1,7 @@
 using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Import;
 using OverlayNet.Tools.Import.Consul;
+using OverlayNet.Tools.Import.Docker;
 using OverlayNet.Tools.Import.Swarm;
 
 namespace OverlayNet.UnitTests.Tools.Import;
@@ -89,21 +90,23 @@ public sealed class ConsulAndSwarmImportTests
     public void A_swarm_becomes_networks_and_services()
     {
         var import = new Imported();
-        var swarm = new SwarmImport(import);
+        var problems = new List<Problem>();
+        var swarm = new SwarmImport(import, problems);
         swarm.Read(JsonTree.Read("networks", """
             [{"Name": "bridge", "Id": "b", "Driver": "bridge", "IPAM": {"Config": []}},
              {"Name": "ingress", "Id": "i", "Driver": "overlay", "Ingress": true, "IPAM": {"Config": [{"Subnet": "10.0.0.0/24"}]}},
              {"Name": "shop_app", "Id": "n1", "Driver": "overlay", "Internal": false, "Ingress": false, "IPAM": {"Config": [{"Subnet": "10.0.1.0/24", "Gateway": "10.0.1.1"}]},
               "Options": {"com.docker.network.driver.overlay.vxlanid_list": "4097", "encrypted": ""}, "Labels": {"com.docker.stack.namespace": "shop", "a": "b"}}]
-            """, [])!);
+            """, problems)[0]);
         swarm.Read(JsonTree.Read("services", """
             [{"ID": "s1", "Spec": {"Name": "shop_web", "Labels": {"com.docker.stack.image": "nginx", "tier": "front"}, "Mode": {"Replicated": {"Replicas": 2}},
               "TaskTemplate": {"ContainerSpec": {"Image": "nginx", "Healthcheck": {"Test": ["CMD-SHELL", "wget -q http://127.0.0.1:80/ || exit 1"], "Interval": 5000000000, "Retries": 2}},
                                "Networks": [{"Target": "n1", "Aliases": ["web"]}]},
               "EndpointSpec": {"Mode": "vip", "Ports": [{"Protocol": "tcp", "TargetPort": 80, "PublishedPort": 8080, "PublishMode": "ingress"}]}}}]
-            """, [])!);
-        swarm.Finish();
+            """, problems)[0]);
+        Conversion.Run(swarm.Finish(null, isClusterKnown: false, forOverride: false), new ExistingCluster(null), import, problems);
 
+        Assert.Empty(problems);
         Assert.Equal(
             """
             networks:
@@ -111,15 +114,13 @@ public sealed class ConsulAndSwarmImportTests
                 subnet: 10.0.1.0/24
                 gateway: 10.0.1.1
                 encrypted: true
-                labels: {a: b}
+                labels: {a: b, overlaynet.imported-from: shop_app}
             services:
               shop_web:
                 network: shop-app
                 ports: ["8080:80"]
+                all-ports: true
                 aliases: [web]
-                health: http:80/
-                health-interval: 5s
-                health-failures: 2
                 labels: {tier: front}
 
             """, KeepalivedImportTests.Written(import));
@@ -130,7 +131,7 @@ public sealed class ConsulAndSwarmImportTests
     {
         var (import, problems) = (new Imported(), new List<Problem>());
         var consul = new ConsulImport(import, null, null);
-        consul.Read((MapNode)(text.StartsWith('{') ? JsonTree.Read("x.json", text, problems)! : HclTree.Read("x.hcl", text, problems)!));
+        consul.Read((MapNode)(text.StartsWith('{') ? JsonTree.Read("x.json", text, problems)[0] : HclTree.Read("x.hcl", text, problems)!));
         consul.Finish();
         Assert.Empty(problems);
         return KeepalivedImportTests.Written(import);

@@ -181,10 +181,7 @@ public sealed class KeepalivedImportTests
     [Fact]
     public void Each_sample_of_keepalived_itself_is_imported_or_refused_with_the_reason()
     {
-        var folder = new[] { "/usr/share/doc/keepalived/samples",
-            "/var/cache/overlaynet-test/keepalived/usr/share/doc/keepalived/samples" }.FirstOrDefault(Directory.Exists);
-        Assert.True(folder is not null, "keepalived's samples are not there: tools/install-packages unit");
-        var samples = Directory.GetFiles(folder, "keepalived.conf*");
+        var samples = Samples();
         Assert.NotEmpty(samples);
         Assert.All(samples, sample =>
         {
@@ -248,6 +245,14 @@ public sealed class KeepalivedImportTests
         reader.Finish(null);
         Assert.Empty(problems);
         return import;
+    }
+
+    internal static string[] Samples()
+    {
+        var folder = new[] { "/usr/share/doc/keepalived/samples",
+            "/var/cache/overlaynet-test/keepalived/usr/share/doc/keepalived/samples" }.FirstOrDefault(Directory.Exists);
+        Assert.True(folder is not null, "keepalived's samples are not there: tools/install-packages unit");
+        return Directory.GetFiles(folder, "keepalived.conf*");
     }
 
     internal static string Written(Imported import)

@@ -1,117 +1,97 @@
-using OverlayNet.Contracts;
 using OverlayNet.Tools.Files;
+using OverlayNet.Tools.Import.Docker;
 
 namespace OverlayNet.Tools.Import.Compose;
 
-/// <summary>Compose files as compose puts them together: several over one another, includes, <c>extends</c>, variables.</summary>
-internal sealed class ComposeFiles(IReadOnlyDictionary<string, string> environment, Imported notes, List<Problem> problems)
+/// <summary>Reads Compose files and merges them into one document, with their <c>include</c> and <c>extends</c> entries resolved.</summary>
+internal sealed class ComposeFiles(Imported notes, List<Problem> problems)
 {
-    private const int MostDepth = 16;
+    // The files that are being included and the services that are being extended, to find cycles.
+    private readonly HashSet<(string File, string? Service)> _open = [];
 
-    // A later file's list replaces these and is added to others.
-    private static readonly HashSet<string> Replaced = ["command", "entrypoint", "test"];
-
-    public MapNode? Read(IEnumerable<string> files)
+    /// <summary>The documents of a file. A generated override file has none: it describes the result of an import, not its input.</summary>
+    /// <param name="referrer">The entry that names the file; null: the command line does.</param>
+    public List<MapNode> Parse(string file, Place? referrer)
     {
-        MapNode? all = null;
-        foreach (var file in files)
+        if (!File.Exists(file) && (file != InputFiles.StandardInput || referrer is not null))
         {
-            if (Load(file, 0) is { } next)
-                all = all is null ? next : Merge(all, next);
+            problems.Add(new Problem(referrer ?? new Place(file, 1, 1), $"there is no such file: {file}",
+                "give the path of a local Compose file"));
+            return [];
         }
-        return all;
+        var text = InputFiles.ReadOne(file);
+        var documents = OverrideFile.IsGenerated(file, text) ? [] : YamlTree.Read(file, text, problems);
+        foreach (var other in documents.Where(document => document is not (MapNode or TextNode { IsNothing: true })))
+            problems.Add(new Problem(other.Place, "this YAML document is not a Compose file", "write a mapping with the key 'services'"));
+        return [.. documents.OfType<MapNode>()];
     }
 
-    private MapNode? Load(string file, int depth)
+    /// <param name="directory">The project directory, which relative paths in all the documents start from.</param>
+    public MapNode Merge(IEnumerable<MapNode> documents, string directory, IReadOnlyDictionary<string, string> variables)
     {
-        if (!File.Exists(file) || depth > MostDepth)
+        var schema = new ComposeSchema(new ComposeVariables(variables, notes, problems), problems);
+        var all = new MapNode(new Place(directory, 1, 1), []);
+        foreach (var document in documents.Select(schema.Read))
         {
-            problems.Add(new Problem(new Place(file, 1, 1), depth > MostDepth ? "this file includes itself" : "there is no such file",
-                "check the file path and any 'include' or 'extends' entry that refers to it"));
-            return null;
+            var next = document.List("include").Select(include => Include(include, directory, variables)).OfType<MapNode>()
+                .Aggregate(document, (main, included) => ComposeMerge.Merge(included, main));
+            all = ComposeMerge.Merge(all, next.Map("services") is { } services ? WithExtends(next, services, directory, schema) : next);
         }
-        var folder = Path.GetDirectoryName(Path.GetFullPath(file))!;
-        var dotEnv = Path.Combine(folder, ".env");
-        var variables = new ComposeVariables(
-            ComposeVariables.Read(File.Exists(dotEnv) ? SavedText.Read(File.ReadAllBytes(dotEnv)) : null, environment), notes);
-        MapNode? all = null;
-        foreach (var document in YamlTree.Read(file, SavedText.Read(File.ReadAllBytes(file)), problems).OfType<MapNode>())
-        {
-            var next = (MapNode)variables.In(document);
-            foreach (var include in next.List("include"))
-            {
-                foreach (var path in include is MapNode map ? map.List("path") : [include])
-                {
-                    if (path is TextNode { Text: var name } && Load(Path.Combine(folder, name), depth + 1) is { } included)
-                        next = Merge(included, next);
-                }
-            }
-            all = all is null ? next : Merge(all, next);
-        }
-        return all is null ? null : Extended(all, folder, depth);
+        return ComposeMerge.Resolved(all);
     }
 
-    private MapNode Extended(MapNode document, string folder, int depth)
+    private MapNode? Include(FileNode include, string directory, IReadOnlyDictionary<string, string> variables)
     {
-        if (document.Map("services") is not { } services)
-            return document;
+        var settings = include as MapNode;
+        List<string> Paths(IEnumerable<FileNode> names) => [.. names.OfType<TextNode>().Select(name => Path.Combine(directory, name.Text))];
+        if (Paths(settings?.List("path") ?? [include]) is not [var first, ..] paths)
+            return Refuse(include.Place, "this 'include' entry names no file", "add 'path'");
+        var key = (Path.GetFullPath(first), (string?)null);
+        if (!_open.Add(key))
+            return Refuse(include.Place, $"{first} includes itself", "remove one 'include' entry of the cycle");
+        var own = settings?.Text("project_directory") is { } given ? Path.Combine(directory, given) : Path.GetDirectoryName(first)!;
+        var included = Merge(paths.SelectMany(path => Parse(path, include.Place)), own,
+            DotEnv.Read(Paths(settings?.List("env_file") ?? []), own, variables, problems));
+        _open.Remove(key);
+        return included;
+    }
+
+    private MapNode WithExtends(MapNode document, MapNode services, string directory, ComposeSchema schema)
+    {
         var extended = services with
         {
             Entries = [.. services.Entries.Select(
-                entry => entry.Value is MapNode service ? entry with { Value = Extended(service, services, folder, depth, 0) } : entry)]
+                entry => entry.Value is MapNode service ? entry with { Value = Extend(service, services, directory, schema) } : entry)],
         };
-        return document with
-        {
-            Entries = [.. document.Entries.Select(entry => entry.Key == "services" ? entry with { Value = extended } : entry)]
-        };
+        return document with { Entries = [.. document.Entries.Select(entry =>
+            entry.Key == "services" ? entry with { Value = extended } : entry)] };
     }
 
-    private MapNode Extended(MapNode service, MapNode services, string folder, int depth, int steps)
+    private MapNode Extend(MapNode service, MapNode? services, string directory, ComposeSchema schema)
     {
         if (service["extends"] is not { } extends)
             return service;
-        var name = extends is MapNode map ? map.Text("service") : (extends as TextNode)?.Text;
-        var file = (extends as MapNode)?.Text("file");
-        var from = file is null ? services : Load(Path.Combine(folder, file), depth + 1)?.Map("services");
-        if (name is null || from?.Map(name) is not { } parent || steps > MostDepth)
+        var name = (extends as MapNode)?.Text("service") ?? (extends as TextNode)?.Text ?? "";
+        if ((extends as MapNode)?.Text("file") is { } file)
         {
-            notes.Note(extends.Place, $"there is no service '{name}' to extend", "set 'extends' to a service that the file defines");
-            return service;
+            var path = Path.Combine(directory, file);
+            directory = Path.GetDirectoryName(path)!;
+            services = Parse(path, extends.Place).Select(document => schema.Read(document).Map("services"))
+                .LastOrDefault(candidates => candidates?.Map(name) is not null);
         }
-        return Merge(Extended(parent, from, folder, depth, steps + 1), service);
+        if (services?.Map(name) is not { } parent)
+            return Refuse(extends.Place, $"there is no service '{name}' to extend", "name a service that the file defines") ?? service;
+        var key = (Path.GetFullPath(parent.Place.File), name);
+        if (!_open.Add(key))
+            return Refuse(extends.Place, $"service '{name}' extends itself", "remove one 'extends' entry of the cycle") ?? service;
+        var merged = ComposeMerge.Merge(Extend(parent, services, directory, schema), service);
+        _open.Remove(key);
+        return merged with { Entries = [.. merged.Entries.Where(entry => entry.Key != "extends")] };
     }
 
-    /// <summary>Labels may be a section or a list of <c>KEY=VALUE</c>, and one may be laid over the other.</summary>
-    private static MapEntry Sectioned(MapEntry entry) => entry is { Key: "labels", Value: ListNode list }
-        ? entry with
-        {
-            Value = new MapNode(list.Place,
-                [.. list.Items.OfType<TextNode>().Select(
-                    item => new MapEntry(item.Place, item.Text.Split('=', 2)[0],
-                        item with { Text = item.Text.Split('=', 2) is [_, var value] ? value : "" }))])
-        }
-        : entry;
-
-    /// <summary>Sections are merged, lists are added to one another, the later text counts.</summary>
-    private static MapNode Merge(MapNode under, MapNode over)
+    private MapNode? Refuse(Place place, string message, string remedy)
     {
-        var entries = under.Entries.Select(Sectioned).ToList();
-        foreach (var entry in over.Entries.Select(Sectioned))
-        {
-            var at = entries.FindIndex(own => own.Key == entry.Key);
-            if (at < 0)
-                entries.Add(entry);
-            else
-                entries[at] = entry with
-                {
-                    Value = (entries[at].Value, entry.Value) switch
-                    {
-                        (MapNode a, MapNode b) => Merge(a, b),
-                        (ListNode a, ListNode b) when !Replaced.Contains(entry.Key) => b with { Items = [.. a.Items, .. b.Items] },
-                        (_, var later) => later,
-                    },
-                };
-        }
-        return over with { Entries = entries };
+        problems.Add(new Problem(place, message, remedy));
+        return null;
     }
 }

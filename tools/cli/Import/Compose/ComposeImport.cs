@@ -1,131 +1,179 @@
+using System.Net;
+using OverlayNet.Contracts;
 using OverlayNet.Tools.Files;
+using OverlayNet.Tools.Import.Docker;
 
 namespace OverlayNet.Tools.Import.Compose;
 
-/// <summary>Networks and services of a compose project. What runs in its containers stays compose's.</summary>
-internal sealed class ComposeImport(Imported into)
+/// <summary>Finds the networks and services of a Compose project. What runs in the containers, health checks included, stays with
+/// Docker.</summary>
+internal sealed class ComposeImport(ComposeProject project, Imported into, List<Problem> problems)
 {
     private const string Default = "default";
 
-    // What is about containers, and goes on as it is.
-    private static readonly Dictionary<string, string> NotCarried = new()
-    {
-        ["links"] = "every service on a network resolves by name; use 'aliases' for additional names",
-        ["external_links"] = "attach both containers to the same network",
-        ["extra_hosts"] = "keep this setting in the Compose file",
-        ["dns"] = "OverlayNet's DNS server answers container queries and forwards other names to the host's DNS servers",
-    };
+    private sealed record Service(Place Place, string Name, MapNode Settings, IReadOnlyList<MapEntry> Networks);
 
-    public void Read(MapNode file)
+    public SourceApplication Read()
     {
-        var services = (file.Map("services")?.Entries ?? []).Where(entry => entry.Value is MapNode).ToList();
-        var used = services.SelectMany(entry => NetworksOf((MapNode)entry.Value)).Select(network => network.Name).ToHashSet();
-        var networks = file.Map("networks");
-        foreach (var name in used.Where(name => networks?.Entries.All(entry => entry.Key != name) ?? true).ToList())
+        var services = (project.Document.Map("services")?.Entries ?? []).Where(IsActive)
+            .Select(entry => new Service(entry.Place, entry.Key, SettingsOf(entry), NetworksOf(entry))).ToList();
+        var attachments = services.SelectMany(service => service.Networks).ToLookup(attachment => attachment.Key);
+        var declared = (project.Document.Map("networks")?.Entries ?? []).ToList();
+        foreach (var attachment in attachments.Where(used => !declared.Exists(entry => entry.Key == used.Key)).Select(used => used.First()))
         {
-            if (name != Default)
-                into.Note(services[0].Place, $"the network '{name}' is used but not defined",
-                    "the network is created with an automatically assigned subnet");
-            into.Add("networks", NameOf(name, null, file), []);
+            if (attachment.Key == Default)
+                declared.Add(attachment with { Value = new MapNode(attachment.Place, []) });
+            else
+                problems.Add(new Problem(attachment.Place, $"the network '{attachment.Key}' is used but not defined",
+                    "add it to the top-level 'networks'"));
         }
-        foreach (var entry in networks?.Entries ?? [])
-            Network(entry, file);
-        foreach (var entry in services)
-            Service(entry, file, networks);
+        var networks = declared.Select(entry => Network(entry, [.. attachments[entry.Key].Select(SettingsOf)])).OfType<SourceNetwork>()
+            .ToList();
+        return new SourceApplication(project.Name, networks,
+            [.. services.Select(service => Convert(service, services, networks)).OfType<SourceService>()]);
     }
 
-    private void Network(MapEntry entry, MapNode file)
+    private bool IsActive(MapEntry service)
     {
-        var map = entry.Value as MapNode ?? new MapNode(entry.Place, []);
-        var name = NameOf(entry.Key, map, file);
-        if (map["external"] is MapNode || into.IsTrue(map["external"]))
-        {
-            into.Note(entry.Place, $"the network '{name}' is external and is not imported",
-                "check that the network exists with 'overlaynet network ls'");
-            return;
-        }
-        var (pools, options) = (map.Map("ipam")?.List("config").OfType<MapNode>().ToList() ?? [], map.Map("driver_opts"));
-        MapNode? Pool(bool isSix) => pools.FirstOrDefault(pool => pool.Text("subnet")?.Contains(':', StringComparison.Ordinal) == isSix);
-        if (map["enable_ipv6"] is { Place: var place } ipv6 && into.IsTrue(ipv6) && Pool(true) is null)
-            into.Note(place, "IPv6 subnets are not assigned automatically", "specify one, for example 'subnet6: fd00:10::/64'");
-        if (map.Text("driver") is { } driver and not ("overlay" or "bridge" or "default"))
-            into.Note(map["driver"]!.Place, $"network driver {driver} is not supported, so the network is imported as an overlay",
-                "keep containers that need the host's LAN on a Docker network");
-        into.Add("networks", name,
-        [
-            Imported.One("subnet", Pool(false)?.Text("subnet")),
-            Imported.One("subnet6", Pool(true)?.Text("subnet")),
-            Imported.One("ip-range", Pool(false)?.Text("ip_range")),
-            Imported.One("gateway", Pool(false)?.Text("gateway")),
-            Imported.One("gateway6", Pool(true)?.Text("gateway")),
-            Imported.One("mtu", options?.Text("com.docker.network.driver.mtu") ?? options?.Text("mtu")),
-            Imported.Switch("encrypted", options?.Entries.Any(option => option.Key == "encrypted") == true),
-            Imported.Switch("internal", into.IsTrue(map["internal"])),
-            Imported.Named("labels", Labels(map)),
-        ]);
+        var profiles = Texts(SettingsOf(service), "profiles").ToList();
+        if (profiles.Count == 0 || project.Profiles.Contains("*") || profiles.Intersect(project.Profiles).Any())
+            return true;
+        into.Note(service.Place, $"service '{service.Key}' is not imported, because none of its profiles is active",
+            $"to import it, add --profile {profiles[0]}");
+        return false;
     }
 
-    private void Service(MapEntry entry, MapNode file, MapNode? networks)
+    private IReadOnlyList<MapEntry> NetworksOf(MapEntry service)
     {
-        var map = (MapNode)entry.Value;
-        if (map.Text("network_mode") is { } mode && mode != "bridge")
-        {
-            into.Note(map["network_mode"]!.Place, $"service '{entry.Key}' sets network_mode ({mode}), so it cannot join an overlay network",
-                "the service is not imported; to import it, remove network_mode");
-            return;
-        }
-        foreach (var (key, instead) in NotCarried)
-        {
-            if (map[key] is { } value)
-                into.Note(value.Place, $"setting '{key}' of service '{entry.Key}' is not imported", instead);
-        }
-        var ports = ComposePorts.Of(map, into, out var isHost);
-        var name = into.Name("services", entry.Key, underscores: true);
-        var isFirst = true;
-        foreach (var (network, aliases) in NetworksOf(map))
-        {
-            var on = NameOf(network, networks?.Map(network), file);
-            into.Add("services", name,
-            [
-                new("network", on),
-                // A port is published once, whichever networks the service is on.
-                Imported.Several("ports", isFirst ? ports : ports.Select(port => port.Split(':')[^1])),
-                Imported.One("endpoint-mode", map.Map("deploy")?.Text("endpoint_mode") == "dnsrr" ? "dnsrr" : null),
-                Imported.One("publish-mode", isHost && isFirst ? "host" : null),
-                Imported.Several("aliases",
-                    aliases.Concat(map.Text("hostname") is { } host && !host.Contains('.', StringComparison.Ordinal) ? [host] : [])
-                        .Select(alias => alias.ToLowerInvariant()).Where(alias => alias != name)),
-                .. ContainerCheck.Of(map.Map("healthcheck"), into),
-                Imported.Named("labels", Labels(map.Map("deploy"))),
-            ]);
-            isFirst = false;
-        }
+        var settings = SettingsOf(service);
+        var networks = settings.Map("networks")?.Entries ?? [];
+        if (settings["network_mode"] is not TextNode { Text.Length: > 0 } mode)
+            return networks.Count > 0 || settings["provider"] is not null
+                ? networks
+                : [new MapEntry(service.Place, Default, new MapNode(service.Place, []))];
+        if (networks.Count > 0)
+            problems.Add(new Problem(mode.Place, $"service '{service.Key}' sets both network_mode and networks", "remove one of the two"));
+        into.Note(mode.Place, $"service '{service.Key}' is not imported, because it sets network_mode ({mode.Text})",
+            mode.Text.Split(':', 2) is ["service", var other]
+                ? $"clients reach it by the name of service '{other}', as in Compose"
+                : "its containers stay as they are; to import it, remove network_mode");
+        return [];
     }
 
-    private static List<(string Name, IEnumerable<string> Aliases)> NetworksOf(MapNode service) =>
-        service.Text("network_mode") is { } mode && mode != "bridge" ? [] : service["networks"] switch
+    /// <returns>Null: the network stays with Docker.</returns>
+    private SourceNetwork? Network(MapEntry entry, List<MapNode> attachments)
+    {
+        var settings = SettingsOf(entry);
+        var isExternal = settings["external"] is MapNode || Boolean(settings, "external") == true;
+        var given = new[] { settings.Text("name"), settings.Map("external")?.Text("name") }.FirstOrDefault(name => name is { Length: > 0 });
+        var name = given ?? (isExternal ? entry.Key : $"{project.Name}_{entry.Key}");
+        var reason = attachments.Count == 0 ? "no imported service uses it"
+            : isExternal && name is "bridge" or "host" or "none" ? "it is one of Docker's predefined networks"
+            : settings.Text("driver") is { } driver and not ("" or "bridge" or "overlay" or "overlaynet" or "default")
+                ? $"it has the driver {driver}"
+                : null;
+        if (reason is not null)
         {
-            MapNode map =>
-                [.. map.Entries.Select(
-                    entry =>
-                        (entry.Key, ((entry.Value as MapNode)?.List("aliases") ?? []).OfType<TextNode>().Select(alias => alias.Text)))],
-            ListNode list => [.. list.Items.OfType<TextNode>().Select(name => (name.Text, Enumerable.Empty<string>()))],
-            _ => [(Default, [])],
+            into.Note(entry.Place, $"the network '{name}' is not imported, because {reason}", "it stays a Docker network");
+            return null;
+        }
+        if (isExternal)
+            return new SourceNetwork(entry.Place, entry.Key, name, NetworkScope.External);
+        if (Boolean(settings, "enable_ipv4") == false)
+            into.Note(settings["enable_ipv4"]!.Place, $"'enable_ipv4: false' of network '{name}' is not imported",
+                "the network also has IPv4");
+        if (settings.Map("ipam")?["driver"] is TextNode { Text: not ("default" or "overlaynet") } ipam)
+            into.Note(ipam.Place, $"the IPAM driver '{ipam.Text}' is not imported", "OverlayNet assigns the network's addresses");
+        var pools = (settings.Map("ipam")?.List("config") ?? []).OfType<MapNode>().Where(pool => NonEmpty(pool, "subnet") is not null)
+            .ToList();
+        var statics = attachments.Select(attachment => attachment["ipv4_address"])
+            .Concat(attachments.Select(attachment => attachment["ipv6_address"]))
+            .Concat(pools.SelectMany(pool => pool.Map("aux_addresses")?.Entries ?? []).Select(address => address.Value));
+        return new SourceNetwork(entry.Place, entry.Key, name, given is null ? NetworkScope.Project : NetworkScope.Shared)
+        {
+            Pools = [.. pools.Select(pool =>
+                new SourcePool(pool.Place, pool.Text("subnet")!, NonEmpty(pool, "ip_range"), NonEmpty(pool, "gateway")))],
+            StaticAddresses = [.. statics.OfType<TextNode>().Select(text => IPAddress.TryParse(text.Text, out var address) ? address : null)
+                .OfType<IPAddress>()],
+            HasIPv6 = Boolean(settings, "enable_ipv6"),
+            IsInternal = Boolean(settings, "internal") == true,
+            DriverOptions = settings.Map("driver_opts"),
+            Labels = settings.Map("labels")?.Entries ?? [],
         };
-
-    /// <summary>As compose names it: its own name, else the project's in front of the key.</summary>
-    private string NameOf(string key, MapNode? network, MapNode file) =>
-        into.Name("networks", network?.Text("name")
-            ?? (network?.Map("external")?.Text("name")) ?? (key == Default ? file.Text("name") ?? Default : key));
-
-    /// <summary>A section, or a list of <c>KEY=VALUE</c>.</summary>
-    private static Dictionary<string, string> Labels(MapNode? of)
-    {
-        var labels = new Dictionary<string, string>();
-        foreach (var entry in of?.Map("labels")?.Entries ?? [])
-            labels[entry.Key] = entry.Value is TextNode { IsNothing: false, Text: var text } ? text : "";
-        foreach (var text in of?["labels"] is ListNode list ? list.Items.OfType<TextNode>() : [])
-            labels[text.Text.Split('=', 2)[0]] = text.Text.Split('=', 2) is [_, var value] ? value : "";
-        return labels;
     }
+
+    /// <returns>Null: the service is on no imported network.</returns>
+    private SourceService? Convert(Service service, List<Service> all, List<SourceNetwork> networks)
+    {
+        var attachments = (
+            from attachment in service.Networks
+            join network in networks on attachment.Key equals network.Key
+            select new SourceAttachment(network, [.. Texts(SettingsOf(attachment), "aliases"), .. LinkAliases(service, network, all)]))
+                .ToList();
+        var (settings, deploy) = (service.Settings, service.Settings.Map("deploy"));
+        if (attachments.Count == 0)
+            return null;
+        NoteLimits(service);
+        if (deploy?["endpoint_mode"] is TextNode { Text: not ("vip" or "dnsrr" or "") } mode)
+            problems.Add(new Problem(mode.Place, $"there is no endpoint mode '{mode.Text}'", "write vip or dnsrr"));
+        var address = DefaultBindAddress(service);
+        return new SourceService(service.Place, service.Name, service.Name, project.Name, attachments)
+        {
+            Ports = [.. ComposePorts.Published(settings, problems)
+                .Select(port => port.Address is null or "0.0.0.0" && address is not null
+                    ? port with { Address = address, InheritsAddress = true }
+                    : port)],
+            Exposed = ComposePorts.Exposed(settings),
+            IsDnsrr = deploy?.Text("endpoint_mode") == "dnsrr",
+            Labels = deploy?.Map("labels")?.Entries ?? [],
+            MemberOf = (settings.Map("labels")?.Text(OverrideFile.ServiceLabel) ?? "")
+                .Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries),
+        };
+    }
+
+    /// <summary>A bridge can bind its containers' ports to one address, which the ports must state once it is gone.</summary>
+    private string? DefaultBindAddress(Service service) => service.Networks
+        .Select(network => project.Document.Map("networks")?.Map(network.Key)?.Map("driver_opts")?.Text(SourceNetwork.BindAddressOption))
+        .FirstOrDefault(address => address is { Length: > 0 } and not "0.0.0.0");
+
+    /// <summary>The names that other services on a network give this one with <c>links: [SERVICE:ALIAS]</c>.</summary>
+    private static IEnumerable<string> LinkAliases(Service service, SourceNetwork network, List<Service> all) =>
+        from client in all
+        where client.Networks.Any(attachment => attachment.Key == network.Key)
+        from link in Texts(client.Settings, "links").Select(link => link.Split(':', 2))
+        where link[0] == service.Name
+        select link[^1];
+
+    private void NoteLimits(Service service)
+    {
+        if (service.Settings["external_links"] is { } links)
+            into.Note(links.Place, $"'external_links' of service '{service.Name}' applies only to containers on the same host",
+                "attach both containers to the same network, and use the other container's own name");
+        foreach (var settings in service.Networks.Select(SettingsOf).Prepend(service.Settings))
+        {
+            if (settings["mac_address"] is { } mac)
+                into.Note(mac.Place, $"service '{service.Name}' sets a MAC address, but OverlayNet derives it from the IP address",
+                    "remove mac_address");
+            if ((settings["ipv4_address"] ?? settings["ipv6_address"]) is { } address)
+                into.Note(address.Place, $"service '{service.Name}' has a static address, which only one container in the cluster can use",
+                    "start this service on one host only");
+        }
+    }
+
+    private bool? Boolean(MapNode settings, string key)
+    {
+        if (settings[key] is not TextNode value)
+            return null;
+        var parsed = Booleans.Parse(value.Text);
+        if (parsed is null)
+            problems.Add(new Problem(value.Place, $"'{value.Text}' is neither true nor false", $"write '{key}: true' or '{key}: false'"));
+        return parsed;
+    }
+
+    private static string? NonEmpty(MapNode settings, string key) => settings.Text(key) is { Length: > 0 } text ? text : null;
+
+    private static MapNode SettingsOf(MapEntry entry) => entry.Value as MapNode ?? new MapNode(entry.Place, []);
+
+    private static IEnumerable<string> Texts(MapNode settings, string key) =>
+        settings.List(key).OfType<TextNode>().Select(item => item.Text).Where(text => text.Length > 0);
 }

@@ -1,101 +1,56 @@
-using OverlayNet.Contracts;
+using System.Net;
 using OverlayNet.Tools.Files;
-using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Import.Docker;
 
 namespace OverlayNet.Tools.Import.Compose;
 
-/// <summary>Published ports of a compose service, short and long, as ours are written.</summary>
+/// <summary>Reads a Compose service's <c>ports</c>, in short and long syntax, and its <c>expose</c>.</summary>
 internal static class ComposePorts
 {
-    /// <param name="isHost">Set when one of them is in mode host.</param>
-    public static List<string> Of(MapNode service, Imported notes, out bool isHost)
+    /// <summary>Of two entries for the same mapping, the later one counts.</summary>
+    public static List<SourcePort> Published(MapNode service, List<Problem> problems) =>
+    [
+        .. service.List("ports").Select(entry => Parse(entry, problems)).OfType<SourcePort>()
+            .GroupBy(port => (port.Address ?? "0.0.0.0", port.Published, port.TargetSpec)).Select(same => same.Last()),
+    ];
+
+    /// <summary>Single TCP and UDP ports, which get SRV records. All other ports are reachable without being listed.</summary>
+    public static List<string> Exposed(MapNode service) =>
+    [
+        .. service.List("expose").OfType<TextNode>().Select(entry => Short(entry.Place, entry.Text))
+            .Where(port => port is { Published: null, Target.Count: 1, Protocol: "tcp" or "udp" }).Select(port => port!.TargetSpec),
+    ];
+
+    private static SourcePort? Parse(FileNode entry, List<Problem> problems)
     {
-        var ports = new List<string>();
-        isHost = false;
-        foreach (var port in service.List("ports"))
-        {
-            switch (port)
-            {
-                case TextNode text:
-                    ports.AddRange(Short(text, notes));
-                    break;
-                case MapNode map when map.Text("target") is { } target:
-                    isHost |= map.Text("mode") == "host";
-                    HostAddress(map.Place, map.Text("host_ip"), notes);
-                    ports.AddRange(Pair(map.Place, map.Text("published") ?? "", target, map.Text("protocol") ?? "tcp", notes));
-                    break;
-                default:
-                    notes.Note(port.Place, "this entry is not a valid port mapping", "write '8080:80', or 'target' and 'published'");
-                    break;
-            }
-        }
-        // What others on the network reach without being published.
-        foreach (var port in service.List("expose").OfType<TextNode>())
-        {
-            var (number, protocol) = Protocol(port.Text);
-            if (ports.TrueForAll(own => own.Split(':')[^1] != number + protocol))
-                ports.AddRange(Pair(port.Place, "", number, protocol.TrimStart('/') is { Length: > 0 } named ? named : "tcp", notes));
-        }
-        return [.. ports.Distinct()];
+        var port = entry is MapNode map
+            ? Create(map.Place, map.Text("host_ip") ?? "", map.Text("published") ?? "", map.Text("target"), map.Text("protocol") ?? "")
+            : Short(entry.Place, ((TextNode)entry).Text);
+        if (port is not null)
+            return port with { IsHostMode = (entry as MapNode)?.Text("mode") == "host" };
+        problems.Add(new Problem(entry.Place, $"{(entry is TextNode text ? $"'{text.Text}'" : "this entry")} is not a valid port mapping",
+            "write [[ADDRESS:]PUBLISHED:]TARGET[/PROTOCOL], such as 8080:80, with ports from 1 to 65535 and ranges of equal length"));
+        return null;
     }
 
-    /// <summary><c>[[ADDRESS:]PUBLISHED:]TARGET[/PROTOCOL]</c>, each port perhaps a range.</summary>
-    private static IEnumerable<string> Short(TextNode port, Imported notes)
+    /// <summary><c>[[ADDRESS:]PUBLISHED:]TARGET[/PROTOCOL]</c>. An IPv6 address may come without brackets.</summary>
+    private static SourcePort? Short(Place place, string text)
     {
-        var (text, protocol) = Protocol(port.Text);
-        var target = text[(text.LastIndexOf(':') + 1)..];
-        var rest = text.Length == target.Length ? "" : text[..(text.Length - target.Length - 1)];
-        // An IPv6 address has colons of its own, and brackets around it.
-        var published = rest[(rest.LastIndexOf(':') + 1)..];
-        HostAddress(port.Place, rest.Length > published.Length ? rest[..(rest.Length - published.Length - 1)] : null, notes);
-        return Pair(port.Place, published, target, protocol.TrimStart('/') is { Length: > 0 } named ? named : "tcp", notes);
+        var parts = text.Split(':');
+        var (target, protocol) = parts[^1].Split('/', 2) is [var number, var name] ? (number, name) : (parts[^1], "");
+        return Create(place, string.Join(':', parts.SkipLast(2)), parts.Length > 1 ? parts[^2] : "", target, protocol);
     }
 
-    private static IEnumerable<string> Pair(Place place, string published, string target, string protocol, Imported notes)
+    private static SourcePort? Create(Place place, string address, string published, string? target, string protocol)
     {
-        if (protocol is not ("tcp" or "udp"))
-        {
-            notes.Note(place, $"services support only tcp and udp, not {protocol}", "remove this port");
-            return [];
-        }
-        var suffix = protocol == "udp" ? "/udp" : "";
-        var (outside, inside) = (Range(published), Range(target));
-        if (inside.Count == 0 || (published.Length > 0 && outside.Count == 0))
-        {
-            notes.Note(place, $"'{published}:{target}' is not a valid port mapping", "use the form '8080:80'");
-            return [];
-        }
-        if (outside.Count > inside.Count && inside.Count == 1)
-        {
-            notes.Note(place, $"choosing a free port from the range {published} is not supported",
-                $"port {Text.Number(outside[0])} is published instead");
-            outside = outside[..1];
-        }
-        if (outside.Count > 0 && outside.Count != inside.Count)
-        {
-            notes.Note(place, $"port ranges {published} and {target} differ in length", "use ranges of the same length");
-            return [];
-        }
-        return inside.Select((port, at) => $"{(outside.Count > 0 ? $"{Text.Number(outside[at])}:" : "")}{Text.Number(port)}{suffix}");
-    }
-
-    private static void HostAddress(Place place, string? address, Imported notes)
-    {
-        if (address is not (null or "" or "0.0.0.0" or "[::]" or "::"))
-            notes.Note(place, $"published ports listen on every address of every node, not only on {address}",
-                "remove the published port, or restrict access with the host firewall");
-    }
-
-    private static (string Text, string Protocol) Protocol(string text) =>
-        text.LastIndexOf('/') is var slash and >= 0
-            ? (text[..slash], text[slash..].ToLowerInvariant() is "/tcp" ? "" : text[slash..].ToLowerInvariant())
-            : (text, "");
-
-    private static List<int> Range(string text)
-    {
-        var ends = text.Split('-');
-        return ends.Length <= 2 && PortSyntax.Number(ends[0]) is { } first && PortSyntax.Number(ends[^1]) is { } last && last >= first
-            ? [.. Enumerable.Range(first, last - first + 1)]
-            : [];
+        address = address is ['[', .. var inner, ']'] ? inner : address;
+        protocol = protocol.Length == 0 ? "tcp" : protocol.ToLowerInvariant();
+        var outside = PortRange.Parse(published);
+        // The runtime's parser also takes "80" for an address.
+        var isAddress = IPAddress.TryParse(address, out var parsed) && (address.Contains(':') || parsed.ToString() == address);
+        return PortRange.Parse(target) is { } inside && protocol is "tcp" or "udp" or "sctp" && (address.Length == 0 || isAddress)
+            && (outside is { } range ? inside.Count == 1 || inside.Count == range.Count : published is "" or "0")
+            ? new SourcePort(place, parsed?.ToString(), outside, inside, protocol)
+            : null;
     }
 }

@@ -3,40 +3,19 @@ using OverlayNet.Tools.Files;
 
 namespace OverlayNet.Tools.Import.Compose;
 
-/// <summary><c>$NAME</c>, <c>${NAME:-otherwise}</c> and their kin, from the environment and the <c>.env</c> beside the file.</summary>
-internal sealed class ComposeVariables(IReadOnlyDictionary<string, string> values, Imported notes)
+/// <summary>Substitutes <c>$NAME</c>, <c>${NAME:-default}</c> and Compose's other forms.</summary>
+internal sealed class ComposeVariables(IReadOnlyDictionary<string, string> values, Imported notes, List<Problem> problems)
 {
-    /// <summary>The environment comes first, as with compose.</summary>
-    public static Dictionary<string, string> Read(string? dotEnv, IReadOnlyDictionary<string, string> environment)
-    {
-        var all = new Dictionary<string, string>(StringComparer.Ordinal);
-        foreach (var line in (dotEnv ?? "").ReplaceLineEndings("\n").Split('\n').Select(line => line.Trim()))
-        {
-            var bare = line.StartsWith("export ", StringComparison.Ordinal) ? line[7..].TrimStart() : line;
-            var equals = bare.IndexOf('=', StringComparison.Ordinal);
-            if (equals < 1 || bare[0] == '#')
-                continue;
-            var value = bare[(equals + 1)..].Trim();
-            if (value is ['"' or '\'', ..] && value.IndexOf(value[0], 1) is var end and > 0)
-                value = value[1..end];
-            else if (value.IndexOf(" #", StringComparison.Ordinal) is var comment and >= 0)
-                value = value[..comment].TrimEnd();
-            all[bare[..equals].Trim()] = value;
-        }
-        foreach (var (name, value) in environment)
-            all[name] = value;
-        return all;
-    }
-
     public FileNode In(FileNode node) => node switch
     {
-        TextNode text when text.Text.Contains('$', StringComparison.Ordinal) => text with { Text = In(text.Place, text.Text) },
+        TextNode text when text.Text.Contains('$', StringComparison.Ordinal) =>
+            text with { Text = In(text.Place, text.Text), IsQuoted = true },
         ListNode list => list with { Items = [.. list.Items.Select(In)] },
         MapNode map => map with { Entries = [.. map.Entries.Select(entry => entry with { Value = In(entry.Value) })] },
         _ => node,
     };
 
-    private string In(Place place, string text)
+    public string In(Place place, string text)
     {
         var result = new StringBuilder();
         for (var at = 0; at < text.Length; at++)
@@ -50,9 +29,11 @@ internal sealed class ComposeVariables(IReadOnlyDictionary<string, string> value
                 result.Append(Value(place, text[(at + 2)..end]));
                 at = end;
             }
+            else if (text[at + 1] == '{')
+                return Invalid(place, text);
             else
             {
-                var length = text[(at + 1)..].TakeWhile(IsLetter).Count();
+                var length = char.IsAsciiDigit(text[at + 1]) ? 0 : text[(at + 1)..].TakeWhile(IsLetter).Count();
                 result.Append(length == 0 ? "$" : Value(place, text.Substring(at + 1, length)));
                 at += length;
             }
@@ -66,16 +47,18 @@ internal sealed class ComposeVariables(IReadOnlyDictionary<string, string> value
         var (rest, value) = (expression[name.Length..], values.GetValueOrDefault(name));
         var isColon = rest.StartsWith(':');
         var isThere = isColon ? value is { Length: > 0 } : value is not null;
-        var otherwise = rest.Length > (isColon ? 2 : 1) ? In(place, rest[(isColon ? 2 : 1)..]) : "";
-        switch (rest.TrimStart(':').FirstOrDefault())
+        var operation = isColon ? rest[1..] : rest;
+        if (name.Length == 0 || char.IsAsciiDigit(name[0]) || (rest.Length > 0 && operation is not ['-' or '+' or '?', ..]))
+            return Invalid(place, $"${{{expression}}}");
+        switch (operation.FirstOrDefault())
         {
             case '-':
-                return isThere ? value! : otherwise;
+                return isThere ? value! : In(place, operation[1..]);
             case '+':
-                return isThere ? otherwise : "";
+                return isThere ? In(place, operation[1..]) : "";
             case '?' when !isThere:
-                notes.Note(place, $"the variable {name} must be set{(otherwise.Length > 0 ? $": {otherwise}" : "")}",
-                    $"set it: {name}=... overlaynet import compose ...");
+                problems.Add(new Problem(place, $"the variable {name} must be set{(operation.Length > 1 ? $": {operation[1..]}" : "")}",
+                    "set the variable in the environment or in .env"));
                 return "";
             default:
                 if (value is null)
@@ -83,6 +66,13 @@ internal sealed class ComposeVariables(IReadOnlyDictionary<string, string> value
                         "set the variable in the environment or in .env");
                 return value ?? "";
         }
+    }
+
+    private string Invalid(Place place, string text)
+    {
+        problems.Add(new Problem(place, $"'{text}' is not a valid variable reference",
+            "write ${NAME} or ${NAME:-default}, or $$ for a dollar sign"));
+        return "";
     }
 
     private static bool IsLetter(char c) => char.IsAsciiLetterOrDigit(c) || c == '_';

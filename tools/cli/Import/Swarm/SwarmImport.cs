@@ -1,128 +1,160 @@
 using OverlayNet.Tools.Files;
+using OverlayNet.Tools.Import.Docker;
+using OverlayNet.Tools.Output;
 
 namespace OverlayNet.Tools.Import.Swarm;
 
-/// <summary>Swarm's overlay networks and services, as its API and <c>docker inspect</c> show them.</summary>
-internal sealed class SwarmImport(Imported into)
+/// <summary>Finds Swarm's overlay networks and services in what its API and <c>docker inspect</c> show.</summary>
+internal sealed class SwarmImport(Imported into, List<Problem> problems)
 {
     private readonly List<MapNode> _networks = [], _services = [];
 
     /// <param name="answer">A list of networks or services, or one of them.</param>
     public void Read(FileNode answer)
     {
-        foreach (var item in (answer is ListNode list ? list.Items : [answer]).OfType<MapNode>())
+        foreach (var item in answer is ListNode list ? list.Items : [answer])
         {
-            if (item.Map("Spec")?.Map("TaskTemplate") is not null)
-                _services.Add(item);
-            else if (item.Text("Name") is not null && item["IPAM"] is not null)
-                _networks.Add(item);
+            if (item is MapNode service && service.Map("Spec")?.Map("TaskTemplate") is not null)
+                _services.Add(service);
+            else if (item is MapNode network && network.Text("Name") is not null && network["IPAM"] is not null)
+                _networks.Add(network);
             else
-                into.Note(item.Place, "this JSON object is neither a network nor a service",
+                into.Note(item.Place, "this JSON value is neither a network nor a service",
                     "pass the output of 'docker network inspect' and 'docker service inspect'");
         }
     }
 
-    public void Finish()
+    /// <param name="onlyStack">Null: everything is imported.</param>
+    /// <param name="isClusterKnown">The conversion can tell whether another stack's file has created a shared network.</param>
+    /// <param name="forOverride">The result is also for a Compose override file, which belongs to one stack file.</param>
+    public SourceApplication Finish(string? onlyStack, bool isClusterKnown, bool forOverride)
     {
-        var wanted = _services.SelectMany(service => Attachments(service)).Select(attachment => attachment.Text("Target")).ToHashSet();
-        foreach (var network in _networks.Where(network => network.Text("Driver") == "overlay" && !into.IsTrue(network["Ingress"])))
-            Network(network);
-        foreach (var service in _services)
-            Service(service);
-        foreach (var missing in wanted.Where(id => id is not null && _networks.TrueForAll(network => !Is(network, id))))
-            into.Note(_services[0].Place, $"the network {missing} is missing from the input",
-                "add the output of 'docker network inspect' for that network");
+        var specs = _services.Where(service => onlyStack is null || StackOf(service.Map("Spec")!) == onlyStack).DistinctBy(NameOf).ToList();
+        var stack = specs.Select(service => StackOf(service.Map("Spec")!)).Distinct().ToList() is [var single] ? single : null;
+        if (stack is null && (onlyStack is not null || forOverride))
+        {
+            var stacks = _services.Select(service => StackOf(service.Map("Spec")!)).OfType<string>().Distinct();
+            throw new CommandFailure(ExitCodes.BadInput,
+                onlyStack is null ? "--override needs the services of exactly one stack" : $"--stack '{onlyStack}': there is no such stack",
+                $"choose one of the stacks with --stack: {Text.Or(string.Join(", ", stacks), "there are none")}");
+        }
+        var used = specs.SelectMany(Attachments).Select(Target).OfType<MapNode>().ToList();
+        var networks = _networks.Where(network => network.Text("Driver") == "overlay" && !into.IsTrue(network["Ingress"]))
+            .Where(network => stack is null || used.Contains(network) || StackOf(network) == stack
+                || (onlyStack ?? StackOf(network)) is null)
+            .DistinctBy(network => network.Text("Name")).Select(network => Network(network, stack, forOverride)).ToList();
+        var services = specs.Select(service => Service(service, networks)).OfType<SourceService>().ToList();
+        networks = [.. networks.Union(services.SelectMany(service => service.Attachments).Select(attachment => attachment.Network))];
+        // If the files of two stacks may both describe a shared network, neither can own it, and so they get no name.
+        var isNamed = isClusterKnown || networks.TrueForAll(network => network.Scope == NetworkScope.Project);
+        return new SourceApplication(isNamed ? stack : null, networks, services) { HasGlobalServiceNames = true };
     }
 
-    private void Network(MapNode network)
+    private SourceNetwork Network(MapNode network, string? stack, bool forOverride)
     {
-        var pools = (network.Map("IPAM")?.List("Config") ?? []).OfType<MapNode>().ToList();
-        MapNode? Pool(bool isSix) => pools.Find(pool => pool.Text("Subnet")?.Contains(':', StringComparison.Ordinal) == isSix);
-        var options = network.Map("Options");
-        if (Pool(false)?.Text("Subnet") is { } subnet)
-            into.Note(network.Place, $"OverlayNet cannot use subnet {subnet} while Swarm uses it",
-                $"choose another subnet for '{into.Name("networks", network.Text("Name")!)}', or remove Swarm's network first");
-        into.Add("networks", into.Name("networks", network.Text("Name")!),
-        [
-            Imported.One("subnet", Pool(false)?.Text("Subnet")),
-            Imported.One("subnet6", Pool(true)?.Text("Subnet")),
-            Imported.One("ip-range", Pool(false)?.Text("IPRange")),
-            Imported.One("gateway", Pool(false)?.Text("Gateway")),
-            Imported.One("gateway6", Pool(true)?.Text("Gateway")),
-            Imported.One("mtu", options?.Text("com.docker.network.driver.mtu")),
-            Imported.Switch("encrypted", options?.Entries.Any(option => option.Key == "encrypted") == true),
-            Imported.Switch("internal", into.IsTrue(network["Internal"])),
-            Imported.Named("labels", Labels(network)),
-        ]);
+        var (name, owner) = (network.Text("Name")!, StackOf(network));
+        var pools = (network.Map("IPAM")?.List("Config") ?? []).OfType<MapNode>().Where(pool => Given(pool, "Subnet") is not null)
+            .Select(pool => new SourcePool(pool.Place, pool.Text("Subnet")!, Given(pool, "IPRange"), Given(pool, "Gateway"))).ToList();
+        if (pools.Count > 0)
+            into.Note(network.Place, $"a container cannot be on Swarm's and on OverlayNet's subnet {pools[0].Subnet} at once",
+                $"choose another subnet for '{DockerNames.Network(name)}', or remove Swarm's network first");
+        var key = KeyOf(name, stack);
+        if (forOverride && key == name && (owner == stack || DockerNames.Network(name) != name))
+            into.Note(network.Place, $"the override file assumes that the stack file's key for network '{name}' is '{name}'",
+                "if the key differs, rename it in the stack file");
+        return new SourceNetwork(network.Place, key, name,
+            owner is not null && owner == (stack ?? owner) && KeyOf(name, owner) != name ? NetworkScope.Project : NetworkScope.Shared)
+        {
+            Pools = pools,
+            HasIPv6 = into.IsTrue(network["EnableIPv6"]) ? true : null,
+            IsInternal = into.IsTrue(network["Internal"]),
+            DriverOptions = network.Map("Options"),
+            Labels = Labels(network),
+        };
     }
 
-    private void Service(MapNode service)
+    /// <returns>Null: the service is only on networks that are not imported.</returns>
+    private SourceService? Service(MapNode service, List<SourceNetwork> networks)
     {
-        var spec = service.Map("Spec")!;
-        var name = spec.Text("Name") ?? service.Text("ID") ?? "service";
-        var attachments = Attachments(service);
-        var endpoint = spec.Map("EndpointSpec");
-        var ports = (endpoint?.List("Ports") ?? []).OfType<MapNode>().ToList();
-        if (attachments.Count == 0)
+        var (spec, name) = (service.Map("Spec")!, NameOf(service));
+        var ports = (spec.Map("EndpointSpec")?.List("Ports") ?? []).OfType<MapNode>().Select(Port).OfType<SourcePort>().ToList();
+        var attachments = (
+            from attachment in Attachments(service)
+            join network in networks on Target(attachment)?.Text("Name") equals network.Name
+            select new SourceAttachment(network, [.. attachment.List("Aliases").OfType<TextNode>().Select(alias => alias.Text)])).ToList();
+        if (Attachments(service).Count == 0)
         {
             into.Note(service.Place, $"'{name}' is attached only to Swarm's ingress network",
                 "the service is imported into the network 'lan'");
-            if (into.Objects.TrueForAll(item => item is not { Section: "networks", Name: "lan" }))
-                into.Add("networks", "lan", []);
-            attachments = [new MapNode(service.Place, [])];
+            attachments.Add(Added(service, "lan", NetworkScope.Shared, networks));
         }
-        var isFirst = true;
-        foreach (var attachment in attachments)
+        else if (attachments.Count == 0)
         {
-            var network = attachment.Text("Target") is { } id
-                ? into.Name("networks", _networks.Find(network => Is(network, id))?.Text("Name") ?? id)
-                : "lan";
-            into.Add("services", into.Name("services", name, underscores: true),
-            [
-                new("network", network),
-                Imported.Several("ports", ports.Select(port => Port(port, isFirst))),
-                Imported.One("endpoint-mode", endpoint?.Text("Mode") == "dnsrr" ? "dnsrr" : null),
-                Imported.One("publish-mode", isFirst && ports.Exists(port => port.Text("PublishMode") == "host") ? "host" : null),
-                Imported.Several("aliases", attachment.List("Aliases").OfType<TextNode>().Select(alias => alias.Text.ToLowerInvariant())
-                    .Where(alias => alias != name)),
-                .. Health(spec),
-                Imported.Named("labels", Labels(spec)),
-            ]);
-            isFirst = false;
+            into.Note(service.Place, $"'{name}' is not imported, because it is on no overlay network",
+                "its containers stay on Docker's networks");
+            return null;
+        }
+        else if (ports.Exists(port => !port.IsHostMode) && attachments.TrueForAll(attachment => attachment.Network.IsInternal))
+        {
+            into.Note(service.Place, $"'{name}' is only on internal networks, and publishes its ports through Swarm's ingress network",
+                $"attach its containers also to '{DockerNames.Network($"{name}-ingress")}', which gives them external connectivity");
+            attachments.Add(Added(service, $"{name}-ingress", NetworkScope.Project, networks));
         }
         if (spec.Map("Mode") is { } mode)
             into.Note(mode.Place, $"the containers of '{name}' are started by Swarm, and OverlayNet does not start containers",
-                "start the containers with Compose, Nomad or systemd, and give them the label " +
-                    $"'overlaynet.service={into.Name("services", name, underscores: true)}'");
-    }
-
-    private List<Setting?> Health(MapNode spec)
-    {
-        // Swarm counts nanoseconds.
-        var check = spec.Map("TaskTemplate")?.Map("ContainerSpec")?.Map("Healthcheck");
-        return check is null ? [] : ContainerCheck.Of(check with
+                $"start them with Compose (see --override), Nomad or systemd, with the label '{OverrideFile.ServiceLabel}=" +
+                    $"{DockerNames.Service(name)}'");
+        return new SourceService(service.Place, KeyOf(name, StackOf(spec)), name, StackOf(spec), attachments)
         {
-            Entries = [.. check.Entries.Select(entry => entry with
-            {
-                Key = entry.Key.ToLowerInvariant(),
-                Value = entry.Key is "Interval" or "Timeout" && entry.Value is TextNode text
-                    ? text with { Text = text.Text + "ns" }
-                    : entry.Value,
-            })],
-        }, into);
+            Ports = ports,
+            IsDnsrr = spec.Map("EndpointSpec")?.Text("Mode") == "dnsrr",
+            Labels = Labels(spec),
+        };
     }
 
-    private static string Port(MapNode port, bool isPublished) =>
-        $"{(isPublished && port.Text("PublishedPort") is { } outside and not "0" ? $"{outside}:" : "")}{port.Text("TargetPort")}{(port.Text("Protocol") == "udp" ? "/udp" : "")}";
+    /// <summary>An attachment that stands in for Swarm's ingress network.</summary>
+    private static SourceAttachment Added(MapNode service, string name, NetworkScope scope, List<SourceNetwork> networks) =>
+        new(networks.Find(network => network.Name == name) ?? new SourceNetwork(service.Place, name, name, scope), []) { IsAdded = true };
+
+    private SourcePort? Port(MapNode port)
+    {
+        var (published, target) = (port.Text("PublishedPort") ?? "0", port.Text("TargetPort"));
+        if (PortRange.Parse(target) is { Count: 1 } inside && (published == "0" || PortRange.Parse(published) is not null))
+            return new SourcePort(port.Place, null, PortRange.Parse(published), inside,
+                Given(port, "Protocol")?.ToLowerInvariant() ?? "tcp")
+            {
+                IsHostMode = port.Text("PublishMode") == "host",
+            };
+        problems.Add(new Problem(port.Place, $"'{published}:{target}' is not a valid port mapping", "use ports from 1 to 65535"));
+        return null;
+    }
+
+    /// <returns>Null: the input does not have the network.</returns>
+    private MapNode? Target(MapNode attachment)
+    {
+        var target = attachment.Text("Target");
+        var network = _networks.Find(network => network.Text("Id") == target) ?? _networks.Find(network => network.Text("Name") == target);
+        if (network is null && target != "host")
+            problems.Add(new Problem(attachment.Place, $"the network {target} is missing from the input",
+                $"add the output of 'docker network inspect {target}'"));
+        return network;
+    }
 
     private static List<MapNode> Attachments(MapNode service) =>
         [.. (service.Map("Spec")?.Map("TaskTemplate")?.List("Networks") is { Count: > 0 } tasks
             ? tasks
             : service.Map("Spec")?.List("Networks") ?? []).OfType<MapNode>()];
 
-    private static bool Is(MapNode network, string reference) => network.Text("Id") == reference || network.Text("Name") == reference;
+    private static string NameOf(MapNode service) => service.Map("Spec")!.Text("Name") ?? service.Text("ID") ?? "service";
 
-    private static Dictionary<string, string> Labels(MapNode of) =>
-        (of.Map("Labels")?.Entries ?? []).Where(label => !label.Key.StartsWith("com.docker.", StringComparison.Ordinal))
-            .ToDictionary(label => label.Key, label => (label.Value as TextNode)?.Text ?? "");
+    private static string? StackOf(MapNode item) => item.Map("Labels") is { } labels ? Given(labels, "com.docker.stack.namespace") : null;
+
+    /// <summary><c>docker stack deploy</c> names objects STACK_KEY.</summary>
+    private static string KeyOf(string name, string? stack) =>
+        stack is not null && name.StartsWith($"{stack}_", StringComparison.Ordinal) ? name[(stack.Length + 1)..] : name;
+
+    private static string? Given(MapNode item, string key) => item.Text(key) is { Length: > 0 } text ? text : null;
+
+    private static List<MapEntry> Labels(MapNode of) =>
+        [.. (of.Map("Labels")?.Entries ?? []).Where(label => !label.Key.StartsWith("com.docker.", StringComparison.Ordinal))];
 }

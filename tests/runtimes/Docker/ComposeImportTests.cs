@@ -1,0 +1,73 @@
+using OverlayNet.ClusterTests.Harness;
+using OverlayNet.RuntimeTests.Harness;
+
+namespace OverlayNet.RuntimeTests.Docker;
+
+public sealed class ComposeImportTests(DockerCluster cluster) : ComposeImportScenarios(cluster), IClassFixture<DockerCluster>;
+
+/// <summary>Import, apply and <c>docker compose up</c> on two hosts, without editing any file.</summary>
+public abstract class ComposeImportScenarios(DockerCluster cluster)
+{
+    private readonly DockerHost _one = cluster.Hosts[0], _two = cluster.Hosts[1];
+
+    [Fact]
+    public void Two_projects_on_a_shared_network_keep_their_names_and_ports()
+    {
+        Deploy("blog", 8081, 9081);
+        Deploy("wiki", 8082, 9082);
+
+        foreach (var (project, published, local) in new[] { ("blog", 8081, 9081), ("wiki", 8082, 9082) })
+        {
+            // The client is on the other host, where Docker knows no container of these services.
+            string Ask(string name, string port) => _two.Exec($"{project}-client-1", "nc", name, port).Text;
+            Assert.Equal([$"{project}-db", $"{project}-web", $"{project}-unlisted"],
+                [Ask("db", "5432"), Ask("web", "80"), Ask("web", "81")]);
+            Assert.Equal($"{project}-web", Connect(_two.Node, _two.Node.Address, published));
+            Assert.Equal($"{project}-db", Connect(_one.Node, "127.0.0.1", local));
+            Assert.Equal(["", ""], cluster.Hosts.Select(host => Connect(_two.Node, host.Node.Address, local)));
+        }
+        Assert.Equal(["blog-web-1", "wiki-web-1"], [Assert.Single(Backends("proxy", "web")), Assert.Single(Backends("proxy", "wiki_web"))]);
+    }
+
+    private void Deploy(string project, int published, int local)
+    {
+        var directory = Directory.CreateDirectory(Path.Combine(_one.Directory, project)).FullName;
+        string Listen(int port, string answer) => $"socat TCP-LISTEN:{port},fork,reuseaddr 'SYSTEM:echo {project}-{answer}'";
+        File.WriteAllText($"{directory}/compose.yaml", $$"""
+            services:
+              web:
+                image: {{Images.Debian}}
+                command: [sh, -c, "{{Listen(81, "unlisted")}} & exec {{Listen(80, "web")}}"]
+                ports: ["{{published}}:80"]
+                networks: [default, proxy]
+              db:
+                image: {{Images.Debian}}
+                command: [sh, -c, "exec {{Listen(5432, "db")}}"]
+                ports: ["127.0.0.1:{{local}}:5432"]
+              client:
+                image: {{Images.Busybox}}
+                command: [sleep, 1d]
+            networks:
+              proxy: {external: true}
+            """);
+        File.WriteAllText($"{directory}/overlaynet.yaml",
+            _two.Node.Cli("import", "compose", $"{directory}/compose.yaml", "--override", $"{directory}/compose.override.yaml").Output);
+        cluster.Manager.Cli("apply", "--prune", "-f", $"{directory}/overlaynet.yaml");
+        cluster.AwaitNetwork($"{project}-default");
+        cluster.AwaitNetwork("proxy");
+        ComposeProgram.Run(directory, _one.Socket, "up", "-d", "web", "db").Succeeded();
+        var web = project == "blog" ? "web" : $"{project}_web";
+        Wait.Until("the backends are healthy", () => new[] { ($"{project}-default", web), ($"{project}-default", "db"), ("proxy", web) }
+            .All(service => Backends(service.Item1, service.Item2).Count == 1));
+        ComposeProgram.Run(directory, _two.Socket, "up", "-d", "client").Succeeded();
+    }
+
+    private IReadOnlyList<string> Backends(string network, string service) =>
+    [
+        .. cluster.Manager.Cli("endpoint", "ls", "--network", network, "--service", service, "--format", "{{.Name}} {{.State}}").Lines
+            .Where(line => line.EndsWith(" healthy", StringComparison.Ordinal)).Select(line => line.Split(' ')[0]),
+    ];
+
+    private static string Connect(ClusterNode from, string address, int port) =>
+        Commands.In(from.Netns, "socat", "-u", $"TCP:{address}:{port},connect-timeout=3", "-").Text;
+}

@@ -1,0 +1,97 @@
+namespace OverlayNet.UnitTests.Tools.Import;
+
+/// <summary><c>import compose --override</c>.</summary>
+public sealed class OverrideFileTests : ImportFixture
+{
+    private const string Project = """
+        services:
+          web: {ports: ["80:80", "127.0.0.1:9000:9000"], networks: [default, "no"], labels: ["overlaynet.service=old$$x"]}
+          api: {ports: ["81:80"]}
+          db: {ports: ["5432:5432"], networks: ["no"]}
+        networks:
+          "no": {driver_opts: {com.docker.network.bridge.host_binding_ipv4: 127.0.0.1}}
+        """;
+
+    private string Override => PathOf("shop/compose.override.yaml");
+
+    [Fact]
+    public async Task It_has_the_networks_the_labels_and_the_ports_that_stay_with_docker()
+    {
+        await Import("compose", Write("shop/compose.yaml", Project.Replace("[default, \"no\"]", "[default]", StringComparison.Ordinal)),
+            "--override", Override);
+
+        Assert.Equal(
+            """
+            services:
+              "web":
+                labels:
+                  overlaynet.service: "web,old$$x"
+                ports: !override ["127.0.0.1:9000:9000"]
+              "api":
+                labels:
+                  overlaynet.service: "api"
+                ports: !reset []
+              "db":
+                labels:
+                  overlaynet.service: "db"
+                ports: !override ["127.0.0.1:5432:5432"]
+            networks:
+              "no": !override
+                name: "shop-no"
+                external: true
+              "default": !override
+                name: "shop-default"
+                external: true
+
+            """, File.ReadAllText(Override).Split('\n', 2)[1]);
+    }
+
+    [Fact]
+    public async Task A_second_import_does_not_read_it_and_gives_the_same_result()
+    {
+        var first = await Import("compose", Write("shop/compose.yaml", Project), "--override", Override);
+        var written = File.ReadAllText(Override);
+        await Apply(first.Output);
+        File.WriteAllText(Override, written.ReplaceLineEndings("\r\n"));
+
+        Assert.Equal(first, await Import("compose", PathOf("shop"), "--override", Override));
+        Assert.Equal(written, File.ReadAllText(Override));
+        Assert.DoesNotContain("docker compose", first.Notes, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("services: {web: {restart: always}}\n")]
+    [InlineData("")]
+    public async Task A_file_of_the_user_is_never_replaced(string text)
+    {
+        Write("shop/compose.override.yaml", text);
+
+        await AssertRefused("was not generated", "compose", Write("shop/compose.yaml", Project), "--override", Override);
+
+        Assert.Equal(text, File.ReadAllText(Override));
+    }
+
+    [Fact]
+    public async Task Edits_of_a_generated_file_are_never_lost()
+    {
+        await Import("compose", Write("shop/compose.yaml", Project), "--override", Override);
+        File.AppendAllText(Override, "volumes: {data: }\n");
+
+        await AssertRefused("has been edited", "compose", PathOf("shop/compose.yaml"), "--override", Override);
+
+        Assert.EndsWith("volumes: {data: }\n", File.ReadAllText(Override), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task It_never_hides_the_users_override_file_of_another_name()
+    {
+        Write("shop/compose.yaml", Project);
+        Write("shop/docker-compose.override.yml", "services: {api: {ports: !reset []}}");
+
+        await AssertRefused("instead of docker-compose.override.yml", "compose", PathOf("shop"), "--override", Override);
+        var (_, notes) = await Import("compose", PathOf("shop"), "--override", PathOf("shop/last.yaml"));
+
+        Assert.False(File.Exists(Override));
+        Assert.Contains($"docker-compose.override.yml -f {PathOf("shop/last.yaml")} up", notes, StringComparison.Ordinal);
+    }
+}

@@ -1,0 +1,164 @@
+using System.Collections;
+using System.CommandLine;
+using OverlayNet.Contracts;
+using OverlayNet.Kernel;
+using OverlayNet.Tools.Api;
+using OverlayNet.Tools.Files;
+using OverlayNet.Tools.Import;
+using OverlayNet.Tools.Import.Compose;
+using OverlayNet.Tools.Import.Docker;
+using OverlayNet.Tools.Import.Swarm;
+using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Parsing;
+
+namespace OverlayNet.Tools.Commands;
+
+/// <summary><c>overlaynet import compose</c> and <c>overlaynet import swarm</c>.</summary>
+internal static class ImportDockerCommands
+{
+    private const string DockerSocket = "/var/run/docker.sock";
+
+    public static CliCommand Compose(Shell shell)
+    {
+        var files = new Argument<string[]>("FILE")
+        {
+            Description = "Compose files; later files override earlier ones. Default: the files that Compose reads in the current " +
+                "directory.",
+            Arity = ArgumentArity.ZeroOrMore
+        };
+        var name = new Option<string?>("--project-name", "-p")
+        {
+            Description = "Compose project name. Default: COMPOSE_PROJECT_NAME, the file's 'name:' or the project directory's name.",
+            HelpName = "NAME",
+        };
+        var directory = Inputs.Text("--project-directory", "Compose project directory. Default: the directory of the first file.", "DIR");
+        var profiles = Inputs.Texts("--profile", "Also import the services of this Compose profile. Default: COMPOSE_PROFILES.", "NAME");
+        var envFiles = Inputs.Texts("--env-file", "File with variables for the Compose files. Default: the project's .env file.", "FILE");
+        var overrideFile = OverrideOption();
+        var command = new CliCommand("compose",
+            "Convert the networks and services of a Docker Compose project, with their ports, aliases and labels.",
+            "import compose > cluster.yaml",
+            "import compose compose.yaml --override compose.override.yaml > cluster.yaml",
+            "import compose -p shop --profile prod compose.yaml compose.prod.yaml > cluster.yaml")
+        {
+            name, directory, profiles, envFiles, overrideFile, files,
+        };
+        command.SetAction(async (parsed, cancellation) =>
+        {
+            var options = new ComposeOptions(parsed.GetValue(files) ?? [], Environment.GetEnvironmentVariables().Cast<DictionaryEntry>()
+                .ToDictionary(entry => (string)entry.Key, entry => (string?)entry.Value ?? ""))
+            {
+                Name = parsed.GetValue(name),
+                Directory = parsed.GetValue(directory),
+                Profiles = parsed.GetValue(profiles)!,
+                EnvFiles = parsed.GetValue(envFiles)!,
+            };
+            var (path, cluster) = (parsed.GetValue(overrideFile), await ReadClusterAsync(shell, parsed, cancellation));
+            return Write(parsed, path, cluster, (into, problems) =>
+            {
+                if (ComposeProject.Load(options, into, problems) is not { } project)
+                    return null;
+                if (path is not null)
+                    project.CheckOverride(path, into, problems);
+                return new ComposeImport(project, into, problems).Read();
+            });
+        });
+        return command;
+    }
+
+    public static CliCommand Swarm(Shell shell)
+    {
+        var files = new Argument<string[]>("FILE")
+        {
+            Description = "Files with the output of 'docker network inspect' and 'docker service inspect'. Default: query Docker on this " +
+                "host, which must be a Swarm manager.",
+            Arity = ArgumentArity.ZeroOrMore
+        };
+        var socket = new Option<string>("--docker")
+        {
+            Description = $"Path of the Docker API socket. Default: {DockerSocket}.",
+            HelpName = "PATH",
+            DefaultValueFactory = _ => DockerSocket,
+        };
+        var stack = Inputs.Text("--stack", "Import only this stack. Default: all networks and services.", "NAME");
+        var overrideFile = OverrideOption();
+        var command = new CliCommand("swarm", "Convert Docker Swarm overlay networks and services.", "import swarm > cluster.yaml",
+            "import swarm --stack shop --override compose.override.yaml > cluster.yaml",
+            "import swarm networks.json services.json > cluster.yaml") { socket, stack, overrideFile, files };
+        command.SetAction(async (parsed, cancellation) =>
+        {
+            var texts = parsed.GetValue(files) is { Length: > 0 } given
+                ? [.. given.Select(file => (file, InputFiles.ReadOne(file)))]
+                : await AskAsync(parsed.GetValue(socket)!, cancellation);
+            var (path, cluster) = (parsed.GetValue(overrideFile), await ReadClusterAsync(shell, parsed, cancellation));
+            return Write(parsed, path, cluster, (into, problems) =>
+            {
+                var import = new SwarmImport(into, problems);
+                foreach (var (file, text) in texts)
+                    JsonTree.Read(file, text, problems).ForEach(import.Read);
+                return problems.Count > 0 ? null : import.Finish(parsed.GetValue(stack), cluster.IsKnown, forOverride: path is not null);
+            });
+        });
+        return command;
+    }
+
+    private static Option<string?> OverrideOption() => Inputs.Text("--override",
+        "Also write a Compose override file that puts the containers into the imported networks and services. Default: none.", "FILE");
+
+    private static int Write(ParseResult parsed, string? overridePath, ExistingCluster cluster,
+        Func<Imported, List<Problem>, SourceApplication?> read)
+    {
+        if (overridePath is not null)
+            OverrideFile.CheckReplaceable(overridePath);
+        Conversion? conversion = null;
+        return ImportCommand.Write(parsed, (into, problems) =>
+        {
+            if (read(into, problems) is { } application && problems.Count == 0)
+                conversion = Conversion.Run(application, cluster, into, problems);
+        }, overridePath is null ? null : () => OverrideFile.Write(overridePath, conversion!));
+    }
+
+    /// <summary>An import also works where no daemon runs, and for users who may not open its socket.</summary>
+    private static async Task<ExistingCluster> ReadClusterAsync(Shell shell, ParseResult parsed, CancellationToken cancellation)
+    {
+        using var api = shell.Connect(parsed);
+        try
+        {
+            return new ExistingCluster(await api.GetAsync("/v1/snapshot", OverlayNetJson.Default.RegistrySnapshot, cancellation));
+        }
+        catch (Exception e) when (e is DaemonUnreachable or CommandFailure)
+        {
+            return new ExistingCluster(null) { Failure = e.Message };
+        }
+    }
+
+    private static async Task<List<(string, string)>> AskAsync(string socket, CancellationToken cancellation)
+    {
+        using var docker = new HttpClient(UnixHttp.Handler(socket))
+        {
+            BaseAddress = new Uri("http://docker"),
+            Timeout = TimeSpan.FromSeconds(30),
+        };
+        var answers = new List<(string, string)>();
+        foreach (var path in new[] { "/networks", "/services" })
+        {
+            try
+            {
+                using var answer = await docker.GetAsync(path, cancellation);
+                var text = await answer.Content.ReadAsStringAsync(cancellation);
+                if (!answer.IsSuccessStatusCode)
+                    throw new CommandFailure(ExitCodes.Failed, $"the Docker API request {path} failed: {text.Trim()}",
+                        "run this command on a Swarm manager, or give files with the output of 'docker network inspect' and 'docker " +
+                            "service inspect'");
+                answers.Add((path, text));
+            }
+            catch (HttpRequestException e)
+            {
+                throw new CommandFailure(ExitCodes.Failed, $"Docker does not answer on {socket}: {(e.InnerException ?? e).Reason()}",
+                    "run this command as root on a Swarm manager, or give files with the output of 'docker network inspect' and 'docker " +
+                        "service inspect'");
+            }
+        }
+        return answers;
+    }
+}

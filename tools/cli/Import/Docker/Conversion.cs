@@ -1,0 +1,28 @@
+using OverlayNet.Tools.Files;
+
+namespace OverlayNet.Tools.Import.Docker;
+
+/// <param name="Name">In the cluster.</param>
+/// <param name="IsDefined">The cluster file describes it; otherwise the file only uses it.</param>
+internal sealed record ConvertedNetwork(string Name, bool IsDefined, bool IsInternal);
+
+/// <param name="Name">In the cluster, on each of its networks.</param>
+/// <param name="KeptPorts">The ports that Docker goes on publishing.</param>
+internal sealed record ConvertedService(SourceService Source, string Name, IReadOnlyList<SourcePort> KeptPorts);
+
+/// <summary>What became of an application's networks and services.</summary>
+/// <param name="Networks">By Docker's name.</param>
+internal sealed record Conversion(SourceApplication Source, IReadOnlyDictionary<string, ConvertedNetwork> Networks,
+    IReadOnlyList<ConvertedService> Services)
+{
+    /// <summary>Adds the application's objects to <paramref name="into"/>.</summary>
+    public static Conversion Run(SourceApplication application, ExistingCluster cluster, Imported into, List<Problem> problems)
+    {
+        into.Set = application.Project is { } project ? DockerNames.Set(project) : null;
+        if (!cluster.IsKnown && application.Networks.FirstOrDefault(network => network.Scope != NetworkScope.Project) is { } shared)
+            into.Note(shared.Place, $"names on the shared network '{shared.Name}' were not compared with the cluster ({cluster.Failure})",
+                "if 'apply' reports a conflict with another project, repeat the import as root on a node of the cluster");
+        var networks = new NetworkConversion(cluster, into, problems).Convert(application.Networks);
+        return new Conversion(application, networks, new ServiceConversion(application, networks, cluster, into).Convert());
+    }
+}

@@ -1,0 +1,64 @@
+using System.Net;
+using OverlayNet.Tools.Files;
+
+namespace OverlayNet.Tools.Import.Docker;
+
+/// <summary>The networks and services of a Compose project or of Swarm, under the names that Docker gives them.</summary>
+/// <param name="Project">The project or stack that the cluster file is named after; null: the file gets no name.</param>
+internal sealed record SourceApplication(string? Project, IReadOnlyList<SourceNetwork> Networks, IReadOnlyList<SourceService> Services)
+{
+    /// <summary>A service's name identifies it in the whole cluster, as in Swarm, and not only in its project.</summary>
+    public bool HasGlobalServiceNames { get; init; }
+}
+
+internal enum NetworkScope
+{
+    /// <summary>Its name contains the project's name.</summary>
+    Project,
+
+    /// <summary>It has a name of its own, which other projects may use too.</summary>
+    Shared,
+
+    /// <summary>The input uses it, but does not describe it.</summary>
+    External,
+}
+
+/// <param name="Key">Its key in the Compose file.</param>
+internal sealed record SourceNetwork(Place Place, string Key, string Name, NetworkScope Scope)
+{
+    public const string BindAddressOption = "com.docker.network.bridge.host_binding_ipv4";
+
+    public IReadOnlyList<SourcePool> Pools { get; init; } = [];
+
+    /// <summary>Addresses that containers request, or that are reserved for other uses.</summary>
+    public IReadOnlyList<IPAddress> StaticAddresses { get; init; } = [];
+
+    /// <summary>Null: it has IPv6 if it has an IPv6 pool.</summary>
+    public bool? HasIPv6 { get; init; }
+    public bool IsInternal { get; init; }
+    public MapNode? DriverOptions { get; init; }
+    public IReadOnlyList<MapEntry> Labels { get; init; } = [];
+}
+
+internal sealed record SourcePool(Place Place, string Subnet, string? Range, string? Gateway);
+
+/// <param name="Key">Its key in the Compose file.</param>
+/// <param name="Project">Its project or stack; null: it has none.</param>
+internal sealed record SourceService(Place Place, string Key, string Name, string? Project, IReadOnlyList<SourceAttachment> Attachments)
+{
+    public IReadOnlyList<SourcePort> Ports { get; init; } = [];
+
+    /// <summary>Ports that the service declares without publishing them, as <c>--port</c> takes them.</summary>
+    public IReadOnlyList<string> Exposed { get; init; } = [];
+    public bool IsDnsrr { get; init; }
+    public IReadOnlyList<MapEntry> Labels { get; init; } = [];
+
+    /// <summary>The services that its containers' <c>overlaynet.service</c> label names already.</summary>
+    public IReadOnlyList<string> MemberOf { get; init; } = [];
+}
+
+internal sealed record SourceAttachment(SourceNetwork Network, IReadOnlyList<string> Aliases)
+{
+    /// <summary>The Compose file does not have this attachment, so the override file adds it.</summary>
+    public bool IsAdded { get; init; }
+}

@@ -1,0 +1,41 @@
+using OverlayNet.Contracts;
+using OverlayNet.Tools.Files;
+using OverlayNet.Tools.Output;
+
+namespace OverlayNet.Tools.Import.Docker;
+
+/// <summary>A port or range that Docker publishes.</summary>
+/// <param name="Address">The host's address; null: all.</param>
+/// <param name="Published">Null: Docker chooses a free port.</param>
+internal sealed record SourcePort(Place Place, string? Address, PortRange? Published, PortRange Target, string Protocol)
+{
+    /// <summary>It is open only on hosts that run a container of the service.</summary>
+    public bool IsHostMode { get; init; }
+
+    /// <summary>Its address is the default of a bridge network, which the override file replaces.</summary>
+    public bool InheritsAddress { get; init; }
+
+    public bool IsOnAllAddresses => Address is null or "0.0.0.0" or "::";
+
+    /// <summary>The container's port, as <c>--port</c> and <c>docker run -p</c> both take it.</summary>
+    public string TargetSpec => Protocol == "tcp" ? $"{Target}" : $"{Target}/{Protocol}";
+
+    /// <summary>As <c>docker run -p</c> takes it.</summary>
+    public override string ToString() => Address is null
+        ? Published is null ? TargetSpec : $"{Published}:{TargetSpec}"
+        : $"{(Address.Contains(':', StringComparison.Ordinal) ? $"[{Address}]" : Address)}:{Published}:{TargetSpec}";
+}
+
+internal readonly record struct PortRange(int First, int Last)
+{
+    public int Count => Last - First + 1;
+
+    /// <returns>Null: neither <c>PORT</c> nor <c>FIRST-LAST</c>.</returns>
+    public static PortRange? Parse(string? text) =>
+        text?.Split('-') is { Length: <= 2 } ends && PortSyntax.Number(ends[0]) is { } first && PortSyntax.Number(ends[^1]) is { } last
+        && first <= last ? new PortRange(first, last) : null;
+
+    public bool Overlaps(PortRange other) => First <= other.Last && other.First <= Last;
+
+    public override string ToString() => Count == 1 ? Text.Number(First) : $"{Text.Number(First)}-{Text.Number(Last)}";
+}
