@@ -73,8 +73,12 @@ public abstract class ImportFixture : IAsyncLifetime
     {
         var file = ClusterFileTests.Read(text);
         Assert.True(file.Problems.Count == 0, $"{string.Join('\n', file.Problems)}\n{text}");
-        var request = new ApplyRequest { Set = file.Set, Prune = file.Set is not null,
-            Objects = [.. file.Objects.Select(item => item.Wanted)] };
+        var request = new ApplyRequest
+        {
+            Set = file.Set,
+            Prune = file.Set is not null,
+            Objects = [.. file.Objects.Select(item => item.Wanted)]
+        };
         return ClusterFileApplier.RunAsync(Registry, request, "test", (_, _) => { }, CancellationToken.None);
     }
 

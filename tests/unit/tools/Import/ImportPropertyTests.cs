@@ -10,7 +10,7 @@ public sealed class ImportPropertyTests : ImportFixture
 
     private static readonly string[] Projects = ["shop", "my_app", "my-app", "my", "tasks", "7", new('p', 70)],
         Names = ["web", "Web", "db", "my.db", "my-db", "my_db", "tasks", "1", "0x1f", "_x", "shop_web", "no", new('s', 64)],
-        Keys = ["default", "back", "Back", "app_back", "app-back", "proxy", "x.y"],
+        Keys = ["default", "back", "Back", "app-back", "proxy", "x.y", "x_y"],
         Subnets = ["10.96.0.0/24", "10.5.0.0/16", "10.5.1.0/24", "172.17.0.0/24", "10.6.0.1/24", "10.7.0.0/30", "fd00:1::/64", "fe80::/64"],
         Ports = ["80:80", "80:81", "81:80", "80:80/udp", "127.0.0.1:80:80", "127.0.0.1:5432:5432", "[::1]:82:80", "53:53/udp", "80",
             "90-91:90-91", "90:90", "[::]:81:80", "83:83/sctp"],

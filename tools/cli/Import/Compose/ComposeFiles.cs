@@ -63,8 +63,11 @@ internal sealed class ComposeFiles(Imported notes, List<Problem> problems)
             Entries = [.. services.Entries.Select(
                 entry => entry.Value is MapNode service ? entry with { Value = Extend(service, services, directory, schema) } : entry)],
         };
-        return document with { Entries = [.. document.Entries.Select(entry =>
-            entry.Key == "services" ? entry with { Value = extended } : entry)] };
+        return document with
+        {
+            Entries = [.. document.Entries.Select(entry =>
+            entry.Key == "services" ? entry with { Value = extended } : entry)]
+        };
     }
 
     private MapNode Extend(MapNode service, MapNode? services, string directory, ComposeSchema schema)

@@ -17,7 +17,7 @@ internal static partial class DotEnv
         var variables = new ComposeVariables(all, new Imported(), problems);
         foreach (var file in files.Count > 0 ? files : new[] { Path.Combine(directory, ".env") }.Where(File.Exists))
         {
-            var text = InputFiles.ReadOne(file).Replace("\r\n", "\n", StringComparison.Ordinal);
+            var text = InputFiles.ReadOne(file).Replace("\r\n", "\n", StringComparison.Ordinal).Replace('\r', '\n');
             foreach (Match entry in Entry().Matches(text))
             {
                 var place = new Place(file, text.AsSpan(0, entry.Index).Count('\n') + 1, 1);
