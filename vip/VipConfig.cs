@@ -85,6 +85,12 @@ public sealed record VipService
     /// <summary>Empty: every TCP and UDP port, to the same port of a real server.</summary>
     public IReadOnlyList<VipPort> Ports { get; init; } = [];
 
+    /// <summary>The VIP forwards every port, and <see cref="Ports"/> only says what is published.</summary>
+    public bool AllPorts { get; init; }
+
+    /// <summary>The ports that a balancer limits the VIP to; empty: no limit.</summary>
+    internal IReadOnlyList<VipPort> BalancedPorts => AllPorts ? [] : Ports;
+
     /// <summary>rr, wrr, lc, wlc, sh, mh, sed or nq; those that count connections need the ipvs writer.</summary>
     public string Scheduler { get; init; } = "wrr";
 

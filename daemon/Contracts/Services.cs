@@ -70,6 +70,10 @@ public sealed record Service
 
     /// <summary>Empty: every port of the VIP goes to the same port of an endpoint.</summary>
     public IReadOnlyList<ServicePort> Ports { get; set; } = [];
+
+    /// <summary>The VIP forwards every port even though <see cref="Ports"/> lists some, for publishing and for SRV records.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool AllPorts { get; init; }
     public IReadOnlyList<string> Aliases { get; set; } = [];
 
     /// <summary>rr, wrr, lc, wlc, sh, mh, sed or nq.</summary>
@@ -113,6 +117,8 @@ public sealed record Service
     /// <inheritdoc cref="UnreadFields"/>
     [JsonExtensionData]
     public UnreadFields? Unread { get; set; }
+
+    public bool ForwardsEveryPort() => AllPorts || Ports.Count == 0;
 }
 
 /// <summary>
@@ -122,6 +128,7 @@ public sealed record Service
 public abstract record ServiceSpec
 {
     public List<string>? Ports { get; set; }
+    public bool? AllPorts { get; set; }
     public List<string>? Backends { get; set; }
     public string? Export { get; set; }
     public string? Import { get; set; }

@@ -46,6 +46,7 @@ public static class KernelFeatures
                 "published ports are open only on nodes that have a container on the network"));
         features.Add(new KernelFeature(NewCapabilities.VipSettingsFeature, false, true,
             "floating VIPs support only the settings of the previous release"));
+        features.Add(new KernelFeature(NewCapabilities.AllPortsFeature, false, true, "service VIPs forward only the listed ports"));
         features.Add(new KernelFeature("nft", true, Tries(() => NetlinkSocket.Open(NetlinkProtocol.Netfilter).Dispose()),
             "load the kernel module nf_tables"));
         return features;

@@ -37,6 +37,7 @@ internal static class PeerPlanner
                 PeerAddress.Of(peer, true, peer.NodeNumbers[nodeId], peer.Numbers[service.Id])),
             // The importer's balancer has translated the port already.
             Ports = [.. planned.Ports.Select(port => new VipPort(port.Protocol, port.Target, port.Target)).Distinct()],
+            AllPorts = false,
             Balancer = BalancerNames.Nft,
             Scheduler = PathSelection.CountsConnections(planned.Scheduler) ? "wrr" : planned.Scheduler,
             RealServers = [.. planned.RealServers.Where(server => server.Local || server.External)],

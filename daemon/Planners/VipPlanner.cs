@@ -103,7 +103,7 @@ public static class VipPlanner
     {
         var weights = previous.RealServers.ToDictionary(server => server.EndpointId, server => server.Weight);
         return !next.Addresses.SequenceEqual(previous.Addresses)
-            || !next.Ports.SequenceEqual(previous.Ports)
+            || !next.Ports.SequenceEqual(previous.Ports) || next.AllPorts != previous.AllPorts
             || !next.Fronts.SequenceEqual(previous.Fronts)
             || next.RealServers.Any(server => !weights.TryGetValue(server.EndpointId, out var weight) || server.Weight > weight);
     }
@@ -231,6 +231,7 @@ public static class VipPlanner
                     port.Mode == PublishMode.Host,
                     service.PublishPolicy == PublishPolicy.Local)),
             ],
+            AllPorts = service.AllPorts,
             Scheduler = service.Scheduler,
             AffinitySeconds = service.AffinitySeconds,
             Balancer = service.Balancer.ToString().ToLowerInvariant(),

@@ -17,6 +17,9 @@ public static class ServiceOptions
             "8080:80 opens port 8080 on every node, while the service VIP stays on port 80. PROTO is tcp (if omitted) or udp. NAME names " +
             "the DNS SRV record.")
         { Default = "all ports, none published" }.Stored((Service service) => service.Ports.Select(port => port.Spec()).ToList()),
+        new SpecOption("--all-ports", nameof(ServiceSpec.AllPorts), Switch,
+            "Forward every port of the service VIP, not only those given with --port; --all-ports=false turns this off.")
+            .Stored((Service service) => service.AllPorts, (service, value) => service with { AllPorts = value }),
         new SpecOption("--backend", nameof(ServiceSpec.Backends), List,
             "External backend: a server outside the cluster, given by IP address or DNS name.")
         { ValueName = "HOST[:PORT][,weight=N]" }.Stored((Service service) => service.Backends.Select(backend => backend.Spec()).ToList()),

@@ -32,7 +32,7 @@ internal sealed class ObjectSteps(ApplyRequest request, string by,
     {
         if (request.Set is not { } set)
             return [];
-        bool IsOurs(IReadOnlyDictionary<string, string> labels) => labels.GetValueOrDefault(SpecBinding.SetLabel) == set;
+        bool IsOurs(IReadOnlyDictionary<string, string> labels) => labels.GetValueOrDefault(ApplyRequest.SetLabel) == set;
         string NetworkOf(Service service) => snapshot.Networks[service.NetworkId].Name;
         var networks = request.Objects.Select(item => item.Network?.Name).ToHashSet();
         var services = request.Objects.Select(item => (item.Service?.Network, item.Service?.Name)).ToHashSet();
@@ -109,7 +109,7 @@ internal sealed class ObjectSteps(ApplyRequest request, string by,
 
     private void CheckSet(string kind, string name, IReadOnlyDictionary<string, string> labels)
     {
-        if (request.Set is { } set && labels.GetValueOrDefault(SpecBinding.SetLabel) is { } other && other != set)
+        if (request.Set is { } set && labels.GetValueOrDefault(ApplyRequest.SetLabel) is { } other && other != set)
             throw Refuse.Conflict("other-set", kind, name,
                 $"the object was created by a file with 'name: {other}', but this file has 'name: {set}'",
                 "remove the object from one of the files, or give both files the same name");

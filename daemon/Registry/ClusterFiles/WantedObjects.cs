@@ -70,14 +70,14 @@ internal static class WantedObjects
     public static Dictionary<string, string> WithSet(Dictionary<string, string>? labels, string? set)
     {
         var all = new Dictionary<string, string>(labels ?? []);
-        all.Remove(SpecBinding.SetLabel);
+        all.Remove(ApplyRequest.SetLabel);
         if (set is not null)
-            all[SpecBinding.SetLabel] = set;
+            all[ApplyRequest.SetLabel] = set;
         return all;
     }
 
     private static Dictionary<string, string>? Labels(IReadOnlyDictionary<string, string> labels) =>
-        labels.Where(label => label.Key != SpecBinding.SetLabel).OrderBy(label => label.Key, StringComparer.Ordinal)
+        labels.Where(label => label.Key != ApplyRequest.SetLabel).OrderBy(label => label.Key, StringComparer.Ordinal)
             .ToDictionary() is { Count: > 0 } own ? own : null;
 
     /// <summary>Adds to a request the declared options that differ from their defaults.</summary>

@@ -141,7 +141,7 @@ public sealed class VipRegistry(RegistryCore core)
                 "use a service on a network that is not internal");
         foreach (var port in vip.Ports)
         {
-            if (service.Ports.Count > 0 && !service.Ports.Any(p => p.Port == port.Target && p.Protocol == port.Protocol))
+            if (!service.ForwardsEveryPort() && !service.Ports.Any(p => p.Port == port.Target && p.Protocol == port.Protocol))
                 throw Refuse.Invalid("no-such-port", "ports", $"{port.Target}/{port.Protocol.ToString().ToLowerInvariant()}",
                     $"service '{service.Name}' does not have this port",
                     $"use one of {string.Join(", ", service.Ports.Select(p => $"{p.Port}/{p.Protocol.ToString().ToLowerInvariant()}"))}");

@@ -41,6 +41,9 @@ internal static class NewCapabilities
     /// <summary>Among <see cref="Node.Features"/>: the node's daemon knows <see cref="NewVipSettings"/>.</summary>
     public const string VipSettingsFeature = "vip-settings";
 
+    /// <summary>Among <see cref="Node.Features"/>: the node's daemon knows <see cref="Service.AllPorts"/>.</summary>
+    public const string AllPortsFeature = "all-ports";
+
     public static IReadOnlyList<NewVipSetting> NewVipSettings { get; } =
     [
         new("VRRP routers outside the cluster", "--partner", "partners", vip => vip.Partners.Count > 0,
@@ -78,6 +81,12 @@ internal static class NewCapabilities
             UsedBy = snapshot => snapshot.Services.Values.Where(service => service.Backends.Count > 0)
                 .Select(service => $"service {service.Name}").Order(StringComparer.Ordinal),
             Stores = ["Service.backends", "Endpoint.kind=external"],
+        },
+        new("Services that forward unlisted ports (--all-ports)", "overlaynet service update --all-ports=false SERVICE")
+        {
+            UsedBy = snapshot => snapshot.Services.Values.Where(service => service.AllPorts)
+                .Select(service => $"service {service.Name}").Order(StringComparer.Ordinal),
+            Stores = ["Service.allPorts"],
         },
         new("Encrypted networks", "overlaynet network update --encrypted=false NETWORK")
         {
@@ -120,9 +129,18 @@ internal static class NewCapabilities
                 $"upgrade that node first, or leave {setting.Option} out");
     }
 
+    /// <exception cref="RegistryException">A node would refuse connections to the service's unlisted ports.</exception>
+    public static void RequireAllPorts(Snapshot snapshot)
+    {
+        if (OlderNode(snapshot, AllPortsFeature) is { } older)
+            throw Refuse.Conflict("node-too-old", "allPorts", "true",
+                $"node '{older.Name}' runs an earlier release, which would ignore this setting",
+                "upgrade that node first, or leave --all-ports out and list every port with --port");
+    }
+
     /// <summary>A node whose daemon is of an earlier release; null: there is none. One that has not spoken yet has only just
     /// joined.</summary>
-    public static Node? OlderNode(Snapshot snapshot) => snapshot.Nodes.Values
-        .Where(node => node.Version.Length > 0 && !node.Features.Contains(VipSettingsFeature)).OrderBy(node => node.Name,
+    public static Node? OlderNode(Snapshot snapshot, string feature = VipSettingsFeature) => snapshot.Nodes.Values
+        .Where(node => node.Version.Length > 0 && !node.Features.Contains(feature)).OrderBy(node => node.Name,
             StringComparer.Ordinal).FirstOrDefault();
 }

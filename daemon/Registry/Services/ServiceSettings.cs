@@ -22,6 +22,8 @@ internal static class ServiceSettings
         after = PeeringRules.With(snapshot, network, after, spec.Export, spec.Import, spec.Failover);
         ServiceOptions.Set.CheckRanges(after);
         CheckMode(after);
+        if (after.AllPorts && !before.AllPorts)
+            NewCapabilities.RequireAllPorts(snapshot);
         HealthTargets.RequirePort(after);
         if (spec.Ports is not null)
             CheckIngress(network, after);

@@ -5,9 +5,6 @@ namespace OverlayNet.Daemon.Registry;
 /// <summary>Moves the values of declared options between requests and stored objects. Pure.</summary>
 internal static class SpecBinding
 {
-    /// <summary>The label with the name of the cluster file that created an object. Replacing the object's labels keeps it.</summary>
-    public const string SetLabel = "overlaynet.set";
-
     /// <summary>The object with those values of a request that are stored without parsing. An empty text is stored as null.</summary>
     public static T Store<T>(this OptionSet<T> options, T stored, object spec, bool isNew) where T : class
     {
@@ -41,7 +38,8 @@ internal static class SpecBinding
     }
 
     private static IReadOnlyDictionary<string, string> KeepSetLabel(IReadOnlyDictionary<string, string> labels, object? current) =>
-        !labels.ContainsKey(SetLabel) && ((IReadOnlyDictionary<string, string>)current!).TryGetValue(SetLabel, out var set)
-            ? new Dictionary<string, string>(labels) { [SetLabel] = set }
+        !labels.ContainsKey(ApplyRequest.SetLabel)
+        && ((IReadOnlyDictionary<string, string>)current!).TryGetValue(ApplyRequest.SetLabel, out var set)
+            ? new Dictionary<string, string>(labels) { [ApplyRequest.SetLabel] = set }
             : labels;
 }

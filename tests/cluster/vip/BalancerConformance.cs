@@ -307,6 +307,21 @@ public abstract class BalancerConformance : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    public void A_service_with_all_ports_serves_those_that_it_does_not_list(bool v6)
+    {
+        var (client, servers) = Start(2, v6);
+        var service = _net.Service(servers, new VipPort(VipPort.Tcp, 81, 81));
+        Apply(service);
+        AssertRefused(client, v6, Port);
+        Apply(service with { AllPorts = true });
+        Assert.Equal(2, VipTraffic.Spread(client.Namespace, Vip(v6), Port, 20).Count);
+        Apply(service);
+        AssertRefused(client, v6, Port);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
     public virtual void Affinity_binds_a_client_to_a_server_until_the_time_is_over_or_the_server_goes(bool v6)
     {
         var (client, servers) = Start(3, v6);

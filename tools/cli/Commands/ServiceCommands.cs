@@ -120,7 +120,7 @@ internal static class ServiceCommands
                 list.Add(
                     service.Id, service.Name, networks.GetValueOrDefault(service.NetworkId, service.NetworkId),
                     Text.Word(service.EndpointMode), Text.Or(Text.Join(service.Vip4, service.Vip6)),
-                    Text.Or(string.Join(", ", service.Ports.Select(Text.Port)), "all"),
+                    string.Join(", ", service.Ports.Select(Text.Port).Concat(service.ForwardsEveryPort() ? ["all"] : [])),
                     $"{Math.Max(0, backends.Healthy - unreachable)}/{backends.Total}", service.Scheduler);
             }
             options.Write(parsed, list);

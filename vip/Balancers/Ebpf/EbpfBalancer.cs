@@ -190,7 +190,7 @@ public sealed class EbpfBalancer : IBalancer
         foreach (var service in networks.SelectMany(network => network.Services))
         {
             services++;
-            frontends += service.Addresses.Count * (1 + service.Ports.Count);
+            frontends += service.Addresses.Count * (1 + service.BalancedPorts.Count);
             backends += service.RealServers.Count;
             slots += service.Addresses.Count * service.RealServers.Count;
         }

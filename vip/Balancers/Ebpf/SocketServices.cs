@@ -163,7 +163,8 @@ internal sealed class SocketServices
 
     private static bool Same(VipService a, VipService b) => ReferenceEquals(a, b)
         || (a.Scheduler == b.Scheduler && a.AffinitySeconds == b.AffinitySeconds && a.DrainSeconds == b.DrainSeconds && a.Name == b.Name
-            && a.Addresses.SequenceEqual(b.Addresses) && a.Ports.SequenceEqual(b.Ports) && a.RealServers.SequenceEqual(b.RealServers));
+            && a.Addresses.SequenceEqual(b.Addresses) && a.BalancedPorts.SequenceEqual(b.BalancedPorts)
+            && a.RealServers.SequenceEqual(b.RealServers));
 
     private void Adopt()
     {
@@ -318,8 +319,8 @@ internal sealed class SocketServices
                 (even ? FrontendFlags.Even : 0) | (byClient ? FrontendFlags.ByClient : 0) | (six ? FrontendFlags.Six : 0));
             if (range.Length > 0)
                 next.Slots.Add(range);
-            Want(anywhere, service.Ports.Count > 0 ? value with { Flags = value.Flags | FrontendFlags.PortsOnly } : value);
-            foreach (var port in service.Ports)
+            Want(anywhere, service.BalancedPorts.Count > 0 ? value with { Flags = value.Flags | FrontendFlags.PortsOnly } : value);
+            foreach (var port in service.BalancedPorts)
                 Want(anywhere with { Port = NetworkOrder.Port(port.Port), Protocol = port.Protocol },
                     value with { Target = NetworkOrder.Port(port.Target) });
         }

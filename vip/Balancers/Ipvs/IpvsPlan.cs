@@ -31,15 +31,15 @@ internal sealed record IpvsPlan(
         var used = new HashSet<uint>();
         foreach (var service in network.Services.OrderBy(service => service.Id, StringComparer.Ordinal))
         {
-            var mark = service.Ports.Count == 0 ? Mark(service.Id, used) : 0;
+            var mark = service.BalancedPorts.Count == 0 ? Mark(service.Id, used) : 0;
             foreach (var address in service.Addresses)
             {
                 // Of two services with one address the first has it: the registry never says such a thing.
                 if (!addresses.Add(address))
                     continue;
-                foreach (var port in service.Ports)
+                foreach (var port in service.BalancedPorts)
                     Add(IpvsServiceKey.Of(port.Protocol, address, port.Port), port.Protocol, port.Port, service);
-                foreach (var protocol in service.Ports.Count == 0 ? Protocols : [])
+                foreach (var protocol in service.BalancedPorts.Count == 0 ? Protocols : [])
                 {
                     // IPVS has no service for all ports; each protocol has a mark of its own, since draining differs.
                     var own = protocol == VipPort.Udp ? mark | 1 : mark;

@@ -63,9 +63,9 @@ internal static class TaskTable
                     continue;
                 var protocol = octets.Length == 4 ? NfProtocol.IPv4 : NfProtocol.IPv6;
                 elements.Add(NfElement.Of(Vips(protocol), octets));
-                if (service.Ports.Count == 0)
+                if (service.BalancedPorts.Count == 0)
                     elements.Add(NfElement.Of(AllPorts(protocol), octets));
-                foreach (var port in service.Ports)
+                foreach (var port in service.BalancedPorts)
                 {
                     byte[] key = [.. octets, port.Protocol, 0, 0, 0, .. Port(port.Port), 0, 0];
                     elements.Add(NfElement.Of(Ports(protocol), key, Port(port.Target)));

@@ -61,7 +61,7 @@ internal sealed class CompiledService
             ? Buckets.FillConsistently(weights, [.. servers.Select(server => server.Key)])
             : Buckets.Fill(weights);
         var serviceClass = buckets.Length == 0 ? ServiceClass.Refuse
-            : new ServiceClass(buckets.Length, service.Ports.Count > 0, service.Scheduler is "sh" or "mh", service.AffinitySeconds,
+            : new ServiceClass(buckets.Length, service.BalancedPorts.Count > 0, service.Scheduler is "sh" or "mh", service.AffinitySeconds,
                 service.OwnTurns);
         return new CompiledService(service, vip, serviceClass,
             [.. buckets.Select(bucket => servers[bucket].Server)], [.. servers.Select(server => server.Server)]);
@@ -73,7 +73,7 @@ internal sealed class CompiledService
     private IEnumerable<KeyValuePair<NftKey, NftData>> MakeElements()
     {
         yield return new(NftKey.Address(NftMap.Services, Vip), NftData.Number(Class.Id));
-        foreach (var port in Source.Ports)
+        foreach (var port in Source.BalancedPorts)
             yield return new(NftKey.Port(Vip, port.Protocol, port.Port), NftData.Port(port.Target));
         for (var bucket = 0; bucket < BucketServers.Length; bucket++)
         {
@@ -112,7 +112,7 @@ internal sealed class CompiledService
     internal static bool Same(VipService a, VipService b) => ReferenceEquals(a, b)
         || a.Id == b.Id && a.Name == b.Name && a.Scheduler == b.Scheduler
             && a.AffinitySeconds == b.AffinitySeconds && a.DrainSeconds == b.DrainSeconds
-        && Equal(a.Addresses, b.Addresses) && Equal(a.Ports, b.Ports) && Equal(a.RealServers, b.RealServers);
+        && Equal(a.Addresses, b.Addresses) && Equal(a.BalancedPorts, b.BalancedPorts) && Equal(a.RealServers, b.RealServers);
 
     private static bool Equal<T>(IReadOnlyList<T> a, IReadOnlyList<T> b) => ReferenceEquals(a, b) || a.SequenceEqual(b);
 

@@ -236,7 +236,8 @@ public sealed class NftBalancer : IBalancer
                 {
                     var stillThere = image.Services.TryGetValue(service.Id, out var now) && now.Vip.Equals(vip)
                         && service.RealServers.Any(real => server.Equals(real.Address4) || server.Equals(real.Address6));
-                    if (!stillThere && (service.Ports.Count == 0 || service.Ports.Any(port => port.Protocol == VipPort.Udp)))
+                    if (!stillThere
+                        && (service.BalancedPorts.Count == 0 || service.BalancedPorts.Any(port => port.Protocol == VipPort.Udp)))
                         removed.Add(new FlowKeeper.Pair(vip, server));
                 }
             }

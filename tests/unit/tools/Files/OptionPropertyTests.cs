@@ -128,7 +128,7 @@ public sealed class OptionPropertyTests : IAsyncLifetime
         {
             await registry.Nodes.RegisterAsync(RegistryFixture.Node(number) with
             {
-                Features = [NodeTunnel.Feature, NewCapabilities.VipSettingsFeature],
+                Features = [NodeTunnel.Feature, NewCapabilities.VipSettingsFeature, NewCapabilities.AllPortsFeature],
                 Tunnel = new NodeTunnel { Active = new(1, Convert.ToBase64String(new byte[32]), 7374) },
             });
         }

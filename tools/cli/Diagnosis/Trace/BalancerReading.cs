@@ -60,7 +60,7 @@ internal sealed record BalancerReading(string Table, bool Known, IReadOnlyDictio
             .Select(key => (key, Servers: table.Destinations(key).Select(state => state.Destination).ToList())).ToList();
         // A service for every port is one by firewall mark, which has no address: it is known by its real servers.
         var ours = services.FirstOrDefault(service => destination.Address.Equals(service.key.Address));
-        if (ours.Servers is null && destination.Service?.Ports.Count == 0)
+        if (ours.Servers is null && destination.Service?.ForwardsEveryPort() == true)
             ours = services.FirstOrDefault(
                 service => service.key.Address is null && service.Servers.Any(server => wanted.Contains(server.Address)));
         return ours.Servers is null

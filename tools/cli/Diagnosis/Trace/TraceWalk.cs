@@ -131,7 +131,7 @@ internal static class TraceWalk
     {
         if (destination.Service is { } service)
         {
-            if (port > 0 && service.Ports.Count > 0 && service.Ports.All(known => known.Port != port))
+            if (port > 0 && !service.ForwardsEveryPort() && service.Ports.All(known => known.Port != port))
                 return Fault("target", service.Name, $"the service has no port {Text.Number(port)}",
                     $"ports {string.Join(", ", service.Ports.Select(known => Text.Number(known.Port)))}",
                     "use one of the service's ports; to add this one, run 'overlaynet service update' with a --port option for it and " +
