@@ -35,6 +35,8 @@ internal sealed class CniHandler(NodeAgent agent)
     private async Task<byte[]> AddAsync(CniRequest request, CniConfig config, CniAttachment attachment, CancellationToken cancellation)
     {
         CniOptions.RefuseUnsupported(request.Config, request.Args);
+        foreach (var key in CniOptions.Unknown(request.Config))
+            agent.Events.Append("cni", "problem", config.Name, $"the configuration's key '{key.Name}' is unknown and has no effect");
         if (CniOptions.Requirements(request.Config, config) is { } requirements)
             agent.Attachments.RequireNetwork(requirements);
         var attached = await agent.Attachments.AttachAsync(new AttachRequest

@@ -19,14 +19,15 @@ public static class CniOptions
         "disableCheck", "disableGC", "loadOnlyInlinedPlugins",
     ];
 
-    /// <summary>Refuses keys, capabilities and variables that would have no effect.</summary>
+    /// <summary>Refuses misspelt keys, and capabilities and variables that would have no effect.</summary>
     /// <exception cref="CniException">Code 2.</exception>
     public static void RefuseUnsupported(JsonElement config, string? arguments)
     {
-        foreach (var key in Given(config)
-            .Where(key => !Keys.Contains(key.Name) && !key.Name.StartsWith("cni.dev/", StringComparison.Ordinal)))
-            throw Unsupported(key.Name, key.Value, "this plugin has no such key",
-                NearestWord.Of(key.Name, Keys) is { } near ? $"did you mean \"{near}\"?" : "remove the key");
+        foreach (var key in Unknown(config))
+        {
+            if (NearestWord.Of(key.Name, Keys) is { } near)
+                throw Unsupported(key.Name, key.Value, "this plugin has no such key", $"did you mean \"{near}\"?");
+        }
         foreach (var section in (string[])["capabilities", "runtimeConfig"])
         {
             foreach (var key in Given(CniConfig.Section(config, section))
@@ -44,6 +45,10 @@ public static class CniOptions
             throw new CniException(CniErrorCode.UnsupportedField, $"CNI_ARGS '{name}={value}': this plugin has no such variable",
                 $"use {string.Join(" or ", Variables)}");
     }
+
+    /// <summary>Keys that are meant for something else, such as those that Multus adds. Released configurations may have them.</summary>
+    public static IEnumerable<JsonProperty> Unknown(JsonElement config) =>
+        Given(config).Where(key => !Keys.Contains(key.Name) && !key.Name.StartsWith("cni.dev/", StringComparison.Ordinal));
 
     /// <summary>What the configuration requires of the overlay network; null: nothing.</summary>
     /// <exception cref="CniException">Code 7.</exception>

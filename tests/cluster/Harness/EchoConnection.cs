@@ -43,7 +43,8 @@ public sealed class EchoConnection : IDisposable
     public void AssertAlive()
     {
         _socket.Send("x"u8);
-        Assert.Equal(1, _socket.Receive(new byte[1]));
+        if (_socket.Receive(new byte[1]) != 1)
+            throw new IOException("the server has closed the connection");
     }
 
     public void Dispose() => _socket.Dispose();

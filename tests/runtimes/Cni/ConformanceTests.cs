@@ -9,6 +9,18 @@ namespace OverlayNet.RuntimeTests.Cni;
 /// </summary>
 public sealed class ConformanceTests(CniCluster world) : IClassFixture<CniCluster>
 {
+    [Fact]
+    public void A_key_that_is_meant_for_another_program_is_reported()
+    {
+        var (container, id) = world.AddContainer();
+        var config = world.Config("1.0.0", more: ",\"kubeconfig\":\"/etc/kube\"");
+
+        CniPlugin.Call("ADD", config, id, container.NetnsPath, "eth0").Succeeded();
+
+        Assert.Contains("'kubeconfig' is unknown and has no effect", container.Node.Cli("events").Output, StringComparison.Ordinal);
+        CniPlugin.Call("DEL", config, id, container.NetnsPath, "eth0").Succeeded();
+    }
+
     [Theory]
     [InlineData("0.3.1")]
     [InlineData("0.4.0")]

@@ -125,7 +125,7 @@ public sealed class AttachmentTests(AttachmentCluster world) : IClassFixture<Att
     [InlineData("netavark", "'internal':true", "is not internal")]
     [InlineData("cni", "'internal':true", "is not internal")]
     [InlineData("cni", "'mtu':1300", "has mtu 1450")]
-    [InlineData("cni", "'colour':'blue'", "colour")]
+    [InlineData("cni", "'wieght':2", "wieght")]
     [InlineData("docker", "--subnet 10.99.0.0/24", "has subnet 10.10.0.0/24")]
     [InlineData("netavark", "'subnets':[{'subnet':'10.99.0.0/24'}]", "has subnet 10.10.0.0/24")]
     [InlineData("docker", "--subnet 10.10.0.0/24 --gateway 10.10.0.9", "has gateway 10.10.0.1")]

@@ -5,11 +5,7 @@ namespace OverlayNet.RuntimeTests.Harness;
 /// <summary>Compose v2 or later. Debian 12's docker-compose is v1, which does not know <c>!reset</c>.</summary>
 public static class ComposeProgram
 {
-    private static string Path => Environment.GetEnvironmentVariable("OVERLAYNET_COMPOSE") is { Length: > 0 } path
-        ? path
-        : Programs.Require("docker-compose-v2", "Compose v2, or set OVERLAYNET_COMPOSE to its path");
-
     /// <param name="socket">Docker's socket. <c>config</c> does not use it.</param>
     public static CommandResult Run(string directory, string socket, params IEnumerable<string> arguments) =>
-        Commands.Run("env", ["-C", directory, $"DOCKER_HOST=unix://{socket}", Path, .. arguments]);
+        Commands.Run("env", ["-C", directory, $"DOCKER_HOST=unix://{socket}", Programs.Compose, .. arguments]);
 }

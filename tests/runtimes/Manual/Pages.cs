@@ -160,10 +160,9 @@ internal static class Pages
                 docker import busybox.tar busybox
                 docker import --change 'CMD ["httpd", "-f", "-h", "/"]' busybox.tar nginx
                 """,
-            Files = [("\"dns\"", "/etc/docker/daemon.json", "systemctl restart docker")],
             Untyped =
             [
-                ("docker plugin create", "takes a swarm and the source: DockerToolsTests"),
+                ("docker plugin create", "takes a swarm: DockerToolsTests"),
                 ("external: true", "takes Compose: DockerToolsTests"),
             ],
         },

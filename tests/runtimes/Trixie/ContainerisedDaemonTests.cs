@@ -41,7 +41,7 @@ public sealed class ContainerisedDaemonTests
             "sh -c 'echo served >/index.html; exec httpd -f -h /'");
         var client = cluster.Attach("client", cluster.Nodes[0], "app");
         AssertServed();
-        Assert.Equal("served", Shell("docker run --rm --network app --dns 169.254.53.53 busybox wget -qO- http://web/"));
+        Assert.Equal("served", Shell("docker run --rm --network app busybox wget -qO- http://web/"));
 
         Shell($"{Compose} restart");
         Until($"{Cli} node ls --managers | grep 'etcd): 3 of 3'");

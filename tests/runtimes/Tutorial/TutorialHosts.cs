@@ -8,7 +8,7 @@ namespace OverlayNet.RuntimeTests.Tutorial;
 /// <summary>Two Docker hosts on which the commands of docs/tutorial.md are typed.</summary>
 internal sealed class TutorialHosts : IDisposable
 {
-    public const string Network = "shop_default";
+    public const string Network = "shop-default";
 
     private const string Page = "docs/tutorial.md";
     private static readonly string PagePath = Path.Combine(Tree.Root, Page);

@@ -105,10 +105,10 @@ internal sealed class HealthyBackends(ApiClient api, string service, string? net
 
     private static string Describe(BackendReport backend)
     {
-        var state = backend.Weight == 0 ? "at weight 0" : Text.Word(backend.State);
+        var state = backend.Weight == 0 ? "at weight 0" : RuntimeStates.Display(backend.State, backend.Runtime);
         var reason = backend.Probers.FirstOrDefault(prober => prober.Reason.Length > 0) is { } failed
             ? $": health check from {failed.Node} returned {failed.Outcome}: {failed.Reason}"
-            : "";
+            : backend.Runtime.Explain() is { } reported ? $": {reported}" : "";
         return $"{backend.Endpoint}{(backend.Node.Length > 0 ? $" on {backend.Node}" : "")} is {state}{reason}";
     }
 }

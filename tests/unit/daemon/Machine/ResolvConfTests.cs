@@ -64,10 +64,10 @@ public sealed class ResolvConfTests : IDisposable
         ResolvConf.Write(second.Netns, [first, second, other], snapshot, _directory.Path);
         Assert.Contains($"search {Network().Name}.{snapshot.ClusterDomain} back.{snapshot.ClusterDomain}", System.IO.File.ReadLines(File));
 
-        ResolvConf.Release(first, [second, other], snapshot, _directory.Path);
+        ResolvConf.Release(first.Id, first.Netns, [second, other], snapshot, _directory.Path);
         Assert.Equal(["nameserver 10.97.0.1", $"search back.{snapshot.ClusterDomain}"], System.IO.File.ReadAllLines(File)[1..3]);
 
-        ResolvConf.Release(second, [other], snapshot, _directory.Path);
+        ResolvConf.Release(second.Id, second.Netns, [other], snapshot, _directory.Path);
         Assert.False(Directory.Exists(Own));
     }
 
