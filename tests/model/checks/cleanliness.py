@@ -43,7 +43,7 @@ class Leftovers(Check):
 
     def _known_addresses(self, overlays):
         model = self.model
-        known = {n.address(host, family) for n in model.networks.values() for host in (0, 1) for family in n.families}
+        known = {n.address(host, family) for n in model.networks.values() for host in (0, 1, 255) for family in n.families}
         known |= {address for holder in [*model.endpoints.values(), *model.services.values()] for address in holder.addresses.values()}
         known |= {address for service in model.services.values() for address in service.external}
         # No command prints the address that a node takes for itself.

@@ -1,4 +1,6 @@
 """Convergence: when faults end, all nodes apply the same registry."""
+import re
+
 from ..programs import concurrently
 from ..state import MANAGER, NODES
 from .base import Check
@@ -25,4 +27,11 @@ class Convergence(Check):
                 yield f'node{node} has applied revision {status["appliedRevision"]}, and the registry is at {revision}'
             else:
                 yield from (f'node{node}: {part["name"]} failed: {part.get("lastError") or part["detail"]}'
-                            for part in status['parts'] if not part['ok'])
+                            for part in status['parts'] if not part['ok'] and not self._is_about_missing_service(node, part))
+
+    def _is_about_missing_service(self, node, part):
+        """`status` rightly reports a container whose label names a service that none of its networks has."""
+        named = re.match(r"container (\w+): .* no service '(\w+)'", part.get('lastError') or '')
+        container = self.model.containers.get(named[1]) if named else None
+        return (container is not None and container.node == node
+                and all(named[2] not in endpoint.services for endpoint in self.model.endpoints_of(container)))

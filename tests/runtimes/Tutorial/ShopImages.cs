@@ -12,8 +12,8 @@ internal static class ShopImages
     private const string StartPostgres = """
         set -e
         data=/var/lib/postgresql/data
-        mkdir -p /run/postgresql
-        chown nobody $data /run/postgresql
+        mkdir -p /var/run/postgresql
+        chown nobody $data /var/run/postgresql
         as='setpriv --reuid nobody --regid nogroup --clear-groups'
         if [ ! -e $data/PG_VERSION ]; then
             echo "$POSTGRES_PASSWORD" >/tmp/password
@@ -55,9 +55,11 @@ internal static class ShopImages
     private static void Import(DockerHost host, string tar)
     {
         host.Run("import", "--change", $"ENV PATH=/usr/lib/postgresql/15/bin:{Tree.SystemPath}", tar, "shop-base");
-        var container = host.Run("create", "shop-base", "true").Text;
         foreach (var (name, command, signal) in All)
-            host.Run("commit", "--change", $"CMD {command}", "--change", $"STOPSIGNAL {signal}", container, name);
-        host.Run("rm", container);
+        {
+            var container = host.Run("create", "--stop-signal", signal, "shop-base", "true").Text;
+            host.Run("commit", "--change", $"CMD {command}", container, name);
+            host.Run("rm", container);
+        }
     }
 }

@@ -47,8 +47,10 @@ internal sealed class TutorialHosts : IDisposable
             {
                 if (line.Text == "reboot")
                     Reboot(Docker.Hosts[node - 1]);
+                else if (Run(node, line.Text) is var result && result.Code == 0)
+                    Output.Compare(Page, line, result.Output);
                 else
-                    Output.Compare(Page, line, Run(node, line.Text).Succeeded().Output);
+                    Assert.Fail($"node{node}$ {line.Text}\n{result.Output}{Run(node, "docker compose ps -a; docker compose logs -n 9").Output}");
             }
         }
     }
