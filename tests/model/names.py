@@ -37,10 +37,10 @@ class Lookup:
 
 
 def usual_server(model, container):
-    """The resolver's fixed address needs a default route. The gateway's does not."""
-    if container.docker:
-        return DOCKER_RESOLVER
-    return RESOLVER if model.has_egress(container) else model.networks_of(container)[0].gateway()
+    """The resolver's fixed address needs a default route, and so does the upstream of Docker's resolver. The gateway does not."""
+    if not model.has_egress(container):
+        return model.networks_of(container)[0].gateway()
+    return DOCKER_RESOLVER if container.docker else RESOLVER
 
 
 def backend_addresses(model, service, family):

@@ -10,7 +10,6 @@ namespace OverlayNet.Vip.Ingress;
 internal sealed class ContainerPorts(string owner)
 {
     private const string Name = "container ports";
-    private const uint MainTable = 254;
     private readonly ContainerPortTables[] _families = [new(NfFamily.IPv4, owner), new(NfFamily.IPv6, owner)];
 
     // VNIs of networks whose namespace is known to have none of these tables. Most networks are opened only once.
@@ -69,7 +68,7 @@ internal sealed class ContainerPorts(string owner)
             from task in network.Tasks
             let address = family == NfFamily.IPv4 ? task.Address4 : task.Address6
             where address is not null && subnet is not null && task.Ports.Count > 0
-            let isDefaultRoute = HasDefaultRoute(task, subnet!.Value)
+            let isDefaultRoute = DefaultRoutes.IsThrough(task, subnet!.Value)
             where isDefaultRoute is not null
             from port in task.Ports
             where port.Address is null || port.Address.AddressFamily == address.AddressFamily
@@ -78,24 +77,6 @@ internal sealed class ContainerPorts(string owner)
             .Find(address => IngressTables.FamilyOf(address) == family) is { } inside
                 ? new NetworkForwards(network, inside, forwards)
                 : null;
-    }
-
-    /// <summary>Whether a container's preferred default route goes through a subnet; null: the container has ended.</summary>
-    private static bool? HasDefaultRoute(VipTask task, IPNetwork subnet)
-    {
-        try
-        {
-            using var netns = NetworkNamespace.Open(task.NetnsPath);
-            using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
-            return new RouteRoutes(socket).Dump()
-                .Where(route => route is { Table: MainTable, Type: RouteType.Unicast, Destination.PrefixLength: 0 }
-                    && route.Destination.BaseAddress.AddressFamily == subnet.BaseAddress.AddressFamily)
-                .OrderBy(route => route.Metric).Select(route => route.Gateway).FirstOrDefault() is { } gateway && subnet.Contains(gateway);
-        }
-        catch (KernelException)
-        {
-            return null;
-        }
     }
 
     /// <summary>Returns the services' published ports, and reports those that a container had taken before.</summary>

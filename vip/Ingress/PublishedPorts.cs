@@ -60,7 +60,8 @@ public sealed class PublishedPorts(string owner, string? hostNamespace = null, T
         var waysByVni = concerned.ToDictionary(network => network.Vni, network =>
             config.Settled.Contains(network.Vni) && _ways.TryGetValue(network.Vni, out var known)
                 ? known
-                : [.. WaysIn.Of(network)]);
+                : [.. WaysIn.Of(network).Select(
+                    way => way.PublishedProtocol == VipPort.Udp ? way with { Tasks = DefaultRoutes.UdpTasks(network) } : way)]);
         var ways = config with { Networks = [.. waysByVni.Values.SelectMany(networks => networks)] };
         var inside = write ? _balancer.Apply(ways) : _balancer.Observe(ways);
         var changes = inside.Changes.ToList();

@@ -43,6 +43,26 @@ public sealed class SeveralNetworksTests(TwoNetworksCluster world) : IClassFixtu
     }
 
     [Fact]
+    public void A_UDP_server_on_all_addresses_answers_on_a_network_that_does_not_have_its_default_route()
+    {
+        _node.Cli("service", "create", "--network", "front", "--port", "8083:80/udp", "datagrams");
+        var server = world.Cluster.Attach("datagrams-1", _node, "back");
+        server.Attach("front", "datagrams");
+        server.Start("python3", "-uc", """
+            import socket
+            server = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)
+            server.bind(('::', 80))
+            print('listening')
+            while True:
+                server.sendto(b'answer', server.recvfrom(99)[1])
+            """).Says("listening");
+
+        foreach (var address in new[] { _node.Address, _node.Address6 })
+            Assert.Equal("answer", Commands.In(world.Cluster.Outside, "bash", "-c",
+                $"exec 3<>/dev/udp/{address}/8083; echo >&3; timeout 10 dd status=none count=1 <&3").Text);
+    }
+
+    [Fact]
     public void Detaching_hands_the_default_route_over_and_leaves_no_rules()
     {
         var container = world.Cluster.AddContainer("leaver", _node);

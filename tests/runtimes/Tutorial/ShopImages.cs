@@ -42,7 +42,8 @@ internal static class ShopImages
             Directory.CreateDirectory($"{work}/usr/local/bin");
             File.CreateSymbolicLink($"{work}/usr/local/bin/wget", "/bin/busybox");
             Commands.Run("tar", "-cf", $"{work}/root.tar", "--exclude=libLLVM*", "--exclude=libz3*", "--exclude=bitcode",
-                "--exclude=./var/lib/apt", "--exclude=./usr/share/doc", "--exclude=./usr/share/locale", "--exclude=perl*", "--exclude=./dev/*",
+                "--exclude=./var/lib/apt", "--exclude=./usr/share/doc", "--exclude=./usr/share/locale", "--exclude=perl*",
+                    "--exclude=./dev/*",
                 "-C", root, ".", "-C", work, "./start-postgres", "./app.py", "./usr/local/bin/wget").Succeeded();
             Parallel.ForEach(hosts, host => Import(host, $"{work}/root.tar"));
         }

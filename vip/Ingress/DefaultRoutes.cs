@@ -1,0 +1,54 @@
+using System.Net;
+using OverlayNet.Kernel;
+using OverlayNet.Kernel.Netlink;
+
+namespace OverlayNet.Vip.Ingress;
+
+/// <summary>Reads where containers' default routes lead, which decides whether they can answer a client at its own address.</summary>
+internal static class DefaultRoutes
+{
+    private const uint MainTable = 254;
+
+    /// <summary>Whether the container's default route has its gateway in a subnet; null: the container has ended.</summary>
+    internal static bool? IsThrough(VipTask task, IPNetwork subnet)
+    {
+        try
+        {
+            using var netns = NetworkNamespace.Open(task.NetnsPath);
+            using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
+            return new RouteRoutes(socket).Dump()
+                .Where(route => route is { Table: MainTable, Type: RouteType.Unicast, Destination.PrefixLength: 0 }
+                    && route.Destination.BaseAddress.AddressFamily == subnet.BaseAddress.AddressFamily)
+                .OrderBy(route => route.Metric).Select(route => route.Gateway).FirstOrDefault() is { } gateway && subnet.Contains(gateway);
+        }
+        catch (KernelException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>
+    /// The network's containers, without the addresses of UDP backends whose default route is elsewhere, so that the balancer masquerades
+    /// their clients. A UDP server that listens on all addresses usually answers from the address of its default route, which no source
+    /// rule can correct. Backends of a service that promises the client's address stay as they are.
+    /// </summary>
+    internal static List<VipTask> UdpTasks(VipNetwork network)
+    {
+        var backends = (
+            from service in network.Services
+            from port in WaysIn.PortsOf(service)
+            where port.Protocol == VipPort.Udp
+            from server in service.RealServers
+            group port by server.EndpointId into ports
+            where !ports.Any(port => port.PublishLocalOnly)
+            select ports.Key).ToHashSet();
+        return
+        [
+            .. network.Tasks.Select(task => !backends.Contains(task.EndpointId) ? task : task with
+            {
+                Address4 = network.Subnet4 is { } subnet4 && IsThrough(task, subnet4) == false ? null : task.Address4,
+                Address6 = network.Subnet6 is { } subnet6 && IsThrough(task, subnet6) == false ? null : task.Address6,
+            }),
+        ];
+    }
+}
