@@ -28,7 +28,7 @@ internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container
         try
         {
             // The endpoint's driver options override the container's labels.
-            options = DriverOptions.From(endpoint.Labels, container.Config?.Labels ?? []);
+            options = IsOneOff(attached) ? new() : DriverOptions.From(endpoint.Labels, container.Config?.Labels ?? []);
         }
         catch (RegistryException e)
         {
@@ -36,8 +36,10 @@ internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container
         }
         var network = snapshot.Networks[endpoint.NetworkId];
         // A container's labels never change, so services are only added. Others may come from an operator or through Consul's API.
-        var services = endpoint.Served().Union(ContainerNames.Services(snapshot, network, options.Service).Ids).ToList();
-        var joins = services.Count > endpoint.Served().Count();
+        // A one-off container leaves those that an inherited driver option has put it in.
+        var kept = IsOneOff(attached) && !attached.WasInspected ? [] : endpoint.Served();
+        var services = kept.Union(ContainerNames.Services(snapshot, network, options.Service).Ids).ToList();
+        var joins = !services.SequenceEqual(endpoint.Served());
         var names = new ContainerNames(snapshot, network, endpoint.NodeId, services);
         var own = container.Name.TrimStart('/');
         var name = attached.Docker is null && options.Name is null ? endpoint.Name : names.Rename(endpoint, options.Name ?? own);
@@ -62,6 +64,14 @@ internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container
     }
 
     private static EndpointUpdateRequest? OrNull(EndpointUpdateRequest change) => change == new EndpointUpdateRequest() ? null : change;
+
+    /// <summary>
+    /// A container of <c>docker compose run</c> has its Compose service's labels, but runs another command. Compose gives it the
+    /// service's name only with <c>--use-aliases</c>.
+    /// </summary>
+    private bool IsOneOff(ContainerEndpoint attached) => container.Config?.Labels is { } labels
+        && labels.GetValueOrDefault("com.docker.compose.oneoff") == "True"
+        && !(attached.Docker?.Aliases ?? attached.Endpoint.Aliases).Contains(labels.GetValueOrDefault("com.docker.compose.service", ""));
 
     /// <returns>Null: they are up to date.</returns>
     private Dictionary<string, string>? Labels(ContainerEndpoint attached, RuntimeState state)

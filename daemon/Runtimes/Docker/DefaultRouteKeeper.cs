@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
@@ -34,13 +35,22 @@ internal sealed partial class DefaultRouteKeeper(
             var networks = (container?.Networks ?? []).Select(entry => Describe(entry.Key, entry.Value)).ToList();
             if (networks.Count > 1 && container?.SandboxKey is { Length: > 0 } sandbox)
                 DefaultRouteSwitch.Move(sandbox, [.. networks.SelectMany(network => network.Gateways)],
-                    own => Holder(networks, networks.Find(network => network.Id == networkId), own)?.Gateways ?? []);
+                    own => Gateways(networks, networks.Find(network => network.Id == networkId), own));
         }
         catch (Exception e) when (e is DockerException or KernelException or OperationCanceledException)
         {
             Log.Failed(logger, containerId, e.Reason());
         }
     }
+
+    /// <summary>The gateways that the default routes are to have. Each IP family has its own route, and its own holder. Pure.</summary>
+    /// <inheritdoc cref="Holder"/>
+    internal static IEnumerable<IPAddress> Gateways(IReadOnlyList<Candidate> networks, Candidate? joined, IReadOnlyList<IPAddress> own) =>
+        from family in new[] { AddressFamily.InterNetwork, AddressFamily.InterNetworkV6 }
+        let able = networks.Where(network => network.Gateways.Any(gateway => gateway.AddressFamily == family)).ToList()
+        from gateway in Holder(able, joined, [.. own.Where(gateway => gateway.AddressFamily == family)])?.Gateways ?? []
+        where gateway.AddressFamily == family
+        select gateway;
 
     /// <summary>The overlay network that is to have the default route. Null: the route stays where it is. Pure.</summary>
     /// <param name="joined">Null after a disconnect.</param>

@@ -56,10 +56,10 @@ internal sealed class DockerApi : IDisposable
     public Task<List<DockerContainerEntry>> ContainersAsync(CancellationToken cancellation) =>
         GetAsync("containers/json", DockerJson.Default.ListDockerContainerEntry, cancellation);
 
-    /// <summary>Containers that podman is stopping. Docker does not have this status.</summary>
-    public Task<List<DockerContainerEntry>> StoppingContainersAsync(CancellationToken cancellation) =>
-        GetAsync($"containers/json?all=true&filters={Uri.EscapeDataString("""{"status":["stopping"]}""")}",
-            DockerJson.Default.ListDockerContainerEntry, cancellation);
+    /// <summary>Containers that podman is stopping. Docker does not have this state, and podman 5 refuses it as a filter.</summary>
+    public async Task<List<DockerContainerEntry>> StoppingContainersAsync(CancellationToken cancellation) =>
+        (await GetAsync("containers/json?all=true", DockerJson.Default.ListDockerContainerEntry, cancellation))
+            .FindAll(container => container.State == "stopping");
 
     /// <returns>Null: no container has this full id.</returns>
     public async Task<DockerContainer?> ContainerAsync(string id, CancellationToken cancellation)

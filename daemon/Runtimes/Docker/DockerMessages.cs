@@ -50,6 +50,7 @@ internal sealed record DockerNetworkCreate
 internal sealed record DockerContainerEntry
 {
     public string Id { get; set; } = "";
+    public string? State { get; init; }
 }
 
 internal sealed record DockerHostConfig

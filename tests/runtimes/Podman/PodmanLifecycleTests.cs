@@ -63,7 +63,9 @@ public abstract class PodmanLifecycleScenario(CniCluster world)
         pool.IsServedBy("by-label");
         Podman("unpause", "checked");
         pool.Await("checked", "healthy");
-        Assert.Contains("connected to podman", Worker.Cli("status").Output, StringComparison.Ordinal);
+        var status = Worker.CliJson("status")["parts"]!.AsArray().Single(part => (string?)part!["name"] == "podman")!;
+        Assert.Contains("connected to podman", (string)status["detail"]!, StringComparison.Ordinal);
+        Assert.True((bool)status["ok"]!, status.ToJsonString());
 
         var stop = Task.Run(() => podman(["stop", "--time", "50", "checked"]));
         pool.Await("checked", "stopping");

@@ -15,6 +15,12 @@ public abstract class TutorialScenarios(DockerCluster cluster, ITestOutputHelper
         hosts.Type("Deploy");
         Assert.NotEqual(0, hosts.Run(1, "curl -sSk --resolve other.example.com:443:192.0.2.1 https://other.example.com/").Code);
 
+        // It has the service's labels, and does not listen.
+        hosts.Run(1, "docker compose run --detach --name migration proxy sleep 1d").Succeeded();
+        Wait.Until("the container is known", () => cluster.Manager.TryCli("endpoint", "inspect", "migration").Code == 0);
+        Assert.Equal(2, cluster.Manager.CliJson("service", "backends", "proxy").AsArray().Count);
+        hosts.Run(1, "docker rm --force migration").Succeeded();
+
         // Each client reaches all three copies, although one runs on its own host and has the service's name as a Docker alias.
         Assert.All(WithoutFailures(hosts, "Scale", 1, 2), result => Assert.Equal(3, result.Answers.Count));
         Assert.All(WithoutFailures(hosts, "Update without downtime", 1, 2),

@@ -32,6 +32,7 @@ public sealed partial class ValueSyntaxTests
         ["--slow-start"] = (Seconds, "0 to 1d"),
         ["--startup-delay"] = (Milliseconds, "0 to 1h"),
         ["--stop-on-client-after"] = (Seconds, "10s to 366d"),
+        ["--timeout"] = (Seconds, "0 to 1d"),
         ["--ttl"] = (Seconds, "1s to 366d"),
         ["agent.heartbeat"] = (Seconds, "100ms to 1d"),
         ["agent.resync"] = (Seconds, "100ms to 1d"),

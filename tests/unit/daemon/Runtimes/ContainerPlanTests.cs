@@ -54,6 +54,18 @@ public class ContainerPlanTests
     }
 
     [Fact]
+    public void A_container_of_compose_run_is_a_backend_only_with_use_aliases()
+    {
+        Dictionary<string, string> labels =
+            new() { ["overlaynet.service"] = "web", ["com.docker.compose.oneoff"] = "True", ["com.docker.compose.service"] = "web" };
+        var service = Plan(Fresh, "/shop-web-run-1", aliases: ["web"], labels: labels).Change!.Service;
+
+        Assert.NotNull(service);
+        Assert.Null(Plan(Fresh, "/shop-web-run-1", labels: labels).Change!.Service);
+        Assert.Equal("", Plan(Fresh with { ServiceId = service }, "/shop-web-run-1", labels: labels).Change!.Service);
+    }
+
+    [Fact]
     public void Aliases_include_Dockers_short_id()
     {
         var (change, _) = Plan(Fresh, "/a", aliases: ["nick", ContainerId[..12], "Other_Nick"]);
@@ -152,7 +164,7 @@ public class ContainerPlanTests
         {
             Name = "a",
             Aliases = ["nick"],
-            Labels = new Dictionary<string, string>(Fresh.Labels) { [RuntimeLabels.DockerContainer] = ContainerId },
+            Labels = Plan(Fresh, "/a").Change!.Labels!,
         };
         Assert.Equal((null, null), Plan(settled, "/a", aliases: ["nick"]));
     }

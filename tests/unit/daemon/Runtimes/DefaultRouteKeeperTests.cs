@@ -37,6 +37,17 @@ public sealed class DefaultRouteKeeperTests
         Assert.Null(Holder([Edge, Bridge], null, []));
     }
 
+    [Fact]
+    public void The_IPv6_route_of_a_later_network_does_not_take_the_IPv4_route()
+    {
+        var gateway6 = IPAddress.Parse("fd00:4::1");
+        var dualStack = new Candidate("both", "both", 0, [IPAddress.Parse("10.4.0.1"), gateway6], IsOverlay: true, IsKnownToDocker: false);
+
+        Assert.Equal([gateway6], Gateways([Edge, dualStack], null, [gateway6]));
+        Assert.Equal([gateway6], Gateways([Bridge, dualStack], null, [gateway6]));
+        Assert.Equal([Edge.Gateways[0], gateway6], Gateways([Edge, dualStack, Bridge], Bridge, [gateway6]));
+    }
+
     private static Candidate Network(string name, byte subnet, bool overlay) =>
         new(name, name, 0, [new IPAddress([10, subnet, 0, 1])], overlay, IsKnownToDocker: true);
 }
