@@ -36,6 +36,32 @@ public sealed class DeploymentTests(HealthCluster health)
             health.Manager.TryCli("service", "wait", service.Name, "--healthy", "2", "--timeout", "0").Error, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void A_name_stands_for_the_services_that_one_cluster_file_has_on_several_networks()
+    {
+        var file = Path.Combine(health.Manager.Directory, "both.yaml");
+        File.WriteAllText(file, """
+            name: both
+            networks: {left: {}, right: {}}
+            services: [{name: both, network: left}, {name: both, network: right}]
+            """);
+        health.Manager.Cli("apply", "-f", file);
+        var container = health.Cluster.Attach("on-both", Worker, "left", "both");
+        Assert.Equal(1, Worker.TryCli("service", "wait", "both", "--timeout", "0").Code);
+
+        container.Attach("right", "both");
+        Assert.Equal("on-both", Worker.Cli("service", "wait", "both").Text);
+        var states = Worker.Cli("service", "rollout", "--force", "both", "--", Overlaynet, "--socket", health.Manager.Socket, "endpoint",
+            "ls",
+            "--node", "node2", "--format", "{{.Name}} {{.State}}");
+        Assert.Equal(2, states.Lines.Count(line => line == "on-both draining"));
+
+        health.Manager.Cli("service", "create", "--network", HealthCluster.Network, "both");
+        Assert.Equal(2, Worker.TryCli("service", "wait", "both").Code);
+        health.Manager.Cli("service", "rm", "--network", HealthCluster.Network, "both");
+        container.Remove();
+    }
+
     [Theory]
     [InlineData("wait no-such-service", "no-such-service")]
     [InlineData("wait NAME --node no-such-node", "no-such-node")]
@@ -85,6 +111,14 @@ public sealed class DeploymentTests(HealthCluster health)
         var refused = Worker.TryCli("service", "rollout", service.Name, "--", "echo", "ran");
         Assert.Equal((1, ""), (refused.Code, refused.Output));
         Assert.Contains("no healthy backend on another node", refused.Error, StringComparison.Ordinal);
+
+        health.Manager.Cli("node", "drain", "node2");
+        Wait.Until("node2 knows", () => (string?)Worker.CliJson("node", "inspect", "node2")[0]!["availability"] == "drain");
+        var drained = Worker.TryCli("service", "rollout", "--force", service.Name, "--", "echo", "ran");
+        health.Manager.Cli("node", "activate", "node2");
+        Assert.Equal((1, ""), (drained.Code, drained.Output));
+        Assert.Contains("node node2 is drained", drained.Error, StringComparison.Ordinal);
+        Worker.Cli("service", "wait", service.Name);
 
         // An open connection keeps the drain from ending.
         var vip = health.Manager.CliJson("service", "inspect", service.Name)[0]!["vip4"];

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Kernel;
+using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Deployment;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
@@ -52,14 +53,24 @@ internal static class DeploymentCommands
             if (shell.IsForPeer(parsed))
                 throw new CommandFailure(ExitCodes.BadInput, "--dc: a rollout replaces the containers of the node that it runs on",
                     "run the command on a node of that data centre, without --dc");
-            var path = Objects.PathOf(ServiceCommands.ListPath, parsed.GetValue(reference)!, parsed, network);
-            var service = await api.GetAsync(path, OverlayNetJson.Default.Service, cancellation);
-            var node = (await api.GetAsync("/v1/status", OverlayNetJson.Default.StatusReport, cancellation)).NodeName!;
+            var (name, onNetwork) = (parsed.GetValue(reference)!, parsed.GetValue(network));
+            // Draining a container for one of its services drains it for all.
+            var service = (await NamedServices.FindAsync(api, name, onNetwork, cancellation))[0];
+            var node = await OwnNodeAsync(api, cancellation);
             var drained = await ReplaceAsync(new Rollout(api, service, node, progress), parsed.GetValue(force), parsed.GetValue(program)!);
-            Write(shell, parsed, await new HealthyBackends(api, service.Name, service.NetworkId, node).WaitAsync(
+            Write(shell, parsed, await new HealthyBackends(api, name, onNetwork, node).WaitAsync(
                 parsed.GetValue(healthy) ?? Math.Max(drained, 1), timeout.ValueIn(parsed) ?? DefaultTimeout, progress, cancellation));
         });
         return command;
+    }
+
+    private static async Task<string> OwnNodeAsync(ApiClient api, CancellationToken cancellation)
+    {
+        var id = (await api.GetAsync("/v1/status", OverlayNetJson.Default.StatusReport, cancellation)).NodeId;
+        var node = await api.GetAsync($"/v1/nodes/{id}", OverlayNetJson.Default.Node, cancellation);
+        return node.Availability != NodeAvailability.Drain ? node.Name : throw new CommandFailure(ExitCodes.Failed,
+            $"node {node.Name} is drained, so none of its backends can become healthy",
+            $"run 'overlaynet node activate {node.Name}' first");
     }
 
     /// <returns>How many backends were drained.</returns>

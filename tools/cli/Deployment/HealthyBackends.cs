@@ -6,7 +6,7 @@ namespace OverlayNet.Tools.Deployment;
 
 /// <summary>Waits until a service has enough healthy backends and every node sends traffic to them.</summary>
 /// <param name="service">The service's name or id.</param>
-/// <param name="network">Null: the service's name is unambiguous.</param>
+/// <param name="network">Null: see <see cref="NamedServices"/>.</param>
 /// <param name="node">Name or id of the node whose backends count; null: all nodes.</param>
 internal sealed class HealthyBackends(ApiClient api, string service, string? network, string? node)
 {
@@ -16,9 +16,9 @@ internal sealed class HealthyBackends(ApiClient api, string service, string? net
     // A short timeout must still get one answer from a daemon that works.
     private static readonly TimeSpan MinRequestTime = TimeSpan.FromSeconds(7);
 
-    /// <summary>Whether a backend of this cluster passes its checks and gets new connections.</summary>
+    /// <summary>Whether a backend passes its checks and gets new connections.</summary>
     public static bool IsServing(BackendReport backend) =>
-        backend is { State: EndpointState.Healthy or EndpointState.Recovering, Weight: > 0, Origin: not BackendOrigin.Failover };
+        backend is { State: EndpointState.Healthy or EndpointState.Recovering, Weight: > 0 };
 
     /// <param name="warnings">Told about nodes that have not applied the change.</param>
     /// <returns>The healthy backends.</returns>
@@ -33,12 +33,14 @@ internal sealed class HealthyBackends(ApiClient api, string service, string? net
         {
             try
             {
-                var backends = await ReadAsync(limit.Token);
+                var services = await NamedServices.FindAsync(api, service, network, limit.Token);
+                var backends = await WorstAsync(services, limit.Token);
                 if (backends.Count(IsServing) >= count)
                 {
-                    await WaitForNodesAsync(warnings, limit.Token);
+                    foreach (var one in services)
+                        await WaitForNodesAsync(one.NetworkId, warnings, limit.Token);
                     // The first answer may have come from this node's cache, just before a manager became reachable.
-                    backends = await ReadAsync(limit.Token);
+                    backends = await WorstAsync(services, limit.Token);
                     if (backends.FindAll(IsServing) is var serving && serving.Count >= count)
                         return serving;
                 }
@@ -59,19 +61,24 @@ internal sealed class HealthyBackends(ApiClient api, string service, string? net
         throw failure;
     }
 
-    /// <summary>The backends that count, healthy or not.</summary>
-    public async Task<List<BackendReport>> ReadAsync(CancellationToken cancellation)
+    /// <summary>A service's backends without those of the peers that it fails over to.</summary>
+    public static async Task<List<BackendReport>> ReadAsync(ApiClient api, Service service, CancellationToken cancellation) =>
+        (await api.GetAsync($"/v1/services/{service.Id}/backends", OverlayNetJson.Default.ListBackendReport, cancellation))
+            .FindAll(backend => backend.Origin != BackendOrigin.Failover);
+
+    /// <summary>The backends that count, of the service that has the fewest healthy ones.</summary>
+    private async Task<List<BackendReport>> WorstAsync(List<Service> services, CancellationToken cancellation)
     {
-        var backends = await api.GetAsync(ServicePath("/backends"), OverlayNetJson.Default.ListBackendReport, cancellation);
         var name = node is null ? null
             : (await api.GetAsync($"/v1/nodes/{Text.Escape(node)}", OverlayNetJson.Default.Node, cancellation)).Name;
-        return backends.FindAll(backend => backend.Origin != BackendOrigin.Failover && (name is null || backend.Node == name));
+        var all = await Task.WhenAll(services.Select(one => ReadAsync(api, one, cancellation)));
+        return all.Select(backends => backends.FindAll(backend => name is null || backend.Node == name))
+            .MinBy(backends => backends.Count(IsServing))!;
     }
 
     /// <summary>Only a manager answers this, so a node's cached state never counts as success.</summary>
-    private async Task WaitForNodesAsync(TextWriter warnings, CancellationToken cancellation)
+    private async Task WaitForNodesAsync(string networkId, TextWriter warnings, CancellationToken cancellation)
     {
-        var networkId = (await api.GetAsync(ServicePath(""), OverlayNetJson.Default.Service, cancellation)).NetworkId;
         try
         {
             var report = await api.GetAsync($"/v1/networks/{networkId}/propagation", OverlayNetJson.Default.PropagationReport,
@@ -84,8 +91,6 @@ internal sealed class HealthyBackends(ApiClient api, string service, string? net
             // A manager of an earlier release cannot tell.
         }
     }
-
-    private string ServicePath(string suffix) => $"/v1/services/{Text.Escape(service)}{suffix}{Text.Query(("network", network))}";
 
     private CommandFailure Unknown(string reason) => new(ExitCodes.Failed,
         $"cannot tell whether service '{service}' is healthy: {reason}", "check 'overlaynet status'");

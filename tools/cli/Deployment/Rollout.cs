@@ -40,7 +40,7 @@ internal sealed class Rollout(ApiClient api, Service service, string nodeName, T
     }
 
     private async Task<List<BackendReport>> ServingAsync(CancellationToken cancellation) =>
-        (await new HealthyBackends(api, service.Id, null, null).ReadAsync(cancellation)).FindAll(HealthyBackends.IsServing);
+        (await HealthyBackends.ReadAsync(api, service, cancellation)).FindAll(HealthyBackends.IsServing);
 
     private void RequireOthers(List<BackendReport> serving, bool force)
     {

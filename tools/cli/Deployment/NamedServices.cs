@@ -1,0 +1,31 @@
+using OverlayNet.Contracts;
+using OverlayNet.Tools.Api;
+using OverlayNet.Tools.Output;
+
+namespace OverlayNet.Tools.Deployment;
+
+/// <summary>Finds what a deployment command's SERVICE stands for.</summary>
+internal static class NamedServices
+{
+    /// <summary>
+    /// One service, or all of that name if one cluster file created them: a Compose service on several networks is imported as a
+    /// service on each.
+    /// </summary>
+    /// <exception cref="CommandFailure">There is no such service, or the name belongs to unrelated services.</exception>
+    public static async Task<List<Service>> FindAsync(ApiClient api, string reference, string? network, CancellationToken cancellation)
+    {
+        try
+        {
+            return [await api.GetAsync($"/v1/services/{Text.Escape(reference)}{Text.Query(("network", network))}",
+                OverlayNetJson.Default.Service, cancellation)];
+        }
+        catch (CommandFailure e) when (e.Code == "ambiguous" && network is null)
+        {
+            var named = (await api.GetAsync("/v1/services", OverlayNetJson.Default.ListService, cancellation))
+                .FindAll(service => service.Name == reference);
+            if (named.Select(service => service.Labels.GetValueOrDefault(ApplyRequest.SetLabel)).Distinct().ToList() is not [not null])
+                throw;
+            return named;
+        }
+    }
+}
