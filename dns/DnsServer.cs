@@ -33,6 +33,7 @@ public sealed partial class DnsServer : IDisposable
     private readonly TcpServer _tcp;
     private readonly UdpLoop[] _udp;
     private readonly KernelAnswers? _kernel;
+    private readonly NeighbourTable _neighbours;
     private readonly Dictionary<string, Listener> _listeners = [];
     private readonly Dictionary<string, NetworkView> _views = [];
     private readonly Dictionary<string, Scope> _scopes = [];
@@ -70,6 +71,7 @@ public sealed partial class DnsServer : IDisposable
                 "turn off either in-kernel answers or query logging.",
                 nameof(kernel));
         _kernel = kernel;
+        _neighbours = new NeighbourTable(options.NeighbourWait, _time);
         _workers = new WorkerPool(_cookies, _taps);
         _forwarder = new Forwarder(options, logger, _time);
         _dispatcher = new ForwardDispatcher(_forwarder, new QueryRelay(options, _time), _workers, options);
@@ -144,6 +146,17 @@ public sealed partial class DnsServer : IDisposable
 
             if (forwardChanged)
                 _forwarder.Apply(config.Forward, [.. config.FixedAddresses, .. config.Networks.SelectMany(n => n.ListenerAddresses)]);
+        }
+    }
+
+    /// <summary>Replaces the list of all neighbours on this node.</summary>
+    public void SetNeighbours(IReadOnlyList<DnsNeighbour> neighbours)
+    {
+        lock (_lock)
+        {
+            var added = _neighbours.Set(neighbours);
+            foreach (var id in _stopped ? [] : _views.Keys.ToList())
+                _kernel?.Forget(_kernel.NumberOf(id), added);
         }
     }
 
@@ -375,6 +388,7 @@ public sealed partial class DnsServer : IDisposable
             below.Length == 0 ? null : new DomainSet(below), _config.Forward.ForwardSingleLabel)
         {
             ForwardedLabels = labels.Length == 0 ? null : new DomainSet(labels),
+            Neighbours = _neighbours,
             OwnNetworkFirst = networkId is not null && _views.ContainsKey(networkId),
             Relay = relay is null ? null : (relay, MakeListenerView(networkId)),
         };

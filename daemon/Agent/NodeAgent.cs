@@ -78,7 +78,9 @@ internal sealed partial class NodeAgent : IAsyncDisposable
             LogEvery = options.DnsLogEvery,
             DnstapFile = options.DnstapFile,
             DnstapEvery = options.DnstapEvery,
-            Identity = options.NodeName
+            Identity = options.NodeName,
+            // Less than the 5 s after which C libraries give up on a query.
+            NeighbourWait = TimeSpan.FromSeconds(options.DockerPluginSocket is not null && File.Exists(options.DockerSocket) ? 4 : 0),
         },
             loggers.CreateLogger<DnsServer>(), time, _kernelAnswers);
         _keeper = KeeperClient.Start(Path.Combine(options.State, "keeper.sock"));

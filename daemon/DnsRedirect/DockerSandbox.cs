@@ -39,7 +39,7 @@ internal sealed class DockerSandbox(RedirectedContainer container, NetworkNamesp
     /// <returns>Whether the table had to be written.</returns>
     public bool Install(LingeringSocket nft) => netns.Run(() =>
     {
-        var table = new ContainerTable(container, IsIsolated(HasOtherNetworks()) ? [] : ResolverPorts());
+        var table = new ContainerTable(container, IsIsolated(OtherLinks().Count > 0) ? [] : ResolverPorts());
         var written = nft.Use(netns, kernel => Write(kernel, table));
         // After the table, which guards it.
         if (Sysctl.Read(RouteLocalnet) == Off)
@@ -71,8 +71,8 @@ internal sealed class DockerSandbox(RedirectedContainer container, NetworkNamesp
     /// <returns>Null: the container is isolated.</returns>
     public ClientResolver? OpenResolver(SocketType type, bool hasNodeUpstreams) => netns.Run(() =>
     {
-        var hasOtherNetworks = HasOtherNetworks();
-        if (IsIsolated(hasOtherNetworks))
+        var otherLinks = OtherLinks();
+        if (IsIsolated(otherLinks.Count > 0))
             return null;
         var socket = new Socket(AddressFamily.InterNetwork, type, ProtocolType.Unspecified);
         try
@@ -83,7 +83,10 @@ internal sealed class DockerSandbox(RedirectedContainer container, NetworkNamesp
                 { HasOwnUpstreams: true } => ClientUpstreams.Own,
                 { HasOwnUpstreams: false, IsInternal: false } when hasNodeUpstreams => ClientUpstreams.Node,
                 _ => ClientUpstreams.Host,
-            }, hasOtherNetworks);
+            }, otherLinks.Count > 0)
+            {
+                OtherAddresses = otherLinks.Count > 0 ? AddressesOf(otherLinks) : [],
+            };
         }
         catch
         {
@@ -116,11 +119,20 @@ internal sealed class DockerSandbox(RedirectedContainer container, NetworkNamesp
     /// </summary>
     private bool IsIsolated(bool hasOtherNetworks) => container is { IsInternal: true, HasOwnUpstreams: not true } && !hasOtherNetworks;
 
-    private bool HasOtherNetworks()
+    /// <returns>The indexes of the interfaces that are on other networks than overlay networks.</returns>
+    private List<int> OtherLinks()
     {
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
         return new RouteLinks(socket).Dump()
-            .Exists(link => link is { IsUp: true, Name: not "lo" } && container.Links.All(ours => ours.Mac != link.Mac));
+            .FindAll(link => link is { IsUp: true, Name: not "lo" } && container.Links.All(ours => ours.Mac != link.Mac))
+            .ConvertAll(link => link.Index);
+    }
+
+    private List<(IPAddress, int)> AddressesOf(List<int> links)
+    {
+        using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
+        return new RouteAddresses(socket).Dump().FindAll(one => links.Contains(one.Interface))
+            .ConvertAll(one => (one.Address, one.PrefixLength));
     }
 
     private List<(byte Protocol, int Port)> ResolverPorts()

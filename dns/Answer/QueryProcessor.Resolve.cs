@@ -58,8 +58,11 @@ internal sealed unsafe partial class QueryProcessor
                 continue;
             if (view.Relay is not null && network == scope.Views[^1])
                 return Withhold(WithheldAnswer.Node);
+            var mayBeNeighbour = !isService && view.Neighbours?.MayHave(hash) == true;
+            if (mayBeNeighbour && view.Relay is not null)
+                return Withhold(WithheldAnswer.Container);
             Found(network, entry, "name found in one of the client's networks");
-            _unambiguous = query.Labels == 1
+            _unambiguous = query.Labels == 1 && !mayBeNeighbour
                 && (isService || !view.OwnNetworkFirst || !HasService(view.Sources?.Views, name, relativeLength, hash));
             AnswerEntry(ref query, entry, zone, RootOwner);
             GC.KeepAlive(table);

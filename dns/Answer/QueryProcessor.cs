@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using System.Runtime.CompilerServices;
 using OverlayNet.Dns.Forward;
 using OverlayNet.Dns.Table;
@@ -13,6 +15,9 @@ internal sealed unsafe partial class QueryProcessor
 {
     /// <summary>Room a buffer needs beyond the largest answer, for the OPT record and its options.</summary>
     public const int Slack = 128;
+
+    /// <summary>A compressed owner name, type, class, TTL and data length.</summary>
+    private const int RecordHeadSize = 12;
 
     private readonly ParsedQuery[] _scratch = GC.AllocateArray<ParsedQuery>(1, pinned: true);
     private readonly ServerCookies _cookies;
@@ -197,6 +202,31 @@ internal sealed unsafe partial class QueryProcessor
         _rcode = answer[Header.Flags2] & Header.RcodeMask;
         Counters.Count((Rcode)_rcode);
         return Tap(ref _scratch[0], tcp, client);
+    }
+
+    /// <summary>Answers the query handled last (which said <see cref="Forward"/>) for a name that has only these addresses.</summary>
+    public int WriteAddresses(IPAddress[] addresses, bool tcp, in ClientAddress client)
+    {
+        ref var query = ref _scratch[0];
+        Counters.Owned++;
+        _flags1 |= Header.Aa;
+        foreach (var address in addresses)
+        {
+            var (type, length) = address.AddressFamily == AddressFamily.InterNetwork ? (RrType.A, 4) : (RrType.AAAA, 16);
+            if ((RrType)query.Type != type && (RrType)query.Type != RrType.ANY)
+                continue;
+            // Any of the addresses will do, so an answer that lacks some is not marked as truncated.
+            if (_position + RecordHeadSize + length > _limit)
+                break;
+            var data = WriteHead(WritePointer(_packet + _position, 0), type, _zone!.NegativeTtl, length);
+            address.TryWriteBytes(new Span<byte>(data, length), out _);
+            _position += RecordHeadSize + length;
+            _answers++;
+        }
+
+        if (_answers == 0)
+            Negative(Rcode.NoError, _zone!, RootOwner);
+        return Finish(ref query, tcp, client);
     }
 
     /// <summary>An empty truncated answer that makes the client come back over TCP.</summary>

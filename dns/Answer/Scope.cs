@@ -83,6 +83,9 @@ internal sealed class ListenerView(ZoneInfo zone, Scope scope, SourceMap? source
 
     public SourceMap? Sources { get; } = sources;
 
+    /// <summary>The same on all listeners, because they share the in-kernel answers; null: there are no neighbours.</summary>
+    public NeighbourTable? Neighbours { get; init; }
+
     /// <summary>
     /// On a listener for redirected queries: how to reach a client's own resolver, which gets the names that the cluster does not have,
     /// and the view to answer from when that resolver has no answer. Null on other listeners.

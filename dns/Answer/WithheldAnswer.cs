@@ -1,6 +1,6 @@
 namespace OverlayNet.Dns.Answer;
 
-/// <summary>What this server would answer to a redirected query that it leaves to the client's own resolver.</summary>
+/// <summary>What this server would answer to a redirected query whose answer depends on the client's other networks.</summary>
 internal enum WithheldAnswer
 {
     /// <summary>Nothing from its own tables: the name is external.</summary>
@@ -11,4 +11,7 @@ internal enum WithheldAnswer
 
     /// <summary>A node's address. A container on another network of the client may have the same name, and comes first.</summary>
     Node,
+
+    /// <summary>An overlay container's records. A <see cref="DnsNeighbour"/> may have the same name, and comes first.</summary>
+    Container,
 }

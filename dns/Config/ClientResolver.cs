@@ -8,7 +8,11 @@ namespace OverlayNet.Dns;
 /// <param name="Server">Where the resolver listens.</param>
 /// <param name="Upstreams">Who answers the client's external names.</param>
 /// <param name="HasOtherNetworks">The client is also on networks whose names only that resolver knows.</param>
-public sealed record ClientResolver(Socket Socket, IPEndPoint Server, ClientUpstreams Upstreams, bool HasOtherNetworks);
+public sealed record ClientResolver(Socket Socket, IPEndPoint Server, ClientUpstreams Upstreams, bool HasOtherNetworks)
+{
+    /// <summary>The client's addresses on those other networks.</summary>
+    public IReadOnlyList<(IPAddress Address, int PrefixLength)> OtherAddresses { get; init; } = [];
+}
 
 /// <summary>The servers that a redirected client's external names go to.</summary>
 public enum ClientUpstreams

@@ -57,4 +57,9 @@ public sealed record DnsServerOptions
 
     /// <summary>Makes the sockets that upstreams are asked with; null: in the process's own namespace.</summary>
     public Func<AddressFamily, SocketType, Socket>? UpstreamSocket { get; init; }
+
+    /// <summary>
+    /// For this long after the start, queries that a neighbour's name could answer wait for <see cref="DnsServer.SetNeighbours"/>.
+    /// </summary>
+    public TimeSpan NeighbourWait { get; init; }
 }

@@ -1,3 +1,4 @@
+using System.Net;
 using OverlayNet.Dns.Answer;
 using OverlayNet.Dns.Forward;
 using OverlayNet.Kernel.Loops;
@@ -69,9 +70,18 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
     {
         if (view.Relay is var (open, fallback))
         {
-            if (Parse(packet, tcp, client, view, out var withheld) is not null
+            var redirected = Parse(packet, tcp, client, view, out var withheld);
+            if (withheld == WithheldAnswer.Container)
+            {
+                if (await QueryRelay.FindNeighbourAsync(open, view.Neighbours!, redirected!.Name, client) is { } neighbour)
+                    return Finish(packet, tcp, client, view, null, neighbour: neighbour);
+            }
+            else if (redirected is not null
                 && await relay.AskAsync(open, packet, tcp, client, withheld) is var (answer, failed) && (answer is not null || failed))
+            {
                 return Finish(packet, tcp, client, view, null, answer);
+            }
+
             view = fallback;
         }
 
@@ -102,9 +112,9 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
         }
     }
 
-    /// <summary>The answer as the client gets it; SERVFAIL without a result or a relayed answer.</summary>
+    /// <summary>The answer as the client gets it; SERVFAIL without a result, a relayed answer or a neighbour.</summary>
     private unsafe byte[] Finish(byte[] packet, bool tcp, in ClientAddress client, ListenerView view, ForwardResult? result,
-        byte[]? relayed = null)
+        byte[]? relayed = null, IPAddress[]? neighbour = null)
     {
         var worker = workers.Rent();
         try
@@ -116,6 +126,10 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
             if (length == QueryProcessor.Forward && relayed is not null)
             {
                 length = processor.WriteRelayed(relayed, tcp, client);
+            }
+            else if (length == QueryProcessor.Forward && neighbour is not null)
+            {
+                length = processor.WriteAddresses(neighbour, tcp, client);
             }
             else if (length == QueryProcessor.Forward)
             {

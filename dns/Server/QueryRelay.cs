@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Dns.Answer;
 
@@ -59,6 +60,19 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
             // dockerd is not running, and its containers are.
             return (null, accepted != Accepted.OwnRecords && resolver.Upstreams == ClientUpstreams.Own);
         }
+    }
+
+    /// <summary>Does not ask the client's resolver, which would send a name that it does not know to its upstream servers.</summary>
+    /// <inheritdoc cref="NeighbourTable.Find"/>
+    public static async Task<IPAddress[]?> FindNeighbourAsync(OpenClientResolver open, NeighbourTable neighbours, byte[] name,
+        ClientAddress client)
+    {
+        var resolver = await open(client.ToIPAddress(), SocketType.Dgram);
+        resolver?.Socket.Dispose();
+        if (resolver is not { HasOtherNetworks: true })
+            return null;
+        await neighbours.Loaded;
+        return neighbours.Find(name, resolver.OtherAddresses);
     }
 
     private static bool IsAccepted(byte[] answer, Accepted accepted)

@@ -31,8 +31,25 @@ internal sealed partial class ContainerFollower(
     /// <summary>Settings of containers that could not be applied.</summary>
     public IReadOnlyList<string> Problems => [.. _problems.Values.Order(StringComparer.Ordinal)];
 
+    /// <summary>The latest inspection of each known container.</summary>
+    public IReadOnlyList<DockerContainer> Inspected
+    {
+        get
+        {
+            lock (_gate)
+                return [.. _containers.Values.Select(entry => entry.Container.Container).OfType<DockerContainer>()];
+        }
+    }
+
+    /// <summary>Called after each inspection that <see cref="Refresh"/> has started.</summary>
+    public Action? Refreshed { get; init; }
+
     /// <summary>Inspects a container and updates its endpoints, in the background.</summary>
-    public void Refresh(string id) => Begin(id, () => InspectAsync(id));
+    public void Refresh(string id) => Begin(id, async () =>
+    {
+        await InspectAsync(id);
+        Refreshed?.Invoke();
+    });
 
     /// <summary>Takes a container out of its services if the signal stops it, without asking the runtime.</summary>
     public void Signal(string id, int signal, DateTimeOffset at)

@@ -21,8 +21,10 @@ internal sealed partial class DockerFollower : IAsyncDisposable
     /// <summary>Only events show that a container is being stopped, so those that the daemon may have missed are read again.</summary>
     private static readonly TimeSpan Replay = TimeSpan.FromMinutes(10);
     private readonly CancellationTokenSource _stop = new();
+    private readonly Lock _publishing = new();
     private readonly NodeAgent _agent;
     private readonly NetworkMirror _mirror;
+    private readonly NetworkBindings _bindings;
     private readonly DefaultRouteKeeper _routes;
     private readonly DockerClaims _claims;
     private readonly RuntimeConnection _connection;
@@ -33,6 +35,7 @@ internal sealed partial class DockerFollower : IAsyncDisposable
     private readonly ILogger _logger;
     private Task _running = Task.CompletedTask;
     private DateTimeOffset _connectedAt;
+    private volatile bool _knowsAllContainers;
     private volatile string? _syncError;
     private volatile string _version = "";
 
@@ -41,7 +44,11 @@ internal sealed partial class DockerFollower : IAsyncDisposable
     {
         (_agent, _mirror, _routes, _claims, _time, _logger) = (agent, mirror, routes, claims, time, logger);
         _connection = new RuntimeConnection(Name, docker, Replay, time, logger);
-        _containers = new ContainerFollower(Name, agent, new DockerContainerEndpoints(endpoints), _connection, time, logger, _stop.Token);
+        _containers = new ContainerFollower(Name, agent, new DockerContainerEndpoints(endpoints), _connection, time, logger, _stop.Token)
+        {
+            Refreshed = PublishNeighbours,
+        };
+        _bindings = bindings;
         _repair = new DockerEndpointRepair(agent, endpoints, bindings, _containers, time, logger);
         _syncNow = new WakeSignal(time);
     }
@@ -72,6 +79,16 @@ internal sealed partial class DockerFollower : IAsyncDisposable
         _version = (await _connection.Api.VersionAsync(stop)).Version;
         await _mirror.SyncAsync(stop);
         await _repair.SyncAsync(_connection.Api, stop);
+        _knowsAllContainers = true;
+        PublishNeighbours();
+    }
+
+    private void PublishNeighbours()
+    {
+        if (!_knowsAllContainers)
+            return;
+        lock (_publishing)
+            _agent.Dns.SetNeighbours(BridgeNeighbours.Of(_containers.Inspected, id => _bindings.Find(id) is not null));
     }
 
     private void OnConnected()
@@ -98,10 +115,10 @@ internal sealed partial class DockerFollower : IAsyncDisposable
             case ("container", "kill") when StopSignals.Parse(actor.Attributes?.GetValueOrDefault("signal")) is { } signal:
                 _containers.Signal(id, signal, at);
                 break;
-            case ("container", "start" or "rename" or "pause" or "unpause" or "health_status: healthy" or "health_status: unhealthy"):
+            case ("container", "start" or "die" or "rename" or "pause" or "unpause" or "health_status: healthy" or "health_status: unhealthy"):
                 _containers.Refresh(id);
                 break;
-            case ("network", "connect") when actor.Attributes?.GetValueOrDefault("container") is { Length: > 0 } container:
+            case ("network", "connect" or "disconnect") when actor.Attributes?.GetValueOrDefault("container") is { Length: > 0 } container:
                 _containers.Refresh(container);
                 break;
             case ("network", "create" or "destroy"):

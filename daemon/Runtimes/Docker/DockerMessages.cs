@@ -108,6 +108,9 @@ internal sealed record DockerContainerEndpoint
     public string GlobalIPv6Address { get; set; } = "";
     public List<string>? Aliases { get; init; }
 
+    /// <summary>Each is <c>container:alias</c>.</summary>
+    public List<string>? Links { get; init; }
+
     /// <summary>All names of the container on the network; since Docker 25.</summary>
     public List<string>? DNSNames { get; init; }
 }

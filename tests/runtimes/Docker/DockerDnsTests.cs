@@ -89,6 +89,54 @@ public abstract class DockerDnsScenarios : IDisposable
     }
 
     [Fact]
+    public void A_bridge_neighbour_hides_overlay_containers_with_its_name_but_not_a_service()
+    {
+        var (shared, bridge) = ($"{_network}-shared", $"{_network}-bridge");
+        _cluster.CreateNetwork(shared, "--subnet", "10.237.0.0/24", "--subnet6", "fd37:1::/64");
+        var vip = CreateService(shared, "web");
+        using var far = _cluster.Cluster.Attach("db", _cluster.Manager, shared);
+        _host.Run("network", "create", "--ipv6", "--subnet", "fd37:2::/64", $"{_network}-six-bridge");
+        _host.Run("network", "create", bridge);
+        StartOn(shared, "stranger", "--network-alias", "queue", "--network-alias", "store", "--network-alias", "six");
+        StartOn(shared, "client");
+        _host.Run("network", "connect", "--link", "db:store", bridge, "client");
+        _host.Run("network", "connect", $"{_network}-six-bridge", "client");
+        var stranger = _host.Address("stranger", shared);
+        using var client = new OneSocketClient(Sandbox("client"));
+        // Now the kernel has the answer.
+        Wait.Until("the remote container resolves", () => client.Ask("db") == far.Address);
+        Assert.Single(Dig("client", "db", "AAAA"));
+
+        StartOn(bridge, "db", "--network-alias", "queue", "--network-alias", "web");
+        StartOn($"{_network}-six-bridge", "six", "--ip6", "fd37:2::66");
+        var neighbour = _host.Address("db", bridge);
+        Wait.Until("the neighbours resolve", () => client.Ask("db") == neighbour && Dig("client", "six", "AAAA") is ["fd37:2::66"]);
+
+        // Answers to other clients must not reach this one through the kernel, whichever listener gave them.
+        Assert.Equal([far.Address!, stranger], Dig("stranger", "+nocookie", "db", "queue"));
+        Assert.Equal([far.Address!], In("stranger", "dig", "@169.254.53.53", "+short", "+nocookie", "db").Lines);
+        string[] names = ["db", "DB", "queue", "store", "web", "stranger", $"db.{shared}"];
+        string[] answers = [neighbour, neighbour, neighbour, neighbour, vip, stranger, far.Address!];
+        Assert.Equal(answers, names.Select(client.Ask));
+        Assert.Equal(answers, Dig("client", ["+tcp", .. names]));
+        Assert.Contains("ANSWER: 0", In("client", "dig", "@127.0.0.11", "db", "AAAA").Output, StringComparison.Ordinal);
+        Assert.Equal([neighbour], _host.Exec("client", "resolve", "db").Lines);
+        _host.Run("create", "--name", "new", "--network", shared, Images.Busybox, "resolve", "db");
+        _host.Run("network", "connect", bridge, "new");
+        Assert.Equal([neighbour], _host.Run("start", "-a", "new").Lines);
+
+        _host.Node.Kill();
+        client.Send("db");
+        _host.Node.Start();
+        Assert.Equal(neighbour, client.Receive());
+
+        _host.Run("network", "disconnect", bridge, "db");
+        _host.Run("kill", "six");
+        Wait.Until("the overlay containers resolve again", () => (client.Ask("db"), client.Ask("six")) == (far.Address, stranger));
+        Assert.DoesNotMatch(@"query\[\w+\] (db|queue|store|six|stranger) ", _upstream.End("TERM"));
+    }
+
+    [Fact]
     public void The_nodes_upstream_servers_replace_the_hosts()
     {
         using var hosts = NameServer(_cluster.Cluster.Outside, PrivateServer, PrivateAnswer);
