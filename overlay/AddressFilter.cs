@@ -24,7 +24,6 @@ internal static class AddressFilter
 
     // The register after a port's name and MAC.
     private const int AddressRegister = NameRegisters + 2;
-    private const ushort TypeIPv4 = 0x0800, TypeArp = 0x0806, TypeIPv6 = 0x86dd;
     private const byte RouterSolicitation = 133, RouterAdvertisement = 134, NeighbourSolicitation = 135, NeighbourAdvertisement = 136,
         Redirect = 137;
 
@@ -49,11 +48,12 @@ internal static class AddressFilter
             .. from outer in VlanTypes
                from inner in VlanTypes
                select Rule("nested VLAN tags", e => FrameType(FrameType(e, 0, outer), 1, inner).Drop()),
-            Rule("ARP", e => Type(e, TypeArp).Verdict(NfVerdict.Goto(Arp))),
-            Rule("ICMPv6", e => Type(e, TypeIPv6).MatchL4Protocol(Icmp6).Verdict(NfVerdict.Jump(Discovery))),
+            Rule("ARP", e => e.EtherType(TypeArp).Verdict(NfVerdict.Goto(Arp))),
+            Rule("ICMPv6", e => e.EtherType(TypeIPv6).MatchL4Protocol(Icmp6).Verdict(NfVerdict.Jump(Discovery))),
             .. Families.SelectMany(Sources),
         ])
-        .With(new NfChain(Arp), Claims(false, (e, register) => e.Payload(NfPayloadBase.Network, 14, 4, register), e => Type(e, TypeArp)))
+        .With(new NfChain(Arp), Claims(false, (e, register) => e.Payload(NfPayloadBase.Network, 14, 4, register), e =>
+            e.EtherType(TypeArp)))
         .With(new NfChain(Discovery),
         [
             Rule("only the node is the gateway", e => Message(e, RouterAdvertisement).Counter().Drop()),
@@ -165,10 +165,11 @@ internal static class AddressFilter
     /// </summary>
     private static NamedRule[] Sources(bool ipv6)
     {
-        NfExpressions From(NfExpressions e, string set) => Type(e, ipv6 ? TypeIPv6 : TypeIPv4).LoadSource(ipv6).Lookup(Of(set, ipv6), 0);
+        NfExpressions From(NfExpressions e, string set) =>
+            e.EtherType(ipv6 ? TypeIPv6 : TypeIPv4).LoadSource(ipv6).Lookup(Of(set, ipv6), 0);
         return
         [
-            Rule("its own address", e => FromOwn(Type(e, ipv6 ? TypeIPv6 : TypeIPv4), ipv6).Accept()),
+            Rule("its own address", e => FromOwn(e.EtherType(ipv6 ? TypeIPv6 : TypeIPv4), ipv6).Accept()),
             Rule("the gateway's address", e => From(e, Gateways).Counter().Drop()),
             .. InitialTtls.Select(ttl => Rule("another's address", e => From(e, Assigned)
                 .Payload(NfPayloadBase.Network, ipv6 ? 7 : 8, 1, 0).Compare(NfCompare.Equal, 0, [ttl]).Counter().Drop())),
@@ -227,12 +228,8 @@ internal static class AddressFilter
     private static NfExpressions FrameType(NfExpressions e, int tags, ushort type) =>
         e.Payload(NfPayloadBase.LinkLayer, 12 + 4 * tags, 2, 0).Compare(NfCompare.Equal, 0, [(byte)(type >> 8), (byte)type]);
 
-    /// <summary>The EtherType behind a VLAN tag, if there is one.</summary>
-    private static NfExpressions Type(NfExpressions e, ushort type) =>
-        e.Meta(NfMeta.Protocol, 0).Compare(NfCompare.Equal, 0, [(byte)(type >> 8), (byte)type]);
-
     private static NfExpressions Message(NfExpressions e, byte type) =>
-        Type(e, TypeIPv6).MatchL4Protocol(Icmp6).Payload(NfPayloadBase.Transport, 0, 1, 0).Compare(NfCompare.Equal, 0, [type]);
+        e.EtherType(TypeIPv6).MatchL4Protocol(Icmp6).Payload(NfPayloadBase.Transport, 0, 1, 0).Compare(NfCompare.Equal, 0, [type]);
 
     /// <summary>Loads the port's name and the frame's source MAC.</summary>
     private static NfExpressions Sender(NfExpressions e) =>

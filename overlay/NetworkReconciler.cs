@@ -69,8 +69,12 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
         var ingress = EnsureOwn(socket, links, bridge, tables, network.Ingress?.Mac, IngressName, IngressPortName, LocalPort);
         var vipLink = EnsureOwn(socket, links, bridge, tables, network.VipMac, VipName, VipPortName, VipPort);
         if (!linksOnly && config.FiltersAddresses)
+        {
+            account.Try(network.Name, "set the filter for reused addresses",
+                () => nft.Use(netns, kernel => InboundFilter.Apply(account, network, kernel)));
             account.Try(network.Name, "set the anti-spoofing address filter", () => nft.Use(netns,
                 kernel => AddressFilter.Apply(account, config, network, links.Dump().Select(link => link.Name).ToHashSet(), kernel)));
+        }
         new EndpointReconciler(account, config, network, _mark, _mtu, socket, FilterPort).Run(bridge, tables, linksOnly);
         var transit = new TransitReconciler(account, config, network, _mark, host, netns).Run(socket, links);
         string?[] addressed =

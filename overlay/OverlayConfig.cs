@@ -109,6 +109,9 @@ public sealed record OverlayNetwork
     /// <summary>Containers on this node.</summary>
     public IReadOnlyList<LocalEndpoint> Endpoints { get; init; } = [];
 
+    /// <summary>Null: other nodes reach all of <see cref="Endpoints"/>.</summary>
+    public InboundBlock? Blocked { get; init; }
+
     /// <summary>Containers and nodes' own endpoints on other nodes.</summary>
     public IReadOnlyList<RemoteEndpoint> Remotes { get; init; } = [];
 

@@ -10,6 +10,7 @@ namespace OverlayNet.Overlay;
 internal static class RuleParts
 {
     internal const byte Udp = 17, Icmp6 = 58;
+    internal const ushort TypeIPv4 = 0x0800, TypeArp = 0x0806, TypeIPv6 = 0x86dd;
 
     /// <summary>Length of an interface name in a key, and how many registers it takes.</summary>
     internal const int NameLength = 16, NameRegisters = 4;
@@ -47,6 +48,10 @@ internal static class RuleParts
     internal static NfExpressions Accept(this NfExpressions e) => e.Verdict(NfVerdict.Accept);
 
     internal static NfExpressions Drop(this NfExpressions e) => e.Verdict(NfVerdict.Drop);
+
+    /// <summary>The EtherType behind a VLAN tag, if there is one.</summary>
+    internal static NfExpressions EtherType(this NfExpressions e, ushort type) =>
+        e.Meta(NfMeta.Protocol, 0).Compare(NfCompare.Equal, 0, [(byte)(type >> 8), (byte)type]);
 
     /// <summary>In an inet table.</summary>
     internal static NfExpressions Family(this NfExpressions e, bool ipv6) =>

@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
 using System.Threading.Channels;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Planners;
+using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel.Loops;
 
@@ -32,6 +34,9 @@ internal sealed class EndpointJournal(JournalFiles files, SnapshotFollower follo
 
     public IReadOnlyList<Endpoint> Created =>
         [.. _entries.Values.Select(entry => entry.Edit).Where(edit => edit.IsCreation).Select(edit => edit.Endpoint!)];
+
+    public ReusedAddresses Reused => ReusedAddresses.Of(_entries.Values.Select(entry => (entry.Edit, entry.Predecessors))
+        .Where(entry => entry.Edit.IsCreation).Select(entry => (entry.Edit.Endpoint!, entry.Predecessors)));
 
     public PendingChange? Find(string endpointId) => _entries.GetValueOrDefault(endpointId);
 
@@ -129,6 +134,7 @@ internal sealed class EndpointJournal(JournalFiles files, SnapshotFollower follo
         var entry = known ?? new PendingChange(id, edit, time.GetTimestamp());
         if ((edit.Endpoint ?? entry.Edit.Endpoint ?? follower.Committed.Endpoints.GetValueOrDefault(id)) is { } endpoint)
             (entry.Name, entry.Netns) = (endpoint.Name, endpoint.Netns);
+        entry.Predecessors = edit.IsCreation ? [.. entry.Predecessors.UnionBy(Predecessors(edit.Endpoint!), old => old.Id)] : [];
         (entry.Edit, entry.IsSaved) = (edit, entry.IsSaved || save);
         (_entries, _edits) = (_entries.SetItem(id, entry), _edits.SetItem(id, edit));
         Publish();
@@ -136,6 +142,12 @@ internal sealed class EndpointJournal(JournalFiles files, SnapshotFollower follo
             _added.Writer.TryWrite(entry);
         return entry;
     }
+
+    private IEnumerable<Endpoint> Predecessors(Endpoint endpoint) =>
+        follower.Committed is var committed && committed.Nodes.TryGetValue(endpoint.NodeId, out var node)
+            ? committed.EndpointsOf(node).Where(old => old.NetworkId == endpoint.NetworkId
+                && Reserves.AddressesOf(old).Intersect(Reserves.AddressesOf(endpoint)).Any())
+            : [];
 
     private void Drop(PendingChange entry)
     {

@@ -1,5 +1,6 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Machine;
+using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
@@ -9,7 +10,7 @@ namespace OverlayNet.Daemon.Agent;
 
 /// <summary>Sends the journal to the registry. Each entry has its own job, so one that is refused holds up no other.</summary>
 internal sealed partial class JournalCommitter(string nodeId, EndpointJournal journal, RegistryClient registry, SnapshotFollower follower,
-    ManagerContact contact, EventLogger events, TimeProvider time, ILogger<JournalCommitter> logger)
+    ManagerContact contact, RemoteReadiness remotes, EventLogger events, TimeProvider time, ILogger<JournalCommitter> logger)
 {
     private static readonly TimeSpan Retry = TimeSpan.FromMilliseconds(500), RemovalTimeout = TimeSpan.FromSeconds(2);
 
@@ -36,6 +37,9 @@ internal sealed partial class JournalCommitter(string nodeId, EndpointJournal jo
             // After a crash, either the journal or the snapshot on disk must say that the addresses are in use.
             if (edit.IsCreation)
                 follower.Save();
+            // Completing the entry unblocks its addresses, so other nodes must first know which container has them.
+            if (edit.Endpoint is { } created && entry.Predecessors.Any(old => !ReusedAddresses.IsSameContainer(old, created)))
+                await remotes.WaitAsync(created, revision).WaitAsync(cancellation);
             if (edit.IsRemoval && entry.Netns.Length > 0 && journal.Find(entry.Id)?.Edit.IsRemoval == true)
                 Supervisor.Guard(JournalFiles.Name, entry.Netns,
                     () => ResolvConf.Release(entry.Id, entry.Netns, follower.Current.ContainersOn(nodeId), follower.Current));

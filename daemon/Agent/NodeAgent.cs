@@ -105,6 +105,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
                     ? new TunnelFacts(keys.Active, keys.Standby, TunnelKeys.Userspace, registry.Session?.IsOurs != false)
                     : null,
                 Ways = PeerProber.Ways,
+                Reused = Journal.Reused,
                 RestrictsInheritedForwarding = options.InheritedForwarding == InheritedForwarding.Restrict,
                 FiltersAddresses = probed.Any(feature => feature is { Name: KernelFeatures.AddressFilter, Present: true }),
             },
@@ -122,15 +123,15 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         Heartbeat = new Heartbeat(registry, options.HeartbeatInterval, Compose, time, loggers.CreateLogger<Heartbeat>());
         var contact = new ManagerContact(
             () => Heartbeat.Acknowledged, () => Heartbeat.Trouble is not null, options.HeartbeatInterval, time);
-        _committer = new JournalCommitter(membership.NodeId, Journal, registry, Follower, contact, Tell, time,
+        var remotes = new RemoteReadiness(registry, Follower, contact, loggers.CreateLogger<RemoteReadiness>());
+        _committer = new JournalCommitter(membership.NodeId, Journal, registry, Follower, contact, remotes, Tell, time,
             loggers.CreateLogger<JournalCommitter>());
         Reserve = new AddressReserve(membership.NodeId, options.State, Journal, registry, Follower, contact, time);
         Reserve.Resume();
         _writer = new EndpointWriter(membership.NodeId, registry, Follower, contact, Journal, _committer, Reserve, Tell, time,
             loggers.CreateLogger<EndpointWriter>());
         _monitor = new OverlayMonitor(null, Heard);
-        Endpoints = new LocalEndpoints(membership.NodeId, _writer, Follower, Reconciler,
-            new RemoteReadiness(registry, Follower, contact, loggers.CreateLogger<RemoteReadiness>()),
+        Endpoints = new LocalEndpoints(membership.NodeId, _writer, Follower, Reconciler, remotes,
             loggers.CreateLogger<LocalEndpoints>());
         Attachments = new Attachments(membership.NodeId, Follower, Endpoints, Reserve, MtuOf, Tell, loggers.CreateLogger<Attachments>());
         Health = new HealthAgent(

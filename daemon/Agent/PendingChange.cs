@@ -33,6 +33,12 @@ internal sealed class PendingChange(string id, EndpointEdit edit, long since)
     /// <summary>False while no manager can have heard of the endpoint, so that its removal need not be sent.</summary>
     public bool MayBeRegistered { get; set; } = true;
 
+    /// <summary>
+    /// For a creation: the committed endpoints that had one of its addresses. They stay here after their removal is committed, because
+    /// other nodes may not have applied that yet.
+    /// </summary>
+    public IReadOnlyList<Endpoint> Predecessors { get; set; } = [];
+
     /// <summary>The entry has a file.</summary>
     public bool IsSaved { get; set; }
 

@@ -18,6 +18,8 @@ public sealed record NodeFacts(string NodeId, IPAddress UnderlayAddress, int Und
 
     public PeerWays Ways { get; init; } = PeerWays.Untried;
 
+    public ReusedAddresses Reused { get; init; } = ReusedAddresses.None;
+
     /// <inheritdoc cref="OverlayConfig.RestrictsInheritedForwarding"/>
     public bool RestrictsInheritedForwarding { get; init; }
 
@@ -177,6 +179,7 @@ public static class OverlayPlanner
             PeerLinks = PeerPlanner.Links(snapshot, node, network),
             HostAccess = own is not null && !network.Internal && !SharesSubnet(snapshot, network),
             PublishesContainerPorts = containers.Any(endpoint => HostPortPlanner.Publishes(network, endpoint)),
+            Blocked = node.Reused.ByNetwork.GetValueOrDefault(network.Id),
             Endpoints =
             [
                 .. containers

@@ -87,6 +87,74 @@ public abstract class DockerBootScenarios(DockerCluster cluster) : IDisposable
     }
 
     [Fact]
+    public void After_a_power_cut_requests_from_another_node_never_reach_a_container_that_got_the_address_of_another()
+    {
+        string[] swapped = ["red", "blue"];
+        cluster.CreateNetwork("swap-net", "--subnet", "10.73.0.0/24", "--subnet6", "fd00:73::/64");
+        Serve(_manager, "client", "swap-net");
+        Serve(_worker, "same", "swap-net", "--ip", "10.73.0.200", "--ip6", "fd00:73::200");
+        foreach (var (name, port) in swapped.Zip([8473, 8474]))
+        {
+            cluster.Manager.Cli("service", "create", "--network", "swap-net", "--port", $"{port}:80", $"{name}-service");
+            Serve(_worker, name, "swap-net", "--label", $"overlaynet.service={name}-service");
+        }
+        // The test starts them itself, to decide which address each gets.
+        _worker.Run(["update", "--restart", "no", .. swapped]);
+        Ledger.Balances(cluster, "swap-net");
+        Wait.Until("both services answer", () => swapped.All(name => Ask(_manager, "client", $"{name}-service") == name));
+        var before = swapped.ToDictionary(name => _worker.Address(name, "swap-net"));
+        var addresses6 = swapped.Select(name => (string)_worker.Inspect(name)["NetworkSettings"]!["Networks"]!["swap-net"]!
+            ["GlobalIPv6Address"]!).ToList();
+        var vips = swapped.Select(name => cluster.Manager.CliJson("service", "inspect", $"{name}-service")[0]!)
+            .SelectMany(service => new[] { (string)service["vip4"]!, (string)service["vip6"]! }).ToList();
+
+        cluster.Manager.Stop();
+        try
+        {
+            PowerSwitch.Cut(_worker);
+            PowerSwitch.Boot(_worker);
+            AwaitRunning(1);
+            _worker.Run("start", "red");
+            if (before[_worker.Address("red", "swap-net")] == "red")
+                _worker.Run("stop", "red");
+            _worker.Run("start", "blue");
+            _worker.Run("start", "red");
+            Assert.Equal(["blue", "red"], swapped.Select(name => before[_worker.Address(name, "swap-net")]));
+            AssertBlocked();
+            _worker.Node.Kill();
+            _worker.Node.Start();
+            AssertBlocked();
+        }
+        finally
+        {
+            cluster.Manager.Start();
+        }
+
+        Ledger.Balances(cluster, "swap-net");
+        Wait.Until("names and services lead to their containers",
+            () => swapped.All(name => Ask(_manager, "client", name) == name && Ask(_manager, "client", $"{name}-service") == name));
+
+        void AssertBlocked()
+        {
+            Wait.Until("the container with its own address is reachable", () => Ask(_manager, "client", "10.73.0.200") == "same");
+            Assert.Equal("same", Ask(_manager, "client", "fd00:73::200"));
+            Assert.All(before.Keys.Concat(addresses6).Concat(vips), target => Assert.Contains("Connection refused",
+                _manager.Exec("client", "wget", "-T", "5", "-O-", $"http://{(target.Contains(':') ? $"[{target}]" : target)}/").Error,
+                StringComparison.Ordinal));
+            Assert.Contains("Connection refused",
+                Commands.In(cluster.Cluster.Outside, "socat", "-T2", "-u", $"TCP:{_manager.Node.Address}:8473,connect-timeout=5", "-")
+                    .Error, StringComparison.Ordinal);
+            foreach (var name in swapped)
+            {
+                Wait.Until("the service works on its node", () => Ask(_worker, "same", $"{name}-service") == name);
+                Assert.Equal("client", Ask(_worker, name, "client"));
+            }
+            Assert.Equal(("same", ""), (Datagram(_manager, "client", _worker, "same"), Datagram(_manager, "client", _worker, "red")));
+            Assert.Equal("client", Datagram(_worker, "red", _manager, "client"));
+        }
+    }
+
+    [Fact]
     public void After_a_clean_shutdown_thirty_containers_return_while_the_manager_does_not_answer()
     {
         cluster.CreateNetwork("many-net", "--subnet", "10.72.0.0/24", "--subnet6", "fd00:72::/64");
@@ -160,6 +228,19 @@ public abstract class DockerBootScenarios(DockerCluster cluster) : IDisposable
 
     private static string Ask(DockerHost host, string from, string target) =>
         host.Exec(from, "sh", "-c", $"nc -w 5 {target} 80 </dev/null").Text;
+
+    /// <summary>The reply to a UDP request for a server that answers with its container's name; empty: none came.</summary>
+    private static string Datagram(DockerHost clientHost, string client, DockerHost serverHost, string server)
+    {
+        static string Enter(DockerHost host, string name) => $"-n -t {host.Inspect(name)["State"]!["Pid"]}";
+        var (inClient, inServer) = (Enter(clientHost, client), Enter(serverHost, server));
+        return Commands.Run("sh", "-c", $"""
+            nsenter {inServer} timeout 30 socat UDP4-RECVFROM:5000 'SYSTEM:read request; echo {server}' >/dev/null 2>&1 &
+            until nsenter {inServer} ss -Hlun 'sport = 5000' | grep -q .; do sleep 0.05; done
+            echo request | nsenter {inClient} socat -t 2 - UDP4:{serverHost.Address(server, "swap-net")}:5000
+            kill $! 2>/dev/null; wait
+            """).Text;
+    }
 
     private void AwaitRunning(int count) => Wait.Until($"{count} containers run",
         () => _worker.TryRun("ps", "-q", "--filter", "status=running").Lines.Count == count, Timeout, _worker.LogTail);

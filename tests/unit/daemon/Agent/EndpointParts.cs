@@ -15,7 +15,8 @@ internal sealed class EndpointParts
             () => hasHeartbeats() ? time.GetTimestamp() : 0, () => !hasHeartbeats(), TimeSpan.FromSeconds(1), time);
         Journal = new EndpointJournal(new JournalFiles(state, time), follower, time);
         Journal.Resume();
-        Committer = new(nodeId, Journal, client, follower, contact, (_, _, _, _, _) => { }, time, NullLogger<JournalCommitter>.Instance);
+        Committer = new(nodeId, Journal, client, follower, contact, new(client, follower, contact, NullLogger<RemoteReadiness>.Instance),
+            (_, _, _, _, _) => { }, time, NullLogger<JournalCommitter>.Instance);
         Reserve = new(nodeId, state, Journal, client, follower, contact, time);
         Reserve.Resume();
         Writer = new(nodeId, client, follower, contact, Journal, Committer, Reserve, (_, _, _, _, _) => { }, time,
