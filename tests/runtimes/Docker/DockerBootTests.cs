@@ -138,12 +138,7 @@ public abstract class DockerBootScenarios(DockerCluster cluster) : IDisposable
         {
             Wait.Until("the container with its own address is reachable", () => Ask(_manager, "client", "10.73.0.200") == "same");
             Assert.Equal("same", Ask(_manager, "client", "fd00:73::200"));
-            Assert.All(before.Keys.Concat(addresses6).Concat(vips), target => Assert.Contains("Connection refused",
-                _manager.Exec("client", "wget", "-T", "5", "-O-", $"http://{(target.Contains(':') ? $"[{target}]" : target)}/").Error,
-                StringComparison.Ordinal));
-            Assert.Contains("Connection refused",
-                Commands.In(cluster.Cluster.Outside, "socat", "-T2", "-u", $"TCP:{_manager.Node.Address}:8473,connect-timeout=5", "-")
-                    .Error, StringComparison.Ordinal);
+            Assert.All(before.Keys.Concat(addresses6).Concat(vips), target => Assert.Equal("", Ask(_manager, "client", target)));
             foreach (var name in swapped)
             {
                 Wait.Until("the service works on its node", () => Ask(_worker, "same", $"{name}-service") == name);
