@@ -29,6 +29,54 @@ public abstract class ComposeImportScenarios(DockerCluster cluster)
         Assert.Equal(["blog-web-1", "wiki-web-1"], [Assert.Single(Backends("proxy", "web")), Assert.Single(Backends("proxy", "wiki_web"))]);
     }
 
+    [Fact]
+    public void A_service_binds_to_its_own_name_and_checks_its_health_through_it()
+    {
+        var directory = Directory.CreateDirectory(Path.Combine(_one.Directory, "self")).FullName;
+        static string Server(string bind, string check) => $$"""
+            image: {{Images.Debian}}
+                command: [socat, "TCP4-LISTEN:9092,fork,bind={{bind}}", "SYSTEM:echo {{bind}}"]
+                healthcheck: {test: [CMD, socat, -u, "TCP4:{{check}}:9092", "-"], interval: 1s, retries: 60}
+            """;
+        File.WriteAllText($"{directory}/compose.yaml", $$$"""
+            services:
+              kafka:
+                {{{Server("kafka", "kafka")}}}
+              named:
+                {{{Server("named", "named")}}}
+                hostname: box
+                extra_hosts: {other: 127.0.0.9}
+              store:
+                {{{Server("store", "s3")}}}
+                networks: {default: {aliases: [s3]}}
+              client:
+                image: {{{Images.Busybox}}}
+                command: [sleep, 1d]
+            """);
+        ImportAndApply(directory, "self-default");
+        string[] servers = ["kafka", "named", "store"];
+
+        ComposeProgram.Run(directory, _one.Socket, ["up", "-d", "--wait", .. servers]).Succeeded();
+        Wait.Until("the backends are healthy", () => servers.All(server => Backends("self-default", server).Count == 1));
+        ComposeProgram.Run(directory, _two.Socket, "up", "-d", "client").Succeeded();
+
+        Assert.Equal(servers, servers.Select(server => _two.Exec("self-client-1", "nc", server, "9092").Text));
+        Assert.Equal("box", _one.Exec("self-named-1", "cat", "/etc/hostname").Text);
+        Assert.StartsWith("127.0.0.9 ", _one.Exec("self-named-1", "getent", "hosts", "other").Text, StringComparison.Ordinal);
+        // For other containers, the name still means the service VIP.
+        var resolved = _one.Exec("self-store-1", "getent", "hosts", "kafka").Succeeded().Text.Split(' ')[0];
+        Assert.NotEqual(_one.Address("self-kafka-1", "self-default"), resolved);
+    }
+
+    private void ImportAndApply(string directory, params string[] networks)
+    {
+        File.WriteAllText($"{directory}/overlaynet.yaml",
+            _two.Node.Cli("import", "compose", $"{directory}/compose.yaml", "--override", $"{directory}/compose.override.yaml").Output);
+        cluster.Manager.Cli("apply", "--prune", "-f", $"{directory}/overlaynet.yaml");
+        foreach (var network in networks)
+            cluster.AwaitNetwork(network);
+    }
+
     private void Deploy(string project, int published, int local)
     {
         var directory = Directory.CreateDirectory(Path.Combine(_one.Directory, project)).FullName;
@@ -50,11 +98,7 @@ public abstract class ComposeImportScenarios(DockerCluster cluster)
             networks:
               proxy: {external: true}
             """);
-        File.WriteAllText($"{directory}/overlaynet.yaml",
-            _two.Node.Cli("import", "compose", $"{directory}/compose.yaml", "--override", $"{directory}/compose.override.yaml").Output);
-        cluster.Manager.Cli("apply", "--prune", "-f", $"{directory}/overlaynet.yaml");
-        cluster.AwaitNetwork($"{project}-default");
-        cluster.AwaitNetwork("proxy");
+        ImportAndApply(directory, $"{project}-default", "proxy");
         ComposeProgram.Run(directory, _one.Socket, "up", "-d", "web", "db").Succeeded();
         var web = project == "blog" ? "web" : $"{project}_web";
         Wait.Until("the backends are healthy", () => new[] { ($"{project}-default", web), ($"{project}-default", "db"), ("proxy", web) }

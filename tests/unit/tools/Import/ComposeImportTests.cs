@@ -202,6 +202,19 @@ public sealed class ComposeImportTests : ImportFixture
         Assert.Equal(expected, string.Join(' ', Services().Select(service => service.Split('/')[1])));
     }
 
+    [Theory]
+    [InlineData("\n")]
+    [InlineData("\r\n")]
+    [InlineData("\r")]
+    public async Task Lines_of_an_env_file_end_in_any_style(string end)
+    {
+        Write("shop/.env", string.Join(end, "# ports", "OUTER=8080", "INNER='80'", "ALIAS=www", ""));
+        await Apply((await Compose("services: {web: {ports: ['$OUTER:$INNER'], networks: {default: {aliases: [$ALIAS]}}}}")).Output);
+
+        Assert.Equal(["shop-default/web www 8080:80"], Services());
+        await AssertRefused("bad.env:2:1", "compose", "--env-file", Write("bad.env", $"A=1{end}B='2{end}"), PathOf("shop/compose.yaml"));
+    }
+
     [Fact]
     public async Task Links_become_aliases_unless_two_services_want_the_name()
     {

@@ -126,6 +126,8 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
             Exposed = ComposePorts.Exposed(settings),
             IsDnsrr = deploy?.Text("endpoint_mode") == "dnsrr",
             Labels = deploy?.Map("labels")?.Entries ?? [],
+            HostUse = ComposeHostUse.Read(settings,
+                all.Select(other => other.Settings).Where(other => other.Text("network_mode") == $"service:{service.Name}"), project),
             MemberOf = (settings.Map("labels")?.Text(OverrideFile.ServiceLabel) ?? "")
                 .Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries),
         };

@@ -23,6 +23,8 @@ internal sealed record ComposeProject(string Name, IReadOnlyList<string> Profile
     private static readonly string[] MainNames = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"],
         OverrideNames = ["compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml"];
 
+    public required string ProjectDirectory { get; init; }
+
     private bool HasFileVariable { get; init; }
 
     /// <returns>Null: see the problems.</returns>
@@ -55,7 +57,11 @@ internal sealed record ComposeProject(string Name, IReadOnlyList<string> Profile
         var profiles = options.Profiles.Count > 0 ? options.Profiles : Split(variables, "COMPOSE_PROFILES", ",");
         return problems.Count > 0
             ? null
-            : new ComposeProject(name, profiles, document, [.. parsed.Select(file => file.Path)]) { HasFileVariable = listed.Count > 0 };
+            : new ComposeProject(name, profiles, document, [.. parsed.Select(file => file.Path)])
+            {
+                ProjectDirectory = directory,
+                HasFileVariable = listed.Count > 0,
+            };
     }
 
     /// <summary>Says how to give the override file to Compose, unless a plain <c>docker compose up</c> reads the right files.</summary>

@@ -4,7 +4,8 @@ namespace OverlayNet.Tools.Import.Compose;
 
 /// <summary>
 /// The part of the Compose file format that affects networking. Reading a document checks these settings, substitutes their variables,
-/// turns their list forms into mappings and drops everything else. The import therefore needs none of the containers' secrets.
+/// turns their list forms into mappings and drops everything else. Settings that are only searched for host names may have unset
+/// variables, so the import needs none of the containers' secrets.
 /// </summary>
 internal sealed class ComposeSchema(ComposeVariables variables, List<Problem> problems)
 {
@@ -13,17 +14,33 @@ internal sealed class ComposeSchema(ComposeVariables variables, List<Problem> pr
     private static readonly Shape Scalar = (schema, node) => node is TextNode ? schema.Substitute(node) : null;
     private static readonly Shape Scalars = ListOf(Scalar), ScalarOrList = Either(Scalar, Scalars);
 
-    private static readonly Shape Labels = Either(MapOf(Scalar), ListAsMap(item => item.Text.Split('=', 2) is [var key, var value]
-        ? new MapEntry(item.Place, key, item with { Text = value, IsQuoted = true })
-        : new MapEntry(item.Place, item.Text, item with { Text = "" })));
+    private static readonly Shape Labels = Either(MapOf(Scalar), ListAsMap(Scalars, item => Pair(item, '=')));
+
+    private static readonly Shape Searched = (schema, node) => schema.SubstituteQuietly(node);
+
+    // As one text, because a later command replaces an earlier one, whereas lists are appended.
+    private static readonly Shape Command = (schema, node) => Searched(schema, node) switch
+    {
+        ListNode list => new TextNode(list.Place, string.Join(' ', list.Items.OfType<TextNode>().Select(word => word.Text)), IsQuoted: true)
+        { Tag = list.Tag },
+        var other => other,
+    };
+
+    private static readonly Shape SearchedList = (schema, node) =>
+        Searched(schema, node is ListNode ? node : new ListNode(node.Place, [node]) { Tag = node.Tag });
 
     private static readonly Shape Attachment = Fields("ipv4_address ipv6_address mac_address", ("aliases", Scalars));
 
     private static readonly Shape Service = Fields("network_mode mac_address",
         ("extends", Either(Scalar, Fields("file service"))), ("profiles", Scalars), ("provider", Fields("type")),
         ("ports", ListOf(Either(Scalar, Fields("target published host_ip protocol mode")))), ("expose", Scalars),
-        ("networks", Either(MapOf(Attachment), ListAsMap(item => new MapEntry(item.Place, item.Text, new TextNode(item.Place, ""))))),
-        ("links", Scalars), ("external_links", Scalars), ("labels", Labels), ("deploy", Fields("endpoint_mode", ("labels", Labels))));
+        ("networks", Either(MapOf(Attachment),
+            ListAsMap(Scalars, item => new MapEntry(item.Place, item.Text, new TextNode(item.Place, ""))))),
+        ("links", Scalars), ("external_links", Scalars), ("labels", Labels),
+        ("deploy", Fields("endpoint_mode", ("labels", Labels), ("replicas", Searched))), ("scale", Searched),
+        ("hostname", Searched), ("uts", Searched), ("extra_hosts", SearchedPairs('=', ':')),
+        ("command", Command), ("entrypoint", Command), ("healthcheck", Fields("", ("test", Command))),
+        ("environment", SearchedPairs('=')), ("env_file", SearchedList));
 
     private static readonly Shape Network = Fields("name driver internal enable_ipv4 enable_ipv6",
         ("external", Either(Scalar, Fields("name"))), ("driver_opts", MapOf(Scalar)), ("labels", Labels),
@@ -35,6 +52,8 @@ internal sealed class ComposeSchema(ComposeVariables variables, List<Problem> pr
     public MapNode Read(MapNode document) => (MapNode)Document(this, document)!;
 
     private FileNode Substitute(FileNode node) => variables.In(node);
+
+    private FileNode SubstituteQuietly(FileNode node) => variables.Quiet().In(node);
 
     private FileNode Read(Shape shape, FileNode node, string what)
     {
@@ -65,8 +84,14 @@ internal sealed class ComposeSchema(ComposeVariables variables, List<Problem> pr
         ? map with { Entries = [.. map.Entries.Select(entry => entry with { Value = schema.Read(value, entry.Value, $"'{entry.Key}'") })] }
         : null;
 
+    private static Shape SearchedPairs(params char[] separators) => Either(ListAsMap(Searched, item => Pair(item, separators)), Searched);
+
+    private static MapEntry Pair(TextNode item, params char[] separators) => item.Text.Split(separators, 2) is [var key, var value]
+        ? new MapEntry(item.Place, key, item with { Text = value, IsQuoted = true })
+        : new MapEntry(item.Place, item.Text, item with { Text = "" });
+
     /// <summary>The last item with a key counts.</summary>
-    private static Shape ListAsMap(Func<TextNode, MapEntry> entryOf) => (schema, node) => Scalars(schema, node) is ListNode list
+    private static Shape ListAsMap(Shape items, Func<TextNode, MapEntry> entryOf) => (schema, node) => items(schema, node) is ListNode list
         ? new MapNode(list.Place, [.. list.Items.OfType<TextNode>().Where(item => !item.IsNothing).Select(entryOf)
             .GroupBy(entry => entry.Key).Select(same => same.Last())])
         { Tag = list.Tag }

@@ -6,6 +6,9 @@ namespace OverlayNet.Tools.Import.Compose;
 /// <summary>Substitutes <c>$NAME</c>, <c>${NAME:-default}</c> and Compose's other forms.</summary>
 internal sealed class ComposeVariables(IReadOnlyDictionary<string, string> values, Imported notes, List<Problem> problems)
 {
+    /// <summary>The same variables, without notes or problems about unset ones.</summary>
+    public ComposeVariables Quiet() => new(values, new Imported(), []);
+
     public FileNode In(FileNode node) => node switch
     {
         TextNode text when text.Text.Contains('$', StringComparison.Ordinal) =>

@@ -8,7 +8,7 @@ internal sealed record ConvertedNetwork(string Name, bool IsDefined, bool IsInte
 
 /// <param name="Name">In the cluster, on each of its networks.</param>
 /// <param name="KeptPorts">The ports that Docker goes on publishing.</param>
-internal sealed record ConvertedService(SourceService Source, string Name, IReadOnlyList<SourcePort> KeptPorts);
+internal sealed record ConvertedService(SourceService Source, string Name, IReadOnlyList<SourcePort> KeptPorts, SelfResolution Self);
 
 /// <summary>What became of an application's networks and services.</summary>
 /// <param name="Networks">By Docker's name.</param>

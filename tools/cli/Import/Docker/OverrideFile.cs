@@ -47,12 +47,16 @@ internal static class OverrideFile
         var body = new StringBuilder();
         if (conversion.Services.Count > 0)
             body.Append("services:\n");
-        foreach (var (source, name, kept) in conversion.Services)
+        foreach (var (source, name, kept, self) in conversion.Services)
         {
             body.Append($"  {YamlText.Quoted(source.Key)}:\n    labels:\n");
             body.Append($"      {ServiceLabel}: {Value(string.Join(',', source.MemberOf.Prepend(name).Distinct()))}\n");
             if (kept.Count < source.Ports.Count || kept.Any(port => port.InheritsAddress))
                 body.Append($"    ports: {(kept.Count == 0 ? "!reset" : "!override")} {List(kept.Select(port => port.ToString()))}\n");
+            if (self.HostName is { } hostName)
+                body.Append($"    hostname: {Value(hostName)}\n");
+            if (self.ExtraHosts.Count > 0)
+                body.Append($"    extra_hosts: {List(self.ExtraHosts)}\n");
             if (source.Attachments.Where(attachment => attachment.IsAdded).ToList() is { Count: > 0 } added)
                 body.Append($"    networks: {List(added.Select(attachment => attachment.Network.Key))}\n");
         }

@@ -42,8 +42,11 @@ internal sealed class ServiceConversion
         var (moved, kept, isHostMode) = publishing.Split(service, canPublish: entry is not null);
         var labels = SourceLabels.Convert(service.Labels, _into);
         var targets = moved.Select(port => port.TargetSpec).ToList();
+        var ownNames = new List<string> { service.Name };
         foreach (var network in networks)
         {
+            var aliases = Aliases(service, network.Name).Take(MaxAliases).ToList();
+            ownNames.AddRange(aliases);
             var ports = (network == entry ? moved.Select(port => $"{port.Published}:{port.TargetSpec}") : targets)
                 .Concat(service.Exposed.Except(targets)).Take(MaxPorts).ToList();
             _into.Add("services", _names[service],
@@ -54,11 +57,11 @@ internal sealed class ServiceConversion
                 Imported.Switch("all-ports", ports.Count > 0 && !service.IsDnsrr),
                 Imported.One("endpoint-mode", service.IsDnsrr ? "dnsrr" : null),
                 Imported.One("publish-mode", isHostMode && network == entry ? "host" : null),
-                Imported.Several("aliases", Aliases(service, network.Name).Take(MaxAliases)),
+                Imported.Several("aliases", aliases),
                 Imported.Named("labels", labels),
             ]);
         }
-        return new ConvertedService(service, _names[service], kept);
+        return new ConvertedService(service, _names[service], kept, SelfResolution.Plan(service, ownNames, _into));
     }
 
     /// <summary>

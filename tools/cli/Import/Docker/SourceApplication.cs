@@ -55,7 +55,13 @@ internal sealed record SourceService(Place Place, string Key, string Name, strin
 
     /// <summary>The services that its containers' <c>overlaynet.service</c> label names already.</summary>
     public IReadOnlyList<string> MemberOf { get; init; } = [];
+
+    /// <summary>Empty for Swarm, where a service's name has always meant its VIP.</summary>
+    public SourceHostUse HostUse { get; init; } = new([], CanSetHostName: false);
 }
+
+/// <param name="Names">What a service's containers use as hosts, except the names that their /etc/hosts has already.</param>
+internal sealed record SourceHostUse(IReadOnlyList<string> Names, bool CanSetHostName);
 
 internal sealed record SourceAttachment(SourceNetwork Network, IReadOnlyList<string> Aliases)
 {
