@@ -27,6 +27,12 @@ public abstract class ComposeImportScenarios(DockerCluster cluster)
             Assert.Equal(["", ""], cluster.Hosts.Select(host => Connect(_two.Node, host.Node.Address, local)));
         }
         Assert.Equal(["blog-web-1", "wiki-web-1"], [Assert.Single(Backends("proxy", "web")), Assert.Single(Backends("proxy", "wiki_web"))]);
+
+        // This container sees a service named web on each of its networks. It gets its own project's, and still finds other names.
+        string[] Resolve(string name) =>
+            _one.Exec("wiki-web-1", "getent", "hosts", name).Succeeded().Text.Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        Assert.Equal(Resolve("web.wiki-default.overlay.internal"), Resolve("web"));
+        Assert.Equal(_one.Address("blog-web-1", "proxy"), Resolve("blog-web-1")[0]);
     }
 
     [Fact]

@@ -30,6 +30,25 @@ public sealed class SeparateProjectsTests : ImportFixture
         Assert.Equal((blog, wiki), (await Add("blog", OnProxy), await Add("wiki", OnProxy)));
     }
 
+    [Theory]
+    [InlineData("[default, proxy]", 2)]
+    [InlineData("[default]", 1)]
+    public async Task A_client_that_sees_a_name_in_two_projects_searches_its_own_network_first(string networksOfWeb, int clients)
+    {
+        await Add("blog", OnProxy);
+        await Add("wiki", $$$"""
+            services: {web: {networks: {{{networksOfWeb}}} }, worker: {networks: [default, proxy]}, db: {}}
+            networks: {proxy: {external: true}}
+            """);
+
+        Assert.Equal(Enumerable.Repeat($"    dns_search: [\"wiki-default.{Registry.Current.ToContract().ClusterDomain}\"]", clients),
+            Searches("wiki"));
+        Assert.Empty(Searches("blog"));
+
+        IEnumerable<string> Searches(string project) =>
+            File.ReadLines(PathOf($"{project}/override.yaml")).Where(line => line.Contains("dns_search", StringComparison.Ordinal));
+    }
+
     [Fact]
     public async Task A_renamed_service_keeps_its_name_when_the_other_project_goes()
     {

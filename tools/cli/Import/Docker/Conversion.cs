@@ -8,7 +8,9 @@ internal sealed record ConvertedNetwork(string Name, bool IsDefined, bool IsInte
 
 /// <param name="Name">In the cluster, on each of its networks.</param>
 /// <param name="KeptPorts">The ports that Docker goes on publishing.</param>
-internal sealed record ConvertedService(SourceService Source, string Name, IReadOnlyList<SourcePort> KeptPorts, SelfResolution Self);
+/// <param name="SearchFirst">The domains of the networks in which its containers must look for a name before their others.</param>
+internal sealed record ConvertedService(SourceService Source, string Name, IReadOnlyList<SourcePort> KeptPorts, SelfResolution Self,
+    IReadOnlyList<string> SearchFirst);
 
 /// <summary>What became of an application's networks and services.</summary>
 /// <param name="Networks">By Docker's name.</param>

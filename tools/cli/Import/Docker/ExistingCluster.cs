@@ -9,6 +9,8 @@ internal sealed class ExistingCluster(RegistrySnapshot? snapshot)
 {
     public bool IsKnown => snapshot is not null;
 
+    public string? Domain => snapshot?.ClusterDomain;
+
     /// <summary>Why the cluster could not be read.</summary>
     public string? Failure { get; init; }
 

@@ -47,7 +47,7 @@ internal static class OverrideFile
         var body = new StringBuilder();
         if (conversion.Services.Count > 0)
             body.Append("services:\n");
-        foreach (var (source, name, kept, self) in conversion.Services)
+        foreach (var (source, name, kept, self, searchFirst) in conversion.Services)
         {
             body.Append($"  {YamlText.Quoted(source.Key)}:\n    labels:\n");
             body.Append($"      {ServiceLabel}: {Value(string.Join(',', source.MemberOf.Prepend(name).Distinct()))}\n");
@@ -57,6 +57,9 @@ internal static class OverrideFile
                 body.Append($"    hostname: {Value(hostName)}\n");
             if (self.ExtraHosts.Count > 0)
                 body.Append($"    extra_hosts: {List(self.ExtraHosts)}\n");
+            // With Docker's default, ndots:0, a resolver would try the bare name before the search domains.
+            if (searchFirst.Count > 0)
+                body.Append($"    dns_search: {List(searchFirst)}\n    dns_opt: [\"ndots:1\"]\n");
             if (source.Attachments.Where(attachment => attachment.IsAdded).ToList() is { Count: > 0 } added)
                 body.Append($"    networks: {List(added.Select(attachment => attachment.Network.Key))}\n");
         }

@@ -11,6 +11,7 @@ internal sealed class ServiceConversion
     private readonly SourceApplication _application;
     private readonly IReadOnlyDictionary<string, ConvertedNetwork> _networks;
     private readonly Imported _into;
+    private readonly string? _domain;
 
     // The cluster's services that an earlier import of this application created, and all others; by network.
     private readonly ILookup<string, Service> _own, _foreign;
@@ -19,7 +20,7 @@ internal sealed class ServiceConversion
     public ServiceConversion(SourceApplication application, IReadOnlyDictionary<string, ConvertedNetwork> networks,
         ExistingCluster cluster, Imported into)
     {
-        (_application, _networks, _into) = (application, networks, into);
+        (_application, _networks, _into, _domain) = (application, networks, into, cluster.Domain);
         var existing = cluster.Services.ToLookup(entry => IsOwn(entry.Network, entry.Service));
         _own = existing[true].ToLookup(entry => entry.Network, entry => entry.Service);
         _foreign = existing[false].ToLookup(entry => entry.Network, entry => entry.Service);
@@ -61,7 +62,28 @@ internal sealed class ServiceConversion
                 Imported.Named("labels", labels),
             ]);
         }
-        return new ConvertedService(service, _names[service], kept, SelfResolution.Plan(service, ownNames, _into));
+        return new ConvertedService(service, _names[service], kept, SelfResolution.Plan(service, ownNames, _into),
+            SearchFirst(service));
+    }
+
+    /// <summary>The client's networks on which one of this application's names is, if another of its networks gives that name to another
+    /// project's service. The order in which DNS tries a container's networks can change with each start.</summary>
+    private List<string> SearchFirst(SourceService client)
+    {
+        var networks = NetworksOf(client).Select(network => network.Name).ToList();
+        var clashes = (
+            from network in networks
+            from service in _application.Services
+            where NetworksOf(service).Any(joined => joined.Name == network)
+            from name in WantedAliases(service, network)
+            where !IsForeign(network, name) && networks.Exists(other => IsForeign(other, name))
+            select (Network: network, Name: name)).ToList();
+        foreach (var (network, name) in clashes)
+            _into.Note(client.Place, $"service '{client.Name}' also sees another project's service named '{name}'",
+                $"the file that --override writes sets 'dns_search', so that the name means '{name}.{network}'; " +
+                    "this replaces the host's search domains");
+        // With the cluster's domain, other names get their negative answer from the node and not from an upstream server.
+        return [.. clashes.Select(clash => $"{clash.Network}.{_domain}").Distinct()];
     }
 
     /// <summary>
