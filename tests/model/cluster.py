@@ -52,6 +52,7 @@ class Cluster:
 
     def down(self):
         self.traffic.close()
+        self.docker.close()
         require(self._script('down'))
 
     def try_cli(self, node, *words):

@@ -21,6 +21,7 @@ class Docker:
     def __init__(self, cluster):
         self._cluster = cluster
         self._with_image = set()
+        self._entered = []
 
     def command(self, node, *words):
         """Runs a command that the model holds valid, once."""
@@ -46,9 +47,16 @@ class Docker:
         """Names the container's network namespace, and starts the agent in it."""
         name = self._cluster.prefix + container.namespace
         require(run('ip', 'netns', 'attach', name, self.command(container.node, 'inspect', '--format', '{{.State.Pid}}', container.name)))
+        self._entered.append(name)
         Path('/etc/netns', name).mkdir(parents=True)
         Path('/etc/netns', name, 'resolv.conf').write_text(f'nameserver {DOCKER_RESOLVER}\n', encoding='utf-8')
         self._cluster.traffic.start_agent(container.namespace, {container.namespace: '::'})
+
+    def close(self):
+        """Removes the names that `enter` has given to namespaces."""
+        for name in self._entered:
+            run('ip', 'netns', 'del', name)
+            shutil.rmtree(Path('/etc/netns', name), ignore_errors=True)
 
     def await_network(self, node, network):
         self._await(f'network {network} is not in the Docker of node{node}',

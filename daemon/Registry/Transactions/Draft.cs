@@ -291,6 +291,9 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
         if (pool.Value.Reserved(wanted) is { } why)
             throw Refuse.Invalid("address-reserved", field, wanted.ToString(), $"{why} of network '{network.Name}'",
                 "choose another address, or leave it out");
+        // A node's concurrent requests may all want its reserved address. The guard lets one through, and the others plan again.
+        if (reserveOf is not null && ReservationOf(table, wanted)?.NodeId == reserveOf)
+            return;
         if (table.Pending.Contains(wanted))
             throw Refuse.Conflict("address-taken", field, wanted.ToString(), "the address is being allocated to another request",
                 "choose another address, or leave it out");
@@ -299,8 +302,6 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
         if (ReservationOf(table, wanted) is not { } reservation)
             throw Refuse.Conflict("address-taken", field, wanted.ToString(), $"the address is in use by {Describe(owner)}",
                 "choose another address, or leave it out");
-        if (reservation.NodeId == reserveOf)
-            return;
         var node = NodeName(reservation);
         throw Recallable([reservation], Refuse.Conflict("address-taken", field, wanted.ToString(),
             $"node '{node}' has reserved the address for a stopped container, and has not released it",

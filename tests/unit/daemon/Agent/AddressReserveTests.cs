@@ -72,6 +72,19 @@ public sealed class AddressReserveTests
     }
 
     [Fact]
+    public async Task Containers_that_start_at_once_share_the_nodes_reserved_address()
+    {
+        await using var cluster = await SimulatedCluster.StartAsync();
+        var (node, _) = await StoppedAsync(cluster, "db");
+        Assert.Contains(cluster.Registry.Current.Reservations.Values, reservation => reservation.ForNode);
+
+        await Task.WhenAll(Enumerable.Range(0, 8).Select(number => cluster.Registry.Endpoints.CreateAsync(
+            new() { Id = $"{number:x16}", Name = $"c{number}", NodeId = node.Id, Network = cluster.Network.Id })));
+
+        Assert.Equal(8, cluster.Containers.Select(container => container.Address4).Distinct().Count());
+    }
+
+    [Fact]
     public async Task A_name_that_was_taken_meanwhile_gets_the_nodes_suffix()
     {
         await using var cluster = await SimulatedCluster.StartAsync();
