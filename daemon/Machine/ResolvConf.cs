@@ -87,9 +87,10 @@ public static class ResolvConf
     private static void Update(string path, string netnsPath, IEnumerable<Endpoint> local, Snapshot snapshot)
     {
         var key = NamespaceKey.Of(netnsPath);
+        // The newest attachment comes first, so a name that several networks have means what it did in earlier releases.
         var owners = local.Where(endpoint => endpoint.Netns.Length > 0 && snapshot.Networks.ContainsKey(endpoint.NetworkId)
                 && (NameOf(endpoint.Netns) == NameOf(netnsPath) || NamespaceKey.Of(endpoint.Netns) == key))
-            .OrderBy(endpoint => endpoint.CreatedAtUnixMs).ThenBy(endpoint => endpoint.Id, StringComparer.Ordinal).ToList();
+            .OrderByDescending(endpoint => endpoint.CreatedAtUnixMs).ThenBy(endpoint => endpoint.Id, StringComparer.Ordinal).ToList();
         if (owners.Count == 0)
         {
             RemoveFile(path);
