@@ -1,8 +1,8 @@
 """Derives from the model who must answer each client at each address and port. It does no I/O."""
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from .state import (
-    NODES, OUTSIDE, OUTSIDE_ADDRESSES, PROTOCOLS, PUBLISHED_PORTS, TARGET_PORTS, Service, node_address, node_namespace)
+    NODES, OUTSIDE, OUTSIDE_ADDRESSES, PROTOCOLS, PUBLISHED_PORTS, TARGET_PORTS, Endpoint, Service, node_address, node_namespace)
 
 
 @dataclass
@@ -24,6 +24,8 @@ class Route:
     node: int | None = None
     # The client's address as a container on its network sees it, where the manual promises one.
     source: str | None = None
+    # The client's endpoint that has the default route, if the traffic follows it. Its connections end with that endpoint.
+    uplink: Endpoint | None = None
 
     @property
     def key(self):
@@ -104,4 +106,8 @@ def _published_port(model, node, service, port):
 
 
 def all_routes(model):
-    return [*container_routes(model), *egress_routes(model), *vip_routes(model), *published_routes(model)]
+    clients = {container.namespace: container for container in model.containers.values()}
+    outward = [replace(route, uplink=model.uplinks(clients[route.client], 6 if ':' in route.address else 4)[0])
+               if route.client in clients and route.kind != 'unpublished port' else route
+               for route in [*egress_routes(model), *published_routes(model)]]
+    return [*container_routes(model), *vip_routes(model), *outward]

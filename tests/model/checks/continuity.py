@@ -46,7 +46,7 @@ class HeldConnections(Check):
     @staticmethod
     def _must_survive(held, route):
         return (route is not None and route.service is held.route.service and route.target == held.route.target
-                and route.source == held.route.source and _publish_mode(route) == held.publish
+                and route.source == held.route.source and route.uplink is held.route.uplink and _publish_mode(route) == held.publish
                 and parse_answer(held.outcome).server in route.members)
 
     def differences(self):
