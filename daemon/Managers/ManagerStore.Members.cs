@@ -118,7 +118,7 @@ internal sealed partial class ManagerStore
         }
         var added = await store.Client.ReadAsync(
             EtcdMethods.MemberAdd, new MemberAddRequest { PeerURLs = { request.PeerUrl }, IsLearner = true }, MemberAddResponse.Parser,
-            cancel, DutyCall);
+            cancel, EtcdMembership.AttemptTimeout);
         Log.Step(_logger, $"added an etcd member as a learner: {request.PeerUrl}");
         return new StoreJoinResponse
         {
@@ -132,16 +132,8 @@ internal sealed partial class ManagerStore
 
     private async Task RemoveMemberAsync(EtcdStore store, MemberState member, string why, CancellationToken cancel)
     {
-        try
-        {
-            await store.Client.ReadAsync(EtcdMethods.MemberRemove, new MemberRemoveRequest { ID = member.Member.ID },
-                MemberRemoveResponse.Parser, cancel, DutyCall);
+        if (await EtcdMembership.RemoveAsync(store.Client, member.Member.ID, cancel))
             Log.MemberRemoved(_logger, member.Member.Name, member.Peer, why);
-        }
-        catch (GrpcException e) when (e.Code == GrpcCode.NotFound)
-        {
-            // By somebody else, or by an attempt whose answer was lost.
-        }
     }
 
     private bool IsSuspectFor(MemberState member, TimeSpan time) =>

@@ -279,7 +279,7 @@ internal sealed partial class ManagerStore : IAsyncDisposable
             {
                 await client.Channel(voters[attempt % voters.Count]).CallAsync(
                     EtcdMethods.MemberPromote, new Registry.Store.Etcd.Wire.MemberPromoteRequest { ID = status.Header.MemberId },
-                    Registry.Store.Etcd.Wire.MemberPromoteResponse.Parser, StartPatience, cancel);
+                    Registry.Store.Etcd.Wire.MemberPromoteResponse.Parser, EtcdMembership.AttemptTimeout, cancel);
                 Log.Promoted(_logger);
                 return;
             }
