@@ -1,9 +1,11 @@
 using System.Net;
+using Microsoft.Extensions.Logging.Abstractions;
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.ClusterTests.Overlay;
 using OverlayNet.Kernel.WireGuard;
 using OverlayNet.Overlay;
 using OverlayNet.Vip;
+using OverlayNet.Vip.Balancers;
 using OverlayNet.Vip.Balancers.Ipvs;
 
 namespace OverlayNet.GuestTests;
@@ -47,6 +49,12 @@ public sealed class SmokeTests
         Assert.Equal(2, connections.Count(line => line.StartsWith("TCP", StringComparison.Ordinal)));
         var transfer = Commands.In(underlay.Hosts[0].Config.Tunnel!.Netns, "wg", "show", Device, "transfer").Succeeded().Text;
         Assert.Matches(@"\t[1-9]\d*\t[1-9]\d*$", transfer);
+
+        // The client's node loses its last container, and keeps the network only for published ports.
+        var before = Balanced(app, underlay.Hosts[0].Config.Networks[0]);
+        using var balancers = new BalancerSet([new IpvsBalancer(TimeProvider.System)], NullLogger.Instance);
+        Assert.Empty(balancers.Apply(before with { Networks = [before.Networks[0] with { IngressOnly = true, Tasks = [] }] }).Errors);
+        Assert.Empty(Commands.In(underlay.Hosts[0].Netns(app.Name), "ipvsadm", "-Sn").Succeeded().Lines);
     }
 
     private static IPAddress Vtep(int host) => IPAddress.Parse(host == 0 ? "fd77::1" : "fd77::2");

@@ -125,7 +125,7 @@ public sealed partial class BalancerSet(IReadOnlyList<IBalancer> writers, ILogge
 
     private List<NetworkPaths> Paths(VipConfig config) =>
     [
-        .. config.Networks.Where(network => !network.IngressOnly).Select(network =>
+        .. config.Networks.Select(network =>
             _paths.GetValueOrDefault(network.Id) is var known && ReferenceEquals(known?.Network, network)
                 ? known
                 : new NetworkPaths(network, known, service => PathSelection.Choose(network.Id, service, writers, defaultBalancer))),

@@ -11,8 +11,11 @@ internal sealed class NetworkPaths
     internal NetworkPaths(VipNetwork network, NetworkPaths? before, Func<VipService, ServicePath> choose)
     {
         Network = network;
+        // Writers get an ingress-only network without services, so that they clear what it had while this node ran containers there.
         _paths = [.. network.Services.Select((service, place) =>
-            place < before?._paths.Length && ReferenceEquals(before.Network.Services[place], service) ? before._paths[place]
+            network.IngressOnly ? null
+            : place < before?._paths.Length && before.Network is { IngressOnly: false, Services: var known }
+                && ReferenceEquals(known[place], service) ? before._paths[place]
             : service.Addresses.Count > 0 ? choose(service) : null)];
     }
 
