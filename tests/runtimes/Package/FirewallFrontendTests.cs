@@ -56,8 +56,8 @@ public sealed class FirewallFrontendTests : IDisposable
         Install();
         Assert.False(Egress("app"));
         Assert.Equal(["firewall.forward", "firewall.vxlan"], Findings().Select(finding => finding.Check).Distinct().Order());
-        // As after an installation without the package.
-        Sh("rm /usr/lib/firewalld/*/overlaynet*.xml");
+        // As after an installation without the package. Without a reload, firewalld would drop the zone seconds later, during the fix.
+        Sh("rm /usr/lib/firewalld/*/overlaynet*.xml; firewall-cmd --reload");
 
         ApplyRemedy();
         ApplyRemedy("overlaynet firewall show --format firewalld | sh -e");
