@@ -5,4 +5,7 @@ public static class ErrorCodes
 {
     /// <summary>The daemon does not know the request at all: it is of another release, or the path is mistyped.</summary>
     public const string UnknownRoute = "unknown-route";
+
+    /// <summary>No object, or several objects, match a name or id.</summary>
+    public const string NotFound = "not-found", Ambiguous = "ambiguous";
 }

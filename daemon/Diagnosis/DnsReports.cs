@@ -111,7 +111,8 @@ internal static class DnsReports
             : snapshot.Find(Kinds.Endpoint, from).Value;
         return endpoint is not null
             ? (endpoint.NetworkId, address ?? endpoint.Address4 ?? endpoint.Address6!)
-            : throw Refuse.Invalid("not-found", "from", from, "no endpoint has this name, id or address", "see 'overlaynet endpoint ls'");
+            : throw Refuse.Invalid(ErrorCodes.NotFound, "from", from, "no endpoint has this name, id or address",
+                "see 'overlaynet endpoint ls'");
     }
 
     private static string Why(DnsExplanation explained) => explained.Origin switch

@@ -18,7 +18,7 @@ namespace OverlayNet.Daemon.Diagnosis;
 internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvider time, DockerRuntime? docker, string? dockerPluginError,
     PodmanFollower? podman, IReadOnlyList<ListenerFailure> listeners)
 {
-    private const int MostNames = 5;
+    private const int MaxNames = 5;
     private static readonly TimeSpan PendingTimeout = TimeSpan.FromSeconds(5), PatienceWithManagers = TimeSpan.FromSeconds(5);
 
     public DoctorReport Examine()
@@ -162,8 +162,8 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
         Remedy = "restore the connection to the managers; the node then reports the changes by itself",
     };
 
-    private static string NamesOf(List<PendingChange> pending) => string.Join(", ", pending.Take(MostNames).Select(entry => entry.Name)) +
-        (pending.Count > MostNames ? $" and {pending.Count - MostNames} more" : "");
+    private static string NamesOf(List<PendingChange> pending) => string.Join(", ", pending.Take(MaxNames).Select(entry => entry.Name)) +
+        (pending.Count > MaxNames ? $" and {pending.Count - MaxNames} more" : "");
 
     private IEnumerable<Finding> Underlay()
     {

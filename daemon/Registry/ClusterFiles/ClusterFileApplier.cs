@@ -91,7 +91,7 @@ internal static class ClusterFileApplier
     private static List<ApplyProblem> Problems(List<(ObjectStep Step, ErrorBody Error)> refused) =>
     [
         .. refused.Where(
-            refusal => refusal.Error.Code != "not-found" || !refused.Any(
+            refusal => refusal.Error.Code != ErrorCodes.NotFound || !refused.Any(
                 cause => cause.Step != refusal.Step && cause.Step.Kind == refusal.Error.Field && cause.Step.Name == refusal.Error.Value))
             .OrderBy(refusal => refusal.Step.Object ?? int.MaxValue)
             .Select(refusal => new ApplyProblem { Object = refusal.Step.Object, Error = refusal.Error }),

@@ -75,7 +75,7 @@ public sealed class NetworkRegistry(RegistryCore core)
                 removed.Add(written.Value);
                 revision = written.Revision;
             }
-            catch (RegistryException e) when (e.Error.Code is "network-in-use" or "not-found")
+            catch (RegistryException e) when (e.Error.Code is "network-in-use" or ErrorCodes.NotFound)
             {
                 // Taken into use, or removed, since it was looked at.
             }

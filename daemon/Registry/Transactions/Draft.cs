@@ -248,7 +248,7 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
         _puts[key] = new Put(key, value);
     }
 
-    // Needs no tombstone: a reservation's id is chosen anew with each attempt.
+    // Needs no tombstone: a reservation's id is new with each attempt.
     private void DeleteReservation(Reservation reservation)
     {
         GuardUnchanged(Kinds.Reservation.Key(reservation.Id));

@@ -29,10 +29,10 @@ internal static class Refuse
         NotFound(kind, reference, $"no {kind} with this name or id exists", $"run 'overlaynet {kind} ls' to see the existing names");
 
     public static RegistryException NotFound(string kind, string reference, string problem, string remedy) =>
-        Make(StatusCodes.Status404NotFound, "not-found", kind, reference, problem, remedy);
+        Make(StatusCodes.Status404NotFound, ErrorCodes.NotFound, kind, reference, problem, remedy);
 
     public static RegistryException Ambiguous(string kind, string reference, IEnumerable<string> candidates, string remedy) => Make(
-        StatusCodes.Status409Conflict, "ambiguous", kind, reference,
+        StatusCodes.Status409Conflict, ErrorCodes.Ambiguous, kind, reference,
             $"the name or id matches more than one {kind}: {string.Join(", ", candidates)}", remedy);
 
     public static RegistryException NodeUnknown(string nodeId) => Make(

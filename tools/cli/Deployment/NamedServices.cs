@@ -19,7 +19,7 @@ internal static class NamedServices
             return [await api.GetAsync($"/v1/services/{Text.Escape(reference)}{Text.Query(("network", network))}",
                 OverlayNetJson.Default.Service, cancellation)];
         }
-        catch (CommandFailure e) when (e.Code == "ambiguous" && network is null)
+        catch (CommandFailure e) when (e.Code == ErrorCodes.Ambiguous && network is null)
         {
             var named = (await api.GetAsync("/v1/services", OverlayNetJson.Default.ListService, cancellation))
                 .FindAll(service => service.Name == reference);

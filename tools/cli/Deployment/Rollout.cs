@@ -86,7 +86,7 @@ internal sealed class Rollout(ApiClient api, Service service, string nodeName, T
         {
             await request;
         }
-        catch (CommandFailure e) when (e.Code == "not-found")
+        catch (CommandFailure e) when (e.Code == ErrorCodes.NotFound)
         {
             // Its container has ended or was replaced.
         }
