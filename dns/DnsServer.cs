@@ -155,8 +155,8 @@ public sealed partial class DnsServer : IDisposable
         lock (_lock)
         {
             var added = _neighbours.Set(neighbours);
-            foreach (var id in _stopped ? [] : _views.Keys.ToList())
-                _kernel?.Forget(_kernel.NumberOf(id), added);
+            foreach (var scope in _stopped ? [] : _scopes.Values.ToList())
+                _kernel?.Forget(scope.KernelNumber, added);
         }
     }
 
@@ -181,11 +181,7 @@ public sealed partial class DnsServer : IDisposable
             var listener = new Listener(
                 networkId,
                 relay,
-                udp is null
-                    ? null
-                    : new ListenerSocket(udp, leaveOpen,
-                        view)
-                    { KernelNetwork = networkId is null ? 0 : _kernel?.NumberOf(networkId) ?? 0 },
+                udp is null ? null : new ListenerSocket(udp, leaveOpen, view),
                 udp is null ? null : loop,
                 tcp is null ? null : new ListenerSocket(tcp, leaveOpen, view));
             if (listener.Udp is not null)
@@ -306,10 +302,8 @@ public sealed partial class DnsServer : IDisposable
                 || !view.Network.Subnets.SequenceEqual(network.Subnets)
                 || !view.Network.ListenerAddresses.SequenceEqual(network.ListenerAddresses);
             var names = view.Apply(network);
-            _kernel?.Forget(_kernel.NumberOf(network.Id), [.. names.SelectMany(name => AskedForms(view, name))]);
-            // A new service here hides containers of that name from clients that also are on another network, and ask there.
-            foreach (var other in _sources[network.Id].SelectMany(source => source.NetworkIds).Distinct().Where(id => id != network.Id))
-                _kernel?.Forget(_kernel.NumberOf(other), [.. names.Select(name => (byte[])[.. name, 0])]);
+            foreach (var scope in _scopes.Values.Where(scope => scope.KernelNumber != 0 && scope.Views.Contains(view)))
+                _kernel?.Forget(scope.KernelNumber, [.. names.SelectMany(name => AskedForms(view, name))]);
             if (view.Label.Length == 0)
                 Log.BadNetworkName(_logger, network.Name);
         }
@@ -350,6 +344,7 @@ public sealed partial class DnsServer : IDisposable
         _sources = _config.Sources.ToLookup(s => s.NetworkId);
         foreach (var listener in _listeners.Values)
             listener.View = MakeListenerView(listener.NetworkId, listener.Relay);
+        _kernel?.SetClients(_config.Sources.Select(source => (source.NetworkId, source.Address, ScopeOf(source).KernelNumber)));
     }
 
     private ListenerView MakeListenerView(string? networkId, OpenClientResolver? relay = null)
@@ -376,8 +371,7 @@ public sealed partial class DnsServer : IDisposable
         foreach (var source in sources)
         {
             map ??= [];
-            map[ClientAddress.From(source.Address)] =
-                MakeScope([source.NetworkId, .. source.NetworkIds.Where(id => id != source.NetworkId)], isNode: false);
+            map[ClientAddress.From(source.Address)] = ScopeOf(source);
         }
 
         var forwarded = _config.Forward.Domains.Select(d => DnsName.Encode(d.Domain)).ToList();
@@ -389,7 +383,6 @@ public sealed partial class DnsServer : IDisposable
         {
             ForwardedLabels = labels.Length == 0 ? null : new DomainSet(labels),
             Neighbours = _neighbours,
-            OwnNetworkFirst = networkId is not null && _views.ContainsKey(networkId),
             Relay = relay is null ? null : (relay, MakeListenerView(networkId)),
         };
     }
@@ -400,6 +393,10 @@ public sealed partial class DnsServer : IDisposable
         .. config.FixedAddresses, IPAddress.Loopback, IPAddress.IPv6Loopback,
         .. config.Nodes.FirstOrDefault(node => node.Name == config.NodeName)?.Addresses ?? [],
     ];
+
+    private Scope ScopeOf(DnsSource source) => MakeScope(
+        source.HasFixedOrder ? source.NetworkIds : [source.NetworkId, .. source.NetworkIds.Where(id => id != source.NetworkId)],
+        isNode: false);
 
     /// <param name="networkIds">In search order.</param>
     /// <param name="isNode">The node itself always reaches the outside.</param>
@@ -417,14 +414,18 @@ public sealed partial class DnsServer : IDisposable
 
         var internalOnly = !isNode && views.Count > 0 && views.TrueForAll(v => v.Network.Internal);
         views.Add(_nodes);
-        return _scopes[key] = new Scope([.. views], internalOnly) { IsNode = isNode };
+        return _scopes[key] = new Scope([.. views], internalOnly)
+        {
+            IsNode = isNode,
+            KernelNumber = isNode || networkIds.Count == 0 ? 0 : _kernel?.NumberOf(networkIds) ?? 0,
+        };
     }
 
     private static bool SameSources(IReadOnlyList<DnsSource> a, IReadOnlyList<DnsSource> b) =>
         ReferenceEquals(a, b)
         || (a.Count == b.Count && a.Zip(b).All(p =>
             p.First.NetworkId == p.Second.NetworkId && p.First.Address.Equals(p.Second.Address)
-            && p.First.NetworkIds.SequenceEqual(p.Second.NetworkIds)));
+            && p.First.HasFixedOrder == p.Second.HasFixedOrder && p.First.NetworkIds.SequenceEqual(p.Second.NetworkIds)));
 
     private static partial class Log
     {

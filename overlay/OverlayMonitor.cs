@@ -24,6 +24,9 @@ public sealed record OverlayChanged(string? Network, bool LinksOnly = false) : O
 /// <summary>The host's firewall rules, forwarding settings or bridges changed (also by our own Apply).</summary>
 public sealed record HostChanged : OverlayEvent;
 
+/// <summary>Another program's veth or address on the host has changed: a container may have joined or left a bridge.</summary>
+public sealed record BridgePortsChanged : OverlayEvent;
+
 /// <summary>
 /// Hears within milliseconds when a container's namespace appears or ends and when links, addresses, routes, neighbours or FDB
 /// entries of ours are changed. Sits in the networks' namespaces and the host's, never in a container's.
@@ -182,6 +185,9 @@ public sealed class OverlayMonitor : IDisposable
             case LinkForwarding { Interface: LinkForwarding.All } or LinkForwarding { Family: AddressFamily.InterNetwork, Value: not 1 }:
             case Link { Kind: "bridge" }:
                 Raise(new HostChanged());
+                return;
+            case Link { Kind: "veth" } or LinkAddress:
+                Raise(new BridgePortsChanged());
                 return;
             default:
                 return;

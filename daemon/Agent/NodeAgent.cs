@@ -106,6 +106,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
                     : null,
                 Ways = PeerProber.Ways,
                 Reused = Journal.Reused,
+                Uncommitted = UncommittedNetworks.Of(Journal.Created),
                 RestrictsInheritedForwarding = options.InheritedForwarding == InheritedForwarding.Restrict,
                 FiltersAddresses = probed.Any(feature => feature is { Name: KernelFeatures.AddressFilter, Present: true }),
             },
@@ -255,14 +256,25 @@ internal sealed partial class NodeAgent : IAsyncDisposable
 
     private void Heard(OverlayEvent what)
     {
-        if (what is EndpointVanished vanished)
-            _writer.Withdraw(vanished.EndpointId, "its network namespace no longer exists");
-        else if (what is NamespaceAppeared)
-            Reconciler.Wake();
-        else if (what is HostChanged)
-            Reconciler.CompareHost();
-        else
-            Reconciler.Mend((OverlayChanged)what);
+        switch (what)
+        {
+            case EndpointVanished vanished:
+                _writer.Withdraw(vanished.EndpointId, "its network namespace no longer exists");
+                break;
+            case BridgePortsChanged when _dnsRedirects.NoteBridgeChange():
+            case NamespaceAppeared:
+                Reconciler.Wake();
+                break;
+            case HostChanged:
+                Reconciler.CompareHost();
+                break;
+            case OverlayChanged change:
+                // Notifications may have been lost.
+                if (change.Network is null)
+                    _dnsRedirects.NoteBridgeChange();
+                Reconciler.Mend(change);
+                break;
+        }
     }
 
     private void AfterApply(ApplyOutcome outcome)

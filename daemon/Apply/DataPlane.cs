@@ -71,7 +71,7 @@ internal sealed partial class DataPlane(
     /// </summary>
     public void Resume(Snapshot snapshot)
     {
-        var config = dnsPlanner.Plan(snapshot, synced: true, time.GetUtcNow());
+        var config = dnsPlanner.Plan(snapshot, synced: true, time.GetUtcNow(), uncommitted: facts().Uncommitted);
         dns.Resume(config, AnsweredNetworks(snapshot, config, null, _ => true), dnsPlanner.PlanRedirects(snapshot));
     }
 
@@ -101,7 +101,7 @@ internal sealed partial class DataPlane(
         var known = !whole && _applied!.Node == node ? _applied : null;
         var overlayNext = OverlayPlanner.Plan(snapshot, node, suppressed, known is null ? null : (known.Basis, known.Overlay));
         var vipNext = VipPlanner.Plan(snapshot, node.NodeId, suppressed, time.GetUtcNow(), known is null ? null : (known.Basis, known.Vip),
-            node.Ways);
+            node.Ways, node.Uncommitted);
         var turn = comparison.Periodic && !whole ? _rounds.Next(overlayNext.Networks.Select(n => n.Name), snapshot.Revision) : null;
         var scope = comparison.Notified with
         {
@@ -110,7 +110,7 @@ internal sealed partial class DataPlane(
         };
         // Until it is through: a fault on the way leaves what nobody remembers.
         _troubled = true;
-        var pass = new Pass(snapshot, suppressed, whole, scope, mending, errors);
+        var pass = new Pass(snapshot, suppressed, node.Uncommitted, whole, scope, mending, errors);
         if (_applied is { } before && !OverlayPlanner.Adds(before.Overlay, overlayNext) && !VipPlanner.Adds(before.Vip, vipNext))
         {
             // Things only go, or nothing changes: names first, paths last.
@@ -183,7 +183,7 @@ internal sealed partial class DataPlane(
             _applied is { } last && last.Basis.IsSame(snapshot, suppressed)
                 ? (last.Overlay, last.Vip)
                 : (OverlayPlanner.Plan(snapshot, node, suppressed),
-                    VipPlanner.Plan(snapshot, node.NodeId, suppressed, time.GetUtcNow(), ways: node.Ways));
+                    VipPlanner.Plan(snapshot, node.NodeId, suppressed, time.GetUtcNow(), null, node.Ways, node.Uncommitted));
         var plan = overlay.Plan(wantedOverlay);
         differences.AddRange(plan.Changes.Select(change => ("overlay", change.Network, change.What)));
         differences.AddRange(plan.Errors.Select(error => ("overlay", error.Network, $"{error.What}: {error.Message}")));
@@ -290,7 +290,7 @@ internal sealed partial class DataPlane(
     private void ApplyDns(Pass pass, OverlayConfig overlayConfig)
     {
         using var span = Traces.Child("apply dns");
-        var config = dnsPlanner.Plan(pass.Snapshot, synced: true, time.GetUtcNow(), pass.Suppressed);
+        var config = dnsPlanner.Plan(pass.Snapshot, synced: true, time.GetUtcNow(), pass.Suppressed, pass.Uncommitted);
         var networks = AnsweredNetworks(pass.Snapshot, config, overlayConfig, name => pass.Whole || pass.Scope.Networks.Contains(name));
         if (dns.Apply(config, networks, dnsPlanner.PlanRedirects(pass.Snapshot, pass.Suppressed), pass.Compares) is not { } failures)
         {
@@ -331,8 +331,8 @@ internal sealed partial class DataPlane(
     private sealed record Applied(PlanBasis Basis, NodeFacts Node, OverlayConfig Overlay, VipConfig Vip);
 
     /// <summary>One application under way.</summary>
-    private sealed record Pass(Snapshot Snapshot, IReadOnlySet<string> Suppressed, bool Whole, OverlayScope Scope, bool Mending,
-        Dictionary<string, string> Errors)
+    private sealed record Pass(Snapshot Snapshot, IReadOnlySet<string> Suppressed, UncommittedNetworks Uncommitted, bool Whole,
+        OverlayScope Scope, bool Mending, Dictionary<string, string> Errors)
     {
         /// <summary>Balancers and names have something to look at, whether or not their plans changed.</summary>
         public bool Compares => Whole || Scope.Host || !Scope.Networks.IsEmpty;

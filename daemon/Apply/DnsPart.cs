@@ -27,7 +27,7 @@ internal interface IDnsPart
 internal sealed record DnsFailure(string Subject, string Action, string Message);
 
 /// <summary>
-/// The table of answers, the sockets and programs that give them, the node's own resolver addresses, and the redirects in Docker
+/// The table of answers, the sockets and programs that give them, the node's own resolver addresses, and the redirects in
 /// containers.
 /// </summary>
 internal sealed class DnsPart(DnsServer server, DnsListeners listeners, AnsweringDevices answering, HostResolverAddresses resolverAddresses,
@@ -59,7 +59,7 @@ internal sealed class DnsPart(DnsServer server, DnsListeners listeners, Answerin
             whole);
         var compared = networks.Where(network => network.Compared).Select(network => network.NetworkId).ToHashSet();
         foreach (var (netns, error) in redirects.Apply(Namespaces(networks), containers, compared))
-            (failures ??= []).Add(new DnsFailure(netns, "redirect queries for Docker's resolver", error));
+            (failures ??= []).Add(new DnsFailure(netns, "redirect DNS queries", error));
         if (_listening.Count > listen.Count)
             (failures ??= []).AddRange(ApplyListeners(listen, networks, whole: false) ?? []);
         return failures;

@@ -34,7 +34,12 @@ public sealed class ServiceBackends
     public bool InPanic { get; }
 
     /// <summary>The view without peers, for clients that bypass the service VIP (DNS, Consul) and for exports.</summary>
-    public ServiceBackends Own => All is [.., { Remote: not null }] ? new(Service, [.. All.Where(one => one.Remote is null)]) : this;
+    public ServiceBackends Own => All is [.., { Remote: not null }]
+        ? new(Service, [.. All.Where(one => one.Remote is null)]) { OnlyNodeId = OnlyNodeId }
+        : this;
+
+    /// <summary>The only node whose containers get new connections; null: any.</summary>
+    private string? OnlyNodeId { get; init; }
 
     public IEnumerable<Backend> Eligible => All.Where(IsEligible);
 
@@ -62,9 +67,19 @@ public sealed class ServiceBackends
         return snapshot.Services.Select(service => Of(service, containers[service.Id].Concat(ExternalServers.Of(service)), snapshot.Peers));
     }
 
+    /// <summary>The view in which other nodes' containers get no new connections, provided that this node has a usable one.</summary>
+    public ServiceBackends PreferringNode(string nodeId) =>
+        Eligible.Any(backend => backend is { Origin: BackendOrigin.Container, IsPassing: true, Weight: > 0 }
+            && backend.Endpoint.NodeId == nodeId)
+            ? new(Service, [.. All]) { OnlyNodeId = nodeId }
+            : this;
+
     /// <summary>Whether the backend gets new connections.</summary>
-    public bool IsEligible(Backend backend) =>
-        backend.IsCandidate && ReferenceEquals(backend.Remote, ActiveRemote) && (backend.IsPassing || InPanic);
+    public bool IsEligible(Backend backend) => IsUsable(backend) && !IsOnOtherNode(backend);
+
+    /// <summary>Whether the backend gets no new connections only because others are preferred. Its connections do not drain.</summary>
+    public bool IsStandby(Backend backend) =>
+        backend.Remote is not null ? !IsEligible(backend) : IsUsable(backend) && IsOnOtherNode(backend);
 
     /// <summary>Whether the backend gets new connections only because of panic mode.</summary>
     public bool IsForced(Backend backend) => backend.IsFailing && IsEligible(backend);
@@ -98,6 +113,12 @@ public sealed class ServiceBackends
         Failing = Count(backend => backend.IsFailing),
         Total = Total,
     };
+
+    private bool IsUsable(Backend backend) =>
+        backend.IsCandidate && ReferenceEquals(backend.Remote, ActiveRemote) && (backend.IsPassing || InPanic);
+
+    private bool IsOnOtherNode(Backend backend) =>
+        OnlyNodeId is not null && backend.Origin == BackendOrigin.Container && backend.Endpoint.NodeId != OnlyNodeId;
 
     private int Count(Func<Backend, bool> which) => All.Count(backend => backend.Origin != BackendOrigin.Failover && which(backend));
 }

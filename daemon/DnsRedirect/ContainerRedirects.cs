@@ -10,7 +10,7 @@ using OverlayNet.Kernel.Netlink;
 namespace OverlayNet.Daemon.DnsRedirect;
 
 /// <summary>
-/// Keeps the redirect installed in this node's Docker containers, and opens their Docker resolvers for the DNS server. No namespace is
+/// Keeps the redirect installed in this node's containers, and opens their runtimes' resolvers for the DNS server. No namespace is
 /// held open between operations.
 /// </summary>
 internal sealed class ContainerRedirects : IDisposable
@@ -25,9 +25,8 @@ internal sealed class ContainerRedirects : IDisposable
     private readonly Lock _writing = new();
     private readonly ConcurrentDictionary<string, Redirect> _byPath = new();
     private volatile Dictionary<(string NetworkId, IPAddress Address), Redirect> _byAddress = [];
-    private Dictionary<(string Netns, string? Identity), bool> _hasDockerResolver = [];
 
-    /// <param name="hasNodeUpstreams">See <see cref="DockerSandbox.OpenResolver"/>.</param>
+    /// <param name="hasNodeUpstreams">See <see cref="Sandbox.OpenResolver"/>.</param>
     public ContainerRedirects(bool hasNodeUpstreams, TimeProvider time)
     {
         (_hasNodeUpstreams, _time) = (hasNodeUpstreams, time);
@@ -39,15 +38,21 @@ internal sealed class ContainerRedirects : IDisposable
     public IEnumerable<RedirectLink> Pending =>
         _byPath.Values.Where(redirect => redirect.Installed is null).SelectMany(redirect => redirect.Wanted.Links);
 
-    /// <summary>Those of the candidates that Docker runs.</summary>
-    public List<RedirectedContainer> Select(IReadOnlyList<RedirectedContainer> candidates)
+    /// <summary>Removes what the previous daemon process installed in containers that have left their last bridge since.</summary>
+    public void RemoveFromUnbridged(IEnumerable<RedirectedContainer> containers)
     {
-        var known = _hasDockerResolver;
-        _hasDockerResolver = candidates.Where(container => !container.IsAttachedByDocker).DistinctBy(KeyOf).ToDictionary(KeyOf,
-            container => known.TryGetValue(KeyOf(container), out var has) ? has : HasDockerResolver(container));
-        return [.. candidates.Where(container => container.IsAttachedByDocker || _hasDockerResolver[KeyOf(container)])];
-
-        static (string, string?) KeyOf(RedirectedContainer container) => (container.Netns, container.NetnsIdentity);
+        foreach (var container in containers)
+        {
+            try
+            {
+                using var sandbox = Sandbox.Open(container, netns => new BridgeSandbox(container, netns));
+                sandbox?.Remove(new LingeringSocket(_closer));
+            }
+            catch (KernelException)
+            {
+                // The container has ended meanwhile.
+            }
+        }
     }
 
     /// <summary>Relays for the redirects that the previous daemon process installed, and changes nothing.</summary>
@@ -118,7 +123,7 @@ internal sealed class ContainerRedirects : IDisposable
             if (_hasNodeUpstreams || redirect.Wanted.IsInternal)
                 await (redirect.Inspection ??= redirect.Inspected.Task.WaitAsync(InspectTimeout, _time))
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            using var sandbox = DockerSandbox.Open(redirect.Wanted);
+            using var sandbox = Sandbox.Open(redirect.Wanted);
             return sandbox?.OpenResolver(type, _hasNodeUpstreams);
         }
         catch (Exception e) when (e is TimeoutException or KernelException or SocketException)
@@ -131,20 +136,6 @@ internal sealed class ContainerRedirects : IDisposable
     {
         _mounts.Dispose();
         _closer.Dispose();
-    }
-
-    private static bool HasDockerResolver(RedirectedContainer container)
-    {
-        try
-        {
-            using var sandbox = DockerSandbox.Open(container);
-            return sandbox?.HasDockerResolver() == true;
-        }
-        catch (KernelException)
-        {
-            // The container has ended meanwhile.
-            return false;
-        }
     }
 
     private void Track(IReadOnlyList<RedirectedContainer> containers)
@@ -182,13 +173,13 @@ internal sealed class ContainerRedirects : IDisposable
         lock (_writing)
         {
             var wanted = redirect.Wanted;
-            using var sandbox = _byPath.ContainsKey(wanted.Netns) ? DockerSandbox.Open(wanted) : null;
+            using var sandbox = _byPath.ContainsKey(wanted.Netns) ? Sandbox.Open(wanted) : null;
             if (sandbox is null)
                 return;
             var changed = sandbox.Install(new LingeringSocket(_closer)) || wanted != redirect.Installed;
             redirect.Installed = wanted;
             if (changed)
-                sandbox.ForgetDirectFlows();
+                sandbox.ForgetBypassingFlows();
         }
     }
 
@@ -198,7 +189,7 @@ internal sealed class ContainerRedirects : IDisposable
         {
             if (!_byPath.TryRemove(path, out var redirect) || keepTable)
                 return;
-            using var sandbox = DockerSandbox.Open(redirect.Wanted);
+            using var sandbox = Sandbox.Open(redirect.Wanted);
             sandbox?.Remove(new LingeringSocket(_closer));
         }
     }

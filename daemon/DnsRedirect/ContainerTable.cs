@@ -34,12 +34,8 @@ internal sealed class ContainerTable(RedirectedContainer container, IReadOnlyLis
                 from protocol in Protocols
                 select ("queries to Docker's resolver", To(protocol).MatchDestination(Only(DockerDns.Resolver))
                     .MatchSource(Only(RelaySource), inverted: true).Verdict(NfVerdict.Jump(ChooseChain))))
-            // Unlike plain source NAT, masquerading forgets its flows when the interface leaves: a long-lived socket then moves on.
             .With(NfChain.Base("postrouting", "nat", NfHook.PostRouting, NfPriority.SourceNat - 10),
-                from link in container.Links
-                from protocol in Protocols
-                select ("ask from the container's address",
-                    To(protocol, DnsPorts.Redirected).MatchDestination(Only(link.Gateway)).Masquerade()))
+                container.Links.SelectMany(link => Masquerade(link.Gateway)))
             .With(NfChain.Base("prerouting", "nat", NfHook.PreRouting, NatPriority),
                 from link in container.Links
                 from docker in dockerPorts

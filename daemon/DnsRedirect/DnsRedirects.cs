@@ -5,7 +5,7 @@ using OverlayNet.Dns;
 namespace OverlayNet.Daemon.DnsRedirect;
 
 /// <summary>
-/// Makes this node's resolver answer Docker containers before Docker's own resolver does. It applies the tables in containers and in
+/// Makes this node's resolver answer containers before Docker's or podman's resolver does. It applies the tables in containers and in
 /// networks in the right order; docs/decisions/docker.md explains the design.
 /// </summary>
 internal sealed class DnsRedirects(DaemonOptions options, TimeProvider time, ILogger logger) : IDisposable
@@ -14,9 +14,22 @@ internal sealed class DnsRedirects(DaemonOptions options, TimeProvider time, ILo
         new(hasNodeUpstreams: options is not { Upstreams.Count: 0, DomainUpstreams.Count: 0, ResolvConf: "/etc/resolv.conf" }, time);
 
     private readonly NetworkRedirects _networks = new(time, logger);
+    private readonly RedirectSelection _selection = new();
+    private bool _hasSelected;
 
-    /// <inheritdoc cref="ContainerRedirects.Select"/>
-    public List<RedirectedContainer> Select(IReadOnlyList<RedirectedContainer> candidates) => _containers.Select(candidates);
+    /// <inheritdoc cref="RedirectSelection.NoteBridgeChange"/>
+    public bool NoteBridgeChange() => _selection.NoteBridgeChange();
+
+    /// <summary>Those of the candidates that need a redirect.</summary>
+    public List<RedirectedContainer> Select(IReadOnlyList<RedirectedContainer> candidates)
+    {
+        var selected = _selection.Select(candidates);
+        if (!_hasSelected)
+            _containers.RemoveFromUnbridged(candidates.Where(container => container.MayBeOnBridge)
+                .ExceptBy(selected.Select(container => container.Netns), container => container.Netns));
+        _hasSelected = true;
+        return selected;
+    }
 
     /// <summary>For the listener that gets a network's redirected queries.</summary>
     public OpenClientResolver RelayOf(string networkId) => (client, type) => _containers.OpenResolverAsync(networkId, client, type);

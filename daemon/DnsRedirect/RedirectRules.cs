@@ -4,7 +4,7 @@ using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Daemon.DnsRedirect;
 
-/// <summary>The IPv4 matches and statements that the redirect's nftables tables are built from.</summary>
+/// <summary>The matches and statements that the redirect's nftables tables are built from.</summary>
 internal static class RedirectRules
 {
     public const byte Tcp = 6, Udp = 17;
@@ -23,7 +23,11 @@ internal static class RedirectRules
     public static NfExpressions To(byte protocol, ushort port = DnsPorts.Standard) =>
         new NfExpressions().MatchL4Protocol(protocol).MatchDestinationPort(port);
 
-    public static IPNetwork Only(IPAddress address) => new(address, 32);
+    public static IPNetwork Only(IPAddress address) => new(address, address.GetAddressBytes().Length * 8);
+
+    /// <summary>Unlike source NAT, masquerading forgets its flows when the interface leaves, so a long-lived socket moves on.</summary>
+    public static IEnumerable<(string, NfExpressions)> Masquerade(IPAddress gateway) => Protocols.Select(protocol =>
+        ("ask from the container's address", To(protocol, DnsPorts.Redirected).MatchDestination(Only(gateway)).Masquerade()));
 
     public static NfExpressions Load(this NfExpressions e, int offset, int register = 0) =>
         e.Payload(NfPayloadBase.Network, offset, AddressLength, register);

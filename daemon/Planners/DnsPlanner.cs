@@ -15,13 +15,18 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
 {
     private const int SrvUnit = 8, MostDnsWeight = 255;
     private Dictionary<string, PlannedNetwork> _networks = [];
+    private UncommittedNetworks _uncommitted = UncommittedNetworks.None;
     private PlanBasis _basis = new(Snapshot.Empty, new HashSet<string>());
     private (IReadOnlyDictionary<string, Node>? Source, List<DnsNode> Planned) _nodes = (null, []);
 
     /// <param name="now">Weights of endpoints that start slowly depend on it.</param>
     /// <param name="suppressed">This node's endpoints that are known to be gone although the registry still has them; null: none.</param>
-    public DnsConfig Plan(Snapshot snapshot, bool synced, DateTimeOffset now, IReadOnlySet<string>? suppressed = null)
+    public DnsConfig Plan(Snapshot snapshot, bool synced, DateTimeOffset now, IReadOnlySet<string>? suppressed = null,
+        UncommittedNetworks? uncommitted = null)
     {
+        uncommitted ??= UncommittedNetworks.None;
+        if (uncommitted != _uncommitted)
+            (_uncommitted, _networks) = (uncommitted, []);
         var basis = new PlanBasis(snapshot, suppressed ?? new HashSet<string>());
         _networks = LocalNetworks.Of(snapshot, nodeId).ToDictionary(network => network.Id, network => PlanNetwork(basis, network, now));
         _basis = basis;
@@ -41,11 +46,11 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
         };
     }
 
-    /// <summary>The containers of this node that may have Docker's resolver, whose queries are to be redirected.</summary>
+    /// <summary>The containers of this node that may have a runtime's resolver, whose queries are to be redirected.</summary>
     public List<RedirectedContainer> PlanRedirects(Snapshot snapshot, IReadOnlySet<string>? suppressed = null) =>
     [
         .. ByContainer(snapshot.ContainersOn(nodeId).Where(endpoint => suppressed?.Contains(endpoint.Id) != true
-                && RedirectedContainer.MayHaveDockerResolver(endpoint)))
+                && RedirectedContainer.IsCandidate(endpoint)))
             .Select(endpoints => RedirectedContainer.Of(endpoints, snapshot)).OfType<RedirectedContainer>(),
     ];
 
@@ -107,7 +112,7 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
         if (before is not null && basis.IsSame(_basis, service))
             return before;
         // Backends in peer clusters are reachable only through the service VIP.
-        var backends = basis.Snapshot.BackendsOf(service, suppressed: basis.Suppressed).Own;
+        var backends = _uncommitted.Restrict(basis.Snapshot.BackendsOf(service, suppressed: basis.Suppressed).Own);
         var members = PlanEndpoints(backends.All, backends, before?.Members, now);
         if (ReferenceEquals(before?.Source, service) && before.Members.SequenceEqual(members, ReferenceEqualityComparer.Instance))
             return before;
@@ -172,19 +177,25 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
         });
     }
 
-    /// <summary>A container on several networks asks each network's server from its address there and sees the names of all.</summary>
+    /// <summary>
+    /// A container on several networks sees the names of all. A Docker container does not choose the network on which it asks, so its
+    /// search order is Docker's: by name, and internal networks last.
+    /// </summary>
     private List<DnsSource> PlanSources(Snapshot snapshot)
     {
         var sources = new List<DnsSource>();
         foreach (var container in ByContainer(_networks.Count > 1 ? snapshot.ContainersOn(nodeId) : []))
         {
-            var all = container.Select(endpoint => endpoint.NetworkId).Distinct().Order(StringComparer.Ordinal).ToList();
+            var all = container.Select(endpoint => endpoint.NetworkId).Distinct().Select(snapshot.Networks.GetValueOrDefault)
+                .OfType<Network>().OrderBy(network => network.Internal).ThenBy(network => network.Name, StringComparer.Ordinal)
+                .Select(network => network.Id).ToList();
             if (all.Count < 2)
                 continue;
+            var isDocker = container.Any(RuntimeLabels.IsConfiguredByRuntime);
             foreach (var endpoint in container)
             {
                 foreach (var address in new[] { endpoint.Address4, endpoint.Address6 }.OfType<IPAddress>())
-                    sources.Add(new DnsSource(endpoint.NetworkId, address, all));
+                    sources.Add(new DnsSource(endpoint.NetworkId, address, all, HasFixedOrder: isDocker));
             }
         }
         return sources;

@@ -20,6 +20,8 @@ public sealed record NodeFacts(string NodeId, IPAddress UnderlayAddress, int Und
 
     public ReusedAddresses Reused { get; init; } = ReusedAddresses.None;
 
+    public UncommittedNetworks Uncommitted { get; init; } = UncommittedNetworks.None;
+
     /// <inheritdoc cref="OverlayConfig.RestrictsInheritedForwarding"/>
     public bool RestrictsInheritedForwarding { get; init; }
 

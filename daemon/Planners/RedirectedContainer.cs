@@ -5,7 +5,7 @@ using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Planners;
 
-/// <summary>A container whose queries to Docker's resolver are to reach this node's resolver first.</summary>
+/// <summary>A container whose queries to its runtime's resolver are to reach this node's resolver first.</summary>
 /// <param name="Netns">A path of its network namespace, which may not exist yet.</param>
 /// <param name="NetnsIdentity">As in <see cref="Endpoint.NetnsIdentity"/>.</param>
 /// <param name="Links">Its networks, oldest attachment first. Queries use the first one whose interface is up.</param>
@@ -23,9 +23,16 @@ public sealed record RedirectedContainer(string Netns, string? NetnsIdentity, IR
     /// <summary>It was started with <c>--dns</c>. Null: Docker has not said yet.</summary>
     public bool? HasOwnUpstreams { get; init; }
 
-    /// <summary>Docker does not put its namespaces into /run/netns.</summary>
-    public static bool MayHaveDockerResolver(Endpoint endpoint) =>
-        RuntimeLabels.IsConfiguredByRuntime(endpoint) || NamespaceIdentity.IsNeeded(endpoint.Netns);
+    /// <summary>Its namespace is not in /run/netns, where Docker puts none.</summary>
+    public bool MayHaveDockerResolver { get; init; }
+
+    /// <summary>A runtime that may also put it on a bridge has given it our name servers.</summary>
+    public bool MayBeOnBridge { get; init; }
+
+    /// <summary>The host's addresses on the container's bridges. The registry does not have them, so a plan leaves this empty.</summary>
+    public IReadOnlyList<IPAddress> BridgeAddresses { get; init; } = [];
+
+    public static bool IsCandidate(Endpoint endpoint) => MayBeDockers(endpoint) || HasDnsFromPlugin(endpoint);
 
     /// <param name="endpoints">Of one container.</param>
     /// <returns>Null: it has no IPv4 address, and Docker's resolver is asked over IPv4.</returns>
@@ -36,28 +43,37 @@ public sealed record RedirectedContainer(string Netns, string? NetnsIdentity, IR
         foreach (var endpoint in all)
         {
             if (endpoint.Address4 is { } address
-                && snapshot.Networks.GetValueOrDefault(endpoint.NetworkId) is { Subnet4: { } subnet, Gateway4: { } gateway })
+                && snapshot.Networks.GetValueOrDefault(endpoint.NetworkId) is { Subnet4: { } subnet, Gateway4: { } gateway } network)
                 links.Add(new RedirectLink(endpoint.NetworkId, subnet, gateway, address, MacAddress.Parse(endpoint.Mac),
-                    endpoint.State == EndpointState.Starting));
+                    endpoint.State == EndpointState.Starting, network.Gateway6));
         }
         var docker = all.Find(RuntimeLabels.IsConfiguredByRuntime);
         var upstreams = all.Select(endpoint => endpoint.Labels.GetValueOrDefault(UpstreamsLabel)).OfType<string>().FirstOrDefault();
         return links.Count == 0 ? null : new RedirectedContainer((docker ?? all[0]).Netns, (docker ?? all[0]).NetnsIdentity, links)
         {
             IsAttachedByDocker = docker is not null,
+            MayHaveDockerResolver = all.Exists(MayBeDockers),
+            MayBeOnBridge = all.Exists(HasDnsFromPlugin),
             IsInternal = all.TrueForAll(endpoint => snapshot.Networks.GetValueOrDefault(endpoint.NetworkId)?.Internal != false),
             HasOwnUpstreams = upstreams is null ? null : upstreams == OwnUpstreams,
         };
     }
 
     public bool Equals(RedirectedContainer? other) => other is not null && Links.SequenceEqual(other.Links)
+        && BridgeAddresses.SequenceEqual(other.BridgeAddresses)
         && (Netns, NetnsIdentity, IsAttachedByDocker, IsInternal, HasOwnUpstreams)
         == (other.Netns, other.NetnsIdentity, other.IsAttachedByDocker, other.IsInternal, other.HasOwnUpstreams);
 
     public override int GetHashCode() => Netns.GetHashCode(StringComparison.Ordinal);
+
+    private static bool MayBeDockers(Endpoint endpoint) =>
+        RuntimeLabels.IsConfiguredByRuntime(endpoint) || NamespaceIdentity.IsNeeded(endpoint.Netns);
+
+    private static bool HasDnsFromPlugin(Endpoint endpoint) => !endpoint.Labels.ContainsKey(PluginLabels.NoDns)
+        && (endpoint.Labels.ContainsKey(RuntimeLabels.NetavarkContainer) || endpoint.Labels.ContainsKey(RuntimeLabels.CniContainer));
 }
 
 /// <summary>A container's IPv4 attachment to one network.</summary>
 /// <param name="IsAttaching">Its interface may not be in the container yet.</param>
 public sealed record RedirectLink(string NetworkId, IPNetwork Subnet, IPAddress Gateway, IPAddress Address, MacAddress Mac,
-    bool IsAttaching);
+    bool IsAttaching, IPAddress? Gateway6 = null);

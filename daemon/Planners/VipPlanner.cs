@@ -13,8 +13,9 @@ public static class VipPlanner
     /// <param name="now">Weights of endpoints that start slowly depend on it.</param>
     /// <param name="last">The plan before and what it was made from. Networks and services that stay the same are the same objects, by
     /// which the balancers know what they need not look at.</param>
+    /// <param name="uncommitted">Like <paramref name="ways"/>, the same as for <paramref name="last"/>.</param>
     public static VipConfig Plan(Snapshot snapshot, string nodeId, IReadOnlySet<string> suppressed, DateTimeOffset now,
-        (PlanBasis Basis, VipConfig Plan)? last = null, PeerWays? ways = null)
+        (PlanBasis Basis, VipConfig Plan)? last = null, PeerWays? ways = null, UncommittedNetworks? uncommitted = null)
     {
         var basis = new PlanBasis(snapshot, suppressed);
         var containers = basis.ContainersOn(nodeId);
@@ -25,12 +26,15 @@ public static class VipPlanner
             Networks = [.. LocalNetworks.WithIngress(snapshot, nodeId).OrderBy(network => network.Vni).Select(Of)],
         };
 
+        ServiceBackends BackendsOf(Service service) =>
+            (uncommitted ?? UncommittedNetworks.None).Restrict(snapshot.BackendsOf(service, ways, suppressed));
+
         VipNetwork Of(Network network)
         {
             if (last?.Basis is not { } before || planned!.GetValueOrDefault(network.Id) is not { } old
                 || old.IngressOnly != (snapshot.NodeEndpoint(nodeId, network.Id) is null))
                 return PlanNetwork(snapshot, nodeId, network, containers[network.Id],
-                    PlanServices(basis, nodeId, network, snapshot.OrderedServicesOf(network), now, ways, _ => []));
+                    PlanServices(snapshot, nodeId, network, snapshot.OrderedServicesOf(network), now, BackendsOf, _ => []));
             if (basis.IsSame(before, network) && !basis.DependsOnTime(network))
                 return old;
             var next = PlanNetwork(snapshot, nodeId, network, containers[network.Id], ServicesSince(before, old, network));
@@ -43,12 +47,13 @@ public static class VipPlanner
             if (basis.ChangedEndpoints(before, network) is not { } changed)
             {
                 var known = old.Services.ToLookup(PeerPlanner.ServiceIdOf);
-                return PlanServices(basis, nodeId, network, snapshot.OrderedServicesOf(network), now, ways,
+                return PlanServices(snapshot, nodeId, network, snapshot.OrderedServicesOf(network), now, BackendsOf,
                     service => basis.IsSame(before, service) ? known[service.Id] : []);
             }
             var touched = changed.SelectMany(endpoint => endpoint.Served()).Distinct().Select(snapshot.Services.GetValueOrDefault);
             // Endpoints decide what is in a service and in its exports, not which of them there are.
-            var fresh = PlanServices(basis, nodeId, network, touched.OfType<Service>(), now, ways, _ => []).ToDictionary(one => one.Id);
+            var fresh = PlanServices(snapshot, nodeId, network, touched.OfType<Service>(), now, BackendsOf, _ => [])
+                .ToDictionary(one => one.Id);
             return [.. old.Services.Select(service => fresh.GetValueOrDefault(service.Id, service))];
         }
     }
@@ -143,10 +148,9 @@ public static class VipPlanner
     }
 
     /// <param name="planned">What a service was planned as from the same basis, with its exports; none: it was not.</param>
-    private static List<VipService> PlanServices(PlanBasis basis, string nodeId, Network network, IEnumerable<Service> services,
-        DateTimeOffset now, PeerWays? ways, Func<Service, IEnumerable<VipService>> planned)
+    private static List<VipService> PlanServices(Snapshot snapshot, string nodeId, Network network, IEnumerable<Service> services,
+        DateTimeOffset now, Func<Service, ServiceBackends> backendsOf, Func<Service, IEnumerable<VipService>> planned)
     {
-        var (snapshot, suppressed) = basis;
         var own = snapshot.NodeEndpoint(nodeId, network.Id);
         var fronts = Fronts(snapshot, nodeId, network);
         return [.. services.Where(IsBalancedHere).SelectMany(Of)];
@@ -160,7 +164,7 @@ public static class VipPlanner
         {
             if (planned(service) is var known && known.FirstOrDefault()?.Fronts.SequenceEqual(fronts[service.Id]) == true)
                 return known;
-            var backends = snapshot.BackendsOf(service, ways, suppressed);
+            var backends = backendsOf(service);
             var fresh = PlanService(backends, nodeId, now) with
             {
                 Fronts = [.. fronts[service.Id]],
@@ -252,7 +256,7 @@ public static class VipPlanner
                         Local = backend.Endpoint.NodeId == nodeId,
                         External = backend.Origin != BackendOrigin.Container,
                         // Connections made during a failover outlive it.
-                        Standby = backend.Remote is not null && !backends.IsEligible(backend),
+                        Standby = backends.IsStandby(backend),
                         // What every port of the service leads to anyway needs no translation of its own.
                         Port = service.Ports.All(port => port.Target == backend.Port) ? (ushort)0 : (ushort)backend.Port,
                     }),

@@ -62,8 +62,7 @@ internal sealed unsafe partial class QueryProcessor
             if (mayBeNeighbour && view.Relay is not null)
                 return Withhold(WithheldAnswer.Container);
             Found(network, entry, "name found in one of the client's networks");
-            _unambiguous = query.Labels == 1 && !mayBeNeighbour
-                && (isService || !view.OwnNetworkFirst || !HasService(view.Sources?.Views, name, relativeLength, hash));
+            _unambiguous = query.Labels == 1 && !mayBeNeighbour;
             AnswerEntry(ref query, entry, zone, RootOwner);
             GC.KeepAlive(table);
             return true;

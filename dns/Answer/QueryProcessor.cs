@@ -36,10 +36,8 @@ internal sealed unsafe partial class QueryProcessor
     private int _rcode;
     private bool _authenticated;
 
-    // Where the name was found; the network that all clients of the listener see first; whether the name can mean no other
-    // there; and the size of a sole address.
+    // Where the name was found; whether it can mean no other in the client's scope; and the size of a sole address.
     private NetworkView? _owner;
-    private NetworkView? _first;
     private bool _unambiguous;
     private int _recordSize;
 
@@ -68,11 +66,11 @@ internal sealed unsafe partial class QueryProcessor
     public bool Synced => _zone is { Synced: true };
 
     /// <summary>
-    /// The one address record of the answer written last, when every client of the listener's network gets the same for as
-    /// long as the name's entry stays; else empty. Valid until the next query.
+    /// The one address record of the answer written last, when every client with the same scope gets the same until that name
+    /// changes in one of the scope's networks; else empty. Valid until the next query.
     /// </summary>
     public ReadOnlySpan<byte> LastingRecord =>
-        _unambiguous && _recordSize > 0 && _owner == _first && Query.Type is (ushort)RrType.A or (ushort)RrType.AAAA
+        _unambiguous && _recordSize > 0 && _owner != Scope!.Views[^1] && Query.Type is (ushort)RrType.A or (ushort)RrType.AAAA
             ? new ReadOnlySpan<byte>(_packet + Query.QuestionEnd, _recordSize)
             : default;
 
@@ -97,7 +95,7 @@ internal sealed unsafe partial class QueryProcessor
     {
         Scope = null;
         Withheld = WithheldAnswer.None;
-        _owner = _first = null;
+        _owner = null;
         _unambiguous = false;
         _recordSize = 0;
         if (length < Header.Size || (packet[Header.Flags1] & Header.Qr) != 0)
@@ -152,7 +150,6 @@ internal sealed unsafe partial class QueryProcessor
 
         var scope = view.ScopeOf(client);
         Scope = scope;
-        _first = view.OwnNetworkFirst ? scope.Views[0] : null;
         if (!Resolve(ref query, view, scope))
         {
             if (Trace is not null)

@@ -3,7 +3,7 @@ using OverlayNet.Dns.Table;
 
 namespace OverlayNet.Dns.Answer;
 
-/// <summary>The networks one client sees, the asked one first. Immutable; the views inside change by themselves.</summary>
+/// <summary>The networks one client sees, in search order. Immutable; the views inside change by themselves.</summary>
 internal sealed class Scope
 {
     private readonly NetworkView?[] _byLabel;
@@ -42,6 +42,9 @@ internal sealed class Scope
     /// <summary>The node itself asks, which is on no network and sees all.</summary>
     public bool IsNode { get; init; }
 
+    /// <summary>Under which number the kernel holds this scope's answers; 0: it holds none.</summary>
+    public uint KernelNumber { get; init; }
+
     public IPNetwork[] Subnets { get; }
 
     /// <summary>The network with this name (lower-case wire label), or null.</summary>
@@ -77,9 +80,6 @@ internal sealed class ListenerView(ZoneInfo zone, Scope scope, SourceMap? source
 
     /// <summary>Domains of one label that other servers hold; null: none.</summary>
     public DomainSet? ForwardedLabels { get; init; }
-
-    /// <summary>Whether the network of the listener is there and so the first of every client's; not on the fixed listener.</summary>
-    public bool OwnNetworkFirst { get; init; }
 
     public SourceMap? Sources { get; } = sources;
 

@@ -3,7 +3,7 @@ using System.Net.Sockets;
 
 namespace OverlayNet.Dns;
 
-/// <summary>The resolver that a client meant to ask before its query was redirected to this server: Docker's, in a container.</summary>
+/// <summary>The resolver that a client meant to ask before its query was redirected to this server: Docker's or podman's.</summary>
 /// <param name="Socket">Not connected yet; reaches <paramref name="Server"/>. The receiver closes it.</param>
 /// <param name="Server">Where the resolver listens.</param>
 /// <param name="Upstreams">Who answers the client's external names.</param>

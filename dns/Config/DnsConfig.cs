@@ -157,8 +157,9 @@ public sealed record DnsNode(string Name, IReadOnlyList<IPAddress> Addresses);
 /// <summary>A client on several networks: what it sees when it asks on <paramref name="NetworkId"/>'s listener.</summary>
 /// <param name="NetworkId">Network on which <paramref name="Address"/> is the client's address.</param>
 /// <param name="Address">Source address of its queries there.</param>
-/// <param name="NetworkIds">All networks it is on; the asked one is searched first whatever its place here.</param>
-public sealed record DnsSource(string NetworkId, IPAddress Address, IReadOnlyList<string> NetworkIds);
+/// <param name="NetworkIds">All networks it is on, in search order.</param>
+/// <param name="HasFixedOrder">False: the network on which it asks is searched first, whatever its place in the list.</param>
+public sealed record DnsSource(string NetworkId, IPAddress Address, IReadOnlyList<string> NetworkIds, bool HasFixedOrder = false);
 
 /// <summary>Where names that are not ours go.</summary>
 public sealed record DnsForwardConfig

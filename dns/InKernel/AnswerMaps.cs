@@ -6,14 +6,14 @@ using OverlayNet.Kernel.Bpf;
 
 namespace OverlayNet.Dns.InKernel;
 
-/// <summary>A question as the program looks it up: the network's number, type, and the name as asked, in lower case.</summary>
+/// <summary>A question as the program looks it up: the scope's number, type, and the name as asked, in lower case.</summary>
 [InlineArray(Size)]
 internal struct AnswerKey : IEquatable<AnswerKey>
 {
     /// <summary>The head and the longest name, with its root octet, that is answered in the kernel.</summary>
     public const int Size = NameAt + NameRoom;
 
-    /// <summary>u32, host order: number of the network.</summary>
+    /// <summary>u32, host order: the number of the client's scope (<see cref="KernelAnswers.NumberOf"/>).</summary>
     public const int NetworkAt = 0;
 
     /// <summary>u8: the low octet of the record type.</summary>
@@ -63,19 +63,24 @@ internal struct AnswerRecord
     private byte _first;
 }
 
-/// <summary>Where queries are answered: the number of a set of listeners and an address, 16 octets (IPv4 mapped, RFC 4291 section
-/// 2.5.5.2).</summary>
+/// <summary>An address that the program looks up, as 16 bytes (IPv4 is mapped, RFC 4291 section 2.5.5.2).</summary>
+/// <param name="Owner">The number of a set of listeners, or for a client the number of the network on which it asks.</param>
+/// <param name="Role"><see cref="ListenerRole"/> or <see cref="ClientRole"/>.</param>
 [StructLayout(LayoutKind.Sequential)]
-internal readonly record struct ListenerKey(uint Listeners, uint Unused, ulong First, ulong Second)
+internal readonly record struct ListenerKey(uint Owner, uint Role, ulong First, ulong Second)
 {
-    public const int AddressAt = 8;
+    public const int RoleAt = 4, AddressAt = 8;
+    public const int ListenerRole = 0, ClientRole = 1;
 
     public static ListenerKey Of(uint listeners, IPAddress address)
     {
         Span<byte> octets = stackalloc byte[16];
         address.MapToIPv6().TryWriteBytes(octets, out _);
-        return new ListenerKey(listeners, 0, MemoryMarshal.Read<ulong>(octets), MemoryMarshal.Read<ulong>(octets[8..]));
+        return new ListenerKey(listeners, ListenerRole, MemoryMarshal.Read<ulong>(octets), MemoryMarshal.Read<ulong>(octets[8..]));
     }
+
+    /// <summary>For a client that is on several networks. Its value's network is the number of the client's scope.</summary>
+    public static ListenerKey OfClient(uint network, IPAddress address) => Of(network, address) with { Role = ClientRole };
 }
 
 /// <summary>Whose names a listener answers, and for whom frames to it are.</summary>

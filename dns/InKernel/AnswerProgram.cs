@@ -82,6 +82,7 @@ internal sealed partial class AnswerProgram
         var head = Ethernet + (six ? Ip6Length : Ip4Length) + UdpLength + HeaderLength;
         ReadHead(six, udp, head, port);
         FindNetwork(six, listeners);
+        FindScope(six);
         ReadQuestion(head);
         LowerName();
         FindRecord();
@@ -159,7 +160,7 @@ internal sealed partial class AnswerProgram
     private void FindNetwork(bool six, uint listeners)
     {
         _b.Store(BpfSize.Word, Frame, Listener, (int)listeners);
-        _b.Store(BpfSize.Word, Frame, Listener + 4, 0);
+        _b.Store(BpfSize.Word, Frame, Listener + ListenerKey.RoleAt, ListenerKey.ListenerRole);
         CopyAddress(six, Listener + ListenerKey.AddressAt, Ip + (six ? 24 : 16));
         _b.LoadMap(R1, _maps.Listeners.Fd);
         FrameAddress(R2, Listener);
@@ -174,6 +175,23 @@ internal sealed partial class AnswerProgram
 
         _b.Load(BpfSize.Word, R1, R0, ListenerValue.NetworkAt);
         _b.Store(BpfSize.Word, Frame, Key + AnswerKey.NetworkAt, R1);
+    }
+
+    /// <summary>For a client on several networks, replaces the network in the key with the client's scope.</summary>
+    private void FindScope(bool six)
+    {
+        var found = new BpfLabel("scope found");
+        _b.Load(BpfSize.Word, R1, Frame, Key + AnswerKey.NetworkAt);
+        _b.Store(BpfSize.Word, Frame, Listener, R1);
+        _b.Store(BpfSize.Word, Frame, Listener + ListenerKey.RoleAt, ListenerKey.ClientRole);
+        CopyAddress(six, Listener + ListenerKey.AddressAt, Ip + (six ? 8 : 12));
+        _b.LoadMap(R1, _maps.Listeners.Fd);
+        FrameAddress(R2, Listener);
+        _b.Call(BpfHelper.MapLookup);
+        _b.JumpIf(BpfCondition.Equal, R0, 0, found);
+        _b.Load(BpfSize.Word, R1, R0, ListenerValue.NetworkAt);
+        _b.Store(BpfSize.Word, Frame, Key + AnswerKey.NetworkAt, R1);
+        _b.Mark(found);
     }
 
     /// <summary>

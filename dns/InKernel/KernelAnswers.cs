@@ -15,10 +15,10 @@ namespace OverlayNet.Dns.InKernel;
 public sealed record KernelAnswerCounts(long Answered, long Edns, long Passed, long Limited, int Names, int Devices);
 
 /// <summary>
-/// Answers given by the kernel, where the query arrives, to questions that the server answered before: one address that
-/// is the same for all of a network's clients. Each is put in when the server first gives it, and taken out before the
-/// server's <see cref="DnsServer.Apply"/> that changes it returns. The programs hold the maps, so answers go on for as
-/// long as somebody keeps the links that <see cref="Attach"/> gives, whether or not this process lives.
+/// Answers given by the kernel, where the query arrives, to questions that the server answered before: one address that is the same
+/// for all clients with the same scope (networks and search order). Each is put in when the server first gives it, and taken out before
+/// the server's <see cref="DnsServer.Apply"/> that changes it returns. The programs hold the maps, so answers go on for as long as
+/// somebody keeps the links that <see cref="Attach"/> gives, whether or not this process lives.
 /// </summary>
 public sealed class KernelAnswers : IDisposable
 {
@@ -34,7 +34,8 @@ public sealed class KernelAnswers : IDisposable
     private readonly AnswerMaps _maps;
     private readonly HashSet<AnswerKey> _known = [];
     private readonly HashSet<AnswerKey> _leftBehind = [];
-    private readonly Dictionary<string, uint> _networks = [];
+    private readonly Dictionary<string, uint> _scopes = [];
+    private readonly Dictionary<ListenerKey, uint> _clients = [];
     private readonly Dictionary<string, Listeners> _listeners = [];
     private readonly Dictionary<string, BpfLink> _links = [];
     private uint _lastListeners;
@@ -216,24 +217,55 @@ public sealed class KernelAnswers : IDisposable
         }
     }
 
-    /// <summary>The number a network has in keys; the same for as long as this object lives.</summary>
-    internal uint NumberOf(string networkId)
+    /// <summary>The number that a scope has in keys; the same for as long as this object lives.</summary>
+    /// <param name="networkIds">In search order.</param>
+    internal uint NumberOf(params IEnumerable<string> networkIds)
     {
+        var key = string.Join('\n', networkIds);
         lock (_lock)
         {
-            if (!_networks.TryGetValue(networkId, out var number))
-                _networks[networkId] = number = (uint)_networks.Count + 1;
+            if (!_scopes.TryGetValue(key, out var number))
+                _scopes[key] = number = (uint)_scopes.Count + 1;
             return number;
+        }
+    }
+
+    /// <summary>Replaces the list of clients that see more than the network on which they ask.</summary>
+    internal void SetClients(IEnumerable<(string NetworkId, IPAddress Address, uint Scope)> clients)
+    {
+        var wanted = new Dictionary<ListenerKey, uint>();
+        foreach (var (networkId, address, scope) in clients)
+            wanted[ListenerKey.OfClient(NumberOf(networkId), address)] = scope;
+        lock (_lock)
+        {
+            try
+            {
+                foreach (var (key, _) in _clients.Except(wanted).ToList())
+                {
+                    _maps.Listeners.Remove(key);
+                    _clients.Remove(key);
+                }
+
+                foreach (var (key, scope) in wanted.Except(_clients).ToList())
+                {
+                    _maps.Listeners.Set(key, default(ListenerValue) with { Network = scope });
+                    _clients[key] = scope;
+                }
+            }
+            catch (KernelException)
+            {
+                // The map is full. The kernel gives the remaining clients the answers of the network on which they ask.
+            }
         }
     }
 
     /// <summary>Puts an answer in, unless something was taken out since it was made.</summary>
     /// <param name="version">What <see cref="Version"/> was before the answer was made.</param>
-    /// <param name="network">From <see cref="NumberOf"/>.</param>
+    /// <param name="scope">From <see cref="NumberOf"/>.</param>
     /// <param name="type">A or AAAA.</param>
     /// <param name="name">As asked, lower-case wire form with the root octet.</param>
     /// <param name="record">16 or 28 octets.</param>
-    internal void Learn(int version, uint network, ushort type, ReadOnlySpan<byte> name, ReadOnlySpan<byte> record)
+    internal void Learn(int version, uint scope, ushort type, ReadOnlySpan<byte> name, ReadOnlySpan<byte> record)
     {
         if (name.Length > AnswerKey.NameRoom || !_lock.TryEnter())
             return;
@@ -241,7 +273,7 @@ public sealed class KernelAnswers : IDisposable
         {
             if (version != _version || _links.Count == 0)
                 return;
-            var key = AnswerKey.Of(network, type, name);
+            var key = AnswerKey.Of(scope, type, name);
             if (_known.Count >= AnswerMaps.MostAnswers)
             {
                 if (_time.GetElapsedTime(_emptiedAt) < EmptyAgainAfter)
@@ -267,15 +299,15 @@ public sealed class KernelAnswers : IDisposable
     }
 
     /// <summary>Whether a question is answered in the kernel now.</summary>
-    internal bool Knows(uint network, ushort type, ReadOnlySpan<byte> name)
+    internal bool Knows(uint scope, ushort type, ReadOnlySpan<byte> name)
     {
         lock (_lock)
             return type is (ushort)RrType.A or (ushort)RrType.AAAA
-                && name.Length <= AnswerKey.NameRoom && _known.Contains(AnswerKey.Of(network, type, name));
+                && name.Length <= AnswerKey.NameRoom && _known.Contains(AnswerKey.Of(scope, type, name));
     }
 
     /// <summary>Takes names out, under all types.</summary>
-    internal void Forget(uint network, IReadOnlyCollection<byte[]> names)
+    internal void Forget(uint scope, IReadOnlyCollection<byte[]> names)
     {
         if (names.Count == 0)
             return;
@@ -289,7 +321,7 @@ public sealed class KernelAnswers : IDisposable
                     continue;
                 foreach (var type in (ReadOnlySpan<ushort>)[(ushort)RrType.A, (ushort)RrType.AAAA])
                 {
-                    var key = AnswerKey.Of(network, type, name);
+                    var key = AnswerKey.Of(scope, type, name);
                     if (_known.Remove(key))
                         gone.Add(key);
                 }

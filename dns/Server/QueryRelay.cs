@@ -49,7 +49,9 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
         {
             await socket.ConnectAsync(resolver.Server, timeout.Token);
             var answer = await (tcp ? ExchangeStreamAsync(socket, query, timeout.Token) : ExchangeAsync(socket, query, timeout.Token));
-            return answer.Length >= Header.Size && IsAccepted(answer, accepted) ? (answer, false) : (null, accepted == Accepted.All);
+            return answer.Length >= Header.Size && IsAccepted(answer, accepted, resolver)
+                ? (answer, false)
+                : (null, accepted == Accepted.All);
         }
         catch (OperationCanceledException)
         {
@@ -75,7 +77,7 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
         return neighbours.Find(name, resolver.OtherAddresses);
     }
 
-    private static bool IsAccepted(byte[] answer, Accepted accepted)
+    private static bool IsAccepted(byte[] answer, Accepted accepted, ClientResolver resolver)
     {
         var reader = new MessageReader(answer);
         if (accepted != Accepted.OwnRecords)
@@ -85,8 +87,14 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
         // For a container without an IPv6 address, Docker sends an empty answer. Unlike a forwarded one, it has no SOA record.
         return reader.Count(Header.AnCount) == 0
             ? type == RrType.AAAA && reader.Count(Header.NsCount) == 0
-            : reader.TryReadRecord(out var record) && record.Ttl == DockerTtl;
+            : reader.TryReadRecord(out var record) && (record.Ttl == DockerTtl || IsNeighbour(answer, record, resolver));
     }
+
+    /// <summary>The TTL of podman's own records differs between its releases, but their addresses are in the client's subnets.</summary>
+    private static bool IsNeighbour(byte[] answer, WireRecord record, ClientResolver resolver) =>
+        (record.Type, record.DataLength) is (RrType.A, 4) or (RrType.AAAA, 16)
+        && new IPAddress(answer.AsSpan(record.DataAt, record.DataLength)) is var address
+        && resolver.OtherAddresses.Any(own => new IPNetwork(own.Address, own.PrefixLength).Contains(address));
 
     private static async Task<byte[]> ExchangeAsync(Socket socket, byte[] query, CancellationToken cancellation)
     {

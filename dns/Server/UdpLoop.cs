@@ -245,9 +245,9 @@ internal sealed unsafe class UdpLoop : IDisposable
                             : _processor.Fail(Rcode.ServFail, tcp: false, client);
                     }
                 }
-                else if (_kernel is not null && socket.KernelNetwork != 0 && _processor.LastingRecord is { IsEmpty: false } record)
+                else if (_processor is { Scope.KernelNumber: not 0 and var scope, LastingRecord: { IsEmpty: false } record })
                 {
-                    _kernel.Learn(version, socket.KernelNetwork, _processor.Query.Type, _processor.Query.Name, record);
+                    _kernel?.Learn(version, scope, _processor.Query.Type, _processor.Query.Name, record);
                 }
             }
             else

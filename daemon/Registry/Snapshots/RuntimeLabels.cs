@@ -12,7 +12,7 @@ public static class RuntimeLabels
     public const string DockerContainer = "overlaynet.docker.container";
 
     /// <summary>The container's id, as the runtime gave it to the CNI plugin or the netavark plugin.</summary>
-    public const string CniContainer = "overlaynet.cni.container", NetavarkContainer = "overlaynet.netavark.container";
+    public const string CniContainer = "overlaynet.cni.container", NetavarkContainer = PluginLabels.NetavarkContainer;
 
     /// <summary>The container's id, once podman's API has confirmed that the container is podman's.</summary>
     public const string PodmanContainer = "overlaynet.podman.container";
@@ -31,7 +31,8 @@ public static class RuntimeLabels
         IReadOnlyDictionary<string, string> wanted)
     {
         var kept = before.Where(label => !wanted.ContainsKey(label.Key) && label.Key
-            is RuntimeStates.Label or DockerEndpoint or DockerContainer or CniContainer or NetavarkContainer or PodmanContainer).ToList();
+            is RuntimeStates.Label or DockerEndpoint or DockerContainer or CniContainer or NetavarkContainer or PodmanContainer
+                or PluginLabels.NoDns).ToList();
         return kept.Count == 0 ? wanted : wanted.Concat(kept).ToDictionary();
     }
 }

@@ -59,7 +59,7 @@ internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container
             // Only once, so that 'endpoint set-weight' lasts.
             Weight = !attached.WasInspected && options.Weight != endpoint.Weight ? options.Weight : null,
         };
-        return (OrNull(change), MissingService(options.Service, network)
+        return (OrNull(change), MissingService(options.Service, network) ?? DroppedNameServers()
             ?? (reserved is null ? null : $"{reserved} (the label {DriverOptions.ServiceKey} adds a container to a service)"));
     }
 
@@ -93,9 +93,21 @@ internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container
             .Select(name => ContainerNames.Spellings(name).LastOrDefault()).OfType<string>().Where(name => name != "localhost");
     }
 
+    /// <summary>podman leaves <c>--dns</c> to its own name server, which runs only on bridges, and does not pass it to plugins.</summary>
+    private string? DroppedNameServers() => container.HostConfig?.Dns is [_, ..] servers
+        && container.NetworkSettings?.Networks?.Count == endpoints.Count
+        && endpoints.All(one => one.Endpoint.Labels.ContainsKey(RuntimeLabels.NetavarkContainer))
+        && !endpoints.All(one => one.Endpoint.Labels.ContainsKey(PluginLabels.NoDns))
+            ? $"podman has dropped --dns {string.Join(',', servers)}, because the network has name servers: create the podman network " +
+                "with '-o dns=false', and put '--dns 169.254.53.53' first to keep the cluster's names"
+            : null;
+
     /// <summary>A service in the label may be on any of the container's networks.</summary>
     private string? MissingService(string? references, Network network)
     {
+        // The endpoints of a container that starts on several networks appear one after the other.
+        if (container.State?.Running == false)
+            return null;
         var networks = endpoints.Select(one => snapshot.Networks[one.Endpoint.NetworkId]).OrderBy(one => one.Name, StringComparer.Ordinal)
             .ToList();
         var missing = (references ?? "").Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)

@@ -209,6 +209,48 @@ public sealed class KernelAnswersTests : IDisposable
         Assert.Equal(3, Exchange(socket, Query("web", 1))[3] & 15);
     }
 
+    [Theory]
+    [InlineData("10.66.0.2")]
+    [InlineData("fd66::2")]
+    public void A_client_on_two_networks_has_answers_of_its_own_that_follow_both(string address)
+    {
+        var client = IPAddress.Parse(address);
+        using var socket = Connect(client.AddressFamily == AddressFamily.InterNetwork ? Gateway4 : Gateway6);
+        var plain = Config(IPAddress.Parse("10.66.9.9"), 1);
+        var both = plain with { Sources = [new DnsSource("n1", client, ["n2", "n1"], HasFixedOrder: true)] };
+        var hidden = both with
+        {
+            Networks = [both.Networks[0], both.Networks[1] with { Services = [new DnsService { Name = "web", VipV4 = Plain4 }] }],
+        };
+
+        _server.Apply(both);
+        Assert.Equal(["10.66.9.9", $"{Gateway4}", $"{Gateway4}"], ((string[])["web", "store", "store.back"]).Select(FromKernel));
+        _server.Apply(hidden);
+        Assert.Equal($"{Plain4}", FromKernel("web"));
+        Assert.Equal(3, Exchange(socket, Query("store", 1))[3] & 15);
+        _server.Apply(hidden with { Sources = [] });
+        Assert.Equal("10.66.9.9", FromKernel("web"));
+
+        // What the client on both networks has asked is not given to a neighbour that is on one.
+        _server.Apply(both);
+        FromKernel("store");
+        using var netns = NamedNamespaces.OpenPinned(_container);
+        Shell.Run($"ip -n {_container} address add 10.66.0.4/24 dev eth0");
+        using var neighbour = netns.Run(() => new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp));
+        neighbour.Bind(IPEndPoint.Parse("10.66.0.4:0"));
+        neighbour.Connect(Gateway4, Port);
+        Assert.Equal(3, Exchange(neighbour, Query("store", 1))[3] & 15);
+
+        string FromKernel(string name)
+        {
+            var first = Exchange(socket, Query(name, 1));
+            var before = _kernel.Counts.Answered;
+            Assert.Equal(first, Exchange(socket, Query(name, 1)));
+            Assert.Equal(before + 1, _kernel.Counts.Answered);
+            return new IPAddress(first[^4..]).ToString();
+        }
+    }
+
     [Fact]
     public void Answers_go_on_without_the_daemon_and_its_successor_takes_over()
     {

@@ -62,6 +62,49 @@ public sealed class RestartTests : IDisposable
         Assert.Equal(before, Addresses(Worker));
     }
 
+    [Fact]
+    public void Until_other_nodes_know_a_restarted_container_its_services_use_the_backends_of_its_node()
+    {
+        Manager.Cli("service", "create", "--network", "app", "--port", "80", "--endpoint-mode", "dnsrr", "direct");
+        var far = _cluster.AddBackend("far", Manager, "app", "web,direct");
+        var first = _cluster.Attach("near", Worker, "app", "web,direct");
+        first.Remove();
+        Wait.Until("its address is reserved", () => Addresses(Manager).Count == 1 && Addresses(Worker).Count == 1);
+        Manager.Stop();
+
+        var near = _cluster.AddBackend("near", Worker, "app", "web,direct");
+        var vips = Worker.CliJson("service", "inspect", "web")[0]!;
+        string[] urls = [$"http://{vips["vip4"]}/", $"http://[{vips["vip6"]}]/", "http://direct/"];
+        Assert.All(urls, url => Assert.Equal(Enumerable.Repeat("near", 12), Backends(url, 12)));
+        Assert.Equal([near.Address!], near.Exec("dig", "+short", "+search", "tasks.web").Lines);
+
+        Manager.Start();
+        Wait.Until("the other node's backend is used again", () => Backends(urls[0], 4).Contains(far.Name));
+        Assert.Equal(2, near.Exec("dig", "+short", "+search", "tasks.direct").Lines.Count);
+
+        IEnumerable<string> Backends(string url, int requests) => near.Ask(url, requests).Select(answer => answer.Split(' ')[0]);
+    }
+
+    [Fact]
+    public void A_restored_backup_does_not_give_a_node_an_address_back_that_runs_elsewhere_by_now()
+    {
+        var address = StartAndStop()[0].Split(' ');
+        var backup = $"{_cluster.Directory}/registry.backup";
+        Manager.Cli("backup", "--output", backup);
+        _cluster.Attach("taker", Manager, "app", null, "--ip", address[1]);
+
+        Manager.Cli("restore", "--force", backup);
+        Wait.Until("both nodes have the running container", () => _cluster.Nodes.All(node => Addresses(node) is [var one]
+            && one.StartsWith($"taker {address[1]} ", StringComparison.Ordinal)
+            && (long)node.CliJson("status")["appliedRevision"]! >= (long)Manager.CliJson("status")["registryRevision"]!));
+        Wait.Until("addresses are allocated", () => Manager.TryCli("service", "create", "--network", "app", "next").Code == 0);
+        Manager.Stop();
+
+        var attempts = Runtimes.Select(runtime => New(runtime, runtime).Workload.Attach()).ToList();
+        Assert.InRange(attempts.Count(error => error is null), Runtimes.Length - 1, Runtimes.Length);
+        Assert.Single(Addresses(Worker), line => line.Split(' ')[1] == address[1]);
+    }
+
     [Theory]
     [InlineData("drain")]
     [InlineData("pause")]

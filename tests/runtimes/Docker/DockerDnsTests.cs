@@ -209,7 +209,12 @@ public abstract class DockerDnsScenarios : IDisposable
         var neighbour = AddBridgeNeighbour("client");
         using var client = new OneSocketClient(Sandbox("client"));
         Wait.Until("it is a backend", () => Dig("client", "tasks.api").Count == 1);
-        Assert.Equal(_vip, client.Ask("api"));
+        var second = $"{_network}-down";
+        _cluster.CreateNetwork(second);
+        var db = CreateService(second, "db");
+        _host.Run("network", "connect", "--alias", "db", second, "client");
+        Wait.Until("it is a backend on both", () => Dig("client", $"client.{second}").Count == 1);
+        Assert.Equal((_vip, db), (client.Ask("api"), client.Ask("db")));
 
         var netns = _host.Node.NetworkNamespace(_network);
         _host.Node.Kill();
@@ -217,7 +222,7 @@ public abstract class DockerDnsScenarios : IDisposable
         {
             Wait.Until("the heartbeat has expired", () => !Commands.AsRootIn(netns,
                 "nft", "list", "set", "netdev", "overlaynet-dns", "alive").Succeeded().Output.Contains("elements"));
-            Assert.Equal([_vip, neighbour, PrivateAnswer], ((string[])["api", "cache", "www.example"]).Select(client.Ask));
+            Assert.Equal([_vip, db, neighbour, PrivateAnswer], ((string[])["api", "db", "cache", "www.example"]).Select(client.Ask));
             Assert.Equal([neighbour], Dig("client", "+tcp", "cache"));
         }
         finally
@@ -248,6 +253,27 @@ public abstract class DockerDnsScenarios : IDisposable
         Assert.Equal(neighbour, client.Ask("cache"));
         Assert.DoesNotContain("overlaynet-dns", In("client", "nft", "list", "tables").Output, StringComparison.Ordinal);
         Assert.Equal("0", In("client", "sysctl", "-n", "net.ipv4.conf.all.route_localnet").Text);
+    }
+
+    [Fact]
+    public void A_name_on_several_networks_means_the_first_by_name_in_whatever_order_they_were_connected()
+    {
+        var (closed, early, late) = ($"{_network}-a", $"{_network}-b", $"{_network}-c");
+        _cluster.CreateNetwork(closed, "--internal");
+        _cluster.CreateNetwork(early);
+        _cluster.CreateNetwork(late);
+        var vips = new[] { closed, early, late }.ToDictionary(network => network, network => CreateService(network, "db"));
+
+        foreach (var order in (string[][])[[closed, late, early], [late, early, closed]])
+        {
+            StartOn(order[0], "client");
+            foreach (var network in order[1..])
+                _host.Run("network", "connect", network, "client");
+            Assert.Equal([vips[early], vips[early], vips[late]], Dig("client", "+nocookie", "db", "db", $"db.{late}"));
+            _host.Run("restart", "-t", "0", "client");
+            Assert.Equal([vips[early]], _host.Exec("client", "resolve", "db").Lines);
+            _host.Run("rm", "-f", "client");
+        }
     }
 
     [Fact]

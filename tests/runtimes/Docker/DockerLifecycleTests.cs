@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.RuntimeTests.Harness;
 
@@ -56,6 +57,44 @@ public abstract class DockerLifecycleScenarios(DockerCluster cluster)
         pool.Await("cycle-1", "stopping");
         pool.IsServedBy("cycle-0");
         Assert.Contains("cycle-1", open.End("TERM"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void The_state_counts_for_IPv6_published_ports_dnsrr_and_Consuls_API()
+    {
+        const string network = "all-net";
+        cluster.Manager.Stop();
+        cluster.Manager.Configure("consul.listen: 127.0.0.1:8500");
+        cluster.Manager.Start();
+        cluster.CreateNetwork(network, "--subnet", "10.75.0.0/24", "--subnet6", "fd00:75::/64");
+        var vip6 = cluster.Manager.CliJson("service", "create", "--network", network, "--port", "8475:80", "all")["vip6"];
+        cluster.Manager.Cli("service", "create", "--network", network, "--port", "80", "--endpoint-mode", "dnsrr", "direct");
+        var pool = new ServicePool(cluster.Cluster.Attach("all-client", cluster.Manager, network), network, "all");
+        string[] options = ["--network", network, "--label", "overlaynet.service=all,direct", "--stop-timeout", "600"];
+        Run("all-0", options);
+        pool.Await("all-0", "healthy");
+        Run("all-1", [.. options, .. Healthcheck]);
+
+        AssertUsed("starting", "all-0");
+        SetReady("all-1", pool);
+        AssertUsed("healthy", "all-0", "all-1");
+        _host.Run("pause", "all-1");
+        AssertUsed("paused", "all-0");
+        _host.Run("unpause", "all-1");
+        _host.Run("kill", "-s", "TERM", "all-1");
+        AssertUsed("stopping", "all-0");
+
+        void AssertUsed(string state, params string[] backends)
+        {
+            pool.Await("all-1", state);
+            Assert.Equal(backends, pool.Client.Ask($"http://[{vip6}]/", 12).Distinct().Order());
+            Assert.Equal(backends, Enumerable.Range(0, 12).Select(_ => Commands.In(cluster.Cluster.Outside, "curl", "-s", "-m", "5",
+                $"http://{cluster.Manager.Address}:8475/").Text).Distinct().Order());
+            Assert.Equal(backends.Select(name => _host.Address(name, network)).Order(), pool.Resolve("tasks.direct").Order());
+            Assert.Subset(backends.ToHashSet(), pool.Client.Ask("http://direct/", 12).ToHashSet());
+            Assert.Equal(backends.Length, JsonNode.Parse(Commands.In(cluster.Manager.Netns, "curl", "-s",
+                "http://127.0.0.1:8500/v1/health/service/all?passing").Output)!.AsArray().Count);
+        }
     }
 
     [Fact]

@@ -16,12 +16,12 @@ public sealed class ServicePool(Container client, string network, string service
     public string Table => client.Node.Cli("service", "backends", "--network", network, service).Output;
 
     /// <summary>Waits until a backend has this state in <c>service backends</c> and the client's node has applied it.</summary>
-    public void Await(string backend, string state, TimeSpan? patience = null)
+    public void Await(string backend, string state, TimeSpan? timeout = null)
     {
         Wait.Until($"{backend} is {state}",
             () => Table.Split('\n').Select(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
                 .Any(words => words.FirstOrDefault() == backend && words.Contains(state)),
-            patience, () => Table);
+            timeout, () => Table);
         Wait.Until("the client's node is up to date",
             () => client.Node.CliJson("status") is var status && (long)status["appliedRevision"]! >= (long)status["registryRevision"]!);
     }

@@ -1,5 +1,6 @@
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.RuntimeTests.Cni;
+using OverlayNet.RuntimeTests.Docker;
 using OverlayNet.RuntimeTests.Harness;
 using OverlayNet.RuntimeTests.Podman;
 
@@ -127,6 +128,25 @@ public sealed class NetavarkPodmanTests(CniCluster world) : IClassFixture<CniClu
             Assert.Equal("both", Get(world.Manager.Netns, "127.0.0.1:8080"));
             host.Run("rm", "--force", "--time", "0", "both").Succeeded();
         }
+    }
+
+    [Fact]
+    public void A_container_on_a_bridge_with_DNS_resolves_the_names_of_both_networks_from_its_first_query()
+    {
+        using var upstream = DockerDnsCluster.NameServer(world.Cluster.Outside, Cluster.OutsideAddress, DockerDnsCluster.PublicAnswer);
+        using var host = NewHost();
+        host.Run("network", "create", "--subnet", "10.89.38.0/24", "--subnet", "fd89:38::/64", "named").Succeeded();
+        Serve(host, "neighbour", "--network", "named");
+        Serve(host, "member", "--network", "app");
+        const string ask = "wget -qO- http://neighbour/; wget -qO- http://member/";
+
+        // netavark sets several networks up in random order, and podman lists their name servers in another.
+        foreach (var _ in Enumerable.Range(0, 8))
+            Assert.Equal(["neighbour", "member"], host.Run("run", "--rm", "--network", "app,named", Image, "sh", "-c", ask).Lines);
+        host.Run("network", "connect", "named", "member").Succeeded();
+        Assert.Equal(["neighbour", "member"], host.Run("exec", "member", "sh", "-c", ask).Lines);
+        host.Run("network", "disconnect", "named", "member").Succeeded();
+        Assert.Equal(["member"], host.Run("exec", "member", "sh", "-c", ask).Lines);
     }
 
     [Fact]

@@ -6,7 +6,7 @@ using OverlayNet.Dns.Table;
 
 namespace OverlayNet.UnitTests.Dns;
 
-/// <summary>Which answers may be given to all clients of a network for as long as the name's entry stays: those the kernel gives.</summary>
+/// <summary>Which answers may be given to all clients of the same networks until the name changes: those the kernel gives.</summary>
 public sealed unsafe class LastingAnswerTests
 {
     private const string Domain = "overlay.internal";
@@ -22,10 +22,11 @@ public sealed unsafe class LastingAnswerTests
     [InlineData("web-1.web.front", 16)]
     // A dotted name could be of another network of one of the clients.
     [InlineData("web-1.web", 0)]
-    // Found further on: one day the network itself may have the name.
-    [InlineData("store", 0)]
-    [InlineData("store.back", 0)]
-    [InlineData("store.back.dc1.overlay.internal", 0)]
+    // In the client's second network.
+    [InlineData("store", 16)]
+    [InlineData("store.back", 16)]
+    [InlineData("store.back.dc1.overlay.internal", 16)]
+    // Changes of nodes do not reach the kernel.
     [InlineData("node-a", 0)]
     // Several addresses, one of which comes first by lot; none at all; not ours.
     [InlineData("db", 0)]
@@ -39,7 +40,7 @@ public sealed unsafe class LastingAnswerTests
 
     [Fact]
     public void Where_the_listeners_network_is_not_known_nothing_lasts() =>
-        Assert.Equal(0, Ask("web", RrType.A, [SampleConfig.Front], ownFirst: false));
+        Assert.Equal(0, Ask("node-a", RrType.A, []));
 
     [Theory]
     [InlineData(RrType.AAAA, 28)]
@@ -58,7 +59,7 @@ public sealed unsafe class LastingAnswerTests
     }
 
     /// <returns>Octets of the record that lasts; 0: none does.</returns>
-    private static int Ask(string name, RrType type, DnsNetwork[] networks, bool ownFirst = true)
+    private static int Ask(string name, RrType type, DnsNetwork[] networks)
     {
         var views = networks.Select(network =>
         {
@@ -68,9 +69,7 @@ public sealed unsafe class LastingAnswerTests
         }).ToList();
         var nodes = new NetworkView("", "node", Zone.Suffix, 5, reverse: false);
         nodes.Apply(new DnsNetwork { Id = "", Name = "node", Endpoints = [SampleConfig.Endpoint("n", "node-a", "192.0.2.1")] });
-        var listener = new ListenerView(Zone, new Scope([.. views, nodes], internalOnly: false), null, [], null,
-            false)
-        { OwnNetworkFirst = ownFirst };
+        var listener = new ListenerView(Zone, new Scope([.. views, nodes], internalOnly: false), null, [], null, false);
         var processor = new QueryProcessor(new ServerCookies(TimeProvider.System));
         var packet = new byte[4096];
         byte[] query =

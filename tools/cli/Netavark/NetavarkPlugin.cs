@@ -12,7 +12,6 @@ internal static class NetavarkPlugin
 {
     public const string ApiVersion = "1.0.0";
     private const string NetworkOption = "network", ServiceOption = "service", DnsOption = "dns";
-    private const string ContainerLabel = "overlaynet.netavark.container";
 
     /// <exception cref="CommandFailure">It is no JSON object.</exception>
     public static JsonObject Parse(string input)
@@ -124,6 +123,9 @@ internal static class NetavarkPlugin
         var addresses = Strings(options["static_ips"]);
         var containerId = Text(call, "container_id") ?? throw new CommandFailure(ExitCodes.BadInput,
             "container_id is missing from the netavark request");
+        var labels = new Dictionary<string, string> { [PluginLabels.NetavarkContainer] = containerId };
+        if (!UsesDns(network))
+            labels[PluginLabels.NoDns] = "true";
         return new AttachRequest
         {
             Network = NetworkOf(network),
@@ -133,7 +135,7 @@ internal static class NetavarkPlugin
             Ip6 = Join(addresses.Where(address => address.Contains(':'))),
             Mac = Text(options, "static_mac"),
             Interface = Text(options, "interface_name"),
-            Labels = HostPorts.AddTo(new() { [ContainerLabel] = containerId }, Ports(call)),
+            Labels = HostPorts.AddTo(labels, Ports(call)),
             Container = new RuntimeContainer("netavark", Text(network, "name") ?? "", containerId, Text(call, "container_name"),
                 Strings(options["aliases"])),
         };

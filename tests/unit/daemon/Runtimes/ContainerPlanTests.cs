@@ -158,6 +158,41 @@ public class ContainerPlanTests
     }
 
     [Fact]
+    public void A_service_is_not_missing_while_the_container_is_still_joining_its_networks()
+    {
+        var attached = new ContainerEndpoint(Fresh, new DockerContainerEndpoint { EndpointID = "e1" });
+        var starting = Container("/a", new() { ["overlaynet.service"] = "elsewhere" }) with { State = new() { Running = false } };
+        Assert.Null(new ContainerPlan(TestRegistry.With([Fresh]), starting, [attached]).For(attached, RuntimeState.Starting).Problem);
+    }
+
+    [Theory]
+    [InlineData(RuntimeLabels.NetavarkContainer, false, 1, true)]
+    [InlineData(RuntimeLabels.NetavarkContainer, true, 1, false)]
+    [InlineData(RuntimeLabels.NetavarkContainer, false, 2, false)]
+    [InlineData(RuntimeLabels.CniContainer, false, 1, false)]
+    public void Name_servers_that_podman_drops_are_reported(string plugin, bool noDns, int networks, bool isReported)
+    {
+        var labels = new Dictionary<string, string> { [plugin] = ContainerId };
+        if (noDns)
+            labels[PluginLabels.NoDns] = "true";
+        var attached = new ContainerEndpoint(Fresh with { Labels = labels }, null);
+        var container = Container("/a") with
+        {
+            HostConfig = new() { Dns = ["10.5.0.53"] },
+            NetworkSettings = new()
+            {
+                Networks = Enumerable.Range(0, networks)
+                .ToDictionary(i => $"n{i}", _ => new DockerContainerEndpoint())
+            },
+        };
+
+        var problem = new ContainerPlan(TestRegistry.With([attached.Endpoint]), container, [attached]).For(attached, RuntimeState.Running)
+            .Problem;
+
+        Assert.Equal(isReported, problem?.Contains("--dns 10.5.0.53", StringComparison.Ordinal) == true);
+    }
+
+    [Fact]
     public void What_is_so_already_changes_nothing()
     {
         var settled = Fresh with

@@ -1,0 +1,11 @@
+namespace OverlayNet.Contracts;
+
+/// <summary>Endpoint labels that the netavark plugin sets and the daemon reads.</summary>
+public static class PluginLabels
+{
+    /// <summary>The container's id.</summary>
+    public const string NetavarkContainer = "overlaynet.netavark.container";
+
+    /// <summary>Present if the container was not given the network's name servers (<c>-o dns=false</c>).</summary>
+    public const string NoDns = "overlaynet.netavark.no-dns";
+}
