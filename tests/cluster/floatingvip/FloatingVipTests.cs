@@ -29,7 +29,7 @@ public sealed class FloatingVipTests : IClassFixture<FloatingVipTests.Nodes>
     [Fact]
     public void A_vip_moves_by_command_by_stop_and_by_kill_and_leaves_nothing_behind()
     {
-        using var vip = Create(111, "192.0.2.111/24", "2001:db8:2::111/64");
+        using var vip = Create(111, "192.0.2.111/24", "2001:db8:2::111/64", profile: "fast");
         AwaitHolder(vip, Second);
         Assert.Equal(0, Ping(vip.Address).Code);
         Assert.Equal(0, Ping("2001:db8:2::111").Code);
@@ -80,7 +80,7 @@ public sealed class FloatingVipTests : IClassFixture<FloatingVipTests.Nodes>
     [Fact]
     public void A_killed_holder_that_comes_back_at_once_starts_shut_and_takes_a_new_epoch()
     {
-        using var vip = Create(112, "192.0.2.112/24");
+        using var vip = Create(112, "192.0.2.112/24", profile: "fast");
         AwaitHolder(vip, Second);
         var epoch = Epoch(vip);
         Second.Kill();
@@ -124,8 +124,7 @@ public sealed class FloatingVipTests : IClassFixture<FloatingVipTests.Nodes>
             var holds = $"{directory}/holds";
             Program(holds, $"#!/bin/sh\necho \"only $2\" >> {told}\n");
             Program(notify, $"#!/bin/sh\necho \"$1 $2 $3 $4\" >> {told}\n");
-            // A fast lease lapses when the manager's disk stalls for a moment. Node2 would then be fenced before its script fails.
-            using var vip = Create(114, "192.0.2.114/24", profile: "default",
+            using var vip = Create(114, "192.0.2.114/24",
                 more: ["--track", $"script:{check},interval=100,fall=2", "--track", "process:onvip-tracked,weight=-100", "--track",
                     $"file:{directory}/number,weight=-10",
                     "--notify", notify, "--notify", $"holder={holds}"]);
@@ -337,7 +336,8 @@ public sealed class FloatingVipTests : IClassFixture<FloatingVipTests.Nodes>
         }
     }
 
-    private FloatingAddress Create(int vrid, string address, string? address6 = null, string[]? more = null, string profile = "fast")
+    /// <param name="profile">A fast lease lapses when the manager stalls for a second, so only tests that wait for a lapse use it.</param>
+    private FloatingAddress Create(int vrid, string address, string? address6 = null, string[]? more = null, string profile = "default")
     {
         var name = $"v{vrid}";
         string[] second = address6 is null ? [] : ["--address", address6];
