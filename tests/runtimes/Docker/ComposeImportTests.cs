@@ -74,6 +74,24 @@ public abstract class ComposeImportScenarios(DockerCluster cluster)
         Assert.NotEqual(_one.Address("self-kafka-1", "self-default"), resolved);
     }
 
+    [Fact]
+    public void Peers_on_two_hosts_whose_health_checks_need_each_other_become_healthy()
+    {
+        var directory = Directory.CreateDirectory(Path.Combine(_one.Directory, "peers")).FullName;
+        static string Member(string peer) => $$"""
+            image: {{Images.Debian}}
+                command: [socat, "TCP4-LISTEN:2380,fork", "SYSTEM:echo member"]
+                healthcheck: {test: [CMD, socat, -u, "TCP4:{{peer}}:2380", "-"], interval: 1s, retries: 120}
+            """;
+        File.WriteAllText($"{directory}/compose.yaml", $"services:\n  n1:\n    {Member("n2")}\n  n2:\n    {Member("n1")}\n");
+        ImportAndApply(directory, "peers-default");
+
+        ComposeProgram.Run(directory, _one.Socket, "up", "-d", "n1").Succeeded();
+        ComposeProgram.Run(directory, _two.Socket, "up", "-d", "--wait", "n2").Succeeded();
+
+        ComposeProgram.Run(directory, _one.Socket, "up", "-d", "--wait", "n1").Succeeded();
+    }
+
     private void ImportAndApply(string directory, params string[] networks)
     {
         File.WriteAllText($"{directory}/overlaynet.yaml",

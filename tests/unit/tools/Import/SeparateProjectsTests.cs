@@ -30,6 +30,17 @@ public sealed class SeparateProjectsTests : ImportFixture
         Assert.Equal((blog, wiki), (await Add("blog", OnProxy), await Add("wiki", OnProxy)));
     }
 
+    [Fact]
+    public async Task IPv6_that_a_project_turns_on_later_gets_a_note()
+    {
+        await Add("blog", "services: {web: {}}");
+
+        var (_, notes) = await Import("compose",
+            Write("blog/compose.yaml", "{services: {web: {}}, networks: {default: {enable_ipv6: true}}}"));
+
+        Assert.Contains("network 'blog-default' stays without IPv6", notes, StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData("[default, proxy]", 2)]
     [InlineData("[default]", 1)]

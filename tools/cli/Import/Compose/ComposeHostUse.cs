@@ -1,4 +1,6 @@
+using System.Globalization;
 using System.Text.RegularExpressions;
+using OverlayNet.Contracts;
 using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Import.Docker;
 using OverlayNet.Tools.Output;
@@ -12,12 +14,25 @@ internal static partial class ComposeHostUse
     public static SourceHostUse Read(MapNode service, IEnumerable<MapNode> guests, ComposeProject project)
     {
         var mapped = (service.Map("extra_hosts")?.Entries ?? []).Select(entry => entry.Key).Append(service.Text("hostname") ?? "");
-        var names = guests.Prepend(service).SelectMany(settings => Texts(settings, project)).SelectMany(text => Host().Matches(text))
-            .Select(match => match.Groups["host"].Value).Except(mapped, StringComparer.OrdinalIgnoreCase);
+        var names = guests.Prepend(service).SelectMany(settings => Texts(settings, project)).SelectMany(Hosts)
+            .Except(mapped, StringComparer.OrdinalIgnoreCase).ToList();
+        var check = service.Map("healthcheck") is { } settings && Booleans.Parse(settings.Text("disable") ?? "") != true
+            && settings.Text("test") != "NONE" ? settings.Text("test") ?? "" : null;
         // Replicas need different host names, and Docker refuses one for a container that shares the host's.
         var isSingle = (service.Text("scale") ?? service.Map("deploy")?.Text("replicas")) is null or "0" or "1";
-        return new SourceHostUse([.. names], CanSetHostName: isSingle && service["hostname"] is null && service.Text("uts") != "host");
+        return new SourceHostUse(names, CanSetHostName: isSingle && service["hostname"] is null && service.Text("uts") != "host")
+        {
+            CheckedNames = check is null ? null : [.. Hosts(check).Intersect(names, StringComparer.OrdinalIgnoreCase)],
+            Image = service.Text("image"),
+        };
     }
+
+    private static IEnumerable<string> Hosts(string text) => Host().Matches(text).Select(match => match.Groups["host"].Value)
+        .Concat(from range in HostRange().Matches(text)
+                let first = int.Parse(range.Groups["first"].Value, CultureInfo.InvariantCulture)
+                let last = int.Parse(range.Groups["last"].Value, CultureInfo.InvariantCulture)
+                from number in Enumerable.Range(first, Math.Max(0, last - first + 1))
+                select range.Groups["stem"].Value + Text.Number(number));
 
     private static IEnumerable<string> Texts(MapNode service, ComposeProject project)
     {
@@ -49,6 +64,10 @@ internal static partial class ComposeHostUse
             return [];
         }
     }
+
+    // MinIO's list of members: http://minio{1...4}/data
+    [GeneratedRegex(@"://(?<stem>[\w-]{1,63})\{(?<first>[0-9]{1,2})\.\.\.(?<last>[0-9]{1,2})\}", RegexOptions.CultureInvariant)]
+    private static partial Regex HostRange();
 
     // A bare word is not enough: in a service named postgres, that is also the program, the user and the database.
     [GeneratedRegex("""

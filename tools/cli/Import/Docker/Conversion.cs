@@ -6,10 +6,10 @@ namespace OverlayNet.Tools.Import.Docker;
 /// <param name="IsDefined">The cluster file describes it; otherwise the file only uses it.</param>
 internal sealed record ConvertedNetwork(string Name, bool IsDefined, bool IsInternal);
 
-/// <param name="Name">In the cluster, on each of its networks.</param>
+/// <param name="Name">In the cluster, on each of its networks. Null: its containers are in no service.</param>
 /// <param name="KeptPorts">The ports that Docker goes on publishing.</param>
 /// <param name="SearchFirst">The domains of the networks in which its containers must look for a name before their others.</param>
-internal sealed record ConvertedService(SourceService Source, string Name, IReadOnlyList<SourcePort> KeptPorts, SelfResolution Self,
+internal sealed record ConvertedService(SourceService Source, string? Name, IReadOnlyList<SourcePort> KeptPorts, SelfResolution Self,
     IReadOnlyList<string> SearchFirst);
 
 /// <summary>What became of an application's networks and services.</summary>

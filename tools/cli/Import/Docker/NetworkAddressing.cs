@@ -36,6 +36,11 @@ internal sealed class NetworkAddressing(ExistingCluster cluster, Imported into, 
         {
             (four, six) = (four ?? new Pool(subnet4), six ?? new Pool(subnet6));
         }
+        else if (wantsSix && six is null && existing.Subnet6 is null)
+        {
+            into.Note(network.Place, $"network '{name}' stays without IPv6, because an existing network's subnets cannot change",
+                $"to add IPv6, remove the network ('overlaynet network rm {name}') and repeat the import");
+        }
         var range = existing is not null ? existing.IpRange4 : four?.Range ?? DynamicRange(network, four);
         return
         [

@@ -49,8 +49,10 @@ internal static class OverrideFile
             body.Append("services:\n");
         foreach (var (source, name, kept, self, searchFirst) in conversion.Services)
         {
-            body.Append($"  {YamlText.Quoted(source.Key)}:\n    labels:\n");
-            body.Append($"      {ServiceLabel}: {Value(string.Join(',', source.MemberOf.Prepend(name).Distinct()))}\n");
+            body.Append($"  {YamlText.Quoted(source.Key)}:\n    labels:");
+            body.Append(name is null
+                ? " {}\n"
+                : $"\n      {ServiceLabel}: {Value(string.Join(',', source.MemberOf.Prepend(name).Distinct()))}\n");
             if (kept.Count < source.Ports.Count || kept.Any(port => port.InheritsAddress))
                 body.Append($"    ports: {(kept.Count == 0 ? "!reset" : "!override")} {List(kept.Select(port => port.ToString()))}\n");
             if (self.HostName is { } hostName)

@@ -24,13 +24,24 @@ internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnu
             (obstacle is null ? moved : kept).Add(port);
             if (obstacle is not null)
                 into.Note(port.Place, $"port {port} of service '{service.Name}' stays with Docker, because {obstacle}",
-                    $"keep it in the container's ports (-p {port}), where it applies to the container's own host");
+                    Holder(port) is null
+                        ? $"keep it in the container's ports (-p {port}), where it applies to the container's own host"
+                        : "choose another host port: that service gets this port's traffic on every node");
         }
         return (moved, kept, isHostMode && moved.Count > 0);
     }
 
+    private (Service Service, int Port)? Holder(SourcePort port) => (
+        from other in foreign
+        from used in other.Ports
+        where port.Published is { } range && used.Published >= range.First && used.Published < range.First + range.Count
+            && port.Protocol == (used.Protocol == PortProtocol.Udp ? "udp" : "tcp")
+        select ((Service, int)?)(other, used.Published)).FirstOrDefault();
+
     private string? Obstacle(SourceService service, SourcePort port, bool canPublish)
     {
+        if (Holder(port) is var (holder, number))
+            return $"the cluster's service '{holder.Name}' publishes port {number}";
         if (!port.IsOnAllAddresses)
             return $"a service cannot publish on {port.Address} alone";
         if (port.Published is not { } published)
@@ -43,9 +54,6 @@ internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnu
             return "a service cannot publish port 53";
         if (!canPublish)
             return "the service is only on internal networks";
-        if (foreign.FirstOrDefault(other => other.Ports.Any(used => used.Published == published.First
-            && (used.Protocol == PortProtocol.Udp) == (port.Protocol == "udp"))) is { } holder)
-            return $"the cluster's service '{holder.Name}' publishes port {published}";
         // A service would take the port on every address of every node. IPv4 and IPv6 entries for one mapping are no conflict.
         return services.Any(other => other.Ports.Any(used => used.Protocol == port.Protocol && used.Published?.Overlaps(published) == true
             && !(other == service && used.IsOnAllAddresses && used.Published == published && used.Target == port.Target)))

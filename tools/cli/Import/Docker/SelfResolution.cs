@@ -24,7 +24,8 @@ internal sealed record SelfResolution(string? HostName, IReadOnlyList<string> Ex
         var setting = plan.HostName is null ? $"extra_hosts: [{string.Join(", ", plan.ExtraHosts)}]" : $"hostname: {plan.HostName}";
         if (used.Count > 0)
             into.Note(service.Place, $"service '{service.Name}' uses its own name as a host ({string.Join(", ", used)})",
-                $"the file that --override writes sets '{setting}', so that each container reaches itself and not the service VIP");
+                $"the file that --override writes sets '{setting}', so that each container reaches itself and not the service VIP; " +
+                    "in 'docker compose run', use SERVICE.NETWORK");
         return plan;
     }
 }

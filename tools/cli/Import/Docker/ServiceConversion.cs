@@ -29,10 +29,14 @@ internal sealed class ServiceConversion
     public List<ConvertedService> Convert()
     {
         // A service whose name is valid as it is has the first claim to it.
-        foreach (var service in _application.Services.OrderBy(service => DockerNames.Service(service.Name) != service.Name))
+        var withoutVip = MutualWaits.Find(_application.Services, _into);
+        foreach (var service in _application.Services.Except(withoutVip)
+            .OrderBy(service => DockerNames.Service(service.Name) != service.Name))
             _names[service] = Name(service);
         var publishing = new PortPublishing(_application.Services, _foreign.SelectMany(services => services), MaxPorts, _into);
-        return [.. _application.Services.Select(service => Convert(service, publishing))];
+        return [.. _application.Services.Select(service => withoutVip.Contains(service)
+            ? new ConvertedService(service, null, service.Ports, new SelfResolution(null, []), SearchFirst(service))
+            : Convert(service, publishing))];
     }
 
     private ConvertedService Convert(SourceService service, PortPublishing publishing)
@@ -67,7 +71,7 @@ internal sealed class ServiceConversion
     }
 
     /// <summary>The client's networks on which one of this application's names is, if another of its networks gives that name to another
-    /// project's service. The order in which DNS tries a container's networks can change with each start.</summary>
+    /// project's service. DNS tries a container's networks in the order of their names.</summary>
     private List<string> SearchFirst(SourceService client)
     {
         var networks = NetworksOf(client).Select(network => network.Name).ToList();
@@ -117,7 +121,7 @@ internal sealed class ServiceConversion
             var isOwnName = alias.Equals(service.Name, StringComparison.OrdinalIgnoreCase);
             var obstacle = DockerNames.Service(alias) != alias ? "a service's alias must be a single DNS label"
                 : IsForeign(network, alias)
-                    || others.Exists(other => _names[other] == alias || WantedAliases(other, network).Contains(alias))
+                    || others.Exists(other => _names.GetValueOrDefault(other) == alias || WantedAliases(other, network).Contains(alias))
                     ? "another service has this name there"
                     : null;
             if (obstacle is null)

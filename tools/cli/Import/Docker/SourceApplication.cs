@@ -61,7 +61,14 @@ internal sealed record SourceService(Place Place, string Key, string Name, strin
 }
 
 /// <param name="Names">What a service's containers use as hosts, except the names that their /etc/hosts has already.</param>
-internal sealed record SourceHostUse(IReadOnlyList<string> Names, bool CanSetHostName);
+internal sealed record SourceHostUse(IReadOnlyList<string> Names, bool CanSetHostName)
+{
+    /// <summary>Those of the names that its health check uses; null: the file gives it no health check.</summary>
+    public IReadOnlyList<string>? CheckedNames { get; init; }
+
+    /// <summary>What it runs; null: unknown.</summary>
+    public string? Image { get; init; }
+}
 
 internal sealed record SourceAttachment(SourceNetwork Network, IReadOnlyList<string> Aliases)
 {
