@@ -14,8 +14,9 @@ internal static class CniPlugin
 
     /// <summary>Serves one call.</summary>
     /// <param name="environment">Gives a variable, null when it is not set.</param>
+    /// <param name="startTimeout">Null: <see cref="DaemonCall.StartTimeout"/>.</param>
     /// <returns>The exit code: 0, or 1 with an error object on standard output.</returns>
-    public static int Run(Func<string, string?> environment, Stream input, Stream output)
+    public static int Run(Func<string, string?> environment, Stream input, Stream output, TimeSpan? startTimeout = null)
     {
         var command = environment("CNI_COMMAND");
         if (string.IsNullOrEmpty(command))
@@ -41,9 +42,10 @@ internal static class CniPlugin
                 ? 0
                 : Fail(output, known, command == "STATUS" ? NotAvailable : InvalidEnvironment, Rootless.Problem, Rootless.Remedy);
         var path = socket ?? environment("OVERLAYNET_SOCKET") ?? "/run/overlaynet/overlaynet.sock";
+        var wait = command == "ADD" ? startTimeout ?? DaemonCall.StartTimeout : TimeSpan.Zero;
         try
         {
-            var (status, body) = DaemonCall.Post(path, "/v1/cni", Request(command, environment, config));
+            var (status, body) = DaemonCall.Post(path, "/v1/cni", Request(command, environment, config), wait);
             output.Write(body);
             return status == 200 ? 0 : 1;
         }

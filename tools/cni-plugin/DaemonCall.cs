@@ -20,22 +20,32 @@ internal static class DaemonCall
     // Longer than the daemon's own limit for building an endpoint.
     private const int TimeoutMilliseconds = 60_000;
 
-    /// <exception cref="DaemonCallException">Nothing listens there, or what answered was no HTTP.</exception>
-    public static (int Status, byte[] Body) Post(string socketPath, string target, byte[] json)
+    private const int StartPauseMilliseconds = 100;
+
+    /// <summary>
+    /// How long a container's start waits for the daemon, as with Docker. podman does not repeat a failed start, so a daemon that is
+    /// starting at the same time must not fail it.
+    /// </summary>
+    public static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(15);
+
+    /// <summary>Returns once the socket accepts connections, or after <see cref="StartTimeout"/>.</summary>
+    public static void WaitForDaemon(string socketPath)
     {
-        using var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified)
-        {
-            SendTimeout = TimeoutMilliseconds,
-            ReceiveTimeout = TimeoutMilliseconds,
-        };
         try
         {
-            socket.Connect(new UnixDomainSocketEndPoint(socketPath));
+            Connect(socketPath, StartTimeout).Dispose();
         }
-        catch (Exception e) when (e is SocketException or ArgumentException)
+        catch (DaemonCallException)
         {
-            throw new DaemonCallException(away: true, e.Message);
+            // The caller's own request reports it.
         }
+    }
+
+    /// <param name="wait">How long nothing may listen.</param>
+    /// <exception cref="DaemonCallException">Nothing listens there, or what answered was no HTTP.</exception>
+    public static (int Status, byte[] Body) Post(string socketPath, string target, byte[] json, TimeSpan wait)
+    {
+        using var socket = Connect(socketPath, wait);
         try
         {
             var head = string.Create(CultureInfo.InvariantCulture,
@@ -73,6 +83,33 @@ internal static class DaemonCall
         if (body.Length < length)
             throw new DaemonCallException(away: true, "the daemon's response was truncated");
         return (code, body[..length].ToArray());
+    }
+
+    private static Socket Connect(string socketPath, TimeSpan wait)
+    {
+        var deadline = Environment.TickCount64 + wait.TotalMilliseconds;
+        while (true)
+        {
+            var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified)
+            {
+                SendTimeout = TimeoutMilliseconds,
+                ReceiveTimeout = TimeoutMilliseconds,
+            };
+            try
+            {
+                socket.Connect(new UnixDomainSocketEndPoint(socketPath));
+                return socket;
+            }
+            catch (Exception e) when (e is SocketException or ArgumentException)
+            {
+                socket.Dispose();
+                // .NET reports a missing file as an unavailable address.
+                if (e is not SocketException { SocketErrorCode: SocketError.ConnectionRefused or SocketError.AddressNotAvailable }
+                    || Environment.TickCount64 >= deadline)
+                    throw new DaemonCallException(away: true, e.Message);
+                Thread.Sleep(StartPauseMilliseconds);
+            }
+        }
     }
 
     private static byte[] ReceiveAll(Socket socket)

@@ -86,6 +86,19 @@ public sealed class RestartTests : IDisposable
     }
 
     [Fact]
+    public async Task The_plugins_wait_for_a_daemon_that_is_starting()
+    {
+        Workload[] workloads = [New("cni", "cni").Workload, New("netavark", "netavark").Workload];
+        Worker.Stop();
+
+        var attempts = Task.WhenAll(workloads.Select(workload => Task.Run(workload.Attach)));
+        await Task.WhenAny(attempts, Task.Delay(TimeSpan.FromSeconds(1)));
+        Worker.Start();
+
+        Assert.All(await attempts, Assert.Null);
+    }
+
+    [Fact]
     public void A_restored_backup_does_not_give_a_node_an_address_back_that_runs_elsewhere_by_now()
     {
         var address = StartAndStop()[0].Split(' ');

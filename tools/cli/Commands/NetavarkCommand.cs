@@ -129,6 +129,8 @@ internal static class NetavarkCommand
             try
             {
                 var input = NetavarkPlugin.Parse(await Console.In.ReadToEndAsync(cancellation));
+                if (name == "setup" && !IsRootless)
+                    DaemonCall.WaitForDaemon(parsed.GetValue(shell.Socket)!);
                 using var api = shell.Connect(parsed);
                 if (await act(api, input, withNetns ? parsed.GetValue(netns)! : "", cancellation) is { } answer)
                     output.WriteLine(answer.ToJsonString());

@@ -12,7 +12,8 @@ public sealed class CniPluginTests
     {
         using var output = new MemoryStream();
         var variables = environment.ToDictionary(pair => pair.Name, pair => pair.Value);
-        var code = CniPlugin.Run(variables.GetValueOrDefault, new MemoryStream(Encoding.UTF8.GetBytes(input)), output);
+        var code = CniPlugin.Run(variables.GetValueOrDefault, new MemoryStream(Encoding.UTF8.GetBytes(input)), output,
+            startTimeout: TimeSpan.FromMilliseconds(200));
         var text = Encoding.UTF8.GetString(output.ToArray());
         return (code, text.Length == 0 ? null : JsonNode.Parse(text));
     }
