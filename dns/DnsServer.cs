@@ -347,7 +347,7 @@ public sealed partial class DnsServer : IDisposable
         _kernel?.SetClients(_config.Sources.Select(source => (source.NetworkId, source.Address, ScopeOf(source).KernelNumber)));
     }
 
-    private ListenerView MakeListenerView(string? networkId, OpenClientResolver? relay = null)
+    private ListenerView MakeListenerView(string? networkId, OpenClientResolver? relay = null, bool forwardsForInternal = false)
     {
         Scope fallback;
         IPAddress[] addresses;
@@ -383,7 +383,8 @@ public sealed partial class DnsServer : IDisposable
         {
             ForwardedLabels = labels.Length == 0 ? null : new DomainSet(labels),
             Neighbours = _neighbours,
-            Relay = relay is null ? null : (relay, MakeListenerView(networkId)),
+            Relay = relay is null ? null : (relay, MakeListenerView(networkId), MakeListenerView(networkId, forwardsForInternal: true)),
+            ForwardsForInternal = forwardsForInternal,
         };
     }
 

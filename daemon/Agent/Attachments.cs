@@ -22,6 +22,10 @@ internal sealed partial class Attachments(
     /// <summary>Whether a container that a plugin attaches gets traffic only once its runtime has been asked about it.</summary>
     public Func<bool> AwaitsRuntime { get; set; } = () => false;
 
+    /// <summary>The labels for a namespace that no plugin attaches, which may belong to a runtime's container all the same.</summary>
+    public Func<AttachRequest, Task<Dictionary<string, string>?>> LabelsOfNamespace { get; set; } = request =>
+        Task.FromResult(request.Labels);
+
     /// <summary>The network named in a request, if it has the options that a runtime asks for.</summary>
     /// <exception cref="RegistryException">There is no such network, or an option differs.</exception>
     public Network RequireNetwork(NetworkCreateRequest wanted)
@@ -66,8 +70,8 @@ internal sealed partial class Attachments(
             NetnsIdentity = identity,
             RestartName = RestartName(request),
             Interface = @interface,
-            Labels = request.Container is not null && AwaitsRuntime()
-                ? RuntimeStates.With(request.Labels, RuntimeState.Starting)
+            Labels = request.Container is null ? await LabelsOfNamespace(request)
+                : AwaitsRuntime() ? RuntimeStates.With(request.Labels, RuntimeState.Starting)
                 : request.Labels,
         }, cancellation);
         try

@@ -7,12 +7,12 @@ using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Daemon.DnsRedirect;
 
-/// <summary>The namespace of a container that is also on a bridge of the host, where podman runs a name server (aardvark-dns).</summary>
+/// <summary>The namespace of a podman container with other name servers: its own, or aardvark-dns on a bridge of the host.</summary>
 internal sealed class BridgeSandbox(RedirectedContainer container, NetworkNamespace netns) : Sandbox(container, netns)
 {
     public override bool Install(LingeringSocket nft) => nft.Use(Netns, kernel =>
     {
-        var wanted = BridgeTables.Build(Container).ToList();
+        var wanted = BridgeTables.Build(Container, SourceFor).ToList();
         var differing = wanted.FindAll(table => !table.IsIn(kernel));
         differing.ForEach(table => table.Replace(kernel));
         return Remove(kernel, BridgeTables.All.Except(wanted.Select(table => table.Table))) || differing.Count > 0;
@@ -27,14 +27,24 @@ internal sealed class BridgeSandbox(RedirectedContainer container, NetworkNamesp
     /// <summary>The server tells its clients apart by their addresses, so the query has to come from the container.</summary>
     public override ClientResolver? OpenResolver(SocketType type, bool hasNodeUpstreams)
     {
+        var links = OtherLinks();
+        // The bridge's server forwards to the container's own.
+        IReadOnlyList<IPAddress> servers = ListeningServer() is { } listening ? [listening] : Container.OwnServers;
+        var (addresses, reachesOutside) = (AddressesOf(links), HasDefaultRoute(links));
         // A bridge may have no name server, and the host's firewall may then drop the query instead of refusing it.
-        if (ListeningServer() is not { } server)
-            return null;
-        var addresses = AddressesOf(OtherLinks());
-        return new ClientResolver(Netns.Run(() => new Socket(AddressFamily.InterNetwork, type, ProtocolType.Unspecified)),
-            new IPEndPoint(server, BridgeTables.RelayPort), hasNodeUpstreams ? ClientUpstreams.Node : ClientUpstreams.Host, true)
+        var socket = servers.Count == 0 ? null : Netns.Run(() => new Socket(AddressFamily.InterNetwork, type, ProtocolType.Unspecified));
+        var upstreams = Container.HasOwnUpstreams switch
+        {
+            true => ClientUpstreams.Own,
+            false when hasNodeUpstreams => ClientUpstreams.Node,
+            // An internal bridge's server forwards nothing.
+            _ => hasNodeUpstreams || !reachesOutside ? ClientUpstreams.Either : ClientUpstreams.Host,
+        };
+        return new ClientResolver(socket, [.. servers.Select(server => new IPEndPoint(server, BridgeTables.RelayPort))], upstreams,
+            HasOtherNetworks: links.Count > 0)
         {
             OtherAddresses = addresses,
+            ReachesOutside = reachesOutside,
         };
     }
 
@@ -49,8 +59,31 @@ internal sealed class BridgeSandbox(RedirectedContainer container, NetworkNamesp
         return existing.Count > 0;
     }
 
+    private IPAddress? SourceFor(IPAddress server)
+    {
+        using var socket = Netns.Run(() => new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp));
+        try
+        {
+            socket.Connect(server, BridgeTables.RelayPort);
+            return ((IPEndPoint)socket.LocalEndPoint!).Address;
+        }
+        catch (SocketException)
+        {
+            return null;
+        }
+    }
+
+    private bool HasDefaultRoute(List<Link> links)
+    {
+        using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, Netns);
+        return new RouteRoutes(socket).Dump()
+            .Exists(route => route.Destination.PrefixLength == 0 && links.Exists(link => link.Index == route.Interface));
+    }
+
     private IPAddress? ListeningServer()
     {
+        if (Container.BridgeAddresses.Count == 0)
+            return null;
         using var host = NetworkNamespace.OpenHost();
         using var socket = NetlinkSocket.Open(NetlinkProtocol.SockDiag, host);
         return SockDiag.DumpFamilies(socket, RedirectRules.Udp).Select(one => one.Local)

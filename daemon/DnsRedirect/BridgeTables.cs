@@ -8,13 +8,13 @@ using static OverlayNet.Daemon.DnsRedirect.RedirectRules;
 namespace OverlayNet.Daemon.DnsRedirect;
 
 /// <summary>
-/// The nftables tables in a container that is on an overlay network and on a bridge of the host. podman lists the name servers of both
-/// in random order, and each knows only its own names, so queries for either go to the listener that relays. Pure.
+/// The nftables tables in a podman container that has other name servers besides ours: a bridge's, or those of <c>--dns</c>. podman lists
+/// only some of them or uses a random order, and each knows only its own names, so queries for any go to the listener that relays. Pure.
 /// </summary>
 internal static class BridgeTables
 {
     /// <summary>
-    /// The daemon's own queries go to this port of the bridge's server and are translated to port 53. Unlike a packet mark, a port also
+    /// The daemon's own queries go to this port of the other server and are translated to port 53. Unlike a packet mark, a port also
     /// keeps their conntrack entries apart from those of a client that has the same source port.
     /// </summary>
     public const ushort RelayPort = 10054;
@@ -23,27 +23,29 @@ internal static class BridgeTables
 
     public static IReadOnlyList<NfTable> All { get; } = [new(NfFamily.IPv4, Name), new(NfFamily.IPv6, Name)];
 
-    /// <summary>Both sides' name servers, in both families.</summary>
+    /// <summary>All name servers that the container may ask, in both families.</summary>
     public static IEnumerable<IPAddress> Servers(RedirectedContainer container) =>
-        container.BridgeAddresses.Concat(container.Links.SelectMany(link => new[] { link.Gateway, link.Gateway6 }).OfType<IPAddress>());
+        container.OtherServers.Union(container.Links.SelectMany(link => new[] { link.Gateway, link.Gateway6 }).OfType<IPAddress>());
 
-    public static IEnumerable<OwnedTable> Build(RedirectedContainer container)
+    /// <param name="sourceFor">The address that the container sends from to reach a server; null: it has no route.</param>
+    public static IEnumerable<OwnedTable> Build(RedirectedContainer container, Func<IPAddress, IPAddress?> sourceFor)
     {
         var servers = Servers(container).ToLookup(address => address.AddressFamily);
-        var gateway = container.Links.OrderBy(link => link.IsAttaching).First().Gateway;
         yield return new OwnedTable(All[0])
             .With(NfChain.Base("output", "nat", NfHook.Output, NatPriority),
             [
                 .. from server in servers[AddressFamily.InterNetwork]
+                   let gateway = GatewayFor(container, sourceFor(server))
                    from protocol in Protocols
-                   select ("queries to either name server",
+                   select ("queries to any name server",
                        To(protocol).MatchDestination(Only(server)).TranslateTo(gateway, DnsPorts.Redirected)),
-                .. from server in servers[AddressFamily.InterNetwork].Intersect(container.BridgeAddresses)
+                .. from server in servers[AddressFamily.InterNetwork].Intersect(container.OtherServers)
                    from protocol in Protocols
                    select ("relayed by overlaynetd",
                        To(protocol, RelayPort).MatchDestination(Only(server)).TranslateTo(server, DnsPorts.Standard)),
             ])
-            .With(NfChain.Base("postrouting", "nat", NfHook.PostRouting, NfPriority.SourceNat - 10), Masquerade(gateway));
+            .With(NfChain.Base("postrouting", "nat", NfHook.PostRouting, NfPriority.SourceNat - 10),
+                container.Links.SelectMany(link => Masquerade(link.Gateway)));
         // musl asks all servers at once and takes the first answer, so no server may give half of the names. The sender sees the error
         // at once, and every such server also has an IPv4 address.
         if (servers.Contains(AddressFamily.InterNetworkV6))
@@ -51,4 +53,11 @@ internal static class BridgeTables
                 from server in servers[AddressFamily.InterNetworkV6]
                 select ("ask over IPv4", To(Udp).MatchDestination(Only(server)).Verdict(NfVerdict.Drop)));
     }
+
+    /// <summary>
+    /// A query already has its source address when it is redirected, and routing rules send it out of the network of that address. It
+    /// must therefore go to that network's gateway.
+    /// </summary>
+    private static IPAddress GatewayFor(RedirectedContainer container, IPAddress? source) =>
+        container.Links.OrderBy(link => !link.Address.Equals(source)).ThenBy(link => link.IsAttaching).First().Gateway;
 }

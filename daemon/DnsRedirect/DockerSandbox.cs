@@ -50,7 +50,7 @@ internal sealed class DockerSandbox(RedirectedContainer container, NetworkNamesp
         try
         {
             socket.Bind(new IPEndPoint(ContainerTable.RelaySource, 0));
-            return new ClientResolver(socket, new IPEndPoint(DockerDns.Resolver, DnsPorts.Standard), Container switch
+            return new ClientResolver(socket, [new IPEndPoint(DockerDns.Resolver, DnsPorts.Standard)], Container switch
             {
                 { HasOwnUpstreams: true } => ClientUpstreams.Own,
                 { HasOwnUpstreams: false, IsInternal: false } when hasNodeUpstreams => ClientUpstreams.Node,

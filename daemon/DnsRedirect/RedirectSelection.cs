@@ -33,9 +33,9 @@ internal sealed class RedirectSelection
         _bridgeAddresses = Update(_bridgeAddresses, others, container => (_bridges ??= new HostBridges()).AddressesFor(container));
         return
         [
-            .. candidates.Where(IsDockers),
+            .. candidates.Where(IsDockers).Select(container => container with { OwnServers = [] }),
             .. others.Select(container => container with { BridgeAddresses = _bridgeAddresses[KeyOf(container)] })
-                .Where(container => container.BridgeAddresses.Count > 0),
+                .Where(container => container.OtherServers.Any()),
         ];
     }
 

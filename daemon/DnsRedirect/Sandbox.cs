@@ -15,7 +15,7 @@ internal abstract class Sandbox(RedirectedContainer container, NetworkNamespace 
     protected NetworkNamespace Netns => netns;
 
     /// <returns>Null: the namespace does not exist yet, or not any more.</returns>
-    public static Sandbox? Open(RedirectedContainer container) => container.BridgeAddresses.Count > 0
+    public static Sandbox? Open(RedirectedContainer container) => container.OtherServers.Any()
         ? Open(container, netns => new BridgeSandbox(container, netns))
         : Open(container, netns => new DockerSandbox(container, netns));
 

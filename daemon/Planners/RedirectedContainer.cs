@@ -14,6 +14,9 @@ public sealed record RedirectedContainer(string Netns, string? NetnsIdentity, IR
     /// <summary>An endpoint label that says whether the container was started with <c>--dns</c> (<see cref="OwnUpstreams"/>).</summary>
     public const string UpstreamsLabel = "overlaynet.docker.dns", OwnUpstreams = "own", DefaultUpstreams = "default";
 
+    /// <summary>An endpoint label with those <c>--dns</c> servers of a podman container that queries can be relayed to.</summary>
+    public const string ServersLabel = "overlaynet.podman.dns";
+
     /// <summary>False: it was attached by its process ID, and only its namespace shows whether Docker runs it.</summary>
     public bool IsAttachedByDocker { get; init; }
 
@@ -31,6 +34,12 @@ public sealed record RedirectedContainer(string Netns, string? NetnsIdentity, IR
 
     /// <summary>The host's addresses on the container's bridges. The registry does not have them, so a plan leaves this empty.</summary>
     public IReadOnlyList<IPAddress> BridgeAddresses { get; init; } = [];
+
+    /// <summary>From <see cref="ServersLabel"/>.</summary>
+    public IReadOnlyList<IPAddress> OwnServers { get; init; } = [];
+
+    /// <summary>The addresses on which a podman container may have other name servers than ours.</summary>
+    public IEnumerable<IPAddress> OtherServers => BridgeAddresses.Union(OwnServers);
 
     public static bool IsCandidate(Endpoint endpoint) => MayBeDockers(endpoint) || HasDnsFromPlugin(endpoint);
 
@@ -53,6 +62,8 @@ public sealed record RedirectedContainer(string Netns, string? NetnsIdentity, IR
         {
             IsAttachedByDocker = docker is not null,
             MayHaveDockerResolver = all.Exists(MayBeDockers),
+            OwnServers = [.. all.SelectMany(endpoint => endpoint.Labels.GetValueOrDefault(ServersLabel, "").Split(','))
+                .Select(text => IPAddress.TryParse(text, out var server) ? server : null).OfType<IPAddress>().Distinct()],
             MayBeOnBridge = all.Exists(HasDnsFromPlugin),
             IsInternal = all.TrueForAll(endpoint => snapshot.Networks.GetValueOrDefault(endpoint.NetworkId)?.Internal != false),
             HasOwnUpstreams = upstreams is null ? null : upstreams == OwnUpstreams,
@@ -60,7 +71,7 @@ public sealed record RedirectedContainer(string Netns, string? NetnsIdentity, IR
     }
 
     public bool Equals(RedirectedContainer? other) => other is not null && Links.SequenceEqual(other.Links)
-        && BridgeAddresses.SequenceEqual(other.BridgeAddresses)
+        && BridgeAddresses.SequenceEqual(other.BridgeAddresses) && OwnServers.SequenceEqual(other.OwnServers)
         && (Netns, NetnsIdentity, IsAttachedByDocker, IsInternal, HasOwnUpstreams)
         == (other.Netns, other.NetnsIdentity, other.IsAttachedByDocker, other.IsInternal, other.HasOwnUpstreams);
 

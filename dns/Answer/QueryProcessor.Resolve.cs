@@ -128,7 +128,7 @@ internal sealed unsafe partial class QueryProcessor
             }
         }
 
-        return scope.InternalOnly && view.Relay is null && StaysInside(Rcode.NxDomain, zone, RootOwner);
+        return scope.InternalOnly && view is { Relay: null, ForwardsForInternal: false } && StaysInside(Rcode.NxDomain, zone, RootOwner);
     }
 
     private bool Withhold(WithheldAnswer answer)

@@ -88,9 +88,13 @@ internal sealed class ListenerView(ZoneInfo zone, Scope scope, SourceMap? source
 
     /// <summary>
     /// On a listener for redirected queries: how to reach a client's own resolver, which gets the names that the cluster does not have,
-    /// and the view to answer from when that resolver has no answer. Null on other listeners.
+    /// and the views to answer from when that resolver has no answer: the usual one, and one that <see cref="ForwardsForInternal"/>.
+    /// Null on other listeners.
     /// </summary>
-    public (OpenClientResolver Open, ListenerView Fallback)? Relay { get; init; }
+    public (OpenClientResolver Open, ListenerView Fallback, ListenerView Outside)? Relay { get; init; }
+
+    /// <summary>External names are also forwarded for clients whose overlay networks are all internal.</summary>
+    public bool ForwardsForInternal { get; init; }
 
     public Scope ScopeOf(in ClientAddress client) =>
         Sources is null ? DefaultScope : Sources.Find(client) ?? DefaultScope;

@@ -4,14 +4,17 @@ using System.Net.Sockets;
 namespace OverlayNet.Dns;
 
 /// <summary>The resolver that a client meant to ask before its query was redirected to this server: Docker's or podman's.</summary>
-/// <param name="Socket">Not connected yet; reaches <paramref name="Server"/>. The receiver closes it.</param>
-/// <param name="Server">Where the resolver listens.</param>
+/// <param name="Socket">Not connected yet; reaches <paramref name="Servers"/>. The receiver closes it. Null: none is running.</param>
+/// <param name="Servers">Where it listens. A UDP query goes to the next if one does not answer.</param>
 /// <param name="Upstreams">Who answers the client's external names.</param>
 /// <param name="HasOtherNetworks">The client is also on networks whose names only that resolver knows.</param>
-public sealed record ClientResolver(Socket Socket, IPEndPoint Server, ClientUpstreams Upstreams, bool HasOtherNetworks)
+public sealed record ClientResolver(Socket? Socket, IReadOnlyList<IPEndPoint> Servers, ClientUpstreams Upstreams, bool HasOtherNetworks)
 {
     /// <summary>The client's addresses on those other networks.</summary>
     public IReadOnlyList<(IPAddress Address, int PrefixLength)> OtherAddresses { get; init; } = [];
+
+    /// <summary>One of those networks leads outside, so external names are forwarded even if the overlay networks are internal.</summary>
+    public bool ReachesOutside { get; init; }
 }
 
 /// <summary>The servers that a redirected client's external names go to.</summary>
@@ -25,6 +28,9 @@ public enum ClientUpstreams
 
     /// <summary>This server's. The client's resolver counts only for its own records.</summary>
     Node,
+
+    /// <summary>Unknown: the client's resolver counts for the names that it finds, and this server's upstreams for the others.</summary>
+    Either,
 }
 
 /// <summary>Opens a socket to the resolver of the client at an address of one network.</summary>

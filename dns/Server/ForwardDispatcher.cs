@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using OverlayNet.Dns.Answer;
 using OverlayNet.Dns.Forward;
 using OverlayNet.Kernel.Loops;
@@ -68,7 +69,7 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
 
     private async Task<byte[]> AnswerAsync(byte[] packet, bool tcp, ClientAddress client, ListenerView view)
     {
-        if (view.Relay is var (open, fallback))
+        if (view.Relay is var (open, fallback, outside))
         {
             var redirected = Parse(packet, tcp, client, view, out var withheld);
             if (withheld == WithheldAnswer.Container)
@@ -76,10 +77,11 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
                 if (await QueryRelay.FindNeighbourAsync(open, view.Neighbours!, redirected!.Name, client) is { } neighbour)
                     return Finish(packet, tcp, client, view, null, neighbour: neighbour);
             }
-            else if (redirected is not null
-                && await relay.AskAsync(open, packet, tcp, client, withheld) is var (answer, failed) && (answer is not null || failed))
+            else if (redirected is not null && await open(client.ToIPAddress(), tcp ? SocketType.Stream : SocketType.Dgram) is { } resolver)
             {
-                return Finish(packet, tcp, client, view, null, answer);
+                if (await relay.AskAsync(resolver, packet, tcp, withheld) is var (answer, failed) && (answer is not null || failed))
+                    return Finish(packet, tcp, client, view, null, answer);
+                fallback = resolver.ReachesOutside ? outside : fallback;
             }
 
             view = fallback;

@@ -16,6 +16,7 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
 
     // Docker answers its own names at once. Waiting longer only waits for its upstream servers.
     private static readonly TimeSpan OwnRecordTimeout = TimeSpan.FromMilliseconds(500), LabelTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan NextServerAfter = TimeSpan.FromSeconds(1.5);
 
     /// <summary>Which answers of the client's resolver are passed on.</summary>
     private enum Accepted
@@ -28,14 +29,14 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
     }
 
     /// <returns>The answer for the client, if any. Without one, the server fails the query or else handles it like any other.</returns>
-    public async Task<(byte[]? Answer, bool Failed)> AskAsync(OpenClientResolver open, byte[] query, bool tcp, ClientAddress client,
-        WithheldAnswer withheld)
+    public async Task<(byte[]? Answer, bool Failed)> AskAsync(ClientResolver resolver, byte[] query, bool tcp, WithheldAnswer withheld)
     {
-        if (await open(client.ToIPAddress(), tcp ? SocketType.Stream : SocketType.Dgram) is not { } resolver)
-            return (null, false);
         using var socket = resolver.Socket;
+        if (socket is null)
+            return (null, false);
         var accepted = withheld == WithheldAnswer.UnknownLabel ? Accepted.ExistingNames
             : withheld == WithheldAnswer.Node || resolver.Upstreams == ClientUpstreams.Node ? Accepted.OwnRecords
+            : resolver.Upstreams == ClientUpstreams.Either ? Accepted.ExistingNames
             : Accepted.All;
         if (accepted == Accepted.OwnRecords && !resolver.HasOtherNetworks)
             return (null, false);
@@ -47,8 +48,9 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
         }, time);
         try
         {
-            await socket.ConnectAsync(resolver.Server, timeout.Token);
-            var answer = await (tcp ? ExchangeStreamAsync(socket, query, timeout.Token) : ExchangeAsync(socket, query, timeout.Token));
+            var answer = await (tcp
+                ? ExchangeStreamAsync(socket, resolver.Servers[0], query, timeout.Token)
+                : ExchangeInTurnAsync(socket, resolver.Servers, query, timeout.Token));
             return answer.Length >= Header.Size && IsAccepted(answer, accepted, resolver)
                 ? (answer, false)
                 : (null, accepted == Accepted.All);
@@ -70,7 +72,7 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
         ClientAddress client)
     {
         var resolver = await open(client.ToIPAddress(), SocketType.Dgram);
-        resolver?.Socket.Dispose();
+        resolver?.Socket?.Dispose();
         if (resolver is not { HasOtherNetworks: true })
             return null;
         await neighbours.Loaded;
@@ -96,8 +98,29 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
         && new IPAddress(answer.AsSpan(record.DataAt, record.DataLength)) is var address
         && resolver.OtherAddresses.Any(own => new IPNetwork(own.Address, own.PrefixLength).Contains(address));
 
-    private static async Task<byte[]> ExchangeAsync(Socket socket, byte[] query, CancellationToken cancellation)
+    private async Task<byte[]> ExchangeInTurnAsync(Socket socket, IReadOnlyList<IPEndPoint> servers, byte[] query,
+        CancellationToken cancellation)
     {
+        foreach (var server in servers.SkipLast(1))
+        {
+            using var timeout = new CancellationTokenSource(NextServerAfter, time);
+            using var attempt = CancellationTokenSource.CreateLinkedTokenSource(cancellation, timeout.Token);
+            try
+            {
+                return await ExchangeAsync(socket, server, query, attempt.Token);
+            }
+            catch (Exception e) when (e is SocketException or OperationCanceledException && !cancellation.IsCancellationRequested)
+            {
+                // The next server may answer.
+            }
+        }
+
+        return await ExchangeAsync(socket, servers[^1], query, cancellation);
+    }
+
+    private static async Task<byte[]> ExchangeAsync(Socket socket, IPEndPoint server, byte[] query, CancellationToken cancellation)
+    {
+        socket.Connect(server);
         await socket.SendAsync(query, cancellation);
         // Learn the size first, so that a waiting query holds no buffer.
         await socket.ReceiveAsync(new byte[1], SocketFlags.Peek, cancellation);
@@ -106,8 +129,9 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
         return answer;
     }
 
-    private static async Task<byte[]> ExchangeStreamAsync(Socket socket, byte[] query, CancellationToken cancellation)
+    private static async Task<byte[]> ExchangeStreamAsync(Socket socket, IPEndPoint server, byte[] query, CancellationToken cancellation)
     {
+        await socket.ConnectAsync(server, cancellation);
         await using var stream = new NetworkStream(socket);
         var length = new byte[sizeof(ushort)];
         BinaryPrimitives.WriteUInt16BigEndian(length, (ushort)query.Length);

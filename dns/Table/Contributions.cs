@@ -122,7 +122,8 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
 
     /// <summary>Endpoints that take new clients. In panic mode, the configuration gives failing endpoints as healthy.</summary>
     public static IEnumerable<DnsEndpoint> Serving(DnsService service) =>
-        service.Endpoints.Where(endpoint => endpoint is { State: DnsEndpointState.Healthy or DnsEndpointState.Recovering, Weight: > 0 });
+        service.Endpoints.Where(endpoint =>
+            endpoint is { State: DnsEndpointState.Healthy or DnsEndpointState.Recovering, Weight: > 0, Eighths: > 0 });
 
     private static NameRank RankOf(in Contribution contribution) => contribution.Kind switch
     {

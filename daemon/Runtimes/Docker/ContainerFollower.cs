@@ -44,11 +44,21 @@ internal sealed partial class ContainerFollower(
     /// <summary>Called after each inspection that <see cref="Refresh"/> has started.</summary>
     public Action? Refreshed { get; init; }
 
+    /// <summary>Null: the runtime's API is asked directly.</summary>
+    public Func<string, CancellationToken, Task<DockerContainer?>>? Inspect { get; init; }
+
     /// <summary>Inspects a container and updates its endpoints, in the background.</summary>
     public void Refresh(string id) => Begin(id, async () =>
     {
         await InspectAsync(id);
         Refreshed?.Invoke();
+    });
+
+    /// <summary>Refreshes the container that a function finds, if it has endpoints.</summary>
+    public void RefreshFound(string subject, Func<Task<string?>> find) => Begin(subject, async () =>
+    {
+        if (await find() is { } id && endpoints.All.Any(endpoint => endpoints.ContainerOf(endpoint) == id))
+            Refresh(id);
     });
 
     /// <summary>Takes a container out of its services if the signal stops it, without asking the runtime.</summary>
@@ -169,7 +179,8 @@ internal sealed partial class ContainerFollower(
         lock (_gate)
         {
             var container = _containers.GetValueOrDefault(id).Container
-                ?? new TrackedContainer(endpoints, () => agent.Follower.Current, () => connection.Api.ContainerAsync(id, stop), time);
+                ?? new TrackedContainer(endpoints, () => agent.Follower.Current,
+                    () => (Inspect ?? connection.Api.ContainerAsync)(id, stop), time);
             _containers[id] = (container, time.GetTimestamp());
             return container;
         }

@@ -20,8 +20,18 @@ internal static class ContainerLifecycle
             null or { Running: false } => previous is null or RuntimeState.Starting ? RuntimeState.Starting : RuntimeState.Stopping,
             { Paused: true } => RuntimeState.Paused,
             _ when IsStopping(container, signals, now) => RuntimeState.Stopping,
+            _ when container.PodMembers is { } members => StateOfPod(members, previous, now),
             var state => HealthOf(state, previous),
         };
+
+    private static RuntimeState StateOfPod(IReadOnlyList<DockerContainer> members, RuntimeState? previous, DateTimeOffset now)
+    {
+        if (members.Count == 0)
+            return previous is null or RuntimeState.Starting ? RuntimeState.Starting : RuntimeState.Stopping;
+        var states = members.Select(member => StateOf(member, new Dictionary<int, DateTimeOffset>(), previous, now)).ToList();
+        return ((RuntimeState[])[RuntimeState.Stopping, RuntimeState.Paused, RuntimeState.Starting, RuntimeState.Unhealthy])
+            .FirstOrDefault(states.Contains, RuntimeState.Running);
+    }
 
     private static bool IsStopping(DockerContainer container, IReadOnlyDictionary<int, DateTimeOffset> signals, DateTimeOffset now)
     {

@@ -1,3 +1,4 @@
+using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Planners;
@@ -10,7 +11,12 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 internal sealed record ContainerEndpoint(Endpoint Endpoint, DockerContainerEndpoint? Docker)
 {
     /// <summary>The label that gets the container's id when the container is first inspected.</summary>
-    public string IdLabel => Docker is null ? RuntimeLabels.PodmanContainer : RuntimeLabels.DockerContainer;
+    public string IdLabel => IsPodmans ? RuntimeLabels.PodmanContainer : RuntimeLabels.DockerContainer;
+
+    /// <summary><c>overlaynet attach</c> has given it to a Docker container, and has chosen its names and services.</summary>
+    public bool FollowsStateOnly { get; init; }
+
+    public bool IsPodmans => Docker is null && !FollowsStateOnly;
 
     public bool WasInspected => Endpoint.Labels.ContainsKey(IdLabel);
 }
@@ -19,11 +25,15 @@ internal sealed record ContainerEndpoint(Endpoint Endpoint, DockerContainerEndpo
 /// <param name="endpoints">All of the container's endpoints.</param>
 internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container, IReadOnlyList<ContainerEndpoint> endpoints)
 {
+    private const string NodeResolver = "169.254.53.53";
+
     /// <returns>The change (null: none), and a setting that could not be applied (null: none).</returns>
     public (EndpointUpdateRequest? Change, string? Problem) For(ContainerEndpoint attached, RuntimeState state)
     {
         var endpoint = attached.Endpoint;
         var change = new EndpointUpdateRequest { Labels = Labels(attached, state) };
+        if (attached.FollowsStateOnly)
+            return (OrNull(change), null);
         DriverOptions options;
         try
         {
@@ -59,7 +69,7 @@ internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container
             // Only once, so that 'endpoint set-weight' lasts.
             Weight = !attached.WasInspected && options.Weight != endpoint.Weight ? options.Weight : null,
         };
-        return (OrNull(change), MissingService(options.Service, network) ?? DroppedNameServers()
+        return (OrNull(change), MissingService(options.Service, network) ?? DroppedNameServers() ?? SharedPort(attached)
             ?? (reserved is null ? null : $"{reserved} (the label {DriverOptions.ServiceKey} adds a container to a service)"));
     }
 
@@ -78,9 +88,11 @@ internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container
     {
         var labels = RuntimeStates.With(attached.Endpoint.Labels, state);
         labels[attached.IdLabel] = container.Id;
-        if (attached.Docker is not null && container.HostConfig is { } host)
+        if (container.HostConfig is { } host)
             labels[RedirectedContainer.UpstreamsLabel] =
                 host.Dns is { Count: > 0 } ? RedirectedContainer.OwnUpstreams : RedirectedContainer.DefaultUpstreams;
+        if (attached.IsPodmans && RelayedNameServers() is [_, ..] servers)
+            labels[RedirectedContainer.ServersLabel] = string.Join(',', servers);
         return labels.ToHashSet().SetEquals(attached.Endpoint.Labels) ? null : labels;
     }
 
@@ -93,14 +105,33 @@ internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container
             .Select(name => ContainerNames.Spellings(name).LastOrDefault()).OfType<string>().Where(name => name != "localhost");
     }
 
-    /// <summary>podman leaves <c>--dns</c> to its own name server, which runs only on bridges, and does not pass it to plugins.</summary>
-    private string? DroppedNameServers() => container.HostConfig?.Dns is [_, ..] servers
-        && container.NetworkSettings?.Networks?.Count == endpoints.Count
-        && endpoints.All(one => one.Endpoint.Labels.ContainsKey(RuntimeLabels.NetavarkContainer))
+    /// <summary>
+    /// podman gives a container either its <c>--dns</c> servers or ours, so the daemon relays to them. It reaches only IPv4 addresses
+    /// outside the container, and need not relay to itself.
+    /// </summary>
+    private List<IPAddress> RelayedNameServers() =>
+    [
+        .. (container.HostConfig?.Dns ?? []).Select(text => IPAddress.TryParse(text, out var address) ? address : null).OfType<IPAddress>()
+            .Where(address => address.GetAddressBytes() is [not 127, _, _, _] && $"{address}" != NodeResolver),
+    ];
+
+    private string? DroppedNameServers() => container.HostConfig?.Dns is [_, ..] servers && servers is not [NodeResolver]
+        && RelayedNameServers().Count == 0 && endpoints.All(one => one.IsPodmans)
         && !endpoints.All(one => one.Endpoint.Labels.ContainsKey(PluginLabels.NoDns))
-            ? $"podman has dropped --dns {string.Join(',', servers)}, because the network has name servers: create the podman network " +
-                "with '-o dns=false', and put '--dns 169.254.53.53' first to keep the cluster's names"
+            ? $"--dns {string.Join(',', servers)} cannot be combined with the cluster's names: give an IPv4 address outside the container"
             : null;
+
+    /// <summary>Docker opens the ports of <c>-p</c> itself, and does not see those of services.</summary>
+    private string? SharedPort(ContainerEndpoint attached) => attached.Docker is null ? null : (
+        from mapping in container.NetworkSettings?.Ports ?? []
+        from binding in mapping.Value ?? []
+        from service in snapshot.Services.Values
+        from port in service.Ports
+        where port.Mode != PublishMode.Host && binding.HostPort == Names.Text(port.Published)
+            && mapping.Key.EndsWith(port.Protocol == PortProtocol.Tcp ? "/tcp" : "/udp", StringComparison.Ordinal)
+        orderby service.Name
+        select $"its port {binding.HostPort} is also published by service '{service.Name}', and only one of them gets the port's " +
+            "traffic on this host: publish another port").FirstOrDefault();
 
     /// <summary>A service in the label may be on any of the container's networks.</summary>
     private string? MissingService(string? references, Network network)

@@ -58,8 +58,10 @@ internal sealed class DockerApi : IDisposable
 
     /// <summary>Containers that podman is stopping. Docker does not have this state, and podman 5 refuses it as a filter.</summary>
     public async Task<List<DockerContainerEntry>> StoppingContainersAsync(CancellationToken cancellation) =>
-        (await GetAsync("containers/json?all=true", DockerJson.Default.ListDockerContainerEntry, cancellation))
-            .FindAll(container => container.State == "stopping");
+        (await AllContainersAsync(cancellation)).FindAll(container => container.State == "stopping");
+
+    public Task<List<DockerContainerEntry>> AllContainersAsync(CancellationToken cancellation) =>
+        GetAsync("containers/json?all=true", DockerJson.Default.ListDockerContainerEntry, cancellation);
 
     /// <returns>Null: no container has this full id.</returns>
     public async Task<DockerContainer?> ContainerAsync(string id, CancellationToken cancellation)

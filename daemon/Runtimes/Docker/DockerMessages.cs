@@ -58,6 +58,9 @@ internal sealed record DockerHostConfig
     /// <summary>The container's own <c>--dns</c> servers.</summary>
     public List<string>? Dns { get; init; }
     public string? UTSMode { get; init; }
+
+    /// <summary><c>container:ID</c> if it uses another container's network namespace.</summary>
+    public string? NetworkMode { get; init; }
 }
 
 internal sealed record DockerContainerConfig
@@ -119,6 +122,14 @@ internal sealed record DockerContainerNetworks
 {
     public string SandboxKey { get; set; } = "";
     public Dictionary<string, DockerContainerEndpoint>? Networks { get; init; }
+
+    /// <summary>By the container's port, as in <c>80/tcp</c>.</summary>
+    public Dictionary<string, List<DockerPortBinding>?>? Ports { get; init; }
+}
+
+internal sealed record DockerPortBinding
+{
+    public string? HostPort { get; init; }
 }
 
 internal sealed record DockerContainer
@@ -131,6 +142,10 @@ internal sealed record DockerContainer
     public DockerHostConfig? HostConfig { get; init; }
     public DockerContainerState? State { get; init; }
     public DockerContainerNetworks? NetworkSettings { get; init; }
+
+    /// <summary>For the infra container of a podman pod, the pod's other running containers; otherwise null.</summary>
+    [JsonIgnore]
+    public IReadOnlyList<DockerContainer>? PodMembers { get; init; }
 }
 
 internal sealed record DockerActor

@@ -50,6 +50,7 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
         ILoggerFactory loggers)
     {
         var runtime = new DockerRuntime(options, agent, nodeHttp, time, loggers);
+        agent.Attachments.LabelsOfNamespace = new AttachedContainers(runtime._api, time).LabelsAsync;
         runtime._follower.Start();
         return runtime;
     }

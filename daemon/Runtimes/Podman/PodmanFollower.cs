@@ -23,6 +23,7 @@ internal sealed class PodmanFollower : IAsyncDisposable
     private readonly NodeAgent _agent;
     private readonly DockerApi _api;
     private readonly PodmanEndpoints _endpoints;
+    private readonly Pods _pods;
     private readonly RuntimeConnection _connection;
     private readonly ContainerFollower _containers;
     private readonly WakeSignal _syncNow;
@@ -36,7 +37,10 @@ internal sealed class PodmanFollower : IAsyncDisposable
         _api = new DockerApi(socket, Name);
         _endpoints = new PodmanEndpoints(agent.Endpoints);
         _connection = new RuntimeConnection(Name, _api, replay: null, time, logger);
-        _containers = new ContainerFollower(Name, agent, _endpoints, _connection, time, logger, _stop.Token);
+        _pods = new Pods(_api);
+        _containers = new ContainerFollower(Name, agent, _endpoints, _connection, time, logger,
+            _stop.Token)
+        { Inspect = _pods.InspectAsync };
         _syncNow = new WakeSignal(time);
     }
 
@@ -97,19 +101,29 @@ internal sealed class PodmanFollower : IAsyncDisposable
 
     private void OnEvent(DockerEvent entry)
     {
-        if (entry is not { Type: "container", Actor.ID: var id } || !_endpoints.All.Any(endpoint => _endpoints.ContainerOf(endpoint) == id))
+        if (entry is not { Type: "container", Actor.ID: var id })
             return;
         // The event 'kill' does not name the signal, so it may be a reload as well as a stop.
         var isHealth = entry.Action.StartsWith("health_status", StringComparison.Ordinal);
         if (isHealth || entry.Action is "start" or "restore" or "die" or "rename" or "pause" or "unpause")
-            _containers.Refresh(id);
+            Refresh(id);
         if (isHealth)
             Supervisor.Begin(Name, id, async () =>
             {
                 await Task.Delay(HealthResultDelay, _time);
-                _containers.Refresh(id);
+                Refresh(id);
             });
     }
+
+    private void Refresh(string id)
+    {
+        if (HasEndpoints(id))
+            _containers.Refresh(id);
+        else if (_endpoints.All.Any())
+            _containers.RefreshFound(id, () => _pods.OwnerAsync(id, _stop.Token));
+    }
+
+    private bool HasEndpoints(string id) => _endpoints.All.Any(endpoint => _endpoints.ContainerOf(endpoint) == id);
 
     private async Task SyncPeriodicallyAsync(CancellationToken stop)
     {
@@ -138,7 +152,12 @@ internal sealed class PodmanFollower : IAsyncDisposable
                 // Taken first, so that the stop does not count against a run of the container that begins during the request.
                 var askedAt = _time.GetUtcNow();
                 foreach (var container in _connection.IsConnected ? await _api.StoppingContainersAsync(stop) : [])
-                    _containers.Signal(container.Id, StopSignals.Term, askedAt);
+                {
+                    if (HasEndpoints(container.Id))
+                        _containers.Signal(container.Id, StopSignals.Term, askedAt);
+                    else
+                        Refresh(container.Id);
+                }
                 _pollError = null;
             }
             catch (DockerException e)

@@ -1,6 +1,5 @@
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.RuntimeTests.Cni;
-using OverlayNet.RuntimeTests.Docker;
 using OverlayNet.RuntimeTests.Harness;
 
 namespace OverlayNet.RuntimeTests.Conformance;
@@ -20,7 +19,7 @@ public sealed class BridgeResolverTests : IDisposable
     public BridgeResolverTests()
     {
         _vip = (string)Node.CliJson("service", "inspect", CniCluster.Service)[0]!["vip4"]!;
-        _upstream = DockerDnsCluster.NameServer(_world.Cluster.Outside, Cluster.OutsideAddress, DockerDnsCluster.PublicAnswer);
+        _upstream = NameServers.NameServer(_world.Cluster.Outside, Cluster.OutsideAddress, NameServers.PublicAnswer);
         OnHost($"ip link add podman7 up type bridge; ip address add {Bridge}/24 dev podman7; ip address add {Bridge6}/64 dev podman7 nodad");
     }
 
@@ -70,7 +69,7 @@ public sealed class BridgeResolverTests : IDisposable
         var container = _world.AddContainer().Container;
         Connect(container);
         Assert.Null(new NetavarkWorkload(container, "both").Attach());
-        string[] answers = [_vip, DockerDnsCluster.PublicAnswer];
+        string[] answers = [_vip, NameServers.PublicAnswer];
         Assert.Equal(answers, Dig(container, Gateway, "web", "www.example").Lines);
 
         Node.Kill();
@@ -81,26 +80,54 @@ public sealed class BridgeResolverTests : IDisposable
         Assert.Equal(answers, Dig(container, Gateway, "web", "www.example").Lines);
     }
 
+    [Fact]
+    public void On_two_overlay_networks_every_name_server_answers()
+    {
+        using var server = StartBridgeServer();
+        var (container, id) = _world.AddContainer();
+        Connect(container);
+        CniPlugin.Call("ADD", _world.Config(), id, container.NetnsPath, "eth0").Succeeded();
+        CniPlugin.Call("ADD", _world.Config(name: CniCluster.Internal), id, container.NetnsPath, "eth1").Succeeded();
+
+        Assert.All([Bridge, Gateway, "10.20.0.1"], address =>
+            Assert.Equal([_vip, Neighbour], Dig(container, address, "web", "cache").Lines));
+    }
+
+    [Fact]
+    public void With_an_internal_overlay_network_external_names_resolve_only_if_the_bridge_leads_outside()
+    {
+        var (container, id) = _world.AddContainer();
+        Connect(container);
+        CniPlugin.Call("ADD", _world.Config(name: CniCluster.Internal), id, container.NetnsPath, "eth0").Succeeded();
+        Assert.Empty(Dig(container, "10.20.0.1", "secret.example").Succeeded().Lines);
+
+        container.Exec("ip", "route", "add", "default", "via", Bridge).Succeeded();
+
+        Assert.Equal([NameServers.PublicAnswer], Dig(container, "10.20.0.1", "www.example").Lines);
+        Assert.DoesNotContain("secret", _upstream.End("TERM"), StringComparison.Ordinal);
+    }
+
     private static CommandResult Dig(Container container, string server, params string[] query) =>
         container.Exec("dig", [$"@{server}", "+short", "+tries=1", "+time=10", .. query]);
 
     private static bool HasTables(Container container) =>
         container.Exec("nft", "list", "tables").Succeeded().Output.Contains("overlaynet-bridge-dns", StringComparison.Ordinal);
 
-    /// <summary>The node has upstream servers of its own, which the bridge's server does not use.</summary>
+    /// <summary>The bridge's server forwards to the container's own <c>--dns</c>, and the node has other upstream servers.</summary>
     private void AssertBothSides(Container container)
     {
         foreach (var server in (string[])[Bridge, Gateway])
         {
-            Assert.All(["+notcp", "+tcp"], transport => Assert.Equal([_vip, Neighbour, Neighbour, DockerDnsCluster.PublicAnswer],
-                Dig(container, server, transport, "web", "cache", "cache.dns.podman", "nobody", "www.example").Lines));
+            Assert.All(["+notcp", "+tcp"], transport =>
+                Assert.Equal([_vip, Neighbour, Neighbour, NameServers.PrivateAnswer, NameServers.PublicAnswer],
+                Dig(container, server, transport, "web", "cache", "cache.dns.podman", "nobody", "corp.example", "www.example").Lines));
         }
     }
 
     private BackgroundProcess StartBridgeServer() => BackgroundProcess.InHost("ip", "netns", "exec", Node.Netns, "sh", "-c",
         $"exec {Programs.Require("dnsmasq", "dnsmasq-base")} --no-daemon --conf-file=/dev/null --no-resolv --no-hosts --bind-interfaces " +
         $"--listen-address={Bridge},{Bridge6} --host-record=cache,cache.dns.podman,{Neighbour} --local=/#/ " +
-        $"--address=/example/{DockerDnsCluster.PrivateAnswer} 2>&1").Says("started");
+        $"--address=/corp.example/{NameServers.PrivateAnswer} 2>&1").Says("started");
 
     private void Connect(Container container)
     {

@@ -1,5 +1,6 @@
 using OverlayNet.ClusterTests.Harness;
 using static OverlayNet.RuntimeTests.Docker.DockerDnsCluster;
+using static OverlayNet.RuntimeTests.Harness.NameServers;
 
 namespace OverlayNet.RuntimeTests.Docker;
 

@@ -98,6 +98,23 @@ public abstract class DockerLifecycleScenarios(DockerCluster cluster)
     }
 
     [Fact]
+    public void A_container_that_is_attached_by_its_process_ID_follows_its_state_too()
+    {
+        var pool = Pool("pid");
+        Run("pid-box", ["--network", "none", .. Healthcheck]);
+        _host.Node.Cli("attach", "--network", "pid-net", "--service", "pid", "--name", "pid-1", "--pid",
+            _host.Inspect("pid-box")["State"]!["Pid"]!.ToString());
+
+        Assert.Equal("starting", cluster.Manager.Cli("endpoint", "ls", "--service", "pid", "--format", "{{.State}}").Lines[1]);
+        _host.Exec("pid-box", "touch", "/ready").Succeeded();
+        pool.Await("pid-1", "healthy");
+        pool.IsServedBy("pid-0", "pid-box");
+        _host.Run("pause", "pid-box");
+        pool.Await("pid-1", "paused");
+        pool.IsServedBy("pid-0");
+    }
+
+    [Fact]
     public void No_request_reaches_a_container_before_both_checks_pass_however_it_joined()
     {
         var pool = Pool("both", "--health", "http:/ok", "--health-interval", "500ms");

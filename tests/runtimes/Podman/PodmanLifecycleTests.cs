@@ -73,6 +73,41 @@ public abstract class PodmanLifecycleScenario(CniCluster world)
         Podman("kill", "checked");
         Wait.Until("the stop ends", () => stop.IsCompleted);
 
+        CheckPod();
+        CheckOwnNameServers();
+
+        void CheckPod()
+        {
+            Podman("pod", "create", "--name", "shop", "--network", "app", "--infra-image", PodmanCluster.Image, "--infra-command",
+                "/bin/sleep 600");
+            Run("member", "--pod", "shop", "--label", $"overlaynet.service={CniCluster.Service}", "--health-cmd", "cat /ready",
+                "--health-retries", "1");
+            pool.Await("shop", "starting");
+            Podman("exec", "member", "busybox", "touch", "/ready");
+            Podman("healthcheck", "run", "member");
+            pool.Await("shop", "healthy");
+            pool.IsServedBy("by-label", "member");
+            var stopMember = Task.Run(() => podman(["stop", "--time", "50", "member"]));
+            pool.Await("shop", "stopping");
+            Podman("kill", "member");
+            Wait.Until("the member has stopped", () => stopMember.IsCompleted);
+            pool.IsServedBy("by-label");
+            Podman("start", "member");
+            Podman("healthcheck", "run", "member");
+            pool.Await("shop", "healthy");
+        }
+
+        void CheckOwnNameServers()
+        {
+            const string own = "192.0.2.254", dead = "192.0.2.253";
+            using var server = NameServers.NameServer(world.Cluster.Outside, own, NameServers.PrivateAnswer);
+            Run("own-dns", "--network", "app", "--dns", dead, "--dns", own);
+            Wait.Until("the cluster's names and those of the second own server resolve",
+                () => podman(["exec", "own-dns", "wget", "-qO-", "http://by-label/"]).Text == "by-label"
+                    && podman(["exec", "own-dns", "nslookup", "-type=a", "corp.example"]).Output
+                        .Contains(NameServers.PrivateAnswer, StringComparison.Ordinal));
+        }
+
         void Podman(params string[] arguments) => podman(arguments).Succeeded();
 
         void Run(string name, params string[] options)

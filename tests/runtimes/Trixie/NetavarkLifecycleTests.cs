@@ -1,4 +1,3 @@
-using OverlayNet.ClusterTests.Harness;
 using OverlayNet.RuntimeTests.Cni;
 using OverlayNet.RuntimeTests.Podman;
 
@@ -16,10 +15,5 @@ public sealed class NetavarkLifecycleTests(CniCluster world) : PodmanLifecycleSc
         host.Run("network", "create", "-d", "overlaynet", "-o", "network=app", "-o", "service=web", "front").Succeeded();
         using var api = host.Serve(Socket);
         Check(arguments => host.Run(arguments));
-
-        host.Run("run", "-d", "--name", "own-dns", "--network", "app", "--dns", "10.5.0.53", PodmanCluster.Image, "sleep", "600")
-            .Succeeded();
-        Wait.Until("doctor reports the option that podman has dropped",
-            () => Worker.TryCli("doctor", "--quick").Output.Contains("dropped --dns 10.5.0.53", StringComparison.Ordinal));
     }
 }

@@ -1,6 +1,5 @@
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.RuntimeTests.Cni;
-using OverlayNet.RuntimeTests.Docker;
 using OverlayNet.RuntimeTests.Harness;
 using OverlayNet.RuntimeTests.Podman;
 
@@ -133,7 +132,7 @@ public sealed class NetavarkPodmanTests(CniCluster world) : IClassFixture<CniClu
     [Fact]
     public void A_container_on_a_bridge_with_DNS_resolves_the_names_of_both_networks_from_its_first_query()
     {
-        using var upstream = DockerDnsCluster.NameServer(world.Cluster.Outside, Cluster.OutsideAddress, DockerDnsCluster.PublicAnswer);
+        using var upstream = NameServers.NameServer(world.Cluster.Outside, Cluster.OutsideAddress, NameServers.PublicAnswer);
         using var host = NewHost();
         host.Run("network", "create", "--subnet", "10.89.38.0/24", "--subnet", "fd89:38::/64", "named").Succeeded();
         Serve(host, "neighbour", "--network", "named");

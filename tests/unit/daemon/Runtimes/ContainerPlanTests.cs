@@ -1,5 +1,6 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
+using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Runtimes.Docker;
 using OverlayNet.UnitTests.Daemon.Registry;
@@ -166,30 +167,39 @@ public class ContainerPlanTests
     }
 
     [Theory]
-    [InlineData(RuntimeLabels.NetavarkContainer, false, 1, true)]
-    [InlineData(RuntimeLabels.NetavarkContainer, true, 1, false)]
-    [InlineData(RuntimeLabels.NetavarkContainer, false, 2, false)]
-    [InlineData(RuntimeLabels.CniContainer, false, 1, false)]
-    public void Name_servers_that_podman_drops_are_reported(string plugin, bool noDns, int networks, bool isReported)
+    [InlineData("10.5.0.53,::1,169.254.53.53,10.5.0.54", "10.5.0.53,10.5.0.54", false)]
+    [InlineData("169.254.53.53", null, false)]
+    [InlineData("127.0.0.1,fd00::53", null, true)]
+    public void The_name_servers_of_a_podman_container_are_relayed_to_or_reported(string given, string? relayed, bool isReported)
     {
-        var labels = new Dictionary<string, string> { [plugin] = ContainerId };
-        if (noDns)
-            labels[PluginLabels.NoDns] = "true";
+        var labels = new Dictionary<string, string> { [RuntimeLabels.NetavarkContainer] = ContainerId };
         var attached = new ContainerEndpoint(Fresh with { Labels = labels }, null);
+        var container = Container("/a") with { HostConfig = new() { Dns = [.. given.Split(',')] } };
+
+        var (change, problem) = new ContainerPlan(TestRegistry.With([attached.Endpoint]), container, [attached])
+            .For(attached, RuntimeState.Running);
+
+        Assert.Equal(relayed, change!.Labels!.GetValueOrDefault(RedirectedContainer.ServersLabel));
+        Assert.Equal(isReported, problem?.Contains($"--dns {given}", StringComparison.Ordinal) == true);
+    }
+
+    [Theory]
+    [InlineData("80/tcp", "8090", true)]
+    [InlineData("80/udp", "8090", false)]
+    [InlineData("8090/tcp", "80", false)]
+    public void A_port_that_a_service_also_publishes_is_reported(string target, string published, bool isReported)
+    {
+        var web = TestRegistry.Service() with { Ports = [new ServicePort { Port = 80, Target = 80, Published = 8090 }] };
+        var snapshot = TestRegistry.With([Fresh], services: [web]);
+        var attached = new ContainerEndpoint(Fresh, new DockerContainerEndpoint { EndpointID = "e1" });
         var container = Container("/a") with
         {
-            HostConfig = new() { Dns = ["10.5.0.53"] },
-            NetworkSettings = new()
-            {
-                Networks = Enumerable.Range(0, networks)
-                .ToDictionary(i => $"n{i}", _ => new DockerContainerEndpoint())
-            },
+            NetworkSettings = new() { Ports = new() { [target] = [new() { HostPort = published }], ["81/tcp"] = null } },
         };
 
-        var problem = new ContainerPlan(TestRegistry.With([attached.Endpoint]), container, [attached]).For(attached, RuntimeState.Running)
-            .Problem;
+        var problem = new ContainerPlan(snapshot, container, [attached]).For(attached, RuntimeState.Running).Problem;
 
-        Assert.Equal(isReported, problem?.Contains("--dns 10.5.0.53", StringComparison.Ordinal) == true);
+        Assert.Equal(isReported, problem?.Contains($"also published by service '{web.Name}'", StringComparison.Ordinal) == true);
     }
 
     [Fact]
