@@ -1,5 +1,6 @@
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.Daemon.Registry.Store.Etcd;
+using OverlayNet.Daemon.Registry.Store.Etcd.Wire;
 
 namespace OverlayNet.ClusterTests.Managers;
 
@@ -15,8 +16,9 @@ public sealed class EtcdMembershipTests
         var (other, removed) = ((leader + 1) % 3, (leader + 2) % 3);
         await using var first = new EtcdClient(etcd.Options(leader));
         await using var second = new EtcdClient(etcd.Options(leader));
-        var id = (await first.StatusAsync(etcd.Url(removed), CancellationToken.None)).Header.MemberId;
-        await second.StatusAsync(etcd.Url(leader), CancellationToken.None);
+        var id = MemberId(first, etcd.Url(removed));
+        // Both are connected before they propose.
+        Assert.Equal(MemberId(first, etcd.Url(leader)), MemberId(second, etcd.Url(leader)));
         // etcd refuses to remove a connected member of a cluster that is younger than 5 seconds.
         etcd.Kill(removed);
         await Task.Delay(300);
@@ -32,5 +34,17 @@ public sealed class EtcdMembershipTests
         Assert.InRange((await removals).Count(hasRemoved => hasRemoved), 0, 1);
         var members = Commands.Run("etcdctl", "--endpoints", etcd.Url(leader).ToString().TrimEnd('/'), "member", "list").Succeeded();
         Assert.Equal(2, members.Text.Split('\n').Length);
+    }
+
+    private static ulong MemberId(EtcdClient client, Uri member)
+    {
+        Task<StatusResponse>? status = null;
+        Wait.Until("the member answers", () =>
+        {
+            status = client.StatusAsync(member, CancellationToken.None);
+            Task.WaitAny(status);
+            return status.IsCompletedSuccessfully;
+        });
+        return status!.Result.Header.MemberId;
     }
 }
