@@ -7,7 +7,8 @@ public sealed class MutualWaitsTests : ImportFixture
 
     [Theory]
     [InlineData("healthcheck: {test: 'wget http://n2/'}", "healthcheck: {test: 'wget http://n1/'}")]
-    [InlineData($"image: etcd, command: 'a=http://n2:2380', {Check}", $"image: etcd, environment: {{PEERS: 'n1:2380'}}, {Check}")]
+    [InlineData($"image: etcd, command: 'a=http://n1:2380,b=http://n2:2380', {Check}",
+        $"image: etcd, environment: {{PEERS: 'n1:2380,n2:2380'}}, {Check}")]
     [InlineData($"image: minio, command: 'http://n{{1...2}}/data', {Check}", $"image: minio, command: 'http://n{{1...2}}/data', {Check}")]
     public async Task Peers_get_no_service_and_keep_their_ports(string first, string second)
     {
@@ -21,6 +22,8 @@ public sealed class MutualWaitsTests : ImportFixture
 
     [Theory]
     [InlineData($"image: a, command: 'n2:80', {Check}", $"image: b, command: 'n1:80', {Check}", true)]
+    [InlineData($"image: a, command: 'n2:80', {Check}", $"image: a, command: 'n1:80', {Check}", true)]
+    [InlineData("healthcheck: {test: 'wget n2'}, labels: [overlaynet.service=n1]", "healthcheck: {test: 'wget n1'}", false)]
     [InlineData($"image: a, command: 'n2:80', {Check}", $"image: a, {Check}", false)]
     [InlineData($"image: a, command: 'n2:80', {Check}", "image: a, command: 'n1:80'", false)]
     [InlineData($"image: a, command: 'n2:80', {Check}", "image: a, command: 'n1:80', healthcheck: {disable: true}", false)]

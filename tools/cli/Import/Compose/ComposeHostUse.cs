@@ -14,8 +14,8 @@ internal static partial class ComposeHostUse
     public static SourceHostUse Read(MapNode service, IEnumerable<MapNode> guests, ComposeProject project)
     {
         var mapped = (service.Map("extra_hosts")?.Entries ?? []).Select(entry => entry.Key).Append(service.Text("hostname") ?? "");
-        var names = guests.Prepend(service).SelectMany(settings => Texts(settings, project)).SelectMany(Hosts)
-            .Except(mapped, StringComparer.OrdinalIgnoreCase).ToList();
+        var lists = guests.Prepend(service).SelectMany(settings => Texts(settings, project)).Select(text => Hosts(text).ToList()).ToList();
+        var names = lists.SelectMany(hosts => hosts).Except(mapped, StringComparer.OrdinalIgnoreCase).ToList();
         var check = service.Map("healthcheck") is { } settings && Booleans.Parse(settings.Text("disable") ?? "") != true
             && settings.Text("test") != "NONE" ? settings.Text("test") ?? "" : null;
         // Replicas need different host names, and Docker refuses one for a container that shares the host's.
@@ -23,6 +23,7 @@ internal static partial class ComposeHostUse
         return new SourceHostUse(names, CanSetHostName: isSingle && service["hostname"] is null && service.Text("uts") != "host")
         {
             CheckedNames = check is null ? null : [.. Hosts(check).Intersect(names, StringComparer.OrdinalIgnoreCase)],
+            Lists = lists.FindAll(hosts => hosts.Count > 1),
             Image = service.Text("image"),
         };
     }

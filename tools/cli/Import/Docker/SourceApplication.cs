@@ -66,6 +66,9 @@ internal sealed record SourceHostUse(IReadOnlyList<string> Names, bool CanSetHos
     /// <summary>Those of the names that its health check uses; null: the file gives it no health check.</summary>
     public IReadOnlyList<string>? CheckedNames { get; init; }
 
+    /// <summary>The names of each setting that has several, such as a list of a cluster's members.</summary>
+    public IReadOnlyList<IReadOnlyList<string>> Lists { get; init; } = [];
+
     /// <summary>What it runs; null: unknown.</summary>
     public string? Image { get; init; }
 }
