@@ -18,13 +18,15 @@ internal sealed partial class Attachments(
     EventLogger events, ILogger<Attachments> logger)
 {
     private readonly HostPortClaims _hostPorts = new(() => endpoints.All, events);
+    private volatile Func<AttachRequest, Task<Dictionary<string, string>?>>[] _recognisers = [];
 
     /// <summary>Whether a container that a plugin attaches gets traffic only once its runtime has been asked about it.</summary>
     public Func<bool> AwaitsRuntime { get; set; } = () => false;
 
-    /// <summary>The labels for a namespace that no plugin attaches, which may belong to a runtime's container all the same.</summary>
-    public Func<AttachRequest, Task<Dictionary<string, string>?>> LabelsOfNamespace { get; set; } = request =>
-        Task.FromResult(request.Labels);
+    /// <summary>Adds a runtime whose containers may also be attached without its plugin.</summary>
+    /// <param name="labelsOf">Gives the labels for the endpoint; null: the namespace is not this runtime's.</param>
+    public void AddRecogniser(Func<AttachRequest, Task<Dictionary<string, string>?>> labelsOf) =>
+        _recognisers = [.. _recognisers, labelsOf];
 
     /// <summary>The network named in a request, if it has the options that a runtime asks for.</summary>
     /// <exception cref="RegistryException">There is no such network, or an option differs.</exception>
@@ -70,7 +72,7 @@ internal sealed partial class Attachments(
             NetnsIdentity = identity,
             RestartName = RestartName(request),
             Interface = @interface,
-            Labels = request.Container is null ? await LabelsOfNamespace(request)
+            Labels = request.Container is null ? await RecogniseAsync(request) ?? request.Labels
                 : AwaitsRuntime() ? RuntimeStates.With(request.Labels, RuntimeState.Starting)
                 : request.Labels,
         }, cancellation);
@@ -106,6 +108,9 @@ internal sealed partial class Attachments(
         if (!Reserves.BelongsToRuntime(endpoint))
             reserve.Forget(endpoint.Id);
     }
+
+    private async Task<Dictionary<string, string>?> RecogniseAsync(AttachRequest request) =>
+        (await Task.WhenAll(_recognisers.Select(labelsOf => labelsOf(request)))).FirstOrDefault(labels => labels is not null);
 
     /// <inheritdoc cref="Endpoint.RestartName"/>
     private string? RestartName(AttachRequest request)

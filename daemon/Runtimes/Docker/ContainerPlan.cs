@@ -11,12 +11,14 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 internal sealed record ContainerEndpoint(Endpoint Endpoint, DockerContainerEndpoint? Docker)
 {
     /// <summary>The label that gets the container's id when the container is first inspected.</summary>
-    public string IdLabel => IsPodmans ? RuntimeLabels.PodmanContainer : RuntimeLabels.DockerContainer;
+    public string IdLabel => Docker is null && !Endpoint.Labels.ContainsKey(RuntimeLabels.DockerContainer)
+        ? RuntimeLabels.PodmanContainer
+        : RuntimeLabels.DockerContainer;
 
-    /// <summary><c>overlaynet attach</c> has given it to a Docker container, and has chosen its names and services.</summary>
+    /// <summary><c>overlaynet attach</c> has given it to the container, and has chosen its names and services.</summary>
     public bool FollowsStateOnly { get; init; }
 
-    public bool IsPodmans => Docker is null && !FollowsStateOnly;
+    public bool IsFromPodmanPlugin => Docker is null && !FollowsStateOnly;
 
     public bool WasInspected => Endpoint.Labels.ContainsKey(IdLabel);
 }
@@ -91,7 +93,7 @@ internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container
         if (container.HostConfig is { } host)
             labels[RedirectedContainer.UpstreamsLabel] =
                 host.Dns is { Count: > 0 } ? RedirectedContainer.OwnUpstreams : RedirectedContainer.DefaultUpstreams;
-        if (attached.IsPodmans && RelayedNameServers() is [_, ..] servers)
+        if (attached.IsFromPodmanPlugin && RelayedNameServers() is [_, ..] servers)
             labels[RedirectedContainer.ServersLabel] = string.Join(',', servers);
         return labels.ToHashSet().SetEquals(attached.Endpoint.Labels) ? null : labels;
     }
@@ -116,7 +118,7 @@ internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container
     ];
 
     private string? DroppedNameServers() => container.HostConfig?.Dns is [_, ..] servers && servers is not [NodeResolver]
-        && RelayedNameServers().Count == 0 && endpoints.All(one => one.IsPodmans)
+        && RelayedNameServers().Count == 0 && endpoints.All(one => one.IsFromPodmanPlugin)
         && !endpoints.All(one => one.Endpoint.Labels.ContainsKey(PluginLabels.NoDns))
             ? $"--dns {string.Join(',', servers)} cannot be combined with the cluster's names: give an IPv4 address outside the container"
             : null;

@@ -78,6 +78,11 @@ internal sealed class DockerApi : IDisposable
         }
     }
 
+    /// <summary>Only for podman: whether a container holds the namespaces of a pod.</summary>
+    public async Task<bool> IsInfraAsync(string id, CancellationToken cancellation) =>
+        (await GetAsync($"v4.0.0/libpod/containers/{Uri.EscapeDataString(id)}/json", DockerJson.Default.PodmanContainer, cancellation))
+            .IsInfra;
+
     public Task CreateNetworkAsync(DockerNetworkCreate network, CancellationToken cancellation) =>
         PostAsync("networks/create", network, DockerJson.Default.DockerNetworkCreate, cancellation);
 

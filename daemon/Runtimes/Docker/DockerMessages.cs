@@ -53,6 +53,17 @@ internal sealed record DockerContainerEntry
     public string? State { get; init; }
 }
 
+/// <summary>What only podman's own API says of a container.</summary>
+internal sealed record PodmanContainer
+{
+    public bool IsInfra { get; init; }
+}
+
+internal sealed record DockerHealthcheck
+{
+    public List<string>? Test { get; init; }
+}
+
 internal sealed record DockerHostConfig
 {
     /// <summary>The container's own <c>--dns</c> servers.</summary>
@@ -68,6 +79,7 @@ internal sealed record DockerContainerConfig
     public Dictionary<string, string>? Labels { get; init; }
     public string? Hostname { get; init; }
     public string? Domainname { get; init; }
+    public DockerHealthcheck? Healthcheck { get; init; }
 
     /// <summary>A name or a number; null or empty: SIGTERM.</summary>
     public string? StopSignal { get; init; }
@@ -143,7 +155,7 @@ internal sealed record DockerContainer
     public DockerContainerState? State { get; init; }
     public DockerContainerNetworks? NetworkSettings { get; init; }
 
-    /// <summary>For the infra container of a podman pod, the pod's other running containers; otherwise null.</summary>
+    /// <summary>For the infra container of a podman pod, the pod's other containers that count; otherwise null.</summary>
     [JsonIgnore]
     public IReadOnlyList<DockerContainer>? PodMembers { get; init; }
 }
@@ -178,6 +190,7 @@ internal sealed record DockerError
 [JsonSerializable(typeof(DockerNetworkCreate))]
 [JsonSerializable(typeof(List<DockerContainerEntry>))]
 [JsonSerializable(typeof(DockerContainer))]
+[JsonSerializable(typeof(PodmanContainer))]
 [JsonSerializable(typeof(DockerEvent))]
 [JsonSerializable(typeof(DockerError))]
 internal sealed partial class DockerJson : JsonSerializerContext;

@@ -1,6 +1,7 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Configuration;
+using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.Daemon.Runtimes.Docker;
 
@@ -50,7 +51,7 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
         ILoggerFactory loggers)
     {
         var runtime = new DockerRuntime(options, agent, nodeHttp, time, loggers);
-        agent.Attachments.LabelsOfNamespace = new AttachedContainers(runtime._api, time).LabelsAsync;
+        agent.Attachments.AddRecogniser(new AttachedContainers(runtime._api, RuntimeLabels.DockerContainer, time).LabelsAsync);
         runtime._follower.Start();
         return runtime;
     }

@@ -3,6 +3,7 @@ using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Runtimes.Docker;
 
@@ -113,8 +114,11 @@ internal sealed partial class NetworkDriver(
             Labels = hasResolver ? new(endpoint.Labels) { [ResolverRouteLabel] = "yes" } : null,
         });
         await agent.Endpoints.ConnectAsync(endpoint, revision);
+        // Docker numbers the interfaces of each prefix by its own count, and fails if 'overlaynet attach' has taken the next name.
+        var isAlsoAttached = agent.Endpoints.All.Any(other => !RuntimeLabels.IsConfiguredByRuntime(other)
+            && NamespaceIdentity.IsNeeded(other.Netns) && NamespaceKey.AreSame(other.Netns, request.SandboxKey));
         return new JoinEndpointResponse(
-            new InterfaceName(ObjectNames.HandOver(endpoint), "eth"),
+            new InterfaceName(ObjectNames.HandOver(endpoint), isAlsoAttached ? "net" : "eth"),
             offersGateway ? network.Gateway4?.ToString() ?? "" : "",
             offersGateway ? network.Gateway6?.ToString() ?? "" : "",
             hasResolver ? [.. ResolverRoutes(network, endpoint)] : [],

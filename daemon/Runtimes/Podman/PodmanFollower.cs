@@ -42,6 +42,7 @@ internal sealed class PodmanFollower : IAsyncDisposable
             _stop.Token)
         { Inspect = _pods.InspectAsync };
         _syncNow = new WakeSignal(time);
+        agent.Attachments.AddRecogniser(new AttachedContainers(_api, RuntimeLabels.PodmanContainer, time).LabelsAsync);
     }
 
     /// <summary>Whether the socket exists, so that new containers wait for podman's report.</summary>

@@ -1,11 +1,10 @@
 using System.Collections.Concurrent;
-using System.Text.RegularExpressions;
 using OverlayNet.Daemon.Runtimes.Docker;
 
 namespace OverlayNet.Daemon.Runtimes.Podman;
 
 /// <summary>A pod's endpoints belong to its infra container. This adds the labels and the state of the pod's other containers.</summary>
-internal sealed partial class Pods(DockerApi api)
+internal sealed class Pods(DockerApi api)
 {
     private const string SharedNetwork = "container:";
     private const int MaxOwners = 4096;
@@ -28,13 +27,13 @@ internal sealed partial class Pods(DockerApi api)
     public async Task<DockerContainer?> InspectAsync(string id, CancellationToken cancellation)
     {
         var container = await api.ContainerAsync(id, cancellation);
-        if (container is null || !InfraName().IsMatch(container.Name))
+        if (container is null || !await api.IsInfraAsync(id, cancellation))
             return container;
         var members = new List<DockerContainer>();
-        var all = await api.AllContainersAsync(cancellation);
-        foreach (var entry in all.Where(entry => entry.State is "running" or "paused" or "stopping"))
+        foreach (var entry in await api.AllContainersAsync(cancellation))
         {
-            if (await OwnerAsync(entry.Id, cancellation) == id && await api.ContainerAsync(entry.Id, cancellation) is { } member)
+            if (await OwnerAsync(entry.Id, cancellation) == id && await api.ContainerAsync(entry.Id, cancellation) is { } member
+                && Counts(member))
                 members.Add(member);
         }
         return container with { PodMembers = members, Config = (container.Config ?? new()) with { Labels = Labels(container, members) } };
@@ -47,7 +46,7 @@ internal sealed partial class Pods(DockerApi api)
                 label => label.Key is DriverOptions.ServiceKey or DriverOptions.AliasKey
                     ? string.Join(',', label.Distinct()) : label.First());
 
-    // The API that podman shares with Docker has no other sign of an infra container than its default name.
-    [GeneratedRegex("^/?[0-9a-f]{12}-infra$")]
-    private static partial Regex InfraName();
+    /// <summary>A container that has ended may have been a job. It was the server if it has a check or a service.</summary>
+    private static bool Counts(DockerContainer member) => member.State is { Running: true } or { Paused: true } or { Status: "stopping" }
+        || member.Config?.Healthcheck?.Test is [not "NONE", ..] || member.Config?.Labels?.ContainsKey(DriverOptions.ServiceKey) == true;
 }

@@ -289,8 +289,17 @@ public abstract class DockerDnsScenarios : IDisposable
         _host.Node.Cli("attach", "--network", second, "--pid", _host.Inspect("client")["State"]!["Pid"]!.ToString());
         Assert.Equal([_vip, db], Dig("client", "api", "db"));
 
+        var third = $"{_network}-third";
+        _cluster.CreateNetwork(third);
+        _host.Run("network", "connect", third, "client");
+        _host.Run("network", "disconnect", third, "client");
+        // One balancer table for each network with a service, whichever path attached it.
+        Assert.Equal(2, In("client", "nft", "list", "tables")
+            .Lines.Count(line => line.Contains("overlaynet-vip-", StringComparison.Ordinal)));
+
         _host.Run("network", "disconnect", _network, "client");
         Assert.Equal([db], Dig("client", "api", "db"));
+        Assert.Single(In("client", "nft", "list", "tables").Lines, line => line.Contains("overlaynet-vip-", StringComparison.Ordinal));
     }
 
     [Fact]

@@ -75,11 +75,24 @@ public abstract class PodmanLifecycleScenario(CniCluster world)
 
         CheckPod();
         CheckOwnNameServers();
+        CheckAttachedByProcess();
+
+        void CheckAttachedByProcess()
+        {
+            Run("boxed", "--network", "none");
+            Worker.Cli("attach", "--network", CniCluster.Network, "--service", CniCluster.Service, "--name", "boxed", "--pid",
+                podman(["inspect", "-f", "{{.State.Pid}}", "boxed"]).Succeeded().Text);
+            pool.Await("boxed", "healthy");
+            Podman("pause", "boxed");
+            pool.Await("boxed", "paused");
+            Podman("unpause", "boxed");
+        }
 
         void CheckPod()
         {
             Podman("pod", "create", "--name", "shop", "--network", "app", "--infra-image", PodmanCluster.Image, "--infra-command",
-                "/bin/sleep 600");
+                "/bin/sleep 600", "--infra-name", "systemd-shop-infra");
+            Podman("run", "-d", "--pod", "shop", PodmanCluster.Image, "sleep", "600");
             Run("member", "--pod", "shop", "--label", $"overlaynet.service={CniCluster.Service}", "--health-cmd", "cat /ready",
                 "--health-retries", "1");
             pool.Await("shop", "starting");
@@ -91,6 +104,9 @@ public abstract class PodmanLifecycleScenario(CniCluster world)
             pool.Await("shop", "stopping");
             Podman("kill", "member");
             Wait.Until("the member has stopped", () => stopMember.IsCompleted);
+            // The other container still runs. This waits for the daemon to have seen the end, which a later event follows.
+            Run("later", "--network", "app", "--label", "overlaynet.alias=seen");
+            Wait.Until("the daemon has caught up", () => pool.Resolve("seen").Any());
             pool.IsServedBy("by-label");
             Podman("start", "member");
             Podman("healthcheck", "run", "member");

@@ -109,10 +109,12 @@ public sealed class NftBalancer : IBalancer
         var said = UpdateImages(config);
         var wanted = new Dictionary<string, List<NftImage>>();
         var unsettled = new HashSet<string>();
+        var aliases = MergeAliases(config);
         foreach (var network in config.Networks)
         {
-            foreach (var (path, isNetwork) in PathsOf(network))
+            foreach (var (given, isNetwork) in PathsOf(network))
             {
+                var path = aliases.GetValueOrDefault(given, given);
                 if (!config.Settled.Contains(network.Vni))
                     unsettled.Add(path);
                 if (!_namespaces.ContainsKey(path))
@@ -171,6 +173,27 @@ public sealed class NftBalancer : IBalancer
         string NameOf(NftImage? image) => _images.FirstOrDefault(entry => entry.Value == image).Key.Network is { } id
             ? config.Networks.FirstOrDefault(network => network.Id == id)?.Name ?? id
             : "removed";
+    }
+
+    /// <summary>
+    /// A container may be attached by several paths, such as Docker's and /proc/PID/ns/net. A writer removes the tables that it does not
+    /// want, so only one path may have a writer.
+    /// </summary>
+    /// <returns>For each other path, the one that stands for its namespace.</returns>
+    private Dictionary<string, string> MergeAliases(VipConfig config)
+    {
+        var wanted = config.Networks.SelectMany(PathsOf).Where(one => !one.IsNetwork).Select(one => one.Path).ToHashSet();
+        var known = _namespaces.Values.Where(netns => !netns.IsNetwork).Select(netns => netns.Path).ToList();
+        if (config.Networks.Count(network => network.Tasks.Count > 0) < 2 && known.TrueForAll(wanted.Contains))
+            return [];
+        var aliases = (from path in wanted.Union(known)
+                       orderby wanted.Contains(path) descending, _namespaces.ContainsKey(path) descending
+                       group path by NamespaceKey.Of(path) into paths
+                       from alias in paths.Skip(1)
+                       select (alias, paths.First())).ToDictionary();
+        foreach (var alias in aliases.Keys)
+            _namespaces.Remove(alias);
+        return aliases;
     }
 
     private static readonly NfFamily[] Families = [NfFamily.IPv4, NfFamily.IPv6];

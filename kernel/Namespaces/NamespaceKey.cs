@@ -1,6 +1,4 @@
-using OverlayNet.Kernel;
-
-namespace OverlayNet.Daemon.Machine;
+namespace OverlayNet.Kernel;
 
 /// <summary>Tells which paths lead to the same network namespace, without opening it.</summary>
 public static class NamespaceKey
