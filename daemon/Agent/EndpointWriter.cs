@@ -123,8 +123,9 @@ internal sealed partial class EndpointWriter(string nodeId, RegistryClient regis
             return;
         lock (journal.Gate)
         {
+            // A container that has started again meanwhile has the same endpoint id, and a new namespace.
             if ((journal.Find(endpointId) is { } entry ? entry.Edit.Endpoint : follower.Committed.Endpoints.GetValueOrDefault(endpointId))
-                is { } endpoint)
+                is { } endpoint && !HasNamespace(endpoint))
                 Queue(endpoint, reason, durably: false);
         }
     }

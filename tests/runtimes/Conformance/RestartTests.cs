@@ -86,16 +86,20 @@ public sealed class RestartTests : IDisposable
     }
 
     [Fact]
-    public async Task The_plugins_wait_for_a_daemon_that_is_starting()
+    public async Task Containers_that_start_again_together_with_the_daemon_wait_for_it_and_keep_their_new_endpoints()
     {
-        Workload[] workloads = [New("cni", "cni").Workload, New("netavark", "netavark").Workload];
+        var before = Runtimes[..2].Select(runtime => Start(runtime, runtime)).ToList();
         Worker.Stop();
+        var workloads = before.ConvertAll(one => (NamespaceWorkload)one.Workload);
+        before.ForEach(one => one.Namespace.Remove());
+        workloads.ForEach(workload => workload.Netns = _cluster.AddContainer($"again-{workload.Name}", Worker).NetnsPath);
 
         var attempts = Task.WhenAll(workloads.Select(workload => Task.Run(workload.Attach)));
         await Task.WhenAny(attempts, Task.Delay(TimeSpan.FromSeconds(1)));
         Worker.Start();
 
         Assert.All(await attempts, Assert.Null);
+        Assert.Equal(2, Addresses(Manager).Count);
     }
 
     [Fact]
