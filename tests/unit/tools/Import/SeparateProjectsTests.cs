@@ -30,6 +30,19 @@ public sealed class SeparateProjectsTests : ImportFixture
         Assert.Equal((blog, wiki), (await Add("blog", OnProxy), await Add("wiki", OnProxy)));
     }
 
+    [Theory]
+    [InlineData("ipv4_address: 172.26.0.2", "{subnet: 172.26.0.0/16, ip_range: 172.26.0.0/24}", "172.26.0.2")]
+    [InlineData("ipv6_address: 'fd79::2'", "{subnet: 'fd79::/64'}", "fd79::2")]
+    public async Task No_service_VIP_takes_a_static_address(string setting, string pool, string address)
+    {
+        await Add("blog", $"services: {{dns: {{networks: {{default: {{{setting}}}}}}}, web: {{}}}}\n" +
+            $"networks: {{default: {{ipam: {{config: [{pool}]}}}}}}");
+
+        var vips = Registry.Current.Services.Values.Select(service => $"{(address.Contains(':') ? service.Vip6 : service.Vip4)}").ToList();
+        Assert.Equal(2, vips.Count(vip => vip.Length > 0));
+        Assert.DoesNotContain(address, vips);
+    }
+
     [Fact]
     public async Task IPv6_that_a_project_turns_on_later_gets_a_note()
     {

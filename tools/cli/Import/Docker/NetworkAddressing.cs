@@ -41,7 +41,7 @@ internal sealed class NetworkAddressing(ExistingCluster cluster, Imported into, 
             into.Note(network.Place, $"network '{name}' stays without IPv6, because an existing network's subnets cannot change",
                 $"to add IPv6, remove the network ('overlaynet network rm {name}') and repeat the import");
         }
-        var range = existing is not null ? existing.IpRange4 : four?.Range ?? DynamicRange(network, four);
+        var range = existing is not null ? existing.IpRange4 : DynamicRange(network, four, six) ?? four?.Range;
         return
         [
             Imported.One("subnet", (four?.Subnet ?? (range is null ? null : existing?.Subnet4))?.ToString()),
@@ -130,21 +130,35 @@ internal sealed class NetworkAddressing(ExistingCluster cluster, Imported into, 
     /// Service VIPs and nodes get their addresses before any container starts, and would take static ones. So automatic assignment is
     /// limited to the largest part of the subnet that has none.
     /// </summary>
-    private IPNetwork? DynamicRange(SourceNetwork network, Pool? pool)
+    private IPNetwork? DynamicRange(SourceNetwork network, Pool? pool, Pool? six)
     {
-        if (pool is null || network.StaticAddresses.Where(pool.Subnet.Contains).ToList() is not { Count: > 0 } statics)
+        if (pool is null)
             return null;
-        for (var length = pool.Subnet.PrefixLength + 1; length <= 32 - HostBits; length++)
+        var whole = pool.Range ?? pool.Subnet;
+        var statics = network.StaticAddresses.Select(address =>
+            six?.Subnet.Contains(address) == true ? Paired(address, six, pool) : address)
+            .OfType<IPAddress>().Where(whole.Contains).ToList();
+        if (statics.Count == 0)
+            return null;
+        for (var length = whole.PrefixLength + 1; length <= 32 - HostBits; length++)
         {
-            for (var part = (1u << (length - pool.Subnet.PrefixLength)); part-- > 0;)
+            for (var part = (1u << (length - whole.PrefixLength)); part-- > 0;)
             {
-                var range = new IPNetwork(Address4(Number(pool.Subnet.BaseAddress) + (part << (32 - length))), length);
+                var range = new IPNetwork(Address4(Number(whole.BaseAddress) + (part << (32 - length))), length);
                 if (!statics.Exists(range.Contains))
                     return range;
             }
         }
         into.Note(network.Place, $"service VIPs and nodes may take the static addresses in subnet {pool.Subnet}", "use a larger subnet");
         return null;
+    }
+
+    /// <summary>The IPv4 address whose owner would get this IPv6 address, which has the same place in its subnet; null: none.</summary>
+    private static IPAddress? Paired(IPAddress address, Pool six, Pool four)
+    {
+        var offset = BinaryPrimitives.ReadUInt128BigEndian(address.GetAddressBytes())
+            - BinaryPrimitives.ReadUInt128BigEndian(six.Subnet.BaseAddress.GetAddressBytes());
+        return offset >> (32 - four.Subnet.PrefixLength) == 0 ? Address4(Number(four.Subnet.BaseAddress) + (uint)offset) : null;
     }
 
     private static bool IsSix(SourcePool pool) => pool.Subnet.Contains(':', StringComparison.Ordinal);
