@@ -192,18 +192,11 @@ internal sealed partial class NetworkDriver(
         return network;
     }
 
-    private IEnumerable<StaticRoute> ResolverRoutes(Network network, Endpoint endpoint)
-    {
-        foreach (var resolver in resolvers)
-        {
-            var bits = Prefixes.Bits(resolver);
-            var (gateway, has) = bits == 32
-                ? (network.Gateway4, endpoint.Address4 is not null)
-                : (network.Gateway6, endpoint.Address6 is not null);
-            if (gateway is not null && has)
-                yield return new StaticRoute($"{resolver}/{bits}", 0, gateway.ToString());
-        }
-    }
+    private IEnumerable<StaticRoute> ResolverRoutes(Network network, Endpoint endpoint) =>
+        // No IPv6 route: Docker 28 fails to start a container that has turned IPv6 off if it cannot add one. ContainerRoutes adds it.
+        from resolver in resolvers
+        where Prefixes.Bits(resolver) == 32 && network.Gateway4 is not null && endpoint.Address4 is not null
+        select new StaticRoute($"{resolver}/32", 0, $"{network.Gateway4}");
 
     private static bool Publishes(Dictionary<string, JsonElement>? options) =>
         options?.GetValueOrDefault(PortMap) is { ValueKind: JsonValueKind.Array } ports && ports.GetArrayLength() > 0;

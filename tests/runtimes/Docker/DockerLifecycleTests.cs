@@ -73,6 +73,8 @@ public abstract class DockerLifecycleScenarios(DockerCluster cluster)
         string[] options = ["--network", network, "--label", "overlaynet.service=all,direct", "--stop-timeout", "600"];
         Run("all-0", options);
         pool.Await("all-0", "healthy");
+        // Not a backend: it only has to start.
+        _host.Run("run", "--rm", "--network", network, "--sysctl", "net.ipv6.conf.all.disable_ipv6=1", Images.Busybox, "resolve", "all");
         Run("all-1", [.. options, .. Healthcheck]);
 
         AssertUsed("starting", "all-0");
