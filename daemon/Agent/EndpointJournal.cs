@@ -38,6 +38,25 @@ internal sealed class EndpointJournal(JournalFiles files, SnapshotFollower follo
     public ReusedAddresses Reused => ReusedAddresses.Of(_entries.Values.Select(entry => (entry.Edit, entry.Predecessors))
         .Where(entry => entry.Edit.IsCreation).Select(entry => (entry.Edit.Endpoint!, entry.Predecessors)));
 
+    /// <summary>
+    /// The registry as a node shows it to its users. An endpoint whose namespace has merely vanished stays listed until a manager has
+    /// removed it, unless containers have started again here and may have its name and addresses.
+    /// </summary>
+    public Snapshot Listed
+    {
+        get
+        {
+            var current = follower.Current;
+            var entries = _entries;
+            return entries.IsEmpty || entries.Values.Any(entry => entry.Edit.IsCreation) ? current : current.With(
+            [
+                .. entries.Values.Where(entry => entry is { Edit.IsRemoval: true, IsSaved: false })
+                    .Select(entry => follower.Committed.Endpoints.GetValueOrDefault(entry.Id)).OfType<Endpoint>()
+                    .Where(endpoint => current.Networks.ContainsKey(endpoint.NetworkId)),
+            ]);
+        }
+    }
+
     public PendingChange? Find(string endpointId) => _entries.GetValueOrDefault(endpointId);
 
     /// <summary>Reads what the previous run of the daemon left. Call it before the first apply.</summary>

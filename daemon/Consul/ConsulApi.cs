@@ -234,7 +234,7 @@ internal sealed partial class ConsulApi(ILocalNode daemon, bool scripts, TimePro
         public static View Of(NodeAgent agent, IQueryCollection query)
         {
             // Counted before the routes are read, so that the index is never newer than the answer.
-            var (snapshot, routeChanges) = (agent.Follower.Current, agent.PeerProber.Changes);
+            var (snapshot, routeChanges) = (agent.Journal.Listed, agent.PeerProber.Changes);
             var dc = query["dc"].FirstOrDefault() is { Length: > 0 } asked ? asked : null;
             if (dc is not null && snapshot.PeerNamed(dc) is null && snapshot.Nodes.Values.All(node => node.Dc != dc))
                 throw new ConsulException(StatusCodes.Status500InternalServerError, "No path to datacenter");

@@ -72,7 +72,7 @@ internal sealed partial class Member : IAsyncDisposable
         };
         _copy = new ManagerApiServices(null, null, null)
         {
-            ReadFrom = () => Agent.Follower.Current,
+            ReadFrom = () => Agent.Journal.Listed,
             CopyIsStale = () => Agent.Follower.Stale || !(Agent.Follower.SinceContact < TimeSpan.FromSeconds(5)),
             Flows = Agent.Plane.ReadFlows,
             HealthViews = Agent.Health,

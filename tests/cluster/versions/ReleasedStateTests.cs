@@ -34,6 +34,9 @@ public sealed class ReleasedStateTests : IDisposable
         using var cluster = Cluster.Lay(Worker);
 
         var worker = Start(cluster, Worker, data, "worker");
+        // Its containers do not exist here, and it notices that.
+        Wait.Until("the worker has withdrawn its endpoints",
+            () => worker.Log.Contains("its network namespace no longer exists", StringComparison.Ordinal), seen: () => worker.Log);
 
         Assert.Equal([], Differences(data, "manager", worker));
     }
