@@ -66,9 +66,13 @@ public sealed record HostPorts(IPAddress? Address, PortProtocol Protocol, int Pu
 
     /// <summary>Adds ports to an endpoint's labels. CNI passes a range port by port, so neighbours are merged.</summary>
     /// <returns><paramref name="labels"/>.</returns>
-    public static Dictionary<string, string> AddTo(Dictionary<string, string> labels, IEnumerable<HostPorts> ports)
+    public static Dictionary<string, string> AddTo(Dictionary<string, string> labels, IEnumerable<HostPorts> given)
     {
+        var ports = given.ToList();
         var merged = new List<HostPorts>();
+        // podman passes 0.0.0.0 as no address. Beside the same port on [::], that can only have meant IPv4.
+        var six = ports.Where(port => IPAddress.IPv6Any.Equals(port.Address)).ToList();
+        ports = ports.ConvertAll(port => port.Address is null && six.Exists(port.Overlaps) ? port with { Address = IPAddress.Any } : port);
         foreach (var next in ports.Distinct().GroupBy(port => (port.Address, port.Protocol))
             .SelectMany(group => group.OrderBy(port => port.Published)))
         {

@@ -40,6 +40,14 @@ public sealed class HostPortsTests
         Assert.Equal((overlap, overlap), (Parse(one).Overlaps(Parse(other)), Parse(other).Overlaps(Parse(one))));
 
     [Fact]
+    public void A_port_without_an_address_beside_the_same_on_all_IPv6_addresses_is_for_IPv4()
+    {
+        var given = ((string[])["9200:80", "[::]:9200:80", "9300:80"]).Select(text => HostPorts.Parse(text, out _)!);
+
+        Assert.Equal(["0.0.0.0:9200:80", "[::]:9200:80", "9300:80"], HostPorts.Entries(HostPorts.AddTo([], given)));
+    }
+
+    [Fact]
     public void Neighbours_are_merged_and_a_long_list_fits_the_limit_of_a_label()
     {
         Assert.Equal("80-81:90-91,82:80", HostPorts.AddTo([], [Parse("81:91"), Parse("82:80"), Parse("80:90")])[HostPorts.Label]);
