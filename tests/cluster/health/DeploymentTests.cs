@@ -103,6 +103,22 @@ public sealed class DeploymentTests(HealthCluster health)
     }
 
     [Fact]
+    public void Rollout_refuses_to_drain_the_last_backend_of_the_containers_other_service()
+    {
+        using var service = health.Service("http:/", "--health-interval", "200ms");
+        health.Manager.Cli("service", "create", "--network", HealthCluster.Network, "--port", "80", "solo");
+        var shared = health.Cluster.AddBackend("in-two", Worker, HealthCluster.Network, $"{service.Name},solo");
+        service.AwaitState(shared.Name, "healthy");
+
+        var refused = Worker.TryCli("service", "rollout", service.Name, "--", "echo", "ran");
+
+        shared.Remove();
+        health.Manager.Cli("service", "rm", "--force", "--network", HealthCluster.Network, "solo");
+        Assert.Equal((1, ""), (refused.Code, refused.Output));
+        Assert.Contains("service 'solo' has no healthy backend on another node", refused.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void Rollout_refuses_to_drain_the_last_backend_and_undoes_the_drain_when_interrupted()
     {
         using var service = health.Empty("http:/", "--health-interval", "200ms", "--drain", "600");

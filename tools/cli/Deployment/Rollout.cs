@@ -15,22 +15,29 @@ internal sealed class Rollout(ApiClient api, Service service, string nodeName, T
     /// <exception cref="CommandFailure">The service would be left without a backend; nothing has changed.</exception>
     public async Task<(int Drained, int ExitCode)> RunAsync(bool force, Func<int> replace, CancellationToken cancellation)
     {
-        var serving = await ServingAsync(cancellation);
+        var serving = await ServingAsync(service, cancellation);
         var own = serving.Where(backend => backend.Node == nodeName).Select(backend => backend.Endpoint).ToList();
         if (own.Count == 0)
             return (0, replace());
-        RequireOthers(serving, force);
+        RequireOthers(service, serving, force);
         var endpoints = await EndpointsAsync(own, cancellation);
+        // The drain takes the containers out of their other services too.
+        foreach (var id in endpoints.SelectMany(endpoint => endpoint.Served()).Distinct().Where(id => id != service.Id))
+        {
+            var other = await api.GetAsync($"/v1/services/{id}", OverlayNetJson.Default.Service, cancellation);
+            if (await ServingAsync(other, cancellation) is { Count: > 0 } backends)
+                RequireOthers(other, backends, force);
+        }
         try
         {
             progress.WriteLine($"Draining {string.Join(", ", own)}");
             foreach (var endpoint in endpoints)
                 await SetStateAsync(endpoint, EndpointState.Draining, cancellation);
             // Another node may have started its own rollout at the same moment, or lost its backends during the drain.
-            RequireOthers(await ServingAsync(cancellation), force);
+            RequireOthers(service, await ServingAsync(service, cancellation), force);
             foreach (var endpoint in endpoints)
                 await UnlessRemovedAsync(Drains.WaitAsync(api, endpoint.Id, null, progress, cancellation));
-            RequireOthers(await ServingAsync(cancellation), force);
+            RequireOthers(service, await ServingAsync(service, cancellation), force);
             return (own.Count, replace());
         }
         finally
@@ -39,14 +46,14 @@ internal sealed class Rollout(ApiClient api, Service service, string nodeName, T
         }
     }
 
-    private async Task<List<BackendReport>> ServingAsync(CancellationToken cancellation) =>
-        (await HealthyBackends.ReadAsync(api, service, cancellation)).FindAll(HealthyBackends.IsServing);
+    private async Task<List<BackendReport>> ServingAsync(Service affected, CancellationToken cancellation) =>
+        (await HealthyBackends.ReadAsync(api, affected, cancellation)).FindAll(HealthyBackends.IsServing);
 
-    private void RequireOthers(List<BackendReport> serving, bool force)
+    private void RequireOthers(Service affected, List<BackendReport> serving, bool force)
     {
         if (!force && serving.TrueForAll(backend => backend.Node == nodeName))
             throw new CommandFailure(ExitCodes.Failed,
-                $"service '{service.Name}' has no healthy backend on another node, so requests would fail during the rollout",
+                $"service '{affected.Name}' has no healthy backend on another node, so requests would fail during the rollout",
                 "start a backend on another node, wait for the rollout there to finish, or accept the outage with --force");
     }
 
