@@ -44,9 +44,8 @@ internal sealed partial class DockerFollower : IAsyncDisposable
     {
         (_agent, _mirror, _routes, _claims, _time, _logger) = (agent, mirror, routes, claims, time, logger);
         _connection = new RuntimeConnection(Name, docker, Replay, time, logger);
-        _containers = new ContainerFollower(Name, agent, new DockerContainerEndpoints(endpoints, agent.Endpoints), _connection, time,
-            logger,
-            _stop.Token)
+        var matched = new DockerContainerEndpoints(endpoints, agent.Endpoints);
+        _containers = new ContainerFollower(Name, agent, matched, _connection, time, logger, _stop.Token)
         {
             Refreshed = PublishNeighbours,
         };

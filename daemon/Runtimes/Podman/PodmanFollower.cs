@@ -38,9 +38,10 @@ internal sealed class PodmanFollower : IAsyncDisposable
         _endpoints = new PodmanEndpoints(agent.Endpoints);
         _connection = new RuntimeConnection(Name, _api, replay: null, time, logger);
         _pods = new Pods(_api);
-        _containers = new ContainerFollower(Name, agent, _endpoints, _connection, time, logger,
-            _stop.Token)
-        { Inspect = _pods.InspectAsync };
+        _containers = new ContainerFollower(Name, agent, _endpoints, _connection, time, logger, _stop.Token)
+        {
+            Inspect = _pods.InspectAsync,
+        };
         _syncNow = new WakeSignal(time);
         agent.Attachments.AddRecogniser(new AttachedContainers(_api, RuntimeLabels.PodmanContainer, time).LabelsAsync);
     }
