@@ -15,9 +15,10 @@ namespace OverlayNet.Daemon.Agent;
 /// </summary>
 internal sealed partial class Attachments(
     string nodeId, SnapshotFollower follower, LocalEndpoints endpoints, AddressReserve reserve, Func<Network, int> mtuOf,
-    EventLogger events, ILogger<Attachments> logger)
+    EventLogger events, TimeProvider time, ILogger<Attachments> logger)
 {
     private readonly HostPortClaims _hostPorts = new(() => endpoints.All, events);
+    private readonly RecentDetachments _detached = new(time);
     private volatile Func<AttachRequest, Task<Dictionary<string, string>?>>[] _recognisers = [];
 
     /// <summary>Whether a container that a plugin attaches gets traffic only once its runtime has been asked about it.</summary>
@@ -62,23 +63,26 @@ internal sealed partial class Attachments(
         {
             // A repeated call gets the same answer. A call for another namespace follows a crash without a teardown.
             if (link is not null && previous.Netns == request.Netns)
-                return await CompleteAsync(request, previous, follower.Current.Revision);
+                return await CompleteAsync(request, previous, follower.Current.Revision, EndpointState.Healthy);
             await endpoints.RemoveAsync(previous);
         }
+        var reloaded = _detached.Find(id, request.Netns, identity);
         var (created, revision) = await CreateAsync(request, new EndpointCreateRequest(request, id, request.Name ?? "", nodeId)
         {
-            Weight = request.Weight ?? 1,
+            Weight = request.Weight ?? reloaded?.Weight ?? 1,
             Netns = request.Netns,
             NetnsIdentity = identity,
             RestartName = RestartName(request),
             Interface = @interface,
             Labels = request.Container is null ? await RecogniseAsync(request) ?? request.Labels
+                : reloaded is not null ? RecentDetachments.Labels(request.Labels, reloaded)
                 : AwaitsRuntime() ? RuntimeStates.With(request.Labels, RuntimeState.Starting)
                 : request.Labels,
         }, cancellation);
         try
         {
-            var response = await CompleteAsync(request, created, revision);
+            var response = await CompleteAsync(request, created, revision,
+                reloaded?.State is EndpointState.Draining or EndpointState.Maintenance ? reloaded.State : EndpointState.Healthy);
             cancellation.ThrowIfCancellationRequested();
             return response;
         }
@@ -105,7 +109,9 @@ internal sealed partial class Attachments(
         await endpoints.RemoveAsync(endpoint);
         ResolvConf.Release(endpoint.Id, endpoint.Netns, endpoints.All, follower.Current);
         // A runtime also detaches a container that it only stops.
-        if (!Reserves.BelongsToRuntime(endpoint))
+        if (Reserves.BelongsToRuntime(endpoint))
+            _detached.Add(endpoint);
+        else
             reserve.Forget(endpoint.Id);
     }
 
@@ -167,12 +173,12 @@ internal sealed partial class Attachments(
         }
     }
 
-    private async Task<AttachResponse> CompleteAsync(AttachRequest request, Endpoint endpoint, long revision)
+    private async Task<AttachResponse> CompleteAsync(AttachRequest request, Endpoint endpoint, long revision, EndpointState state)
     {
         if (endpoint.State == EndpointState.Starting)
         {
             await endpoints.ConnectAsync(endpoint, revision);
-            (endpoint, revision) = await endpoints.UpdateAsync(endpoint, new EndpointUpdateRequest { State = EndpointState.Healthy });
+            (endpoint, revision) = await endpoints.UpdateAsync(endpoint, new EndpointUpdateRequest { State = state });
             // The caller may use the name at once.
             await endpoints.AppliedAsync(endpoint, revision);
             Log.Attached(logger, endpoint.Id, endpoint.Name, request.Network, revision);

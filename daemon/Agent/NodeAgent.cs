@@ -134,7 +134,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         _monitor = new OverlayMonitor(null, Heard);
         Endpoints = new LocalEndpoints(membership.NodeId, _writer, Follower, Reconciler, remotes,
             loggers.CreateLogger<LocalEndpoints>());
-        Attachments = new Attachments(membership.NodeId, Follower, Endpoints, Reserve, MtuOf, Tell, loggers.CreateLogger<Attachments>());
+        Attachments = new Attachments(membership.NodeId, Follower, Endpoints, Reserve, MtuOf, Tell, time,
+            loggers.CreateLogger<Attachments>());
         Health = new HealthAgent(
             membership.NodeId, registry, Follower, Reconciler, () => Plane.Draining,
             Tell, time, loggers);

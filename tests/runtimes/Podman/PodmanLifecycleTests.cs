@@ -73,6 +73,7 @@ public abstract class PodmanLifecycleScenario(CniCluster world)
         Podman("kill", "checked");
         Wait.Until("the stop ends", () => stop.IsCompleted);
 
+        CheckReload();
         CheckPod();
         CheckOwnNameServers();
         CheckAttachedByProcess();
@@ -86,6 +87,20 @@ public abstract class PodmanLifecycleScenario(CniCluster world)
             Podman("pause", "boxed");
             pool.Await("boxed", "paused");
             Podman("unpause", "boxed");
+        }
+
+        void CheckReload()
+        {
+            Run("reloaded", "--network", "front", "--label", "overlaynet.weight=2");
+            pool.Await("reloaded", "healthy");
+            world.Manager.Cli("endpoint", "set-weight", "reloaded", "5");
+            world.Manager.Cli("endpoint", "drain", "reloaded");
+            Podman("network", "reload", "reloaded");
+            Assert.Equal("draining 5", world.Manager.Cli("endpoint", "inspect", "--format", "{{.State}} {{.Weight}}", "reloaded").Text);
+            pool.IsServedBy("by-label");
+            Podman("restart", "--time", "0", "reloaded");
+            pool.Await("reloaded", "healthy");
+            Podman("rm", "--force", "--time", "0", "reloaded");
         }
 
         void CheckPod()
