@@ -19,7 +19,7 @@ internal sealed partial class NetworkDriver(
     private const string ResolverRouteLabel = "overlaynet.docker.resolver";
 
     private const string Generic = "com.docker.network.generic", Internal = "com.docker.network.internal";
-    private const string PortMap = "com.docker.network.portmap";
+    private const string PortMap = "com.docker.network.portmap", InterfaceNameOption = "com.docker.network.endpoint.ifname";
 
     public async Task CreateNetworkAsync(CreateNetworkRequest request, PluginScope scope)
     {
@@ -76,6 +76,9 @@ internal sealed partial class NetworkDriver(
             if (labels.Keys.Except(DriverOptions.Keys).FirstOrDefault() is { } unknown)
                 throw Refuse.Invalid("unknown-option", "driver-opt", unknown, "the option is unknown",
                     $"use {string.Join(", ", DriverOptions.Keys)}");
+            if (Strings(request.Options ?? []).GetValueOrDefault(InterfaceNameOption) is { Length: > 0 } name)
+                throw Refuse.Invalid("unknown-option", InterfaceNameOption, name, "Docker does not let a network plugin name an interface",
+                    "omit the option (interface_name in a Compose file)");
             var options = DriverOptions.From(labels);
             (endpoint, _) = await endpoints.UpdateAsync(lease, new EndpointUpdateRequest
             {

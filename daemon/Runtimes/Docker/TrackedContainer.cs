@@ -66,8 +66,14 @@ internal sealed class TrackedContainer
         var state = ContainerLifecycle.StateOf(container, _signals, states.FirstOrDefault(), _time.GetUtcNow());
         var plan = new ContainerPlan(snapshot, container, endpoints);
         var problems = await Task.WhenAll(endpoints.Select(one => UpdateAsync(one, plan, state)));
-        Problem = problems.OfType<string>().Order(StringComparer.Ordinal).FirstOrDefault();
+        Problem = problems.OfType<string>().Order(StringComparer.Ordinal).FirstOrDefault() ?? UnusedLabel(container);
     }
+
+    private static string? UnusedLabel(DockerContainer container) => container.State?.Running == true
+        && container.HostConfig?.NetworkMode?.StartsWith("container:", StringComparison.Ordinal) == true
+        && DriverOptions.Keys.FirstOrDefault(key => container.Config?.Labels?.ContainsKey(key) == true) is { } label
+            ? $"the label {label} has no effect, because the container uses another container's network: put it on that container"
+            : null;
 
     private async Task<string?> UpdateAsync(ContainerEndpoint attached, ContainerPlan plan, RuntimeState state)
     {

@@ -209,13 +209,14 @@ public sealed class AttachmentTests(AttachmentCluster world) : IClassFixture<Att
         world.Expect();
     }
 
-    [Fact]
-    public void A_misspelt_driver_option_of_a_Docker_container_is_refused()
+    [Theory]
+    [InlineData("overlaynet.servce=web", "driver-opt 'overlaynet.servce'")]
+    [InlineData("com.docker.network.endpoint.ifname=lan0", "does not let a network plugin name an interface")]
+    public void A_driver_option_of_a_Docker_container_that_cannot_work_is_refused(string option, string reason)
     {
-        var refused = world.Hosts[1].TryRun(
-            ["run", "--rm", "--network", "name=app,driver-opt=overlaynet.servce=web", Images.Busybox, "true"]);
+        var refused = world.Hosts[1].TryRun(["run", "--rm", "--network", $"name=app,driver-opt={option}", Images.Busybox, "true"]);
 
-        Assert.Contains("driver-opt 'overlaynet.servce'", refused.Error, StringComparison.Ordinal);
+        Assert.Contains(reason, refused.Error, StringComparison.Ordinal);
         world.Expect();
     }
 

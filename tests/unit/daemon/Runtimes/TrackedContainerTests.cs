@@ -91,6 +91,18 @@ public sealed class TrackedContainerTests : IAsyncLifetime, IRuntimeEndpoints
         Assert.Contains("earlier release", _tracked.Problem, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task A_label_on_a_container_that_shares_anothers_network_is_reported()
+    {
+        await _fixture.Registry.Endpoints.RemoveAsync(All.Single().Id, null);
+        await RefreshAsync();
+        Assert.Null(_tracked.Problem);
+
+        _answer = Task.FromResult<DockerContainer?>(Healthy with { HostConfig = new() { NetworkMode = "container:c2" } });
+        await RefreshAsync();
+        Assert.Contains("overlaynet.service has no effect", _tracked.Problem, StringComparison.Ordinal);
+    }
+
     string? IRuntimeEndpoints.ContainerOf(Endpoint endpoint) => Healthy.Id;
 
     IEnumerable<ContainerEndpoint> IRuntimeEndpoints.Of(DockerContainer container) => All.Select(one => new ContainerEndpoint(one, null));
