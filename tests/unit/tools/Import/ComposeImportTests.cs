@@ -246,6 +246,17 @@ public sealed class ComposeImportTests : ImportFixture
         await AssertRefused("has static addresses", "compose", "-p", "second", PathOf("shop/compose.yaml"));
     }
 
+    [Fact]
+    public async Task A_subnet_without_room_for_the_service_VIPs_is_replaced()
+    {
+        var (output, notes) = await Compose(
+            "services: {a: {}, b: {}, c: {}}\nnetworks: {default: {ipam: {config: [{subnet: 10.5.0.0/29}]}}}");
+        await Apply(output);
+
+        Assert.Contains("it has 8 addresses", notes, StringComparison.Ordinal);
+        Assert.Equal(24, Assert.Single(Registry.Current.Networks.Values).Subnet4?.PrefixLength);
+    }
+
     private Task<(string Output, string Notes)> Compose(string text, params string[] more) =>
         Import(["compose", Write("shop/compose.yaml", text), .. more]);
 }

@@ -36,6 +36,17 @@ public sealed class MutualWaitsTests : ImportFixture
         Assert.Equal(hasNote, notes.Contains("use each other as hosts", StringComparison.Ordinal));
     }
 
+    [Theory]
+    [InlineData("command: 'mongosh --host n1 init.js', depends_on: [n1]", true)]
+    [InlineData("command: 'mongosh --host n1 init.js', depends_on: {n1: {condition: service_healthy}}", false)]
+    [InlineData("command: 'serve --host n1', restart: always", false)]
+    public async Task A_job_that_may_have_to_run_before_a_check_passes_gets_a_note(string job, bool hasNote)
+    {
+        var (_, notes, _) = await ImportPair(Check, job);
+
+        Assert.Equal(hasNote, notes.Contains("service 'n2' cannot reach 'n1' until", StringComparison.Ordinal));
+    }
+
     private async Task<(string Cluster, string Notes, string Overrides)> ImportPair(string first, string second)
     {
         var client = "client: {healthcheck: {test: 'wget http://n1/'}}";

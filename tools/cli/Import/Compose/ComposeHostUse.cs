@@ -23,10 +23,18 @@ internal static partial class ComposeHostUse
         return new SourceHostUse(names, CanSetHostName: isSingle && service["hostname"] is null && service.Text("uts") != "host")
         {
             CheckedNames = check is null ? null : [.. Hosts(check).Intersect(names, StringComparer.OrdinalIgnoreCase)],
+            JobNames = IsJob(service) ? names.FindAll(name => !AwaitsHealth(service, name)) : [],
             Lists = lists.FindAll(hosts => hosts.Count > 1),
             Image = service.Text("image"),
         };
     }
+
+    /// <summary>A server that waits for another one usually has a restart policy, a port or a check.</summary>
+    private static bool IsJob(MapNode service) => service.Text("restart") is not ("always" or "unless-stopped")
+        && (service["command"] ?? service["entrypoint"]) is not null && (service["ports"] ?? service["healthcheck"]) is null;
+
+    private static bool AwaitsHealth(MapNode service, string other) =>
+        service.Map("depends_on")?.Map(other)?.Text("condition") == "service_healthy";
 
     private static IEnumerable<string> Hosts(string text) => Host().Matches(text).Select(match => match.Groups["host"].Value)
         .Concat(from range in HostRange().Matches(text)

@@ -95,6 +95,7 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
                 new SourcePool(pool.Place, pool.Text("subnet")!, NonEmpty(pool, "ip_range"), NonEmpty(pool, "gateway")))],
             StaticAddresses = [.. statics.OfType<TextNode>().Select(text => IPAddress.TryParse(text.Text, out var address) ? address : null)
                 .OfType<IPAddress>()],
+            Services = attachments.Count,
             HasIPv6 = Boolean(settings, "enable_ipv6"),
             IsInternal = Boolean(settings, "internal") == true,
             DriverOptions = settings.Map("driver_opts"),

@@ -40,7 +40,8 @@ internal sealed class ComposeSchema(ComposeVariables variables, List<Problem> pr
         ("deploy", Fields("endpoint_mode", ("labels", Labels), ("replicas", Searched))), ("scale", Searched),
         ("hostname", Searched), ("uts", Searched), ("extra_hosts", SearchedPairs('=', ':')),
         ("command", Command), ("entrypoint", Command), ("healthcheck", Fields("", ("test", Command), ("disable", Searched))),
-        ("environment", SearchedPairs('=')), ("env_file", SearchedList), ("image", Searched));
+        ("environment", SearchedPairs('=')), ("env_file", SearchedList), ("image", Searched), ("restart", Searched),
+        ("depends_on", SearchedPairs('=')));
 
     private static readonly Shape Network = Fields("name driver internal enable_ipv4 enable_ipv6",
         ("external", Either(Scalar, Fields("name"))), ("driver_opts", MapOf(Scalar)), ("labels", Labels),

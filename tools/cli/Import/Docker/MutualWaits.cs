@@ -29,6 +29,14 @@ internal static class MutualWaits
             into.Note(service.Place, $"service '{service.Name}' and another that has a health check use each other as hosts",
                 "if its check needs the other, and the other's check needs it, remove one of the two checks: a service VIP leads only " +
                     "to healthy containers");
+        foreach (var (job, server) in (from job in services
+                                       from name in job.HostUse.JobNames
+                                       from server in byName[name]
+                                       where !certain.Contains(server)
+                                       select (job, server)).Distinct())
+            into.Note(job.Place, $"service '{job.Name}' cannot reach '{server.Name}' until the health check of '{server.Name}' has passed",
+                $"if that check needs the work of '{job.Name}', give '{server.Name}' a 'hostname' that differs from its name, and let " +
+                    $"'{job.Name}' connect to that: a service VIP leads only to healthy containers");
         return certain;
     }
 

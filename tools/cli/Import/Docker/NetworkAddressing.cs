@@ -60,7 +60,7 @@ internal sealed class NetworkAddressing(ExistingCluster cluster, Imported into, 
                 "make the first subnet large enough");
         if (pools.Count == 0 || Parse(pools[0]) is not { } pool)
             return null;
-        if (Obstacle(pool.Subnet, existing, isSix) is not { } obstacle)
+        if ((Obstacle(pool.Subnet, existing, isSix) ?? (existing is null ? Shortage(network, pool) : null)) is not { } obstacle)
         {
             _used.Add((pool.Subnet, $"network '{name}'"));
             return pool;
@@ -82,6 +82,18 @@ internal sealed class NetworkAddressing(ExistingCluster cluster, Imported into, 
         if (subnet.PrefixLength < ShortestPrefix || subnet.PrefixLength > longest)
             return $"its prefix length is not between {ShortestPrefix} and {longest}";
         return UserOf(subnet) is { } user ? $"it overlaps {user}" : null;
+    }
+
+    /// <summary>Each service needs an address for its service VIP besides its container's, and so does each node.</summary>
+    private static string? Shortage(SourceNetwork network, Pool pool)
+    {
+        // The first and the last address, the gateway and one node.
+        const int overhead = 4;
+        var (needed, hostBits) = (overhead + 2 * network.Services,
+            pool.Subnet.BaseAddress.GetAddressBytes().Length * 8 - pool.Subnet.PrefixLength);
+        return hostBits < 31 && needed > 1 << hostBits
+            ? $"it has {1 << hostBits} addresses, and the containers, their service VIPs and a node need {needed}"
+            : null;
     }
 
     private string? UserOf(IPNetwork subnet) =>

@@ -33,6 +33,9 @@ internal sealed record SourceNetwork(Place Place, string Key, string Name, Netwo
     /// <summary>Addresses that containers request, or that are reserved for other uses.</summary>
     public IReadOnlyList<IPAddress> StaticAddresses { get; init; } = [];
 
+    /// <summary>How many services are attached to it; 0: unknown.</summary>
+    public int Services { get; init; }
+
     /// <summary>Null: it has IPv6 if it has an IPv6 pool.</summary>
     public bool? HasIPv6 { get; init; }
     public bool IsInternal { get; init; }
@@ -68,6 +71,9 @@ internal sealed record SourceHostUse(IReadOnlyList<string> Names, bool CanSetHos
 
     /// <summary>The names of each setting that has several, such as a list of a cluster's members.</summary>
     public IReadOnlyList<IReadOnlyList<string>> Lists { get; init; } = [];
+
+    /// <summary>It runs once, and does not wait for these of <see cref="Names"/> to be healthy first.</summary>
+    public IReadOnlyList<string> JobNames { get; init; } = [];
 
     /// <summary>What it runs; null: unknown.</summary>
     public string? Image { get; init; }
