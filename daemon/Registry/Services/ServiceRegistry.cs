@@ -105,7 +105,8 @@ public sealed class ServiceRegistry(RegistryCore core)
         if (members.Count > 0 && !force)
             throw Refuse.Conflict("service-in-use", "service", service.Name,
                 $"the service still has endpoints: {Names.Some([.. members.Select(e => $"'{e.Name}'")])}",
-                "detach them first ('overlaynet detach'), or use --force to leave them attached without a service");
+                "stop or detach them first, or leave them attached without a service: " +
+                    $"overlaynet service rm --force --network {draft.Snapshot.Networks[service.NetworkId].Name} {service.Name}");
         if (members.Count > 0)
         {
             foreach (var endpoint in members.Take(RegistryCore.MaxChunk))

@@ -96,6 +96,11 @@ public sealed class DeploymentTests(HealthCluster health)
         Assert.Contains("sh failed with exit code 7", failed.Error, StringComparison.Ordinal);
         Assert.Equal("healthy", health.Apis[0].State(service.Name, own.Name));
 
+        var late = service.Add($"{service.Name}-late", Worker, serve: false);
+        Assert.Contains("has 1 of 2 healthy backends on node node2",
+            Worker.TryCli("service", "rollout", "--timeout", "0", service.Name, "--", "true").Error, StringComparison.Ordinal);
+        late.Remove();
+
         var lost = Worker.TryCli("service", "rollout", "--timeout", "1s", service.Name, "--", Overlaynet, "--socket", Worker.Socket,
             "endpoint", "set-weight", own.Name, "0");
         Assert.Equal(1, lost.Code);

@@ -41,7 +41,7 @@ internal static class DeploymentCommands
             Arity = ArgumentArity.OneOrMore,
         };
         var healthy = Inputs.Number("--healthy", 1, MaxBackends,
-            "Number of healthy backends that this node must have afterwards. Default: as many as before, and at least 1.", "COUNT");
+            "Number of healthy backends that this node must have afterwards. Default: as many as before, and all new ones.", "COUNT");
         var force = new Option<bool>("--force") { Description = "Go on even if no other node has a healthy backend." };
         var timeout = Timeout();
         var command = new CliCommand("rollout",
@@ -58,7 +58,8 @@ internal static class DeploymentCommands
             var service = (await NamedServices.FindAsync(api, name, onNetwork, cancellation))[0];
             var node = await OwnNodeAsync(api, cancellation);
             var drained = await ReplaceAsync(new Rollout(api, service, node, progress), parsed.GetValue(force), parsed.GetValue(program)!);
-            Write(shell, parsed, await new HealthyBackends(api, name, onNetwork, node).WaitAsync(
+            var backends = new HealthyBackends(api, name, onNetwork, node) { AwaitsStarting = parsed.GetValue(healthy) is null };
+            Write(shell, parsed, await backends.WaitAsync(
                 parsed.GetValue(healthy) ?? Math.Max(drained, 1), timeout.ValueIn(parsed) ?? DefaultTimeout, progress, cancellation));
         });
         return command;

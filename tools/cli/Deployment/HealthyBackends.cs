@@ -16,6 +16,9 @@ internal sealed class HealthyBackends(ApiClient api, string service, string? net
     // A short timeout must still get one answer from a daemon that works.
     private static readonly TimeSpan MinRequestTime = TimeSpan.FromSeconds(7);
 
+    /// <summary>Backends that are still starting must become healthy too, even if there are enough without them.</summary>
+    public bool AwaitsStarting { get; init; }
+
     /// <summary>Whether a backend passes its checks and gets new connections.</summary>
     public static bool IsServing(BackendReport backend) =>
         backend is { State: EndpointState.Healthy or EndpointState.Recovering, Weight: > 0 };
@@ -35,16 +38,16 @@ internal sealed class HealthyBackends(ApiClient api, string service, string? net
             {
                 var services = await NamedServices.FindAsync(api, service, network, limit.Token);
                 var backends = await WorstAsync(services, limit.Token);
-                if (backends.Count(IsServing) >= count)
+                if (backends.Count(IsServing) >= Needed(backends, count))
                 {
                     foreach (var one in services)
                         await WaitForNodesAsync(one.NetworkId, warnings, limit.Token);
                     // The first answer may have come from this node's cache, just before a manager became reachable.
                     backends = await WorstAsync(services, limit.Token);
-                    if (backends.FindAll(IsServing) is var serving && serving.Count >= count)
+                    if (backends.FindAll(IsServing) is var serving && serving.Count >= Needed(backends, count))
                         return serving;
                 }
-                failure = TooFew(backends, count, timeout);
+                failure = TooFew(backends, Needed(backends, count), timeout);
             }
             catch (Exception e) when (e is DaemonUnreachable or CommandFailure { ExitCode: ExitCodes.Failed })
             {
@@ -65,6 +68,9 @@ internal sealed class HealthyBackends(ApiClient api, string service, string? net
     public static async Task<List<BackendReport>> ReadAsync(ApiClient api, Service service, CancellationToken cancellation) =>
         (await api.GetAsync($"/v1/services/{service.Id}/backends", OverlayNetJson.Default.ListBackendReport, cancellation))
             .FindAll(backend => backend.Origin != BackendOrigin.Failover);
+
+    private int Needed(List<BackendReport> backends, int count) => !AwaitsStarting ? count
+        : Math.Max(count, backends.Count(backend => IsServing(backend) || backend is { State: EndpointState.Starting, Weight: > 0 }));
 
     /// <summary>The backends that count, of the service that has the fewest healthy ones.</summary>
     private async Task<List<BackendReport>> WorstAsync(List<Service> services, CancellationToken cancellation)
