@@ -8,4 +8,7 @@ public static class PluginLabels
 
     /// <summary>Present if the container was not given the network's name servers (<c>-o dns=false</c>).</summary>
     public const string NoDns = "overlaynet.netavark.no-dns";
+
+    /// <summary>Labels of a network with its name in Docker, or in an imported file, which may have underscores or capitals.</summary>
+    public const string DockerName = "overlaynet.docker.name", ImportedFrom = "overlaynet.imported-from";
 }

@@ -74,6 +74,7 @@ public sealed class ComposeImportTests : ImportFixture
               - name: my_db
                 network: shop-back
                 endpoint-mode: dnsrr
+                all-addresses: true
 
             """, written);
         Assert.All(["127.0.0.1", "(host)"], word => Assert.Contains(word, notes, StringComparison.Ordinal));
@@ -246,15 +247,30 @@ public sealed class ComposeImportTests : ImportFixture
         await AssertRefused("has static addresses", "compose", "-p", "second", PathOf("shop/compose.yaml"));
     }
 
-    [Fact]
-    public async Task A_subnet_without_room_for_the_service_VIPs_is_replaced()
+    [Theory]
+    [InlineData("'8080:80'", false, "answer on the hosts' IPv4 addresses only")]
+    [InlineData("'[::]:8080:80'", true, "cannot publish on IPv6 alone")]
+    [InlineData("'0.0.0.0:8080:80'", true, "cannot publish on IPv4 alone")]
+    public async Task A_ports_address_families_do_not_change_silently(string port, bool ipv6, string note)
     {
-        var (output, notes) = await Compose(
-            "services: {a: {}, b: {}, c: {}}\nnetworks: {default: {ipam: {config: [{subnet: 10.5.0.0/29}]}}}");
+        var (output, notes) = await Compose("services: {web: {ports: [" + port + "]}}\nnetworks: {default: {enable_ipv6: " + ipv6 + "}}");
+
+        Assert.Contains(note, notes, StringComparison.Ordinal);
+        Assert.Equal(!ipv6, output.Contains("8080:80", StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData("a: {}, b: {}, c: {}", "subnet: 10.5.0.0/29")]
+    [InlineData("a: {deploy: {replicas: 3}}, b: {}", "subnet: 10.5.0.0/29")]
+    [InlineData("a: {}, b: {}, c: {}, d: {}", "subnet: 10.5.0.0/24, ip_range: 10.5.0.8/29")]
+    public async Task A_subnet_or_range_without_room_for_the_service_VIPs_is_replaced(string services, string pool)
+    {
+        var (output, notes) = await Compose("services: {" + services + "}\nnetworks: {default: {ipam: {config: [{" + pool + "}]}}}");
         await Apply(output);
 
         Assert.Contains("it has 8 addresses", notes, StringComparison.Ordinal);
-        Assert.Equal(24, Assert.Single(Registry.Current.Networks.Values).Subnet4?.PrefixLength);
+        var network = Assert.Single(Registry.Current.Networks.Values);
+        Assert.Equal((24, null), (network.Subnet4?.PrefixLength, network.IpRange4));
     }
 
     private Task<(string Output, string Notes)> Compose(string text, params string[] more) =>

@@ -124,7 +124,7 @@ public sealed class ConsulAndSwarmImportTests
                 labels: {tier: front}
 
             """, KeepalivedImportTests.Written(import));
-        Assert.Equal(2, import.Notes.Count);
+        Assert.Equal(3, import.Notes.Count);
     }
 
     private static string Consul(string text)

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Files;
@@ -27,11 +28,16 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
                 problems.Add(new Problem(attachment.Place, $"the network '{attachment.Key}' is used but not defined",
                     "add it to the top-level 'networks'"));
         }
-        var networks = declared.Select(entry => Network(entry, [.. attachments[entry.Key].Select(SettingsOf)])).OfType<SourceNetwork>()
-            .ToList();
+        var networks = declared.Select(entry => Network(entry, [.. attachments[entry.Key].Select(SettingsOf)],
+                services.Where(service => service.Networks.Any(network => network.Key == entry.Key)).Sum(Replicas)))
+            .OfType<SourceNetwork>().ToList();
         return new SourceApplication(project.Name, networks,
             [.. services.Select(service => Convert(service, services, networks)).OfType<SourceService>()]);
     }
+
+    private static long Replicas(Service service) =>
+        int.TryParse(service.Settings.Text("scale") ?? service.Settings.Map("deploy")?.Text("replicas"),
+        NumberStyles.None, CultureInfo.InvariantCulture, out var replicas) ? replicas : 1;
 
     private bool IsActive(MapEntry service)
     {
@@ -61,7 +67,7 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
     }
 
     /// <returns>Null: the network stays with Docker.</returns>
-    private SourceNetwork? Network(MapEntry entry, List<MapNode> attachments)
+    private SourceNetwork? Network(MapEntry entry, List<MapNode> attachments, long containers)
     {
         var settings = SettingsOf(entry);
         var isExternal = settings["external"] is MapNode || Boolean(settings, "external") == true;
@@ -95,7 +101,7 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
                 new SourcePool(pool.Place, pool.Text("subnet")!, NonEmpty(pool, "ip_range"), NonEmpty(pool, "gateway")))],
             StaticAddresses = [.. statics.OfType<TextNode>().Select(text => IPAddress.TryParse(text.Text, out var address) ? address : null)
                 .OfType<IPAddress>()],
-            Services = attachments.Count,
+            AddressesNeeded = attachments.Count + containers,
             HasIPv6 = Boolean(settings, "enable_ipv6"),
             IsInternal = Boolean(settings, "internal") == true,
             DriverOptions = settings.Map("driver_opts"),

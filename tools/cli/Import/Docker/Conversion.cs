@@ -4,7 +4,7 @@ namespace OverlayNet.Tools.Import.Docker;
 
 /// <param name="Name">In the cluster.</param>
 /// <param name="IsDefined">The cluster file describes it; otherwise the file only uses it.</param>
-internal sealed record ConvertedNetwork(string Name, bool IsDefined, bool IsInternal);
+internal sealed record ConvertedNetwork(string Name, bool IsDefined, bool IsInternal, bool HasIPv6);
 
 /// <param name="Name">In the cluster, on each of its networks. Null: its containers are in no service.</param>
 /// <param name="KeptPorts">The ports that Docker goes on publishing.</param>

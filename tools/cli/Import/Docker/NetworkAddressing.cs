@@ -60,10 +60,14 @@ internal sealed class NetworkAddressing(ExistingCluster cluster, Imported into, 
                 "make the first subnet large enough");
         if (pools.Count == 0 || Parse(pools[0]) is not { } pool)
             return null;
-        if ((Obstacle(pool.Subnet, existing, isSix) ?? (existing is null ? Shortage(network, pool) : null)) is not { } obstacle)
+        if ((Obstacle(pool.Subnet, existing, isSix) ?? (existing is null ? Shortage(network, pool.Subnet) : null)) is not { } obstacle)
         {
             _used.Add((pool.Subnet, $"network '{name}'"));
-            return pool;
+            if (isSix || existing is not null || pool.Range is not { } range || Shortage(network, range) is not { } shortage)
+                return pool;
+            into.Note(pools[0].Place, $"the address range {range} is not imported: {shortage}",
+                "addresses are assigned from the whole subnet");
+            return pool with { Range = null };
         }
         if (network.StaticAddresses.Any(pool.Subnet.Contains))
             problems.Add(new Problem(pools[0].Place, $"subnet {pool.Subnet} has static addresses, but cannot be used: {obstacle}",
@@ -85,13 +89,12 @@ internal sealed class NetworkAddressing(ExistingCluster cluster, Imported into, 
     }
 
     /// <summary>Each service needs an address for its service VIP besides its container's, and so does each node.</summary>
-    private static string? Shortage(SourceNetwork network, Pool pool)
+    private static string? Shortage(SourceNetwork network, IPNetwork range)
     {
         // The first and the last address, the gateway and one node.
         const int overhead = 4;
-        var (needed, hostBits) = (overhead + 2 * network.Services,
-            pool.Subnet.BaseAddress.GetAddressBytes().Length * 8 - pool.Subnet.PrefixLength);
-        return hostBits < 31 && needed > 1 << hostBits
+        var (needed, hostBits) = (overhead + network.AddressesNeeded, range.BaseAddress.GetAddressBytes().Length * 8 - range.PrefixLength);
+        return network.AddressesNeeded > 0 && hostBits < 31 && needed > 1 << hostBits
             ? $"it has {1 << hostBits} addresses, and the containers, their service VIPs and a node need {needed}"
             : null;
     }
@@ -158,11 +161,19 @@ internal sealed class NetworkAddressing(ExistingCluster cluster, Imported into, 
             {
                 var range = new IPNetwork(Address4(Number(whole.BaseAddress) + (part << (32 - length))), length);
                 if (!statics.Exists(range.Contains))
-                    return range;
+                    return Noted(range);
             }
         }
         into.Note(network.Place, $"service VIPs and nodes may take the static addresses in subnet {pool.Subnet}", "use a larger subnet");
         return null;
+
+        IPNetwork Noted(IPNetwork range)
+        {
+            if (Shortage(network with { AddressesNeeded = network.AddressesNeeded - statics.Count }, range) is { } shortage)
+                into.Note(network.Place, $"{range}, the part of the subnet without static addresses, may be too small: {shortage}",
+                    "use a larger subnet, or keep the static addresses together");
+            return range;
+        }
     }
 
     /// <summary>The IPv4 address whose owner would get this IPv6 address, which has the same place in its subnet; null: none.</summary>

@@ -8,7 +8,7 @@ namespace OverlayNet.Tools.Import.Docker;
 internal sealed class NetworkConversion(ExistingCluster cluster, Imported into, List<Problem> problems)
 {
     /// <summary>Docker's name of a network that is spelled differently here. Later imports recognise the network by it.</summary>
-    private const string SourceLabel = "overlaynet.imported-from";
+    private const string SourceLabel = PluginLabels.ImportedFrom;
 
     private const string MtuOption = "com.docker.network.driver.mtu";
     private const int MinMtu6 = 1280;
@@ -34,9 +34,11 @@ internal sealed class NetworkConversion(ExistingCluster cluster, Imported into, 
             var (name, existing) = (names[network.Name], cluster.Network(names[network.Name]));
             var isDefined = IsDefined(network, name, existing);
             var isInternal = isDefined && network.Scope != NetworkScope.External ? network.IsInternal : existing?.Internal == true;
-            converted[network.Name] = new ConvertedNetwork(name, isDefined, isInternal);
+            List<Setting> settings = isDefined ? [.. Settings(network, name, existing, isInternal).OfType<Setting>()] : [];
+            converted[network.Name] = new ConvertedNetwork(name, isDefined, isInternal,
+                existing?.Subnet6 is not null || settings.Exists(setting => setting.Key == "subnet6"));
             if (isDefined)
-                defined.Add(new FileObject("networks", name, [.. Settings(network, name, existing, isInternal).OfType<Setting>()]));
+                defined.Add(new FileObject("networks", name, [.. settings]));
         }
         // 'apply' creates networks in the file's order, and an automatic subnet must not take one that a later network states.
         into.Objects.AddRange(defined.OrderBy(network => network.Settings.All(setting => setting.Key != "subnet")));

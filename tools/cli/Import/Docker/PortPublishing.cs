@@ -8,13 +8,15 @@ namespace OverlayNet.Tools.Import.Docker;
 internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnumerable<Service> foreign, int maxPorts, Imported into)
 {
     private const int DnsPort = 53;
+    private const string AllIPv4 = "0.0.0.0", AllIPv6 = "::";
+    private readonly HashSet<string> _notedNetworks = [];
 
-    /// <param name="canPublish">The service is on a network that is not internal.</param>
-    public (List<SourcePort> Moved, List<SourcePort> Kept, bool IsHostMode) Split(SourceService service, bool canPublish)
+    /// <param name="entry">The network that ports are published through; null: the service is only on internal networks.</param>
+    public (List<SourcePort> Moved, List<SourcePort> Kept, bool IsHostMode) Split(SourceService service, ConvertedNetwork? entry)
     {
-        var obstacles = service.Ports.Select(port => (Port: port, Obstacle: Obstacle(service, port, canPublish))).ToList();
+        var obstacles = service.Ports.Select(port => (Port: port, Obstacle: Obstacle(service, port, entry))).ToList();
         // A service has one mode for all its ports, and needs a service VIP to publish them on every node.
-        var isHostMode = service.IsDnsrr || obstacles.TrueForAll(entry => entry.Obstacle is not null || entry.Port.IsHostMode);
+        var isHostMode = service.IsDnsrr || obstacles.TrueForAll(one => one.Obstacle is not null || one.Port.IsHostMode);
         var (moved, kept) = (new List<SourcePort>(), new List<SourcePort>());
         foreach (var (port, found) in obstacles)
         {
@@ -28,6 +30,9 @@ internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnu
                         ? $"keep it in the container's ports (-p {port}), where it applies to the container's own host"
                         : "choose another host port: that service gets this port's traffic on every node");
         }
+        if (entry is { HasIPv6: false } && moved.Find(port => port.Address != AllIPv4) is { } first && _notedNetworks.Add(entry.Name))
+            into.Note(first.Place, $"ports that are published through network '{entry.Name}' answer on the hosts' IPv4 addresses only",
+                "if clients connect over IPv6, enable IPv6 on the network before you apply the file");
         return (moved, kept, isHostMode && moved.Count > 0);
     }
 
@@ -38,7 +43,7 @@ internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnu
             && port.Protocol == (used.Protocol == PortProtocol.Udp ? "udp" : "tcp")
         select ((Service, int)?)(other, used.Published)).FirstOrDefault();
 
-    private string? Obstacle(SourceService service, SourcePort port, bool canPublish)
+    private string? Obstacle(SourceService service, SourcePort port, ConvertedNetwork? entry)
     {
         if (Holder(port) is var (holder, number))
             return $"the cluster's service '{holder.Name}' publishes port {number}";
@@ -52,8 +57,12 @@ internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnu
             return "a service publishes only TCP and UDP ports";
         if (published.First == DnsPort)
             return "a service cannot publish port 53";
-        if (!canPublish)
+        if (entry is null)
             return "the service is only on internal networks";
+        var addresses = service.Ports.Where(same => (same.Protocol, same.Published, same.Target) == (port.Protocol, published, port.Target))
+            .Select(same => same.Address).Distinct().ToList();
+        if (addresses is [AllIPv6] || (addresses is [AllIPv4] && entry.HasIPv6))
+            return $"a service cannot publish on {(port.Address == AllIPv4 ? "IPv4" : "IPv6")} alone";
         // A service would take the port on every address of every node. IPv4 and IPv6 entries for one mapping are no conflict.
         return services.Any(other => other.Ports.Any(used => used.Protocol == port.Protocol && used.Published?.Overlaps(published) == true
             && !(other == service && used.IsOnAllAddresses && used.Published == published && used.Target == port.Target)))

@@ -44,7 +44,7 @@ internal sealed class ServiceConversion
         var networks = NetworksOf(service).ToList();
         // A port is published once, through a network that has external connectivity.
         var entry = networks.Find(network => !network.IsInternal);
-        var (moved, kept, isHostMode) = publishing.Split(service, canPublish: entry is not null);
+        var (moved, kept, isHostMode) = publishing.Split(service, entry);
         var labels = SourceLabels.Convert(service.Labels, _into);
         var targets = moved.Select(port => port.TargetSpec).ToList();
         var ownNames = new List<string> { service.Name };
@@ -61,6 +61,7 @@ internal sealed class ServiceConversion
                 // In Docker, a service's name leads to every port of its containers, whichever ports it lists.
                 Imported.Switch("all-ports", ports.Count > 0 && !service.IsDnsrr),
                 Imported.One("endpoint-mode", service.IsDnsrr ? "dnsrr" : null),
+                Imported.Switch("all-addresses", service.IsDnsrr),
                 Imported.One("publish-mode", isHostMode && network == entry ? "host" : null),
                 Imported.Several("aliases", aliases),
                 Imported.Named("labels", labels),

@@ -33,8 +33,8 @@ internal sealed record SourceNetwork(Place Place, string Key, string Name, Netwo
     /// <summary>Addresses that containers request, or that are reserved for other uses.</summary>
     public IReadOnlyList<IPAddress> StaticAddresses { get; init; } = [];
 
-    /// <summary>How many services are attached to it; 0: unknown.</summary>
-    public int Services { get; init; }
+    /// <summary>How many addresses its containers and their services take; 0: unknown.</summary>
+    public long AddressesNeeded { get; init; }
 
     /// <summary>Null: it has IPv6 if it has an IPv6 pool.</summary>
     public bool? HasIPv6 { get; init; }
