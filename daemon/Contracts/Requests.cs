@@ -107,6 +107,9 @@ public sealed record EndpointCreateRequest : EndpointSpec
 public sealed record EndpointUpdateRequest
 {
     public EndpointState? State { get; init; }
+
+    /// <summary>Refuse the update if one of the endpoint's services has no healthy backend on another node.</summary>
+    public bool? UnlessLast { get; init; }
     public int? Weight { get; init; }
     public string? Name { get; init; }
 
@@ -169,6 +172,7 @@ public sealed record HeartbeatRequest
     /// <summary>The node's clock when it sent this; 0: from before this was said.</summary>
     public long UnixMs { get; init; }
     public IReadOnlyList<IPNetwork>? HostRoutes { get; init; }
+    public IReadOnlyList<IPAddress>? NameServers { get; init; }
     public int UnderlayMtu { get; init; }
     public IReadOnlyList<string>? Features { get; init; }
     public string Version { get; set; } = "";

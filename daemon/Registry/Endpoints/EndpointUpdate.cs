@@ -11,6 +11,8 @@ internal static class EndpointUpdate
         var network = draft.Snapshot.Networks[before.NetworkId];
         if (request.Netns is { Length: > 0 } netns && netns[0] != '/')
             throw Refuse.Invalid("invalid-netns", "netns", netns, "expected an absolute path", "write it as /run/netns/NAME");
+        if (request.UnlessLast == true)
+            RequireOtherBackends(draft, before);
         var after = before with
         {
             State = NextState(draft.Snapshot, before, request.State ?? before.State),
@@ -65,6 +67,23 @@ internal static class EndpointUpdate
             draft.Mark(Keys.ServiceMembers(serviceId), after.Id);
         }
         return after;
+    }
+
+    /// <summary>The other backend is guarded, so that two nodes cannot each rely on the other.</summary>
+    private static void RequireOtherBackends(Draft draft, Endpoint endpoint)
+    {
+        foreach (var service in draft.Snapshot.BackendsOf(endpoint).Where(backend => backend is { ServiceId: not null } && Serves(backend))
+            .Select(backend => draft.Snapshot.Services[backend.ServiceId!]))
+        {
+            var other = draft.Snapshot.BackendsOf(service)
+                .Own.All.FirstOrDefault(one => one.Endpoint.NodeId != endpoint.NodeId && Serves(one))
+                ?? throw Refuse.Conflict("last-backend", "service", service.Name, "the service has no healthy backend on another node",
+                    "start a backend on another node, or wait for the rollout there to finish");
+            if (other.Origin == BackendOrigin.Container)
+                draft.GuardUnchanged(Kinds.Endpoint.Key(other.Endpoint.Id));
+        }
+
+        static bool Serves(Backend backend) => backend is { IsHealthy: true, Weight: > 0 };
     }
 
     /// <summary>With a check, its first successes make an endpoint healthy, not that its path is there: an application that is not up yet

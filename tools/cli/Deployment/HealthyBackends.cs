@@ -110,7 +110,8 @@ internal sealed class HealthyBackends(ApiClient api, string service, string? net
             $"service '{service}' has {backends.Count - failing.Count} of {count} healthy backends" +
                 $"{(node is null ? "" : $" on node {node}")} after {Durations.Format(timeout)}{string.Concat(lines)}{more}",
             backends.Count < count
-                ? $"start {Text.Count(count - backends.Count, "more container")} in the service; it has only {backends.Count}"
+                ? $"start {Text.Count(count - backends.Count, "more container")} in the service, which has only {backends.Count}, or " +
+                    "read the logs of containers that keep exiting"
                 : $"read the containers' logs, and the check results in 'overlaynet service backends {service}'");
     }
 

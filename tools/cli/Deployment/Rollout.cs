@@ -32,8 +32,8 @@ internal sealed class Rollout(ApiClient api, Service service, string nodeName, T
         {
             progress.WriteLine($"Draining {string.Join(", ", own)}");
             foreach (var endpoint in endpoints)
-                await SetStateAsync(endpoint, EndpointState.Draining, cancellation);
-            // Another node may have started its own rollout at the same moment, or lost its backends during the drain.
+                await DrainAsync(endpoint, force, cancellation);
+            // Another node may lose its backends during the drain.
             RequireOthers(service, await ServingAsync(service, cancellation), force);
             foreach (var endpoint in endpoints)
                 await UnlessRemovedAsync(Drains.WaitAsync(api, endpoint.Id, null, progress, cancellation));
@@ -52,9 +52,29 @@ internal sealed class Rollout(ApiClient api, Service service, string nodeName, T
     private void RequireOthers(Service affected, List<BackendReport> serving, bool force)
     {
         if (!force && serving.TrueForAll(backend => backend.Node == nodeName))
-            throw new CommandFailure(ExitCodes.Failed,
-                $"service '{affected.Name}' has no healthy backend on another node, so requests would fail during the rollout",
-                "start a backend on another node, wait for the rollout there to finish, or accept the outage with --force");
+            throw LastBackends($"service '{affected.Name}'");
+    }
+
+    private static CommandFailure LastBackends(string subject) => new(ExitCodes.Failed,
+        $"{subject} has no healthy backend on another node, so requests would fail during the rollout",
+        "start a backend on another node, wait for the rollout there to finish, or accept the outage with --force");
+
+    /// <summary>Another node may have started its own rollout at the same moment. Only the registry can decide between the two.</summary>
+    private async Task DrainAsync(Endpoint endpoint, bool force, CancellationToken cancellation)
+    {
+        try
+        {
+            await SetStateAsync(endpoint, EndpointState.Draining, cancellation, unlessLast: force ? null : true);
+        }
+        catch (CommandFailure e) when (e.Code == "last-backend")
+        {
+            throw LastBackends($"a service of {endpoint.Name}");
+        }
+        catch (CommandFailure e) when (e.Code == "unknown-field" && !force)
+        {
+            // The manager runs an earlier release.
+            await SetStateAsync(endpoint, EndpointState.Draining, cancellation);
+        }
     }
 
     /// <summary>The named backends' endpoints, and those through which the same containers serve other networks.</summary>
@@ -83,9 +103,9 @@ internal sealed class Rollout(ApiClient api, Service service, string nodeName, T
         }
     }
 
-    private Task SetStateAsync(Endpoint endpoint, EndpointState state, CancellationToken cancellation) => UnlessRemovedAsync(
-        api.PatchAsync($"/v1/endpoints/{endpoint.Id}", new() { State = state }, OverlayNetJson.Default.EndpointUpdateRequest,
-            cancellation));
+    private Task SetStateAsync(Endpoint endpoint, EndpointState state, CancellationToken cancellation, bool? unlessLast = null) =>
+        UnlessRemovedAsync(api.PatchAsync($"/v1/endpoints/{endpoint.Id}", new() { State = state, UnlessLast = unlessLast },
+            OverlayNetJson.Default.EndpointUpdateRequest, cancellation));
 
     private static async Task UnlessRemovedAsync(Task request)
     {
