@@ -77,6 +77,9 @@ public sealed partial class DnsServer
     /// <summary>Every upstream server that a name may be forwarded to, as address:port.</summary>
     public IReadOnlyList<string> DumpUpstreams() => [.. _forwarder.Upstreams.All.Select(upstream => upstream.Endpoint.ToString())];
 
+    /// <summary>The groups of upstream servers of which none can be used.</summary>
+    public IReadOnlyList<DnsOutage> Outages => _appliedAt is null ? [] : [.. _forwarder.Upstreams.Outages];
+
     /// <summary>All records of one network's table, or of all; in no particular order.</summary>
     public IReadOnlyList<DnsTableRecord> DumpTable(string? networkId = null)
     {
@@ -163,7 +166,7 @@ public sealed partial class DnsServer
             Upstreams =
             [
                 .. _forwarder.Upstreams.All.Select(u => new UpstreamHealth(
-                    u.Endpoint.ToString(), u.IsLooping ? "loop" : u.IsSilent ? "down" : "up", u.Queries, u.Failed)),
+                    u.Endpoint.ToString(), u.IsLooping ? "loop" : u.IsDown ? "down" : "up", u.Queries, u.Failed)),
             ],
             Kernel = kernel,
         };
@@ -190,7 +193,7 @@ public sealed partial class DnsServer
         // A worker of its own: questions asked here are not clients' and do not count.
         var worker = new AnswerWorker(new QueryProcessor(_cookies) { Trace = trace });
         worker.Load(query);
-        var length = worker.Processor.Process(worker.Packet, query.Length, tcp: true, client, view);
+        var length = worker.Processor.Process(worker.Packet, query.Length, tcp: true, client, view, again: true);
         if (length == QueryProcessor.Forward)
         {
             if (forwarded is not { } result)

@@ -34,6 +34,7 @@ public sealed partial class DnsServer : IDisposable
     private readonly UdpLoop[] _udp;
     private readonly KernelAnswers? _kernel;
     private readonly NeighbourTable _neighbours;
+    private readonly NslookupQueries? _nslookups;
     private readonly Dictionary<string, Listener> _listeners = [];
     private readonly Dictionary<string, NetworkView> _views = [];
     private readonly Dictionary<string, Scope> _scopes = [];
@@ -72,6 +73,7 @@ public sealed partial class DnsServer : IDisposable
                 nameof(kernel));
         _kernel = kernel;
         _neighbours = new NeighbourTable(options.NeighbourWait, _time);
+        _nslookups = options.IsNslookupRunning is { } isRunning ? new NslookupQueries(isRunning, _time) : null;
         _workers = new WorkerPool(_cookies, _taps);
         _forwarder = new Forwarder(options, logger, _time);
         _dispatcher = new ForwardDispatcher(_forwarder, new QueryRelay(options, _time), _workers, options);
@@ -82,8 +84,9 @@ public sealed partial class DnsServer : IDisposable
         for (var i = 0; i < _udp.Length; i++)
         {
             _udp[i] = new UdpLoop(
-                i, new QueryProcessor(_cookies, _taps), new RateLimiter(options.ClientQueriesPerSecond, _time.TimestampFrequency),
-                _dispatcher, _time, kernel);
+                i, new QueryProcessor(_cookies, _taps) { Sockets = new ReusedSockets(_time) },
+                new RateLimiter(options.ClientQueriesPerSecond, _time.TimestampFrequency), _dispatcher, _time,
+                kernel is null ? null : new KernelLearner(kernel, new QueryProcessor(_cookies)));
         }
     }
 
@@ -146,6 +149,7 @@ public sealed partial class DnsServer : IDisposable
 
             if (forwardChanged)
                 _forwarder.Apply(config.Forward, [.. config.FixedAddresses, .. config.Networks.SelectMany(n => n.ListenerAddresses)]);
+            _dispatcher.NamesChanged();
         }
     }
 
@@ -277,8 +281,8 @@ public sealed partial class DnsServer : IDisposable
     private static ZoneInfo MakeZone(DnsConfig config) =>
         new(config.ClusterDomain, config.DataCenter, (uint)Math.Clamp(config.NegativeTtl.TotalSeconds, 0, 5));
 
-    private NetworkView MakeView(string id, string name, DnsConfig config, bool reverse) =>
-        new(id, name, _zone.Suffix, (uint)Math.Max(0, config.Ttl.TotalSeconds), reverse);
+    private NetworkView MakeView(string id, string name, DnsConfig config, bool reverse, string? alias = null) =>
+        new(id, name, _zone.Suffix, (uint)Math.Max(0, config.Ttl.TotalSeconds), reverse, alias);
 
     /// <summary>True when a network came, went or changed otherwise than in its names.</summary>
     private bool ApplyNetworks(DnsConfig config)
@@ -288,9 +292,9 @@ public sealed partial class DnsServer : IDisposable
         foreach (var network in config.Networks)
         {
             present.Add(network.Id);
-            if (!_views.TryGetValue(network.Id, out var view) || view.Name != network.Name)
+            if (!_views.TryGetValue(network.Id, out var view) || view.Name != network.Name || view.Network.Alias != network.Alias)
             {
-                _views[network.Id] = view = MakeView(network.Id, network.Name, config, reverse: true);
+                _views[network.Id] = view = MakeView(network.Id, network.Name, config, reverse: true, network.Alias);
                 changed = true;
             }
             else if (ReferenceEquals(view.Network, network))
@@ -302,8 +306,9 @@ public sealed partial class DnsServer : IDisposable
                 || !view.Network.Subnets.SequenceEqual(network.Subnets)
                 || !view.Network.ListenerAddresses.SequenceEqual(network.ListenerAddresses);
             var names = view.Apply(network);
+            List<byte[]>? asked = null;
             foreach (var scope in _scopes.Values.Where(scope => scope.KernelNumber != 0 && scope.Views.Contains(view)))
-                _kernel?.Forget(scope.KernelNumber, [.. names.SelectMany(name => AskedForms(view, name))]);
+                _kernel?.Forget(scope.KernelNumber, asked ??= [.. names.SelectMany(name => AskedForms(view, name))]);
             if (view.Label.Length == 0)
                 Log.BadNetworkName(_logger, network.Name);
         }
@@ -319,9 +324,9 @@ public sealed partial class DnsServer : IDisposable
     private IEnumerable<byte[]> AskedForms(NetworkView view, byte[] name) =>
     [
         [.. name, 0],
-        [.. name, .. view.Label, 0],
-        [.. name, .. view.Label, .. _zone.Suffix],
-        [.. name, .. view.Label, .. _zone.Domain],
+        [.. name, .. _zone.Domain],
+        .. view.Labels.SelectMany(label =>
+            (byte[][])[[.. name, .. label, 0], [.. name, .. label, .. _zone.Suffix], [.. name, .. label, .. _zone.Domain]]),
     ];
 
     private void ApplyNodes(DnsConfig config, bool anew)
@@ -383,6 +388,7 @@ public sealed partial class DnsServer : IDisposable
         {
             ForwardedLabels = labels.Length == 0 ? null : new DomainSet(labels),
             Neighbours = _neighbours,
+            Nslookups = _nslookups,
             Relay = relay is null ? null : (relay, MakeListenerView(networkId), MakeListenerView(networkId, forwardsForInternal: true)),
             ForwardsForInternal = forwardsForInternal,
         };

@@ -24,6 +24,9 @@ internal sealed partial class Attachments(
     /// <summary>Whether a container that a plugin attaches gets traffic only once its runtime has been asked about it.</summary>
     public Func<bool> AwaitsRuntime { get; set; } = () => false;
 
+    /// <summary>Reads the host's search list.</summary>
+    public required Func<IReadOnlyList<string>> HostDomains { get; init; }
+
     /// <summary>Adds a runtime whose containers may also be attached without its plugin.</summary>
     /// <param name="labelsOf">Gives the labels for the endpoint; null: the namespace is not this runtime's.</param>
     public void AddRecogniser(Func<AttachRequest, Task<Dictionary<string, string>?>> labelsOf) =>
@@ -66,10 +69,12 @@ internal sealed partial class Attachments(
                 return await CompleteAsync(request, previous, follower.Current.Revision, EndpointState.Healthy);
             await endpoints.RemoveAsync(previous);
         }
-        var reloaded = _detached.Find(id, request.Netns, identity);
+        var reloaded = _detached.Find(id, request, identity, follower.Current);
         var (created, revision) = await CreateAsync(request, new EndpointCreateRequest(request, id, request.Name ?? "", nodeId)
         {
             Weight = request.Weight ?? reloaded?.Weight ?? 1,
+            Service = reloaded?.ServiceId ?? request.Service,
+            Health = request.Health ?? HealthWords.Of(reloaded?.Health),
             Netns = request.Netns,
             NetnsIdentity = identity,
             RestartName = RestartName(request),
@@ -81,8 +86,10 @@ internal sealed partial class Attachments(
         }, cancellation);
         try
         {
+            foreach (var update in reloaded is null ? [] : RecentDetachments.Rejoin(reloaded))
+                (created, revision) = await endpoints.UpdateAsync(created, update);
             var response = await CompleteAsync(request, created, revision,
-                reloaded?.State is EndpointState.Draining or EndpointState.Maintenance ? reloaded.State : EndpointState.Healthy);
+                RecentDetachments.Kept(reloaded?.State) ?? EndpointState.Healthy);
             cancellation.ThrowIfCancellationRequested();
             return response;
         }
@@ -113,6 +120,14 @@ internal sealed partial class Attachments(
             _detached.Add(endpoint);
         else
             reserve.Forget(endpoint.Id);
+    }
+
+    /// <summary>For a runtime that writes its container's resolv.conf itself.</summary>
+    public SearchList SearchListOf(Network network, string netns)
+    {
+        var snapshot = follower.Current;
+        var others = ResolvConf.Attachments(netns, endpoints.All, snapshot).Select(endpoint => snapshot.Networks[endpoint.NetworkId].Name);
+        return SearchList.Of(others.Prepend(network.Name), snapshot.ClusterDomain, HostDomains());
     }
 
     private async Task<Dictionary<string, string>?> RecogniseAsync(AttachRequest request) =>
@@ -185,7 +200,7 @@ internal sealed partial class Attachments(
         }
         var network = follower.Current.Networks[endpoint.NetworkId];
         if (request.WriteResolvConf)
-            ResolvConf.Write(request.Netns, endpoints.All, follower.Current);
+            ResolvConf.Write(request.Netns, endpoints.All, follower.Current, HostDomains());
         return new AttachResponse
         {
             Endpoint = endpoint,

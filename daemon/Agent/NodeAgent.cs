@@ -79,6 +79,9 @@ internal sealed partial class NodeAgent : IAsyncDisposable
             DnstapFile = options.DnstapFile,
             DnstapEvery = options.DnstapEvery,
             Identity = options.NodeName,
+            UpstreamHeartbeat = TimeSpan.FromSeconds(15),
+            IsNslookupRunning = (client, name) => NslookupProcesses.IsRunning(Follower.Current.ContainersOn(membership.NodeId)
+                .Where(endpoint => client.Equals(endpoint.Address4) || client.Equals(endpoint.Address6)).Select(one => one.Netns), name),
             // Less than the 5 s after which C libraries give up on a query.
             NeighbourWait = TimeSpan.FromSeconds(options.DockerPluginSocket is not null && File.Exists(options.DockerSocket) ? 4 : 0),
         },
@@ -135,7 +138,10 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         Endpoints = new LocalEndpoints(membership.NodeId, _writer, Follower, Reconciler, remotes,
             loggers.CreateLogger<LocalEndpoints>());
         Attachments = new Attachments(membership.NodeId, Follower, Endpoints, Reserve, MtuOf, Tell, time,
-            loggers.CreateLogger<Attachments>());
+            loggers.CreateLogger<Attachments>())
+        {
+            HostDomains = () => HostDns.SearchDomains(options.ResolvConf),
+        };
         Health = new HealthAgent(
             membership.NodeId, registry, Follower, Reconciler, () => Plane.Draining,
             Tell, time, loggers);
@@ -299,6 +305,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
             AppliedRevision = Reconciler.AppliedRevision,
             Tunnel = TunnelKeys?.Published(),
             HostRoutes = _host.Routes,
+            NameServers = _host.NameServers,
             UnderlayMtu = _host.Mtu,
             Features = [.. Features.Where(feature => feature.Present).Select(feature => feature.Name)],
             Version = Protocol.Release,
@@ -312,7 +319,9 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     {
         _hostReadAt = _time.GetTimestamp();
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
-        return new HostState(HostFacts.MtuOf(socket, Membership.Address), HostFacts.Routes(socket));
+        return new HostState(HostFacts.MtuOf(socket, Membership.Address), HostFacts.Routes(socket),
+            HostFacts.NameServers(_options.ResolvConf, _options.Upstreams.Concat(_options.DomainUpstreams.SelectMany(one => one.Upstreams)),
+                _options.ResolverAddresses));
     }
 
     private (TunnelKeys?, KernelFeature) OpenTunnelKeys()
@@ -375,7 +384,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         return secret;
     }
 
-    private sealed record HostState(int Mtu, IReadOnlyList<IPNetwork> Routes);
+    private sealed record HostState(int Mtu, IReadOnlyList<IPNetwork> Routes, IReadOnlyList<IPAddress> NameServers);
 
     private static partial class Log
     {

@@ -12,10 +12,28 @@ internal sealed class RecentDetachments(TimeProvider time)
     private static readonly TimeSpan Lifetime = TimeSpan.FromMinutes(1);
     private readonly List<(Endpoint Endpoint, long At)> _entries = [];
 
-    /// <summary>The request's labels, with what the container's runtime had reported about it.</summary>
+    /// <summary>The request's labels, with what the container's runtime and Consul's clients had reported about it.</summary>
     public static Dictionary<string, string> Labels(IReadOnlyDictionary<string, string>? requested, Endpoint previous) =>
-        previous.Labels.Where(label => label.Key is RuntimeStates.Label or RuntimeLabels.PodmanContainer)
+        previous.Labels.Where(label => label.Key is RuntimeStates.Label or RuntimeLabels.PodmanContainer
+                || Backend.IsRegistrationLabel(label.Key))
             .UnionBy(requested ?? NoLabels.Instance, label => label.Key).ToDictionary();
+
+    /// <summary>The updates that put the new endpoint into the previous one's further services.</summary>
+    public static IEnumerable<EndpointUpdateRequest> Rejoin(Endpoint previous) => Backend.AllOf(previous, null).Skip(1).Select(backend =>
+        new EndpointUpdateRequest
+        {
+            Further = new FurtherServiceRequest
+            {
+                Service = backend.ServiceId!,
+                State = backend.StoredState == previous.State ? null : Kept(backend.StoredState),
+                Weight = backend.Weight == previous.Weight ? null : backend.Weight,
+                Health = HealthWords.Of(backend.OwnCheck),
+                Labels = backend.Labels.Where(label => Backend.IsRegistrationLabel(label.Key)).ToDictionary(),
+            },
+        });
+
+    /// <returns>The state, if an operator has set it; null: health checks decide again.</returns>
+    public static EndpointState? Kept(EndpointState? state) => state is EndpointState.Draining or EndpointState.Maintenance ? state : null;
 
     public void Add(Endpoint endpoint)
     {
@@ -26,13 +44,17 @@ internal sealed class RecentDetachments(TimeProvider time)
         }
     }
 
-    /// <returns>Null: the container is new, or has started again and has a new namespace.</returns>
-    public Endpoint? Find(string id, string netns, string? identity)
+    /// <returns>Null: the container is new, has started again and has a new namespace, or its services have changed.</returns>
+    public Endpoint? Find(string id, AttachRequest request, string? identity, Snapshot snapshot)
     {
         lock (_entries)
         {
-            return _entries.Find(entry => !HasExpired(entry.At)
-                && (entry.Endpoint.Id, entry.Endpoint.Netns, entry.Endpoint.NetnsIdentity) == (id, netns, identity)).Endpoint;
+            var previous = _entries.Find(entry => !HasExpired(entry.At)
+                && (entry.Endpoint.Id, entry.Endpoint.Netns, entry.Endpoint.NetnsIdentity) == (id, request.Netns, identity)).Endpoint;
+            return previous is not null && previous.Served().All(snapshot.Services.ContainsKey)
+                && ContainerNames.Services(snapshot, snapshot.Networks.GetValueOrDefault(previous.NetworkId), request.Service) is (var ids,
+                    null)
+                && ids.TrueForAll(previous.Serves) ? previous : null;
         }
     }
 

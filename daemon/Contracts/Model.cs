@@ -118,6 +118,9 @@ public sealed record Node
     /// <summary>Prefixes the node's own routing table has, defaults and our own networks excluded: subnets must not overlap them.</summary>
     public IReadOnlyList<IPNetwork> HostRoutes { get; set; } = [];
 
+    /// <summary>The DNS servers that the node and its host use: subnets must not contain them.</summary>
+    public IReadOnlyList<IPAddress> NameServers { get; set; } = [];
+
     /// <summary>What its kernel and its daemon can do, by name, as found at its start.</summary>
     public IReadOnlyList<string> Features { get; set; } = [];
     public string Version { get; set; } = "";

@@ -64,6 +64,10 @@ public sealed record Service
     public required string NetworkId { get; init; }
     public EndpointMode EndpointMode { get; init; }
 
+    /// <summary>In DNSRR mode, every client gets all addresses, also one that looks like a C library.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool AllAddresses { get; init; }
+
     /// <summary>Null in DNSRR mode and on networks without that family.</summary>
     public IPAddress? Vip4 { get; init; }
     public IPAddress? Vip6 { get; init; }
@@ -134,6 +138,7 @@ public abstract record ServiceSpec
     public string? Import { get; set; }
     public string? Failover { get; set; }
     public EndpointMode? EndpointMode { get; set; }
+    public bool? AllAddresses { get; set; }
     public string? Vip { get; set; }
     public string? Vip6 { get; set; }
     public List<string>? Aliases { get; set; }

@@ -44,7 +44,7 @@ internal static class StatusBuilder
             ClockSkewMs = agent.Heartbeat.ClockSkewMs,
             Parts =
             [
-                .. agent.Plane.Parts,
+                .. agent.Plane.Parts.Select(part => part.Name == "dns" ? UpstreamFindings.Apply(part, agent.Dns.Outages, snapshot) : part),
                 VipExplainer.Part(agent),
                 new PartStatus
                 {

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using OverlayNet.Dns;
 using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Daemon.Machine;
@@ -69,6 +70,15 @@ public static class HostFacts
                 .OrderBy(prefix => prefix.ToString(), StringComparer.Ordinal),
         ];
     }
+
+    /// <summary>The name servers of the host and of the daemon that a network's subnet could cut off.</summary>
+    /// <param name="own">Addresses of the daemon's resolver.</param>
+    public static IReadOnlyList<IPAddress> NameServers(string resolvConf, IEnumerable<IPEndPoint> configured, IEnumerable<IPAddress> own) =>
+    [
+        .. configured.Select(server => server.Address).Union(HostDns.NameServers(resolvConf)).Except(own)
+            .Where(address => !IPAddress.IsLoopback(address) && !IsScoped(address))
+                .OrderBy(address => $"{address}", StringComparer.Ordinal),
+    ];
 
     private static bool IsScoped(IPAddress address) =>
         address.IsIPv6LinkLocal || address.IsIPv6Multicast

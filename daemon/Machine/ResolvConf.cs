@@ -19,12 +19,14 @@ public static class ResolvConf
     private static readonly Lock Gate = new();
 
     /// <param name="local">This node's endpoints, without those that are being removed.</param>
-    public static void Write(string netnsPath, IEnumerable<Endpoint> local, Snapshot snapshot, string root = Root)
+    /// <param name="hostDomains">The host's search list.</param>
+    public static void Write(string netnsPath, IEnumerable<Endpoint> local, Snapshot snapshot, IEnumerable<string> hostDomains,
+        string root = Root)
     {
         if (NameOf(netnsPath) is not { } name)
             return;
         lock (Gate)
-            Update(Path.Combine(root, name, FileName), netnsPath, local, snapshot);
+            Update(Path.Combine(root, name, FileName), netnsPath, local, snapshot, hostDomains);
     }
 
     /// <summary>Takes an endpoint's network out of its namespace's file, if that file is ours.</summary>
@@ -43,9 +45,19 @@ public static class ResolvConf
                 var (path, netns) = (Path.Combine(root, name, FileName), NamedNamespaces.PathOf(name));
                 if (ReadOurs(path) is { } lines && (NameOf(left) is not null || NamespaceKey.AreSame(netns, left)
                     || lines.Any(line => line.StartsWith(OwnersMark, StringComparison.Ordinal) && line.Split(' ').Contains(endpointId))))
-                    Update(path, netns, local.Where(other => other.Id != endpointId), snapshot);
+                    Update(path, netns, local.Where(other => other.Id != endpointId), snapshot,
+                        lines.Where(line => line.StartsWith("search ", StringComparison.Ordinal)).SelectMany(line => line.Split(' ')[1..]));
             }
         }
+    }
+
+    /// <summary>A namespace's endpoints, newest first, so that a name on several networks means what it did in earlier releases.</summary>
+    public static List<Endpoint> Attachments(string netnsPath, IEnumerable<Endpoint> local, Snapshot snapshot)
+    {
+        var (name, key) = (NameOf(netnsPath), NamespaceKey.Of(netnsPath));
+        return [.. local.Where(endpoint => endpoint.Netns.Length > 0 && snapshot.Networks.ContainsKey(endpoint.NetworkId)
+                && ((name is not null && NameOf(endpoint.Netns) == name) || NamespaceKey.Of(endpoint.Netns) == key))
+            .OrderByDescending(endpoint => endpoint.CreatedAtUnixMs).ThenBy(endpoint => endpoint.Id, StringComparer.Ordinal)];
     }
 
     /// <summary>Makes the files readable that earlier releases wrote with mode 0600, which let only root resolve names.</summary>
@@ -84,26 +96,24 @@ public static class ResolvConf
         }
     }
 
-    private static void Update(string path, string netnsPath, IEnumerable<Endpoint> local, Snapshot snapshot)
+    private static void Update(string path, string netnsPath, IEnumerable<Endpoint> local, Snapshot snapshot,
+        IEnumerable<string> hostDomains)
     {
-        var key = NamespaceKey.Of(netnsPath);
-        // The newest attachment comes first, so a name that several networks have means what it did in earlier releases.
-        var owners = local.Where(endpoint => endpoint.Netns.Length > 0 && snapshot.Networks.ContainsKey(endpoint.NetworkId)
-                && (NameOf(endpoint.Netns) == NameOf(netnsPath) || NamespaceKey.Of(endpoint.Netns) == key))
-            .OrderByDescending(endpoint => endpoint.CreatedAtUnixMs).ThenBy(endpoint => endpoint.Id, StringComparer.Ordinal).ToList();
+        var owners = Attachments(netnsPath, local, snapshot);
         if (owners.Count == 0)
         {
             RemoveFile(path);
             return;
         }
         var networks = owners.ConvertAll(endpoint => snapshot.Networks[endpoint.NetworkId]);
+        var search = SearchList.Of(networks.Select(network => network.Name), snapshot.ClusterDomain, hostDomains);
         string[] lines =
         [
             Mark,
             .. networks.SelectMany(network => new[] { network.Gateway4, network.Gateway6 }).OfType<IPAddress>().Distinct().Take(MaxServers)
                 .Select(address => $"nameserver {address}"),
-            $"search {string.Join(' ', networks.Select(network => $"{network.Name}.{snapshot.ClusterDomain}"))}",
-            ResolverOptions.Line,
+            $"search {string.Join(' ', search.Domains)}",
+            ResolverOptions.Line(search.Options),
             $"{OwnersMark} {string.Join(' ', owners.Select(endpoint => endpoint.Id))}",
         ];
         if (ReadOurs(path)?.SequenceEqual(lines) == true)

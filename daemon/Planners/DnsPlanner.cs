@@ -88,6 +88,7 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
         {
             Id = network.Id,
             Name = network.Name,
+            Alias = DockerSpelling(network),
             Subnets = [.. new[] { network.Subnet4, network.Subnet6 }.OfType<IPNetwork>()],
             ListenerAddresses = [.. new[] { network.Gateway4, network.Gateway6 }.OfType<IPAddress>()],
             Services = services,
@@ -123,6 +124,7 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
                 ? [.. service.Aliases, $"{name}.{network}.{remote.Peer}.{basis.Snapshot.ClusterDomain}"]
                 : service.Aliases,
             Mode = service.EndpointMode == EndpointMode.Vip ? DnsServiceMode.Vip : DnsServiceMode.RoundRobin,
+            AllAddresses = service.AllAddresses,
             VipV4 = service.Vip4,
             VipV6 = service.Vip6,
             Ports =
@@ -204,6 +206,11 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
     /// <summary>A machine outside has no name here, and SRV needs one: its address as one label.</summary>
     private static string LabelOf(Backend external) =>
         external.Address4 is { } four ? four.ToString().Replace('.', '-') : Convert.ToHexStringLower(external.Address6!.GetAddressBytes());
+
+    /// <summary>In Docker, <c>web.shop_default</c> resolves.</summary>
+    private static string? DockerSpelling(Network network) =>
+        (network.Labels.GetValueOrDefault(PluginLabels.DockerName) ?? network.Labels.GetValueOrDefault(PluginLabels.ImportedFrom))
+        ?.ToLowerInvariant() is { } name && name != network.Name && DnsLabel.From(name, keepUnderscores: true) == name ? name : null;
 
     private static bool IsAlone(Endpoint endpoint) => endpoint is { Kind: EndpointKind.Container, ServiceId: null };
 

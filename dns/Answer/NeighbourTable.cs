@@ -52,6 +52,12 @@ internal sealed class NeighbourTable
         return found?.SelectMany(one => one.Addresses).Distinct().Shuffle().ToArray();
     }
 
+    /// <summary>The addresses behind the alias of one of a client's links; null: it has no such link.</summary>
+    public IPAddress[]? FindLink(byte[] name, IPAddress client) =>
+        Named(_byHash, name).Where(one => client.Equals(one.OnlyFor)).SelectMany(one => one.Addresses).Distinct().ToArray() is [_, ..] found
+            ? found
+            : null;
+
     private static uint HashOf(byte[] name) => NameHash.Compute(name.AsSpan(..^1));
 
     private static IEnumerable<DnsNeighbour> Named(Dictionary<uint, (byte[] Name, DnsNeighbour Neighbour)[]> table, byte[] name) =>

@@ -20,6 +20,8 @@ internal sealed unsafe partial class QueryProcessor
         var set = query.Type == (ushort)RrType.ANY ? Entry.FirstSet(entry) : Entry.FindSet(entry, query.Type);
         if (set == null)
         {
+            var other = Entry.FindSet(entry, (ushort)(query.Type == (ushort)RrType.A ? RrType.AAAA : RrType.A));
+            _recordSize = other != null && Entry.Count(other) == 1 ? 0 : NoRecord;
             Negative(Rcode.NoError, zone, soaOwnerAt);
             return;
         }
@@ -46,21 +48,18 @@ internal sealed unsafe partial class QueryProcessor
             return;
         }
 
-        // Forwarders and programs that balance by themselves ask with EDNS and get all; a C library's question is one client's.
-        var isDrawn = _plain && (Entry.SetFlags(set) & Entry.SetDrawn) != 0;
-        var wanted = isDrawn ? 1 : count;
-        var limit = Entry.Limit(set);
-        if (limit != 0 && limit < wanted)
-            wanted = limit;
+        var isReused = _kind == ClientKind.Plain && Sockets?.Note(_client, SourcePort, Query) == true;
+        var isDrawn = (Entry.SetFlags(set) & Entry.SetDrawn) != 0 && _kind is ClientKind.Plain or ClientKind.Glibc && !isReused;
         var fits = (_limit - _position) / size;
-        if (fits < wanted)
+        if (!isDrawn && fits < count)
         {
-            // A subset is still one when it is smaller; a complete set that was cut must say so.
-            if (limit == 0)
+            // Always the same records: a proxy replaces its servers whenever the set changes.
+            count = fits;
+            if (_kind != ClientKind.HAProxy)
                 _flags1 |= Header.Tc;
-            wanted = fits;
         }
 
+        var wanted = isDrawn ? 1 : count;
         var start = (Entry.SetFlags(set) & Entry.SetWeighted) != 0
             ? WeightedStart((uint*)(data + Entry.DataSize(set)), count)
             : (int)(((NextRandom() >> 32) * (uint)count) >> 32);
@@ -102,7 +101,7 @@ internal sealed unsafe partial class QueryProcessor
         var dataSize = Entry.DataSize(set);
         if (dataSize > _limit - _position)
         {
-            _flags1 |= Header.Tc;
+            WriteFittingRecords(Entry.Data(set));
             return;
         }
 
@@ -130,6 +129,18 @@ internal sealed unsafe partial class QueryProcessor
 
         _position += size;
         _additionals += records;
+    }
+
+    /// <summary>HAProxy uses the records of a truncated SRV answer.</summary>
+    private void WriteFittingRecords(byte* records)
+    {
+        _flags1 |= Header.Tc;
+        for (int size; (size = RecordHeadSize + Read16(records + RecordHeadSize - 2)) <= _limit - _position; records += size)
+        {
+            Unsafe.CopyBlockUnaligned(_packet + _position, records, (uint)size);
+            _position += size;
+            _answers++;
+        }
     }
 
     /// <summary>NXDOMAIN or an empty answer, with the SOA that says for how long (RFC 2308).</summary>

@@ -45,30 +45,69 @@ internal sealed unsafe partial class QueryProcessor
             }
         }
 
-        var hash = NameHash.Compute(name, relativeLength);
+        return Search(ref query, name, query.Labels, relativeLength, RootOwner, view, scope) ?? NotFound(ref query, name, view, scope);
+    }
+
+    /// <summary>Looks for a name without a network in all networks of the client.</summary>
+    /// <returns>Null: none has it.</returns>
+    private bool? Search(ref ParsedQuery query, byte* name, int labels, int length, int soaOwnerAt, ListenerView view, Scope scope)
+    {
+        var hash = NameHash.Compute(name, length);
         foreach (var network in scope.Views)
         {
             var table = network.Table;
-            var entry = table.Find(name, relativeLength, hash);
-            if (entry == null || (scope.IsNode && query.Labels > 1 && !IsBelowOwnName(ref query, name, table)))
+            var entry = table.Find(name, length, hash);
+            // A container that is called db.example.com hides that host from its networks, as in Docker, but not from the nodes.
+            if (entry == null || (scope.IsNode && labels > 1 && Entry.IsContainer(entry)))
                 continue;
             // Compose gives a container its alias on all its networks, and the service may be on only one of them.
             var isService = Entry.IsService(entry);
-            if (!isService && scope.HasSeveralNetworks && HasService(scope.Views, name, relativeLength, hash))
+            if (!isService && scope.HasSeveralNetworks && HasService(scope.Views, name, length, hash))
                 continue;
-            if (view.Relay is not null && network == scope.Views[^1])
+            if (soaOwnerAt == RootOwner && !scope.InternalOnly && IsForOutside(ref query, entry))
+            {
+                _shadow = entry;
+                _shadowTable = table;
+                return false;
+            }
+
+            if (view.Relay is not null && soaOwnerAt == RootOwner && network == scope.Views[^1])
                 return Withhold(WithheldAnswer.Node);
-            var mayBeNeighbour = !isService && view.Neighbours?.MayHave(hash) == true;
+            var mayBeNeighbour = !isService && soaOwnerAt == RootOwner && view.Neighbours?.MayHave(hash) == true;
             if (mayBeNeighbour && view.Relay is not null)
                 return Withhold(WithheldAnswer.Container);
             Found(network, entry, "name found in one of the client's networks");
-            _unambiguous = query.Labels == 1 && !mayBeNeighbour;
-            AnswerEntry(ref query, entry, zone, RootOwner);
+            _unambiguous = labels == 1 && !mayBeNeighbour;
+            AnswerEntry(ref query, entry, view.Zone, soaOwnerAt);
             GC.KeepAlive(table);
             return true;
         }
 
-        return NotFound(ref query, name, view, scope);
+        return null;
+    }
+
+    /// <summary>
+    /// A container's alias such as example.com hides only the addresses of that domain. A name such as 'app' must not hide the keys of
+    /// the top-level domain, without which no name below it can be validated.
+    /// </summary>
+    private static bool IsForOutside(ref ParsedQuery query, byte* entry) => query.Labels == 1
+        ? (RrType)query.Type is RrType.DS or RrType.DNSKEY
+        : Entry.IsContainer(entry) && (RrType)query.Type is not (RrType.A or RrType.AAAA or RrType.ANY);
+
+    /// <summary>Whether a plain query may be for a cluster name with a search domain appended.</summary>
+    private bool HasClusterLabel(ref ParsedQuery query, Scope scope)
+    {
+        if (_kind != ClientKind.Plain || query.Labels < 2 || scope.IsNode)
+            return false;
+        var name = (byte*)Unsafe.AsPointer(ref query.Lower[0]);
+        var hash = NameHash.Compute(name, name[0] + 1);
+        foreach (var network in scope.Views)
+        {
+            if (network.Table.Find(name, name[0] + 1, hash) != null)
+                return true;
+        }
+
+        return false;
     }
 
     private static bool HasService(ReadOnlySpan<NetworkView> networks, byte* name, int length, uint hash)
@@ -83,19 +122,6 @@ internal sealed unsafe partial class QueryProcessor
         }
 
         return false;
-    }
-
-    /// <summary>
-    /// Whether a dotted name is that of a service's endpoint, port or tasks. A container may also be called db.example.com: it
-    /// then hides the outside name from the members of its network, as it does in Docker, but not from the nodes.
-    /// </summary>
-    private static bool IsBelowOwnName(ref ParsedQuery query, byte* name, AnswerTable table)
-    {
-        var at = query.LabelAt[query.Labels - 1];
-        var length = query.NameLength - 1 - at;
-        // Names of addresses are nobody else's.
-        return new ReadOnlySpan<byte>(name + at, length).SequenceEqual("\u0004arpa"u8)
-            || table.Find(name + at, length, NameHash.Compute(name + at, length)) != null;
     }
 
     private bool NotFound(ref ParsedQuery query, byte* name, ListenerView view, Scope scope)
@@ -184,6 +210,11 @@ internal sealed unsafe partial class QueryProcessor
             return ServFail("this node has not received the cluster state from a manager yet");
         if (domainLabel == 0)
             return Apex(ref query, zone, domainAt);
+
+        // name.domain means the same as the name alone. It leads a search list, so that the cluster's names come before the host's.
+        if (domainLabel == 1 && !LabelIs(ref query, name, 0, domainAt, "\u0002ns"u8) && view.Delegations?.Covers(query.Name) != true
+            && Search(ref query, name, 1, domainAt, domainAt, view, scope) is { } found)
+            return found;
 
         var last = domainLabel - 1;
         var end = domainAt;

@@ -19,6 +19,8 @@ internal sealed unsafe partial class QueryProcessor
     /// <summary>A compressed owner name, type, class, TTL and data length.</summary>
     private const int RecordHeadSize = 12;
 
+    private const int NoRecord = -1;
+
     private readonly ParsedQuery[] _scratch = GC.AllocateArray<ParsedQuery>(1, pinned: true);
     private readonly ServerCookies _cookies;
     private ulong _random;
@@ -28,7 +30,8 @@ internal sealed unsafe partial class QueryProcessor
     private byte* _packet;
     private int _position;
     private int _limit;
-    private bool _plain;
+    private ClientKind _kind;
+    private ClientAddress _client;
     private int _answers;
     private int _authorities;
     private int _additionals;
@@ -40,6 +43,10 @@ internal sealed unsafe partial class QueryProcessor
     private NetworkView? _owner;
     private bool _unambiguous;
     private int _recordSize;
+
+    // The entry that answers a forwarded query if the name does not exist outside, and the table that keeps it alive.
+    private byte* _shadow;
+    private AnswerTable? _shadowTable;
 
     private readonly QueryTap[] _taps;
     private readonly int[] _untilTap;
@@ -66,16 +73,26 @@ internal sealed unsafe partial class QueryProcessor
     public bool Synced => _zone is { Synced: true };
 
     /// <summary>
-    /// The one address record of the answer written last, when every client with the same scope gets the same until that name
-    /// changes in one of the scope's networks; else empty. Valid until the next query.
+    /// Whether every client with the same scope gets the answer written last until its name changes in one of the scope's networks. The
+    /// answer is one address record, or is empty because the name's only address is of the other family.
     /// </summary>
-    public ReadOnlySpan<byte> LastingRecord =>
-        _unambiguous && _recordSize > 0 && _owner != Scope!.Views[^1] && Query.Type is (ushort)RrType.A or (ushort)RrType.AAAA
-            ? new ReadOnlySpan<byte>(_packet + Query.QuestionEnd, _recordSize)
-            : default;
+    public bool IsLasting =>
+        _unambiguous && _recordSize != NoRecord && _owner != Scope!.Views[^1] && Query.Type is (ushort)RrType.A or (ushort)RrType.AAAA;
+
+    /// <summary>The record of an answer that <see cref="IsLasting"/>. Valid until the next query.</summary>
+    public ReadOnlySpan<byte> LastingRecord => new(_packet + Query.QuestionEnd, _recordSize);
+
+    /// <summary>Null: the caller does not set <see cref="SourcePort"/>.</summary>
+    public ReusedSockets? Sockets { get; init; }
+
+    /// <summary>The client's port, in any byte order. Set it before <see cref="Process"/>.</summary>
+    public ushort SourcePort { get; set; }
 
     /// <summary>For the query handled last, if it was redirected and the result was <see cref="Forward"/>.</summary>
     public WithheldAnswer Withheld { get; private set; }
+
+    /// <summary>The result was <see cref="Forward"/>, and the query is one to check with <see cref="NslookupQueries"/>.</summary>
+    public bool MayBeFromNslookup { get; private set; }
 
     /// <summary>Set to learn how an answer came about; null on the query path.</summary>
     public AnswerTrace? Trace { get; set; }
@@ -84,20 +101,24 @@ internal sealed unsafe partial class QueryProcessor
     public const int Forward = -1;
 
     /// <summary>Answers in place.</summary>
-    /// <param name="packet">The query; room for <see cref="Limits.EdnsUdp"/> (UDP) or 65535 (TCP) plus <see cref="Slack"/>.</param>
+    /// <param name="packet">The query; room for <see cref="Limits.MaxUdp"/> (UDP) or 65535 (TCP) plus <see cref="Slack"/>.</param>
     /// <param name="length">Octets of the query.</param>
     /// <param name="tcp">Whether the answer may have 65535 octets.</param>
     /// <param name="client">Where it came from: decides which networks are searched.</param>
     /// <param name="view">What the listener answers from.</param>
     /// <param name="again">A query that was counted before.</param>
+    /// <param name="asFirstLabel">Answer as if the name had only its first label.</param>
     /// <returns>Length of the answer, <see cref="Drop"/>, or <see cref="Forward"/> with the packet untouched.</returns>
-    public int Process(byte* packet, int length, bool tcp, in ClientAddress client, ListenerView view, bool again = false)
+    public int Process(byte* packet, int length, bool tcp, in ClientAddress client, ListenerView view, bool again = false,
+        bool asFirstLabel = false)
     {
         Scope = null;
         Withheld = WithheldAnswer.None;
         _owner = null;
         _unambiguous = false;
-        _recordSize = 0;
+        _recordSize = NoRecord;
+        _shadowTable = null;
+        MayBeFromNslookup = false;
         if (length < Header.Size || (packet[Header.Flags1] & Header.Qr) != 0)
         {
             Counters.Malformed++;
@@ -130,8 +151,9 @@ internal sealed unsafe partial class QueryProcessor
             return Error(Rcode.FormErr, ref query, tcp, client);
         }
 
-        _limit = tcp ? Limits.Tcp : query.HasOpt ? Math.Clamp((int)query.UdpSize, Limits.PlainUdp, Limits.EdnsUdp) : Limits.PlainUdp;
-        _plain = !tcp && !query.HasOpt && query.Type != (ushort)RrType.ANY;
+        _limit = tcp ? Limits.Tcp : query.HasOpt ? Math.Clamp((int)query.UdpSize, Limits.PlainUdp, Limits.MaxUdp) : Limits.PlainUdp;
+        _kind = ClientKinds.Of(query, tcp);
+        _client = client;
         if (query.HasOpt)
         {
             Counters.Edns++;
@@ -150,7 +172,18 @@ internal sealed unsafe partial class QueryProcessor
 
         var scope = view.ScopeOf(client);
         Scope = scope;
-        if (!Resolve(ref query, view, scope))
+        if (asFirstLabel)
+            query.KeepFirstLabel();
+        var isOurs = Resolve(ref query, view, scope);
+        if ((!isOurs || _rcode == (int)Rcode.NxDomain) && !again && view.Nslookups is { } nslookups && HasClusterLabel(ref query, scope)
+            && nslookups.ShouldCheck(client, query.Name))
+        {
+            MayBeFromNslookup = true;
+            (_position, _authorities, _flags1) = (query.QuestionEnd, 0, (byte)(_flags1 & ~Header.Aa));
+            return Forward;
+        }
+
+        if (!isOurs)
         {
             if (Trace is not null)
                 Trace.Rule = "forward: not a cluster name";
@@ -173,9 +206,12 @@ internal sealed unsafe partial class QueryProcessor
     /// <param name="fixedTtl">When given, every TTL.</param>
     /// <param name="tcp">As in <see cref="Process"/>.</param>
     /// <param name="client">As in <see cref="Process"/>.</param>
-    public int WriteForwarded(ForwardedAnswer answer, uint age, uint? fixedTtl, bool tcp, in ClientAddress client)
+    /// <param name="turn">How far to rotate its addresses.</param>
+    public int WriteForwarded(ForwardedAnswer answer, uint age, uint? fixedTtl, bool tcp, in ClientAddress client, int turn = 0)
     {
         ref var query = ref _scratch[0];
+        if (answer.Rcode == Rcode.NxDomain && _shadowTable is not null)
+            return WriteShadow(tcp, client);
         // RFC 6840 §5.8: AD only to those who asked with DO or AD.
         _authenticated = answer.Authenticated && (query.DnssecOk || (_packet[Header.Flags2] & Header.Ad) != 0);
         _rcode = (int)answer.Rcode;
@@ -187,6 +223,7 @@ internal sealed unsafe partial class QueryProcessor
             _flags1 |= Header.Tc;
         // A name that is absent outside may be one of ours in a moment.
         answer.Write(new Span<byte>(_packet + _position, size), age, fixedTtl, _zone!.NegativeTtl);
+        answer.Rotate(new Span<byte>(_packet + _position, size), _answers, turn);
         _position += size;
         return Finish(ref query, tcp, client);
     }
@@ -194,6 +231,8 @@ internal sealed unsafe partial class QueryProcessor
     /// <summary>Answers the query handled last (which said <see cref="Forward"/>) with a whole message of the client's own resolver.</summary>
     public int WriteRelayed(ReadOnlySpan<byte> answer, bool tcp, in ClientAddress client)
     {
+        if ((answer[Header.Flags2] & Header.RcodeMask) == (int)Rcode.NxDomain && _shadowTable is not null)
+            return WriteShadow(tcp, client);
         answer.CopyTo(new Span<byte>(_packet, Limits.Tcp));
         _position = answer.Length;
         _rcode = answer[Header.Flags2] & Header.RcodeMask;
@@ -242,6 +281,13 @@ internal sealed unsafe partial class QueryProcessor
         _authenticated = false;
         WriteHeader(questions: 1);
         return _position;
+    }
+
+    /// <summary>A name that has addresses here must not get NXDOMAIN for another type: a cache would apply that to all types.</summary>
+    private int WriteShadow(bool tcp, in ClientAddress client)
+    {
+        AnswerEntry(ref _scratch[0], _shadow, _zone!, RootOwner);
+        return Finish(ref _scratch[0], tcp, client);
     }
 
     private int HeaderOnly(Rcode rcode)

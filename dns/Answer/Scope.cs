@@ -16,14 +16,14 @@ internal sealed class Scope
         Views = views;
         InternalOnly = internalOnly;
         Subnets = [.. views.SelectMany(v => v.Network.Subnets)];
-        var size = (int)System.Numerics.BitOperations.RoundUpToPowerOf2((uint)Math.Max(4, views.Length * 2));
+        var size = (int)System.Numerics.BitOperations.RoundUpToPowerOf2((uint)Math.Max(4, views.Length * 4));
         _byLabel = new NetworkView?[size];
         _labelHash = new uint[size];
-        foreach (var view in views)
+        foreach (var (view, label) in views.Select(view => (view, view.Label)).Concat(views.Select(view => (view, view.Labels[^1]))))
         {
-            if (view.Label.Length == 0 || Find(view.Label) is not null)
+            if (label.Length == 0 || Find(label) is not null)
                 continue;
-            var hash = NameHash.Compute(view.Label);
+            var hash = NameHash.Compute(label);
             var i = hash & (uint)(size - 1);
             while (_byLabel[i] is not null)
                 i = (i + 1) & (uint)(size - 1);
@@ -56,7 +56,7 @@ internal sealed class Scope
             var view = _byLabel[i];
             if (view is null)
                 return null;
-            if (_labelHash[i] == hash && label.SequenceEqual(view.Label))
+            if (_labelHash[i] == hash && (label.SequenceEqual(view.Label) || label.SequenceEqual(view.Labels[^1])))
                 return view;
         }
     }
@@ -92,6 +92,9 @@ internal sealed class ListenerView(ZoneInfo zone, Scope scope, SourceMap? source
     /// Null on other listeners.
     /// </summary>
     public (OpenClientResolver Open, ListenerView Fallback, ListenerView Outside)? Relay { get; init; }
+
+    /// <summary>Null: BusyBox's nslookup gets no special treatment.</summary>
+    public NslookupQueries? Nslookups { get; init; }
 
     /// <summary>External names are also forwarded for clients whose overlay networks are all internal.</summary>
     public bool ForwardsForInternal { get; init; }

@@ -27,6 +27,7 @@ internal sealed class ZoneInfo
         BinaryPrimitives.WriteUInt32BigEndian(numbers[8..], 600);
         BinaryPrimitives.WriteUInt32BigEndian(numbers[12..], 86400);
         BinaryPrimitives.WriteUInt32BigEndian(numbers[16..], negativeTtl);
+        ShortSoa = [0, 0, (byte)RrType.SOA, 0, (byte)ClassCode.In, .. numbers[16..], 0, 22, 0, 0, .. numbers];
     }
 
     public string DomainName { get; }
@@ -49,6 +50,9 @@ internal sealed class ZoneInfo
 
     /// <summary>SOA rdata; the serial is filled in at <see cref="SerialAt"/> when it is sent.</summary>
     public byte[] SoaData { get; }
+
+    /// <summary>The smallest SOA record that carries <see cref="NegativeTtl"/>, for the kernel: all its names are the root.</summary>
+    public byte[] ShortSoa { get; }
 
     public int SerialAt { get; }
 

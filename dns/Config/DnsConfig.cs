@@ -55,6 +55,9 @@ public sealed record DnsNetwork
     /// <summary>The label in <c>web.network</c>.</summary>
     public required string Name { get; init; }
 
+    /// <summary>Another label that may stand for <see cref="Name"/> in a query: Docker's spelling.</summary>
+    public string? Alias { get; init; }
+
     /// <summary>Reverse names inside these are ours: PTR or NXDOMAIN, never forwarded.</summary>
     public IReadOnlyList<IPNetwork> Subnets { get; init; } = [];
 
@@ -97,11 +100,8 @@ public sealed record DnsService
 
     public IReadOnlyList<DnsEndpoint> Endpoints { get; init; } = [];
 
-    /// <summary>
-    /// Most addresses in one answer to the service's name in round-robin mode (0: all that fit). A subset keeps the
-    /// answer within 512 bytes for clients that know neither EDNS nor TCP.
-    /// </summary>
-    public int SubsetLimit { get; init; } = 16;
+    /// <summary>In round-robin mode, C libraries get all addresses too, and not one that is chosen by weight.</summary>
+    public bool AllAddresses { get; init; }
 
     /// <summary>Whether <c>tasks.service</c> also lists endpoints that are unhealthy, so that peers can find each other.</summary>
     public bool PublishNotReady { get; init; }

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Sockets;
 
 namespace OverlayNet.Dns;
@@ -32,8 +33,7 @@ public sealed record DnsServerOptions
     /// <summary>How long an expired answer may still be served when no upstream answers (RFC 8767).</summary>
     public TimeSpan MaxStale { get; init; } = TimeSpan.FromDays(1);
 
-    /// <summary>Longest time until a question that is not answered is put again, or to the next upstream. What comes later still
-    /// counts.</summary>
+    /// <summary>Longest time until an unanswered query is repeated. An upstream that answers nothing for twice as long is down.</summary>
     public TimeSpan UpstreamTry { get; init; } = TimeSpan.FromMilliseconds(800);
 
     /// <summary>Time that a client waits for a forwarded query; below the five seconds that resolvers wait.</summary>
@@ -57,6 +57,12 @@ public sealed record DnsServerOptions
 
     /// <summary>Makes the sockets that upstreams are asked with; null: in the process's own namespace.</summary>
     public Func<AddressFamily, SocketType, Socket>? UpstreamSocket { get; init; }
+
+    /// <summary>Whether the container with an address runs <c>nslookup LABEL</c> at this moment; null: nobody can tell.</summary>
+    public Func<IPAddress, string, bool>? IsNslookupRunning { get; init; }
+
+    /// <summary>An upstream that has answered before is probed after this long without an answer; zero: never.</summary>
+    public TimeSpan UpstreamHeartbeat { get; init; }
 
     /// <summary>
     /// For this long after the start, queries that a neighbour's name could answer wait for <see cref="DnsServer.SetNeighbours"/>.

@@ -37,7 +37,13 @@ internal sealed class CacheEntry(UpstreamQuery query, ForwardedAnswer answer, lo
 
     public bool Removed { get; set; }
 
-    public int Size => 256 + query.Name.Length + answer.Body.Length + answer.TtlAt.Length * 4;
+    /// <summary>Set by the cache before the entry is visible.</summary>
+    public CachedRecords.Shared[] Records { get; set; } = [];
+
+    /// <summary>A newer answer has replaced or deleted some of its records.</summary>
+    public bool IsReplaced => Array.Exists(Records, static set => set.IsReplaced);
+
+    public int Size => 256 + query.Name.Length + answer.Body.Length + answer.TtlAt.Length * 4 + answer.Summaries.Length * 128;
 
     public void Hit()
     {
@@ -57,6 +63,7 @@ internal sealed class AnswerCache(long capacity)
 {
     private readonly ConcurrentDictionary<UpstreamQuery, CacheEntry> _entries = new(Comparer.Instance);
     private readonly Queue<CacheEntry> _hand = new();
+    private readonly CachedRecords _records = new();
     private readonly Lock _writing = new();
     private long _bytes;
     private long _evicted;
@@ -67,21 +74,28 @@ internal sealed class AnswerCache(long capacity)
 
     public long Evicted => Interlocked.Read(ref _evicted);
 
-    public IEnumerable<CacheEntry> Entries => _entries.Values;
+    public IEnumerable<CacheEntry> Entries => _entries.Values.Where(entry => !entry.IsReplaced);
 
     public CacheEntry? Find(in CacheProbe probe) =>
-        _entries.GetAlternateLookup<CacheProbe>().TryGetValue(probe, out var entry) ? entry : null;
+        _entries.GetAlternateLookup<CacheProbe>().TryGetValue(probe, out var entry) && !entry.IsReplaced ? entry : null;
 
-    public CacheEntry? Find(UpstreamQuery query) => _entries.GetValueOrDefault(query);
+    public CacheEntry? Find(UpstreamQuery query) => _entries.TryGetValue(query, out var entry) && !entry.IsReplaced ? entry : null;
 
+    /// <summary>An answer that is too large or has no TTL is not kept, but still ends the older ones that it contradicts.</summary>
     public void Put(CacheEntry entry)
     {
-        if (entry.Size > capacity / 8)
-            return;
         lock (_writing)
         {
+            _records.Supersede(entry.Answer.Summaries);
             if (_entries.TryGetValue(entry.Query, out var old))
                 Forget(old);
+            if (entry.Size > capacity / 8 || entry.ExpiresAt <= entry.StoredAt)
+            {
+                _entries.TryRemove(entry.Query, out _);
+                return;
+            }
+
+            entry.Records = Array.ConvertAll(entry.Answer.Summaries, _records.Acquire);
             _entries[entry.Query] = entry;
             _bytes += entry.Size;
             _hand.Enqueue(entry);
@@ -138,6 +152,7 @@ internal sealed class AnswerCache(long capacity)
     private void Forget(CacheEntry entry)
     {
         entry.Removed = true;
+        Array.ForEach(entry.Records, _records.Release);
         _bytes -= entry.Size;
     }
 

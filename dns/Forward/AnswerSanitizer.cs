@@ -22,6 +22,8 @@ internal sealed class AnswerSanitizer
     private readonly HashSet<byte[]> _chain = new(NameComparer.Instance);
     private readonly List<int> _ttlAt = [];
     private byte[] _chainEnd = [];
+    private int _bodyAt;
+    private bool _hasDname;
 
     /// <summary>False: not a well-formed answer to this question.</summary>
     /// <param name="message">The answer, id and question already matched.</param>
@@ -61,7 +63,7 @@ internal sealed class AnswerSanitizer
         }
 
         answers = Math.Min(answers, records.Count);
-        var bodyAt = Begin(name);
+        Begin(name);
         _chain.Add(_chainEnd = name);
         var minTtl = uint.MaxValue;
         var owners = new byte[answers][];
@@ -113,7 +115,7 @@ internal sealed class AnswerSanitizer
 
         var isNegative = rcode == (int)Rcode.NxDomain || !HasType(records, kept, type);
         var isSilent = rcode == (int)Rcode.NoError && isNegative && negative is null && !truncated;
-        answer = Finish(bodyAt) with
+        answer = Summarise(Finish() with
         {
             Rcode = (Rcode)rcode,
             Answers = answerCount,
@@ -127,7 +129,7 @@ internal sealed class AnswerSanitizer
             Authenticated = (message[Header.Flags2] & Header.Ad) != 0,
             Ttl = isNegative ? Math.Min(negative ?? 0, minTtl) : minTtl,
             Source = source,
-        };
+        }, type, truncated);
         return true;
     }
 
@@ -137,9 +139,9 @@ internal sealed class AnswerSanitizer
     /// <param name="rest">The answer to its <see cref="ForwardedAnswer.OpenAlias"/>.</param>
     public ForwardedAnswer? Join(byte[] name, ForwardedAnswer aliases, ForwardedAnswer rest)
     {
-        var bodyAt = Begin(name);
+        Begin(name);
         return TryCopyAll(name, aliases, aliases.Answers) && TryCopyAll(aliases.OpenAlias!, rest, rest.Answers + rest.Authorities)
-            ? Finish(bodyAt) with
+            ? Finish() with
             {
                 Rcode = rest.Rcode,
                 Answers = aliases.Answers + rest.Answers,
@@ -151,18 +153,21 @@ internal sealed class AnswerSanitizer
                 Authenticated = aliases.Authenticated && rest.Authenticated,
                 Ttl = Math.Min(aliases.Ttl == 0 ? uint.MaxValue : aliases.Ttl, rest.Ttl),
                 Source = rest.Source,
+                Summaries = [.. aliases.Summaries, .. rest.Summaries],
+                Addresses = (aliases.Answers + rest.Addresses.First, rest.Addresses.Count),
+                Outranking = [.. aliases.Outranking.Union(rest.Outranking)],
             }
             : null;
     }
 
     /// <summary>Records are written behind a header and the question, to which their names may point.</summary>
-    private int Begin(byte[] name)
+    private void Begin(byte[] name)
     {
         _writer.Reset();
         _chain.Clear();
         _ttlAt.Clear();
         WriteQuestion(_writer, name);
-        return _writer.Length;
+        (_bodyAt, _hasDname) = (_writer.Length, false);
     }
 
     private static void WriteQuestion(MessageWriter writer, byte[] name)
@@ -173,10 +178,61 @@ internal sealed class AnswerSanitizer
         writer.U32(0);
     }
 
-    private ForwardedAnswer Finish(int bodyAt) => ForwardedAnswer.Failure(Rcode.NoError) with
+    private ForwardedAnswer Finish() => ForwardedAnswer.Failure(Rcode.NoError) with
     {
-        Body = _writer.Written[bodyAt..].ToArray(),
-        TtlAt = [.. _ttlAt.Select(at => at - bodyAt)],
+        Body = _writer.Written[_bodyAt..].ToArray(),
+        TtlAt = [.. _ttlAt.Select(at => at - _bodyAt)],
+    };
+
+    private ForwardedAnswer Summarise(ForwardedAnswer answer, RrType type, bool truncated)
+    {
+        var reader = new MessageReader(_writer.Written) { Position = _bodyAt };
+        var (sets, addresses) = (new List<RecordSummary>(), (First: 0, Count: 0));
+        var end = NameHash.Compute(_chainEnd);
+        for (var i = 0; i < answer.Answers && reader.TryReadRecord(out var record); i++)
+        {
+            // Signatures and denial records may stand beside an alias, and only some answers have them.
+            if (record.Type is RrType.RRSIG or RrType.NSEC)
+                continue;
+            var owner = NameHash.Compute(Owner(reader, record));
+            var at = sets.FindLastIndex(set => set.Owner == owner && set.Type == record.Type);
+            if (at < 0)
+                sets.Insert(at = sets.Count, new RecordSummary(owner, record.Type, 0));
+            sets[at] = sets[at] with { Data = sets[at].Data + DataHash(reader, record) };
+            if (record.Type == type && type is RrType.A or RrType.AAAA && owner == end)
+                addresses = addresses.First + addresses.Count == i ? (addresses.First, addresses.Count + 1) : (i, 1);
+        }
+
+        if (answer is { IsNegative: true, IsReferral: false, OpenAlias: null } && type is not (RrType.RRSIG or RrType.NSEC))
+            sets.Add(new RecordSummary(end, answer.Rcode == Rcode.NxDomain ? RecordSummary.NoName : type, 0));
+        return answer with { Summaries = truncated ? [] : [.. sets], Addresses = addresses };
+    }
+
+    /// <summary>Compressed data differs between answers, so a name in it is expanded first.</summary>
+    private static uint DataHash(MessageReader reader, in WireRecord record)
+    {
+        var (before, names, _, _) = LayoutOf(record.Type);
+        var (position, hash) = (record.DataAt + before, NameHash.Compute(reader.Message.Slice(record.DataAt, before)));
+        Span<byte> name = stackalloc byte[Limits.NameLength];
+        for (; names > 0 && reader.TryReadName(ref position, name, out var length); names--)
+            hash = hash * 31 + NameHash.Compute(Lower(name[..length]));
+        return hash * 31 + NameHash.Compute(reader.Message[position..(record.DataAt + record.DataLength)]);
+    }
+
+    /// <summary>
+    /// The bytes before the names in a type's data, the number of names, whether we compress them, and the bytes after them (-1: any).
+    /// Some servers compress SRV targets too, against RFC 2782.
+    /// </summary>
+    private static (int Before, int Names, bool Compress, int After) LayoutOf(RrType type) => type switch
+    {
+        RrType.A => (0, 0, false, 4),
+        RrType.AAAA => (0, 0, false, 16),
+        RrType.NS or RrType.CNAME or RrType.PTR => (0, 1, true, 0),
+        RrType.DNAME => (0, 1, false, 0),
+        RrType.MX => (2, 1, true, 0),
+        RrType.SRV => (6, 1, false, 0),
+        RrType.SOA => (0, 2, true, 20),
+        _ => (0, 0, false, -1),
     };
 
     private bool TryCopyAll(byte[] name, ForwardedAnswer answer, int count)
@@ -294,20 +350,8 @@ internal sealed class AnswerSanitizer
         var lengthAt = _writer.Length;
         _writer.U16(0);
 
-        // Names in the data of the types of RFC 1035 may be compressed and must be followed; SRV's are not compressed
-        // by the book, yet some servers do.
-        // The last figure is the length of what follows the names; -1: any.
-        var (before, names, compress, after) = record.Type switch
-        {
-            RrType.A => (0, 0, false, 4),
-            RrType.AAAA => (0, 0, false, 16),
-            RrType.NS or RrType.CNAME or RrType.PTR => (0, 1, true, 0),
-            RrType.DNAME => (0, 1, false, 0),
-            RrType.MX => (2, 1, true, 0),
-            RrType.SRV => (6, 1, false, 0),
-            RrType.SOA => (0, 2, true, 20),
-            _ => (0, 0, false, -1),
-        };
+        var (before, names, compress, after) = LayoutOf(record.Type);
+        _hasDname |= record.Type == RrType.DNAME;
         var end = record.DataAt + record.DataLength;
         position = record.DataAt;
         if (position + before > end)
@@ -318,7 +362,11 @@ internal sealed class AnswerSanitizer
         {
             if (!reader.TryReadName(ref position, name, out length) || position > end)
                 return false;
-            _writer.Name(name[..length], compress);
+            // A server builds this alias from the first labels of our query, which were in random case.
+            if (_hasDname && record.Type == RrType.CNAME)
+                Lower(name[..length]);
+            // Not a pointer into the question, which has each client's letter case.
+            _writer.Name(name[..length], compress, exactFrom: _bodyAt);
         }
 
         if (after >= 0 && end - position != after)

@@ -45,6 +45,15 @@ internal sealed record ForwardedAnswer
     /// <summary>The upstream that gave it.</summary>
     public string Source { get; init; } = "";
 
+    /// <summary>What it says about each name and type, for finding the cached answers that it replaces.</summary>
+    public RecordSummary[] Summaries { get; init; } = [];
+
+    /// <summary>The records that are the name's addresses, by their position among all records.</summary>
+    public (int First, int Count) Addresses { get; init; }
+
+    /// <summary>Servers that would have been asked first if they had been up. The answer holds only until one of them is.</summary>
+    public Upstream[] Outranking { get; init; } = [];
+
     public static ForwardedAnswer Failure(Rcode rcode) =>
         new() { Rcode = rcode, Body = [], Answers = 0, Authorities = 0, TtlAt = [], Ttl = 0 };
 
@@ -93,6 +102,30 @@ internal sealed record ForwardedAnswer
             ttl = fixedTtl ?? (ttl > age ? ttl - age : 0);
             BinaryPrimitives.WriteUInt32BigEndian(to[at..], IsNegative && i >= Answers ? Math.Min(ttl, mostNegativeTtl) : ttl);
         }
+    }
+
+    /// <summary>Rotates the addresses in what <see cref="Write"/> wrote, so that clients do not all connect to the first.</summary>
+    /// <param name="written">The output of <see cref="Write"/>.</param>
+    /// <param name="answers">How many records of the answer section it has.</param>
+    /// <param name="turn">By how many places.</param>
+    public void Rotate(Span<byte> written, int answers, int turn)
+    {
+        var (first, count) = (Addresses.First, Math.Min(Addresses.Count, answers - Addresses.First));
+        for (var i = 0; count > 1 && i < count; i++)
+        {
+            var from = first + (int)(((uint)turn + (uint)i) % (uint)count);
+            Body.AsSpan((TtlAt[from] + 6)..RecordEnd(from)).CopyTo(written[(TtlAt[first + i] + 6)..]);
+        }
+    }
+
+    /// <summary>The same answer, which neither this server nor its clients keep for more than some seconds.</summary>
+    public ForwardedAnswer WithMaxTtl(uint seconds)
+    {
+        var body = (byte[])Body.Clone();
+        foreach (var at in TtlAt)
+            BinaryPrimitives.WriteUInt32BigEndian(body.AsSpan(at),
+                Math.Min(BinaryPrimitives.ReadUInt32BigEndian(body.AsSpan(at)), seconds));
+        return this with { Body = body, Ttl = Math.Min(Ttl, seconds) };
     }
 
     // TTL, data length, data.

@@ -14,7 +14,8 @@ internal enum ForwardOrigin
     Failed,
 }
 
-internal readonly record struct ForwardResult(ForwardedAnswer Answer, ForwardOrigin Origin, uint Age)
+/// <param name="Turn">How far to rotate the answer's addresses.</param>
+internal readonly record struct ForwardResult(ForwardedAnswer Answer, ForwardOrigin Origin, uint Age, int Turn = 0)
 {
     /// <summary>TTL of answers served past their time (RFC 8767 §4).</summary>
     public uint? FixedTtl => Origin == ForwardOrigin.Stale ? Forwarder.StaleTtl : null;
@@ -27,7 +28,7 @@ internal sealed partial class Forwarder : IDisposable
     public const uint StaleTtl = 30;
 
     /// <summary>How long a client waits before an expired answer is better than none (RFC 8767 §5).</summary>
-    private static readonly TimeSpan ClientPatience = TimeSpan.FromMilliseconds(1800);
+    private static readonly TimeSpan StaleTimeout = TimeSpan.FromMilliseconds(1800);
 
     /// <summary>After a failed refresh, the expired answer is served this long without another try.</summary>
     private static readonly TimeSpan FailureRecheck = TimeSpan.FromSeconds(5);
@@ -37,12 +38,15 @@ internal sealed partial class Forwarder : IDisposable
 
     private const int MostAliasesFollowed = 8;
 
+    /// <summary>Seconds for which a fallback's answer is cached while a preferred server is up.</summary>
+    private const uint FallbackTtl = 2;
+
     private static readonly TimeSpan FollowInterval = TimeSpan.FromSeconds(1);
 
     private readonly DnsServerOptions _options;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
-    private readonly UpstreamClient _client;
+    private readonly ForwardContext _context;
     private readonly AnswerCache _cache;
     private readonly QuestionRoom _room;
     private readonly ConcurrentDictionary<UpstreamQuery, Lazy<Task<ForwardedAnswer?>>> _inFlight = new();
@@ -62,11 +66,11 @@ internal sealed partial class Forwarder : IDisposable
         _options = options;
         _logger = logger;
         _time = time;
-        _client = new UpstreamClient(time, options.UpstreamSocket);
+        _context = new ForwardContext(new UpstreamClient(time, options.UpstreamSocket), time, options);
         _cache = new AnswerCache(options.CacheBytes);
         _room = new QuestionRoom(options.ForwardsInFlight, options.ForwardsPerClient, options.ForwardTotal, time);
         _upstreams = MakeSet(HostResolvers.None, []);
-        _follow = Supervisor.Timer("dns upstreams", Refresh, FollowInterval, time);
+        _follow = Supervisor.Timer("dns upstreams", OnTimer, FollowInterval, time);
     }
 
     public AnswerCache Cache => _cache;
@@ -83,7 +87,7 @@ internal sealed partial class Forwarder : IDisposable
 
     public long Prefetched => Interlocked.Read(ref _prefetched);
 
-    public long Mismatches => _client.Mismatches;
+    public long Mismatches => _context.Client.Mismatches;
 
     /// <summary>Questions that were not put because too many were under way.</summary>
     public long Refused => _room.Refused;
@@ -118,7 +122,8 @@ internal sealed partial class Forwarder : IDisposable
             // Another server may know other names.
             _cache.Flush(null);
             Log.UpstreamsChanged(_logger, resolvers.Servers.Count == 0 ? "none" : string.Join(", ", resolvers.Servers));
-            next.StartLoopProbes();
+            foreach (var upstream in next.All)
+                upstream.Probes.CheckLoop();
         }
     }
 
@@ -128,7 +133,7 @@ internal sealed partial class Forwarder : IDisposable
         stale = false;
         if (_cache.Find(probe) is not { } entry)
             return null;
-        if (now < entry.ExpiresAt)
+        if (now < entry.ExpiresAt && !Array.Exists(entry.Answer.Outranking, static server => server.IsUp))
         {
             entry.Hit();
             MaybePrefetch(entry, now);
@@ -149,38 +154,38 @@ internal sealed partial class Forwarder : IDisposable
     /// <param name="client">Who wants to know it; default: the server itself.</param>
     public async Task<ForwardResult> ResolveAsync(UpstreamQuery query, ClientAddress client = default)
     {
-        if (Upstreams.RecogniseLoop(query.Name) is { } looping)
+        if (Upstreams.All.FirstOrDefault(upstream => upstream.Probes.IsLoopProbe(query.Name)) is { } looping)
         {
-            Log.Loop(_logger, looping.Endpoint);
+            if (looping.Probes.NoteLoop())
+                Log.Loop(_logger, looping.Endpoint);
             return new(ForwardedAnswer.Failure(Rcode.Refused), ForwardOrigin.Failed, 0);
         }
 
         var now = _time.GetTimestamp();
         var probe = new CacheProbe(query.Name, query.Type, query.DnssecOk, query.CheckingDisabled, query.WantsAuthentic);
         if (Lookup(probe, now, out var stale) is { } hit)
-            return new(hit.Answer, stale ? ForwardOrigin.Stale : ForwardOrigin.Cache, AgeOf(hit, now));
+            return new(hit.Answer, stale ? ForwardOrigin.Stale : ForwardOrigin.Cache, AgeOf(hit, now), hit.Hits);
 
         var expired = Expired(query, now);
         var asking = AskAsync(query, client);
         if (expired is not null)
         {
-            if (!await IsDoneWithinAsync(asking, ClientPatience))
+            // A server that answers other queries may only be slow, and have newer records.
+            if (!await IsDoneWithinAsync(asking, StaleTimeout) && (expired.StaleUntil != 0
+                || !Upstreams.For(query.Name).Upstreams.Any(upstream => upstream.HeardAt >= now)
+                || !await IsDoneWithinAsync(asking, _options.ForwardTotal - StaleTimeout)))
                 return ServeStale(expired);
         }
         else if (!await IsDoneWithinAsync(asking, _options.ForwardTotal))
         {
             // The question goes on: who asks again in a moment gets what came meanwhile.
-            Interlocked.Increment(ref _failed);
-            return new(ForwardedAnswer.Failure(Rcode.ServFail), ForwardOrigin.Failed, 0);
+            return Fail();
         }
 
         var answer = await asking;
         if (answer is not null && (answer.Rcode is Rcode.NoError or Rcode.NxDomain || expired is null))
             return new(answer, ForwardOrigin.Upstream, 0);
-        if (expired is not null)
-            return ServeStale(expired);
-        Interlocked.Increment(ref _failed);
-        return new(ForwardedAnswer.Failure(Rcode.ServFail), ForwardOrigin.Failed, 0);
+        return expired is null ? Fail() : ServeStale(expired);
     }
 
     public void Dispose()
@@ -190,7 +195,17 @@ internal sealed partial class Forwarder : IDisposable
     }
 
     private UpstreamSet MakeSet(HostResolvers resolvers, IReadOnlyList<DnsDomainUpstreams> domains) =>
-        new(resolvers, domains, _client, _time);
+        new(resolvers, domains, _context);
+
+    private void OnTimer()
+    {
+        Refresh();
+        foreach (var upstream in _options.UpstreamHeartbeat > TimeSpan.Zero ? Upstreams.All : [])
+        {
+            if (upstream.HeardAt is { } heardAt && _time.GetElapsedTime(heardAt) >= _options.UpstreamHeartbeat)
+                upstream.Suspect(heardAt);
+        }
+    }
 
     private CacheEntry? Expired(UpstreamQuery query, long now) =>
         _cache.Find(query) is { Answer.Rcode: Rcode.NoError or Rcode.NxDomain } entry
@@ -198,11 +213,20 @@ internal sealed partial class Forwarder : IDisposable
 
     private ForwardResult ServeStale(CacheEntry entry)
     {
+        // Another answer may have replaced it while the client waited.
+        if (entry.IsReplaced)
+            return Fail();
         var now = _time.GetTimestamp();
         entry.StaleUntil = now + Ticks(FailureRecheck);
         entry.Hit();
         Interlocked.Increment(ref _stale);
-        return new(entry.Answer, ForwardOrigin.Stale, AgeOf(entry, now));
+        return new(entry.Answer, ForwardOrigin.Stale, AgeOf(entry, now), entry.Hits);
+    }
+
+    private ForwardResult Fail()
+    {
+        Interlocked.Increment(ref _failed);
+        return new(ForwardedAnswer.Failure(Rcode.ServFail), ForwardOrigin.Failed, 0);
     }
 
     /// <summary>Joins the question already under way, or starts one.</summary>
@@ -267,21 +291,30 @@ internal sealed partial class Forwarder : IDisposable
             answer = whole;
         }
 
-        return answer;
+        return answer is not null && Array.Exists(answer.Outranking, server => server.IsUp)
+            ? answer.WithMaxTtl(FallbackTtl) with { Outranking = [] }
+            : answer;
     }
 
-    /// <summary>Twice the time that a client waits: it asks again, and what comes late is there for it.</summary>
-    private Task<ForwardedAnswer?> AskOnceAsync(UpstreamQuery query, UpstreamSet servers) =>
-        servers.For(query.Name).InOrder() is { Count: > 0 } inOrder
-            ? ServerRace.RunAsync(query, inOrder, _client, _time, _options.UpstreamTry, _options.ForwardTotal * 2, servers.Replaced)
-            : Task.FromResult<ForwardedAnswer?>(null);
+    private async Task<ForwardedAnswer?> AskOnceAsync(UpstreamQuery query, UpstreamSet servers)
+    {
+        var group = servers.For(query.Name);
+        var inOrder = group.InOrder();
+        if (inOrder.Count == 0)
+            return null;
+        foreach (var upstream in inOrder)
+            upstream.LastWanted = query;
+        // Twice the time that a client waits: it asks again, and then finds a late answer in the cache.
+        var (answer, server) = await ServerRace.RunAsync(query, inOrder, group.Kind, _context, _options.ForwardTotal * 2, servers.Replaced);
+        return server is null ? answer : answer! with { Outranking = group.Outranking(server) };
+    }
 
-    private async Task<bool> IsDoneWithinAsync(Task asking, TimeSpan patience)
+    private async Task<bool> IsDoneWithinAsync(Task asking, TimeSpan timeout)
     {
         if (asking.IsCompleted)
             return true;
         using var enough = new CancellationTokenSource();
-        await Task.WhenAny(asking, Task.Delay(patience, _time, enough.Token));
+        await Task.WhenAny(asking, Task.Delay(timeout < TimeSpan.Zero ? TimeSpan.Zero : timeout, _time, enough.Token));
         await enough.CancelAsync();
         return asking.IsCompleted;
     }
@@ -291,8 +324,7 @@ internal sealed partial class Forwarder : IDisposable
         var now = _time.GetTimestamp();
         if (answer is { Rcode: Rcode.NoError or Rcode.NxDomain })
         {
-            if (answer.Ttl > 0)
-                _cache.Put(new CacheEntry(query, answer, now, now + answer.Ttl * _time.TimestampFrequency));
+            _cache.Put(new CacheEntry(query, answer, now, now + answer.Ttl * _time.TimestampFrequency));
             return;
         }
 
@@ -329,8 +361,7 @@ internal sealed partial class Forwarder : IDisposable
         public static partial void UpstreamsChanged(ILogger logger, string servers);
 
         [LoggerMessage(Level = LogLevel.Warning,
-            Message = "DNS upstream {Upstream} forwards queries back to this node (a loop) and is not used until the upstream " +
-                "list changes")]
+            Message = "DNS upstream {Upstream} forwards queries back to this node (a loop) and is not used until that is corrected")]
         public static partial void Loop(ILogger logger, IPEndPoint upstream);
     }
 }

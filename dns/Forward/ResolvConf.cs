@@ -50,6 +50,15 @@ internal static class ResolvConf
         };
     }
 
+    /// <summary>The domains of the last <c>search</c> or <c>domain</c> line that are valid host names.</summary>
+    public static List<string> SearchDomains(string text) =>
+    [
+        .. (text.Split('\n').Select(Words).LastOrDefault(words => words is ["search" or "domain", _, ..]) ?? []).Skip(1)
+            .TakeWhile(word => word[0] is not ('#' or ';')).Select(word => word.TrimEnd('.'))
+            .Where(domain => domain.Split('.')
+                .All(label => label.Length > 0 && label.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_'))),
+    ];
+
     public static string? ReadFile(string path)
     {
         try
@@ -62,13 +71,15 @@ internal static class ResolvConf
         }
     }
 
+    private static string[] Words(string line) => line.Split([' ', '\t', '\r'], StringSplitOptions.RemoveEmptyEntries);
+
     private static HostResolvers Parse(string text)
     {
         var servers = new List<IPEndPoint>();
         var (rotate, useTcp) = (false, false);
         foreach (var line in text.Split('\n'))
         {
-            var words = line.Split([' ', '\t', '\r'], StringSplitOptions.RemoveEmptyEntries);
+            var words = Words(line);
             if (words is ["nameserver", var first, ..] && IPAddress.TryParse(first.Split('#')[0], out var address))
             {
                 var server = new IPEndPoint(address, 53);

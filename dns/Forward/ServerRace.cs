@@ -3,98 +3,142 @@ using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Dns.Forward;
 
+internal enum RaceKind
+{
+    /// <summary>Earlier servers are preferred: a later one may have other records for the same name.</summary>
+    Ordered,
+
+    /// <summary>The servers are equal, so the first answer wins.</summary>
+    Equal,
+
+    /// <summary>A query of our own, whose failure says nothing new about the server.</summary>
+    Probe,
+}
+
 /// <summary>
-/// One question to servers that stand in for each other. The first is asked; when it is slow or fails, the next one is asked
-/// besides. Every question keeps its socket to the end, so that a late answer counts, and the first answer that can be relied
-/// on wins.
+/// One query to a list of servers. The first is asked, again and again while it does not answer. The next is asked as well once the first
+/// has failed, is down, or has used up its time; and at once if the first is known to lose queries. Sockets stay open to the end, so a
+/// late answer counts.
 /// </summary>
 internal sealed class ServerRace
 {
-    /// <summary>How long those that refuse, or that no route leads to, are asked again: who restarts is back by then.</summary>
-    private static readonly TimeSpan PatienceWithRefusal = TimeSpan.FromSeconds(2);
+    /// <summary>How long servers that refuse connections are asked again: one that restarts is back by then.</summary>
+    private static readonly TimeSpan RefusalTimeout = TimeSpan.FromSeconds(2);
 
     private readonly Channel<Event> _events = Channel.CreateUnbounded<Event>(new UnboundedChannelOptions { SingleReader = true });
     private readonly CancellationTokenSource _end = new();
     private readonly List<ServerRunner> _runners = [];
     private readonly UpstreamQuery _query;
     private readonly IReadOnlyList<Upstream> _servers;
-    private readonly UpstreamClient _client;
-    private readonly TimeProvider _time;
-    private readonly TimeSpan _longestWait;
-    private readonly TimeSpan _life;
-    private readonly CancellationToken _stop;
+    private readonly RaceKind _kind;
+    private readonly ForwardContext _context;
     private readonly long _begun;
     private TimeSpan _wait;
+    private TimeSpan _repeatAt;
 
-    /// <summary>A reply to one of a server's questions; without a server: a wait is over.</summary>
+    /// <summary>A server's reply; without a runner: the timer has expired.</summary>
     private readonly record struct Event(ServerRunner? Runner, QuestionForm Form, ServerReply Reply);
 
-    private ServerRace(
-        UpstreamQuery query, IReadOnlyList<Upstream> servers, UpstreamClient client, TimeProvider time, TimeSpan longestWait, TimeSpan life,
-        CancellationToken stop)
-    {
-        (_query, _servers, _client, _time, _longestWait, _life, _stop) = (query, servers, client, time, longestWait, life, stop);
-        _begun = time.GetTimestamp();
-        _wait = Shorter(servers[0].Wait, longestWait);
-    }
+    private ServerRace(UpstreamQuery query, IReadOnlyList<Upstream> servers, RaceKind kind, ForwardContext context) =>
+        (_query, _servers, _kind, _context, _begun) = (query, servers, kind, context, context.Time.GetTimestamp());
 
-    /// <summary>The answer; an error when nobody has better; null when nobody answers.</summary>
+    private TimeSpan Age => _context.Time.GetElapsedTime(_begun);
+
     /// <param name="query">What to ask.</param>
     /// <param name="servers">At least one, in the order to ask them.</param>
-    /// <param name="client">Carries the questions.</param>
-    /// <param name="time">The clock.</param>
-    /// <param name="longestWait">After this long at most the next server is asked, or the same once more.</param>
-    /// <param name="life">When to give up.</param>
+    /// <param name="kind">How the winner is chosen.</param>
+    /// <param name="context">The sockets, the clock and the timeouts.</param>
+    /// <param name="timeout">When to give up.</param>
     /// <param name="stop">Ends it at once, without an answer.</param>
-    public static async Task<ForwardedAnswer?> RunAsync(
-        UpstreamQuery query, IReadOnlyList<Upstream> servers, UpstreamClient client, TimeProvider time, TimeSpan longestWait, TimeSpan life,
-        CancellationToken stop)
+    /// <returns>An answer and its server; without a server: an error, or null if no server replied.</returns>
+    public static async Task<(ForwardedAnswer? Answer, Upstream? Server)> RunAsync(UpstreamQuery query, IReadOnlyList<Upstream> servers,
+        RaceKind kind, ForwardContext context, TimeSpan timeout, CancellationToken stop)
     {
-        var race = new ServerRace(query, servers, client, time, longestWait, life, stop);
+        var race = new ServerRace(query, servers, kind, context);
+        ServerRunner? winner = null;
         try
         {
-            return await race.RunAsync();
+            winner = await race.RunAsync(timeout, stop);
+            return (winner?.Dialogue.Conclusion ?? (stop.IsCancellationRequested ? null : race.Failure()), winner?.Server);
         }
         finally
         {
-            race.Finish();
+            race.Finish(winner, stop.IsCancellationRequested);
         }
     }
 
-    private async Task<ForwardedAnswer?> RunAsync()
+    private async Task<ServerRunner?> RunAsync(TimeSpan timeout, CancellationToken stop)
     {
-        using var timer = _time.CreateTimer(_ => _events.Writer.TryWrite(default), null, _wait, Timeout.InfiniteTimeSpan);
-        await using var stopping = _stop.UnsafeRegister(race => ((ServerRace)race!)._events.Writer.TryWrite(default), this);
-        OpenNext();
-        while (true)
+        using var timer = _context.Time.CreateTimer(_ => _events.Writer.TryWrite(default), null, Timeout.InfiniteTimeSpan,
+            Timeout.InfiniteTimeSpan);
+        await using var stopping = stop.UnsafeRegister(race => ((ServerRace)race!)._events.Writer.TryWrite(default), this);
+        while (!stop.IsCancellationRequested)
         {
-            if (_runners.Find(runner => runner.Dialogue.Conclusion is not null) is { } winner)
-                return winner.Dialogue.Conclusion;
-            if (!GoOn())
-                return Failure();
-            var e = await _events.Reader.ReadAsync();
-            if (_stop.IsCancellationRequested)
-                return null;
-            if (e.Runner is { } runner)
-            {
-                runner.OnReply(e.Form, e.Reply);
-                continue;
-            }
+            var answered = _runners.Find(runner => runner.Dialogue.Conclusion is not null);
+            if (answered is not null && (TimeLeft(answered) <= TimeSpan.Zero || Age >= timeout))
+                return answered;
+            if (Age >= timeout)
+                break;
+            while (answered is null && _runners.Count < _servers.Count && TimeLeft(null) <= TimeSpan.Zero)
+                OpenNext();
+            if (_runners.TrueForAll(runner => runner.Dialogue.IsUseless) && !TryAgain())
+                break;
+            if (Age >= _repeatAt)
+                Repeat();
 
-            var left = _life - _time.GetElapsedTime(_begun);
-            if (left <= TimeSpan.Zero)
-                return Failure();
-            _wait = Shorter(_wait * 2, _longestWait);
-            timer.Change(Shorter(_wait, left), Timeout.InfiniteTimeSpan);
-            OnWaited();
+            var wakeAt = Min(_repeatAt, timeout);
+            if (answered is not null || _runners.Count < _servers.Count)
+                wakeAt = Min(wakeAt, Age + TimeLeft(answered));
+            if (await NextEventAsync(timer, wakeAt) is { Runner: { } replier } reply)
+                replier.OnReply(reply.Form, reply.Reply);
         }
+
+        return null;
     }
 
-    /// <summary>From servers that are of no use to the next, and round once more when there is none. False: nobody is left.</summary>
-    private bool GoOn()
+    private ValueTask<Event> NextEventAsync(ITimer timer, TimeSpan wakeAt)
     {
-        if (!_runners.TrueForAll(runner => runner.Dialogue.IsUseless) || OpenNext())
-            return true;
+        // Timers count whole milliseconds.
+        timer.Change(TimeSpan.FromMilliseconds(Math.Max(1, Math.Ceiling((wakeAt - Age).TotalMilliseconds))), Timeout.InfiniteTimeSpan);
+        // The clock may have passed the time while the timer was being set.
+        return Age >= wakeAt ? new(default(Event)) : _events.Reader.ReadAsync();
+    }
+
+    /// <summary>How much longer earlier servers are waited for.</summary>
+    /// <param name="answered">Before this runner's answer is used; null: before the next server is asked.</param>
+    private TimeSpan TimeLeft(ServerRunner? answered)
+    {
+        var left = TimeSpan.Zero;
+        foreach (var runner in _runners.TakeWhile(runner => runner != answered).Where(runner => !runner.Dialogue.IsUseless))
+        {
+            if (TimeLeftFor(runner, answered?.Dialogue.Conclusion) is var its && its > left)
+                left = its;
+        }
+
+        return left;
+    }
+
+    private TimeSpan TimeLeftFor(ServerRunner runner, ForwardedAnswer? later)
+    {
+        var server = runner.Server;
+        // It has answered, and is asked again only to be sure.
+        if (runner.Dialogue.IsDoubtful && (later is null || _kind == RaceKind.Ordered))
+            return later is null ? _context.Options.UpstreamTry : _context.PreferredTimeout - runner.Age;
+        if (_kind != RaceKind.Ordered)
+            return later is null ? server.Wait - runner.Age : TimeSpan.Zero;
+        if (server.IsLooping)
+            return TimeSpan.Zero;
+        if (!server.Losses.IsLossy)
+            return Min(_context.PreferredTimeout - runner.Age, server.UntilDown);
+        // A name that the fallback does not know may be an internal one.
+        return later is { Rcode: Rcode.NxDomain } && !server.Losses.IsLosingAll
+            ? Min(_context.SilenceTimeout - runner.Age, server.UntilDown)
+            : TimeSpan.Zero;
+    }
+
+    /// <summary>All servers have failed. False: they are not asked again.</summary>
+    private bool TryAgain()
+    {
         var again = false;
         foreach (var runner in _runners)
         {
@@ -102,68 +146,60 @@ internal sealed class ServerRace
             runner.Ask();
         }
 
-        return again || (Failure() is null && _time.GetElapsedTime(_begun) < PatienceWithRefusal);
+        return again || (Failure() is null && Age < RefusalTimeout && _servers.Any(server => !server.IsDown));
     }
 
-    private void OnWaited()
+    private void Repeat()
     {
-        // A server that answered, and is asked again only to be sure, needs no help.
-        var isSettling = _runners.Exists(runner => runner.Dialogue is { IsDoubtful: true, IsUseless: false });
-        if (!isSettling && OpenNext())
-            return;
-        foreach (var runner in _runners)
+        _wait = Min(_wait * 2, _context.Options.UpstreamTry);
+        _repeatAt = Age + _wait;
+        foreach (var runner in _runners.Where(runner => runner.Dialogue.Conclusion is null))
             runner.OnSilence();
     }
 
-    private bool OpenNext()
+    private void OpenNext()
     {
-        if (_runners.Count == _servers.Count)
-            return false;
-        var runner = new ServerRunner(
-            _query, _servers[_runners.Count], _client, _time, (from, form, reply) => _events.Writer.TryWrite(new(from, form, reply)),
-            _end.Token);
+        var server = _servers[_runners.Count];
+        var runner = new ServerRunner(_query, server, _kind == RaceKind.Probe, _context,
+            (from, form, reply) => _events.Writer.TryWrite(new(from, form, reply)), _end.Token);
         _runners.Add(runner);
+        _wait = server.Wait;
+        _repeatAt = Age + _wait;
         runner.Ask();
-        return true;
     }
 
     private ForwardedAnswer? Failure() => _runners.Select(runner => runner.Dialogue.Failure).FirstOrDefault(failure => failure is not null);
 
-    /// <summary>Who was overtaken before it had its time is listened to for the rest of it: it may be slow, not silent.</summary>
-    private void Finish()
+    /// <summary>A server that was overtaken may be slow and not silent, so it is judged only after it has had its time.</summary>
+    private void Finish(ServerRunner? winner, bool isStopped)
     {
-        var youngest = TimeSpan.MaxValue;
-        foreach (var runner in _runners)
+        var found = winner?.Dialogue.Conclusion?.Rcode == Rcode.NoError;
+        var linger = isStopped ? TimeSpan.Zero : _runners.Select(runner => runner.Linger).DefaultIfEmpty().Max();
+        if (linger <= TimeSpan.Zero)
         {
-            if (runner.IsHeard)
-                continue;
-            if (runner.Age >= _longestWait)
-                runner.ReportSilence();
-            else
-                youngest = Shorter(youngest, runner.Age);
+            End(found, isStopped);
+            return;
         }
 
-        if (youngest == TimeSpan.MaxValue)
-            End();
-        else
-            Supervisor.Begin("dns questions", "", () => FinishLaterAsync(_longestWait - youngest));
+        Supervisor.Begin("dns questions", "", async () =>
+        {
+            await Task.Delay(linger, _context.Time);
+            End(found, isStopped: false);
+        });
     }
 
-    private async Task FinishLaterAsync(TimeSpan rest)
-    {
-        await Task.Delay(rest, _time);
-        foreach (var runner in _runners)
-            runner.ReportSilence();
-        End();
-    }
-
-    private void End()
+    private void End(bool found, bool isStopped)
     {
         _end.Cancel();
         foreach (var runner in _runners)
+        {
+            if (!isStopped)
+                runner.Report(found);
             runner.Dispose();
+        }
+
         _end.Dispose();
     }
 
-    private static TimeSpan Shorter(TimeSpan a, TimeSpan b) => a < b ? a : b;
+    private static TimeSpan Min(TimeSpan a, TimeSpan b) => a < b ? a : b;
 }

@@ -7,27 +7,35 @@ namespace OverlayNet.Dns.Forward;
 /// replies.</summary>
 /// <param name="query">What is asked.</param>
 /// <param name="server">Who is asked.</param>
-/// <param name="client">Carries the questions.</param>
-/// <param name="time">The clock.</param>
+/// <param name="isProbe">The result is not recorded in the server's health, apart from its replies.</param>
+/// <param name="context">The sockets, the clock and the timeouts.</param>
 /// <param name="post">Takes replies, from any thread.</param>
 /// <param name="end">Ends whatever is under way.</param>
 internal sealed class ServerRunner(
-    UpstreamQuery query, Upstream server, UpstreamClient client, TimeProvider time,
+    UpstreamQuery query, Upstream server, bool isProbe, ForwardContext context,
     Action<ServerRunner, QuestionForm, ServerReply> post, CancellationToken end) : IDisposable
 {
     private const string Name = "dns questions";
     private readonly List<UdpQuestion> _waiting = [];
-    private readonly long _begun = time.GetTimestamp();
+    private readonly long _begun = context.Time.GetTimestamp();
     private int _turn;
     private volatile bool _heard;
-    private bool _reported;
+
+    // The first datagram is never sent again from its socket, so its answer shows that it was not lost.
+    private UdpQuestion? _first;
+    private QuestionForm? _unrepeated;
+    private volatile bool _firstAnswered;
+
+    public Upstream Server => server;
 
     public ServerDialogue Dialogue { get; private set; } = new(query, server.Abilities);
 
-    /// <summary>Whether anything came, of whatever kind.</summary>
-    public bool IsHeard => _heard;
+    public TimeSpan Age => context.Time.GetElapsedTime(_begun);
 
-    public TimeSpan Age => time.GetElapsedTime(_begun);
+    /// <summary>How long to listen for an answer to the first datagram after the race has ended.</summary>
+    public TimeSpan Linger => isProbe || _first is null || _firstAnswered || Dialogue.IsUseless || server.IsDown ? TimeSpan.Zero
+        : _heard ? server.Wait
+        : context.SilenceTimeout - Age;
 
     /// <summary>Puts the questions that are due.</summary>
     public void Ask()
@@ -50,30 +58,51 @@ internal sealed class ServerRunner(
 
     public void OnSilence()
     {
+        if (!isProbe && !_heard)
+            server.Suspect(_begun);
         if (Dialogue is { IsUseless: true, Failure: null })
         {
-            // Nobody was there: perhaps there is by now.
+            // The server refused the connection, and may be back by now.
             Dialogue = new ServerDialogue(query, server.Abilities);
+        }
+        else if (_unrepeated is { } form && !_firstAnswered)
+        {
+            Dialogue.OnSilence();
+            AskUdp(form);
         }
         else
         {
             Dialogue.OnSilence();
             lock (_waiting)
             {
-                if (_waiting.Count > 0)
-                    _waiting[_turn++ % _waiting.Count].SendAgain();
+                if (_waiting.FindAll(question => question != _first) is [_, ..] others)
+                    others[_turn++ % others.Count].SendAgain();
             }
         }
 
+        _unrepeated = null;
         Ask();
     }
 
-    /// <summary>Tells the server's record, once, when it said nothing.</summary>
-    public void ReportSilence()
+    /// <summary>Records the result in the server's health. Call it once, at the end.</summary>
+    /// <param name="found">Some server has found the name, so a timeout here was not the name's fault.</param>
+    public void Report(bool found)
     {
-        if (!_heard && !_reported)
-            server.Silent(_begun);
-        _reported = true;
+        if (!_heard)
+            server.Unanswered();
+        if (isProbe)
+            return;
+        if (Dialogue.Conclusion is not null)
+            server.Answered(query);
+        else if (Dialogue.Failure is not null)
+            server.Rejected();
+        if (!_heard)
+            server.Suspect(_begun);
+        if (_first is null || _firstAnswered || server.IsDown || !(_heard || found))
+            return;
+        server.Losses.Lost(query, timedOut: !_heard && Age >= context.PreferredTimeout);
+        if (server.Losses.IsLossy)
+            server.Probes.Start();
     }
 
     public void Dispose()
@@ -91,7 +120,7 @@ internal sealed class ServerRunner(
         UdpQuestion? question = null;
         try
         {
-            question = client.OpenUdp(server.Endpoint, query, form);
+            question = context.Client.OpenUdp(server.Endpoint, query, form);
             question.Send();
         }
         catch (SocketException)
@@ -101,6 +130,8 @@ internal sealed class ServerRunner(
             return;
         }
 
+        if (_first is null)
+            (_first, _unrepeated) = (question, form);
         lock (_waiting)
             _waiting.Add(question);
         Supervisor.Begin(Name, server.Endpoint.ToString(), () => ReceiveAsync(question, form));
@@ -110,8 +141,11 @@ internal sealed class ServerRunner(
     {
         try
         {
-            var reply = await client.ReceiveUdpAsync(question, query, server.Endpoint.ToString(), end);
+            var reply = await context.Client.ReceiveUdpAsync(question, query, server.Endpoint.ToString(), end);
+            _firstAnswered |= question == _first;
             Hear(question.Age);
+            if (question == _first && !isProbe)
+                server.Losses.Answered();
             post(this, form, reply);
         }
         catch (SocketException)
@@ -132,7 +166,7 @@ internal sealed class ServerRunner(
     {
         try
         {
-            var reply = await client.AskTcpAsync(server.Endpoint, query, form, end);
+            var reply = await context.Client.AskTcpAsync(server.Endpoint, query, form, end);
             Hear(null);
             post(this, form, reply);
         }

@@ -1,118 +1,151 @@
 using System.Net;
-using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Dns.Forward;
 
 /// <summary>
-/// One server: what it can do, how soon it answers, and whether anything comes from it at all. Silence about one name is no
-/// sign by itself; after three questions in a row, with nothing else heard meanwhile, it is asked last and probed after 250 ms,
-/// 500 ms, ... 8 s until it answers, whatever it says.
+/// What is known about one server: what it supports, how fast it is, and its health. A timeout for one name only makes it a suspect,
+/// which <see cref="UpstreamProbes"/> then checks. It is down if it answers neither probes nor queries.
 /// </summary>
-internal sealed class Upstream(IPEndPoint endpoint, UpstreamClient client, TimeProvider time, CancellationToken stopProbing)
+internal sealed class Upstream
 {
-    private const int SilencesToOpen = 3;
-    private static readonly TimeSpan FirstProbe = TimeSpan.FromMilliseconds(250);
-    private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(8);
-    private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan ShortestWait = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan WaitForStranger = TimeSpan.FromMilliseconds(400);
+    private const int RejectionsToReport = 3;
+    private static readonly TimeSpan MinWait = TimeSpan.FromMilliseconds(100), InitialWait = TimeSpan.FromMilliseconds(400);
 
-    // The root's name servers: what any recursive or forwarding server can answer.
-    private static readonly UpstreamQuery ProbeQuery = new([0], RrType.NS, false, false, false);
-
+    private readonly ForwardContext _context;
     private readonly Lock _lock = new();
-    private int _silences;
-    private long _heardAt = time.GetTimestamp();
+    private long? _heardAt;
+    private long? _suspectedAt;
+    private TimeSpan _slowAnswer;
     private double? _smoothed;
     private double _deviation;
-    private volatile bool _silent;
-    private volatile bool _looping;
+    private int _rejections;
     private long _queries;
     private long _failed;
 
-    public IPEndPoint Endpoint => endpoint;
+    /// <param name="stop">Ends its probes.</param>
+    public Upstream(IPEndPoint endpoint, ForwardContext context, CancellationToken stop)
+    {
+        (Endpoint, _context) = (endpoint, context);
+        Abilities = new ServerAbilities(context.Time);
+        Losses = new LossHistory(context.Time);
+        Probes = new UpstreamProbes(this, context, stop);
+    }
 
-    public ServerAbilities Abilities { get; } = new(time);
+    public IPEndPoint Endpoint { get; }
 
-    /// <summary>Nothing comes from it.</summary>
-    public bool IsSilent => _silent;
+    public ServerAbilities Abilities { get; }
+
+    public LossHistory Losses { get; }
+
+    public UpstreamProbes Probes { get; }
+
+    /// <summary>The last query that it answered, and the last that was meant for it. Some servers drop the standard probes.</summary>
+    public UpstreamQuery? LastAnswered { get; private set; }
+
+    /// <inheritdoc cref="LastAnswered"/>
+    public UpstreamQuery? LastWanted { get; set; }
+
+    /// <summary>It has not answered since a query timed out.</summary>
+    public bool IsSuspect => UntilDown != TimeSpan.MaxValue;
+
+    public bool IsDown => UntilDown <= TimeSpan.Zero;
 
     /// <summary>It sends its queries to us.</summary>
-    public bool IsLooping { get => _looping; set => _looping = value; }
+    public bool IsLooping => Probes.FoundLoop;
+
+    public bool IsUp => !IsDown && !IsLooping;
+
+    /// <summary>It answers clients' queries and probes only with errors.</summary>
+    public bool IsRejecting => Volatile.Read(ref _rejections) >= RejectionsToReport && Probes.WasRejected;
 
     public long Queries => Interlocked.Read(ref _queries);
 
     public long Failed => Interlocked.Read(ref _failed);
 
-    /// <summary>How long an answer is worth waiting for before more is done (RFC 6298 §2, in milliseconds).</summary>
+    /// <summary>How much longer it may stay silent; <see cref="TimeSpan.MaxValue"/> if it is not a suspect.</summary>
+    public TimeSpan UntilDown
+    {
+        get
+        {
+            lock (_lock)
+            {
+                var timeout = _slowAnswer * 2 > _context.SilenceTimeout ? _slowAnswer * 2 : _context.SilenceTimeout;
+                return _suspectedAt is { } since ? timeout - _context.Time.GetElapsedTime(since) : TimeSpan.MaxValue;
+            }
+        }
+    }
+
+    /// <summary>The time after which a query is repeated (RFC 6298 §2, in milliseconds).</summary>
     public TimeSpan Wait
     {
         get
         {
             lock (_lock)
             {
-                if (_smoothed is not { } smoothed)
-                    return WaitForStranger;
-                var wait = TimeSpan.FromMilliseconds(smoothed + 4 * _deviation);
-                return wait > ShortestWait ? wait : ShortestWait;
+                var wait = _smoothed is { } smoothed ? TimeSpan.FromMilliseconds(smoothed + 4 * _deviation) : InitialWait;
+                return wait < MinWait ? MinWait : wait > _context.Options.UpstreamTry ? _context.Options.UpstreamTry : wait;
             }
+        }
+    }
+
+    /// <returns>Null: it has never answered.</returns>
+    public long? HeardAt
+    {
+        get
+        {
+            lock (_lock)
+                return _heardAt;
         }
     }
 
     public void Asked() => Interlocked.Increment(ref _queries);
 
-    /// <summary>Something came from it.</summary>
-    /// <param name="after">Since the question was sent; null when it was sent more than once.</param>
-    public void Heard(TimeSpan? after)
+    public void Unanswered() => Interlocked.Increment(ref _failed);
+
+    /// <summary>Records a reply of any kind.</summary>
+    /// <param name="roundTrip">Null if the datagram was sent more than once, or the reply came over TCP.</param>
+    public void Heard(TimeSpan? roundTrip)
     {
         lock (_lock)
         {
-            _heardAt = time.GetTimestamp();
-            _silences = 0;
-            _silent = false;
-            if (after is not { TotalMilliseconds: var sample })
+            if (IsDown)
+                Losses.Clear();
+            // The first reply of all, or after a timeout, shows how long even a simple query may take.
+            if (roundTrip is { } slow && slow < _context.PreferredTimeout && (_heardAt is null || _suspectedAt is not null))
+                _slowAnswer = slow;
+            (_heardAt, _suspectedAt) = (_context.Time.GetTimestamp(), null);
+            if (roundTrip is not { TotalMilliseconds: var sample })
                 return;
             _deviation = _smoothed is { } smoothed ? 0.75 * _deviation + 0.25 * Math.Abs(smoothed - sample) : sample / 2;
             _smoothed = 0.875 * (_smoothed ?? sample) + 0.125 * sample;
         }
     }
 
-    /// <summary>A question had no reply of any kind.</summary>
-    /// <param name="since">When it was put; who answered others since then is not silent.</param>
-    public void Silent(long since)
+    /// <summary>Starts probes, unless the server has answered anything since that time.</summary>
+    public void Suspect(long since)
     {
-        Interlocked.Increment(ref _failed);
         lock (_lock)
         {
-            if (_heardAt > since || ++_silences < SilencesToOpen || _silent)
+            if (_heardAt > since || _suspectedAt is not null)
                 return;
-            _silent = true;
+            _suspectedAt = _context.Time.GetTimestamp();
         }
 
-        Supervisor.Begin("dns probes", endpoint.ToString(), ProbeUntilHeardAsync);
+        Probes.Start();
     }
 
-    /// <summary>Puts a question that only we would ask; whoever passes it back to us is a loop, and may not answer it.</summary>
-    public Task ProbeForLoopAsync(UpstreamQuery query) => ProbeAsync(query);
-
-    private Task ProbeAsync(UpstreamQuery query) =>
-        ServerRace.RunAsync(query, [this], client, time, ProbeTimeout, ProbeTimeout, stopProbing);
-
-    private async Task ProbeUntilHeardAsync()
+    /// <summary>Records that it answered a client's query with records, or said that there are none.</summary>
+    public void Answered(UpstreamQuery query)
     {
-        var pause = FirstProbe;
-        try
-        {
-            while (_silent)
-            {
-                await Task.Delay(pause, time, stopProbing);
-                await ProbeAsync(ProbeQuery);
-                pause = pause * 2 < LongestPause ? pause * 2 : LongestPause;
-            }
-        }
-        catch (OperationCanceledException)
-        {
-            // The server stops, or has other upstreams now.
-        }
+        LastAnswered = query;
+        Volatile.Write(ref _rejections, 0);
+    }
+
+    /// <summary>Records that it answered a client's query with an error.</summary>
+    public void Rejected()
+    {
+        // Ever more rarely: the errors may all be for one domain.
+        if (Interlocked.Increment(ref _rejections) is >= RejectionsToReport and var count && int.IsPow2(count + 1))
+            Probes.CheckRejection();
     }
 }

@@ -47,7 +47,11 @@ internal sealed class UpstreamClient(TimeProvider time, Func<AddressFamily, Sock
         {
             var length = await question.Socket.ReceiveAsync(buffer, SocketFlags.None, stop);
             if (Matches(message, buffer, length, exactCase: true))
+            {
+                RestoreCase(buffer.AsSpan(0, length), message.AsSpan(Header.Size, query.Name.Length), query.Name);
                 return Read(buffer.AsSpan(0, length), query, source, mixed);
+            }
+
             if (ErrorWithoutQuestion(message, buffer.AsSpan(0, length)) is { } error)
                 return new(ReplyKind.Answer, error, mixed);
             Interlocked.Increment(ref _mismatches);
@@ -80,6 +84,13 @@ internal sealed class UpstreamClient(TimeProvider time, Func<AddressFamily, Sock
         return Matches(message, answer, answer.Length, exactCase: false)
             ? Read(answer, query, upstream.ToString(), mixed: false)
             : new(ReplyKind.Malformed, null, WasMixed: false);
+    }
+
+    /// <summary>Undoes the random letter case in the question and its copies, which names in record data may point to.</summary>
+    private static void RestoreCase(Span<byte> answer, ReadOnlySpan<byte> sent, ReadOnlySpan<byte> name)
+    {
+        for (int at; (at = answer.IndexOf(sent)) >= 0; answer = answer[(at + sent.Length)..])
+            name.CopyTo(answer[at..]);
     }
 
     private static ServerReply Read(ReadOnlySpan<byte> message, UpstreamQuery query, string source, bool mixed)

@@ -13,23 +13,35 @@ internal sealed class UpstreamGroup(string domain, IReadOnlyList<Upstream> upstr
 
     public IReadOnlyList<Upstream> Upstreams => upstreams;
 
-    /// <summary>Whom to ask now, in this order: those that nothing comes from last, but even then somebody.</summary>
+    public RaceKind Kind => rotate ? RaceKind.Equal : RaceKind.Ordered;
+
+    /// <summary>Why no server can be used; null: one can.</summary>
+    public DnsOutage? Outage => upstreams.Concat(substitutes).ToList() is var all && all.Exists(one => one.IsUp && !one.IsRejecting)
+        ? null
+        : new DnsOutage(domain, [.. all.Select(one => (one.Endpoint,
+            one.IsLooping ? UpstreamFault.Loop : one.IsDown ? UpstreamFault.Down : UpstreamFault.Rejecting))]);
+
+    /// <summary>The servers to ask now, in this order. Those that are down come last.</summary>
     public IReadOnlyList<Upstream> InOrder()
     {
         var first = rotate && upstreams.Count > 0 ? (int)(Interlocked.Increment(ref _turn) % (uint)upstreams.Count) : 0;
         var usable = Usable(upstreams, first);
-        return substitutes.Count > 0 && usable.TrueForAll(upstream => upstream.IsSilent) ? [.. Usable(substitutes, 0), .. usable] : usable;
+        return substitutes.Count > 0 && usable.TrueForAll(upstream => upstream.IsDown) ? [.. Usable(substitutes, 0), .. usable] : usable;
     }
+
+    /// <summary>The servers that the host would ask before this one.</summary>
+    public Upstream[] Outranking(Upstream server) =>
+        rotate && upstreams.Contains(server) ? [] : [.. upstreams.Concat(substitutes).TakeWhile(other => other != server)];
 
     private static List<Upstream> Usable(IReadOnlyList<Upstream> upstreams, int first)
     {
         var usable = new List<Upstream>(upstreams.Count);
-        foreach (var silent in (ReadOnlySpan<bool>)[false, true])
+        foreach (var down in (ReadOnlySpan<bool>)[false, true])
         {
             for (var i = 0; i < upstreams.Count; i++)
             {
                 var upstream = upstreams[(first + i) % upstreams.Count];
-                if (!upstream.IsLooping && upstream.IsSilent == silent && !usable.Contains(upstream))
+                if (!upstream.IsLooping && upstream.IsDown == down && !usable.Contains(upstream))
                     usable.Add(upstream);
             }
         }

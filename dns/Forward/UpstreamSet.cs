@@ -1,23 +1,15 @@
-using System.Collections.Concurrent;
 using System.Net;
-using System.Security.Cryptography;
-using System.Text;
 
 namespace OverlayNet.Dns.Forward;
 
-/// <summary>All groups of upstreams of one configuration, and the search for loops among them. Immutable but for health.</summary>
+/// <summary>All groups of upstreams of one configuration. Immutable, except for their health.</summary>
 internal sealed class UpstreamSet : IDisposable
 {
-    // Not below the cluster domain, which may rightly be forwarded to us; not a special-use name that forwarders
-    // answer by themselves.
-    private static readonly byte[] ProbeDomain = DnsName.Encode("loop-probe.internal");
-
     private readonly CancellationTokenSource _stop = new();
-    private readonly ConcurrentDictionary<string, Upstream> _probes = new();
     private readonly UpstreamGroup[] _groups;
     private readonly UpstreamGroup _default;
 
-    public UpstreamSet(HostResolvers resolvers, IReadOnlyList<DnsDomainUpstreams> domains, UpstreamClient client, TimeProvider time)
+    public UpstreamSet(HostResolvers resolvers, IReadOnlyList<DnsDomainUpstreams> domains, ForwardContext context)
     {
         Resolvers = resolvers;
         Domains = domains;
@@ -29,7 +21,7 @@ internal sealed class UpstreamSet : IDisposable
             foreach (var endpoint in endpoints)
             {
                 if (!known.TryGetValue(endpoint, out var upstream))
-                    known[endpoint] = upstream = new Upstream(endpoint, client, time, _stop.Token);
+                    known[endpoint] = upstream = new Upstream(endpoint, context, _stop.Token);
                 members.Add(upstream);
             }
 
@@ -65,28 +57,7 @@ internal sealed class UpstreamSet : IDisposable
         return _default;
     }
 
-    /// <summary>Asks every upstream for a name only we would ask for; whoever passes it back to us is a loop.</summary>
-    public void StartLoopProbes()
-    {
-        foreach (var upstream in All)
-        {
-            var token = Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(16));
-            _probes[token] = upstream;
-            byte[] name = [(byte)token.Length, .. Encoding.ASCII.GetBytes(token), .. ProbeDomain];
-            _ = upstream.ProbeForLoopAsync(new UpstreamQuery(name, RrType.TXT, false, false, false));
-        }
-    }
-
-    /// <summary>The upstream whose probe this name is; it is then out of use.</summary>
-    public Upstream? RecogniseLoop(ReadOnlySpan<byte> name)
-    {
-        if (!name.EndsWith(ProbeDomain) || name.Length != ProbeDomain.Length + 33)
-            return null;
-        if (!_probes.TryGetValue(Encoding.ASCII.GetString(name.Slice(1, 32)), out var upstream))
-            return null;
-        upstream.IsLooping = true;
-        return upstream;
-    }
+    public IEnumerable<DnsOutage> Outages => _groups.Prepend(_default).Select(group => group.Outage).OfType<DnsOutage>();
 
     /// <summary>Ends all questions under way.</summary>
     public void Dispose() => _stop.Cancel();

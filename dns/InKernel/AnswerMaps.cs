@@ -52,13 +52,17 @@ internal struct AnswerKey : IEquatable<AnswerKey>
     }
 }
 
-/// <summary>The one record of an answer as it goes out: owner C00C, type, class, TTL, length, address. 16 or 28 octets, then 0.</summary>
+/// <summary>
+/// The one record of an answer as it goes out: owner C00C, type, class, TTL, length, address. 16 or 28 octets, then 0. An empty answer
+/// has the root's SOA record instead, which starts with 0.
+/// </summary>
 [InlineArray(Size)]
 internal struct AnswerRecord
 {
-    public const int Size = 32;
+    public const int Size = 40;
     public const int Ipv4Record = 16;
     public const int Ipv6Record = 28;
+    public const int SoaRecord = 33;
 
     private byte _first;
 }
@@ -141,7 +145,7 @@ internal struct AnswerCounters
 internal sealed class AnswerMaps : IDisposable
 {
     /// <summary>Questions answered in the kernel at a time; memory is taken as they come.</summary>
-    public const int MostAnswers = 32768;
+    public const int MaxAnswers = 131072;
 
     private const int MostListeners = 16384, MostClients = 8192;
 
@@ -174,7 +178,7 @@ internal sealed class AnswerMaps : IDisposable
         try
         {
             return new AnswerMaps(
-                Make(BpfMapType.Hash, "on.dns.answers", AnswerKey.Size, AnswerRecord.Size, MostAnswers, BpfMapFlags.NoPreallocation),
+                Make(BpfMapType.Hash, "on.dns.answers", AnswerKey.Size, AnswerRecord.Size, MaxAnswers, BpfMapFlags.NoPreallocation),
                 Make(BpfMapType.Hash, "on.dns.listen", Unsafe.SizeOf<ListenerKey>(), Unsafe.SizeOf<ListenerValue>(), MostListeners,
                     BpfMapFlags.NoPreallocation),
                 Make(BpfMapType.LruHash, "on.dns.clients", 16, Unsafe.SizeOf<ClientWindow>(), MostClients),

@@ -49,7 +49,14 @@ internal sealed partial class AnswerProgram
     /// <summary>The OPT behind the record; r8 becomes the octets added, without the OPT's, which the query had, too.</summary>
     private void WriteAnswer()
     {
-        BpfLabel four = new("A"), sized = new("size known");
+        // r8 = record[0] == 0 ? 33 : type == A ? 16 : 28; opt = record + r8
+        BpfLabel four = new("A"), some = new("an address"), sized = new("size known");
+        _b.Load(BpfSize.Byte, R8, Frame, Answer);
+        _b.JumpIf(BpfCondition.NotEqual, R8, 0, some);
+        _b.Move(R8, AnswerRecord.SoaRecord);
+        WriteOpt(AnswerRecord.SoaRecord);
+        _b.Jump(sized);
+        _b.Mark(some);
         _b.Load(BpfSize.Byte, R1, Frame, Tail + 1);
         _b.JumpIf(BpfCondition.Equal, R1, (int)RrType.A, four);
         _b.Move(R8, AnswerRecord.Ipv6Record);
@@ -117,7 +124,14 @@ internal sealed partial class AnswerProgram
         _b.Alu(BpfArithmetic.And, R1, Cd);
         _b.Alu(BpfArithmetic.Or, R1, Ra);
         _b.Store(BpfSize.Byte, Frame, dns + 3, R1);
+        // An address is in the answer section, and the SOA record in the authority section.
+        BpfLabel empty = new("no address"), counted = new("record counted");
+        _b.JumpIf(BpfCondition.Equal, R8, AnswerRecord.SoaRecord, empty);
         _b.Store(BpfSize.Half, Frame, dns + 6, Swapped(1));
+        _b.Jump(counted);
+        _b.Mark(empty);
+        _b.Store(BpfSize.Half, Frame, dns + 8, Swapped(1));
+        _b.Mark(counted);
 
         void Swap(BpfSize size, int first, int second)
         {

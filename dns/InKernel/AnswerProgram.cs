@@ -23,7 +23,7 @@ internal sealed partial class AnswerProgram
     // The frame, downwards from r10.
     private const int Ip = -64, Packet = Ip - Ethernet,
         Key = -160, Name = Key + AnswerKey.NameAt, Listener = -184, Client = -200, Window = -216,
-        Tail = -232, Answer = -272, Generation = -280;
+        Tail = -232, Answer = -280, Generation = -288;
 
     /// <summary>In a packet's tc_index: looked at already, at the asker's port, and left to the daemon. The bridge's program need not look
     /// again.</summary>

@@ -15,10 +15,10 @@ namespace OverlayNet.Dns.InKernel;
 public sealed record KernelAnswerCounts(long Answered, long Edns, long Passed, long Limited, int Names, int Devices);
 
 /// <summary>
-/// Answers given by the kernel, where the query arrives, to questions that the server answered before: one address that is the same
-/// for all clients with the same scope (networks and search order). Each is put in when the server first gives it, and taken out before
-/// the server's <see cref="DnsServer.Apply"/> that changes it returns. The programs hold the maps, so answers go on for as long as
-/// somebody keeps the links that <see cref="Attach"/> gives, whether or not this process lives.
+/// Answers that the kernel gives where a query arrives: one address, or none, that is the same for all clients with the same scope
+/// (networks and search order). Each is put in when the server first gives it, and taken out before the <see cref="DnsServer.Apply"/> that
+/// changes it returns. The programs hold the maps, so answers go on for as long as somebody keeps the links that <see cref="Attach"/>
+/// gives, whether or not this process lives.
 /// </summary>
 public sealed class KernelAnswers : IDisposable
 {
@@ -264,33 +264,35 @@ public sealed class KernelAnswers : IDisposable
     /// <param name="scope">From <see cref="NumberOf"/>.</param>
     /// <param name="type">A or AAAA.</param>
     /// <param name="name">As asked, lower-case wire form with the root octet.</param>
-    /// <param name="record">16 or 28 octets.</param>
-    internal void Learn(int version, uint scope, ushort type, ReadOnlySpan<byte> name, ReadOnlySpan<byte> record)
+    /// <param name="record">See <see cref="AnswerRecord"/>.</param>
+    /// <returns>Whether it was put in, and was not there before.</returns>
+    internal bool Learn(int version, uint scope, ushort type, ReadOnlySpan<byte> name, ReadOnlySpan<byte> record)
     {
         if (name.Length > AnswerKey.NameRoom || !_lock.TryEnter())
-            return;
+            return false;
         try
         {
             if (version != _version || _links.Count == 0)
-                return;
+                return false;
             var key = AnswerKey.Of(scope, type, name);
-            if (_known.Count >= AnswerMaps.MostAnswers)
+            if (_known.Count >= AnswerMaps.MaxAnswers)
             {
                 if (_time.GetElapsedTime(_emptiedAt) < EmptyAgainAfter)
-                    return;
+                    return false;
                 Empty();
             }
 
             if (_known.Contains(key))
-                return;
+                return false;
             var value = default(AnswerRecord);
             record.CopyTo(value);
             _maps.Answers.Set(key, value);
-            _known.Add(key);
+            return _known.Add(key);
         }
         catch (KernelException)
         {
             // No memory: the server goes on answering.
+            return false;
         }
         finally
         {

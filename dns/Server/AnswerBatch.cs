@@ -134,7 +134,8 @@ internal sealed unsafe class AnswerBatch : IDisposable
             ref var first = ref _answers[i];
             if (first.Members == 0)
                 continue;
-            var merge = first.Members >= FewestMerged && socket.Segments;
+            // The kernel does not fragment segments.
+            var merge = first.Members >= FewestMerged && socket.Segments && first.Length <= Limits.EdnsUdp;
             if (merge)
                 Merged += first.Members - 1;
             for (var member = i; member >= 0; member = _answers[member].Next)

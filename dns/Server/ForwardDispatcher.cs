@@ -20,6 +20,7 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
     private readonly ClientQuota _waiting = new(options.ForwardsInFlight * WaitingPerQuestion,
         options.ForwardsPerClient * WaitingPerQuestion);
     private long _cacheHits;
+    private TaskCompletionSource _namesChanged = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Queries that wait for an answer from outside.</summary>
     public int InFlight => _waiting.Taken;
@@ -28,6 +29,10 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
     public long Refused => _waiting.Refused + forwarder.Refused;
 
     public long CacheHits => Interlocked.Read(ref _cacheHits);
+
+    /// <summary>Makes waiting queries look at the cluster's names again.</summary>
+    public void NamesChanged() =>
+        Interlocked.Exchange(ref _namesChanged, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
 
     public unsafe int TryAnswerFromCache(QueryProcessor processor, byte* packet, in ClientAddress client, long now)
     {
@@ -40,16 +45,17 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
         if (forwarder.Lookup(probe, now, out var stale) is not { } entry)
             return QueryProcessor.Forward;
         _cacheHits++;
-        return processor.WriteForwarded(entry.Answer, forwarder.AgeOf(entry, now), stale ? Forwarder.StaleTtl : null, tcp: false, client);
+        return processor.WriteForwarded(entry.Answer, forwarder.AgeOf(entry, now), stale ? Forwarder.StaleTtl : null, tcp: false, client,
+            entry.Hits);
     }
 
     public bool TrySubmit(ListenerSocket socket, ReadOnlySpan<byte> packet, ReadOnlySpan<byte> address, in ClientAddress client,
-        ListenerView view)
+        ListenerView view, bool mayBeFromNslookup)
     {
         if (!_waiting.TryTake(client))
             return false;
-        ThreadPool.UnsafeQueueUserWorkItem(new PendingQuery(this, socket, packet.ToArray(), address.ToArray(), client, view),
-            preferLocal: false);
+        ThreadPool.UnsafeQueueUserWorkItem(
+            new PendingQuery(this, socket, packet.ToArray(), address.ToArray(), client, view, mayBeFromNslookup), preferLocal: false);
         return true;
     }
 
@@ -84,13 +90,46 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
                 fallback = resolver.ReachesOutside ? outside : fallback;
             }
 
+            // Docker's resolver knows links too, but is not asked on an internal network or if the node has its own upstream servers.
+            if (redirected is not null && view.Neighbours!.FindLink(redirected.Name, client.ToIPAddress()) is { } linked)
+                return Finish(packet, tcp, client, view, null, neighbour: linked);
             view = fallback;
         }
 
-        var result = Parse(packet, tcp, client, view, out _) is { } query
-            ? await forwarder.ResolveAsync(query, client)
-            : (ForwardResult?)null;
-        return Finish(packet, tcp, client, view, result);
+        Task<ForwardResult>? asking = null;
+        while (Volatile.Read(ref _namesChanged).Task is var changed && Parse(packet, tcp, client, view, out _) is { } query)
+        {
+            asking ??= forwarder.ResolveAsync(query, client);
+            // A client that waits for a new service must not also wait for a slow upstream.
+            if (!MayBecomeOurs(query.Name, view.ScopeOf(client)) || await Task.WhenAny(asking, changed) == asking)
+                return Finish(packet, tcp, client, view, await asking);
+        }
+
+        return Finish(packet, tcp, client, view, null);
+    }
+
+    /// <summary>Whether a name is <c>tasks.NAME</c> or <c>NAME.NETWORK</c>.</summary>
+    private static bool MayBecomeOurs(ReadOnlySpan<byte> name, Scope scope) => name.Length > name[0] + 2
+        && (name.StartsWith("\u0005tasks"u8) || scope.Find(name[(name[0] + 1)..^1]) is not null);
+
+    /// <returns>The answer for the name's first label; null: the query is not from BusyBox's nslookup.</returns>
+    private unsafe byte[]? AnswerNslookup(byte[] packet, in ClientAddress client, ListenerView view)
+    {
+        var worker = workers.Rent();
+        try
+        {
+            worker.Load(packet);
+            if (!worker.Processor.Query.TryParseQuestion(worker.Packet, packet.Length)
+                || !view.Nslookups!.Check(client, worker.Processor.Query.Name.ToArray()))
+                return null;
+            var length = worker.Processor.Process(worker.Packet, packet.Length, tcp: false, client, view.Relay?.Fallback ?? view,
+                again: true, asFirstLabel: true);
+            return length > 0 ? worker.Answer(length).ToArray() : null;
+        }
+        finally
+        {
+            workers.Return(worker);
+        }
     }
 
     private unsafe UpstreamQuery? Parse(byte[] packet, bool tcp, in ClientAddress client, ListenerView view, out WithheldAnswer withheld)
@@ -139,7 +178,7 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
                 var unsure = result is { Answer.Rcode: Rcode.NxDomain } && !view.Zone.Synced;
                 length = result is not { } known || unsure
                     ? processor.Fail(Rcode.ServFail, tcp, client)
-                    : processor.WriteForwarded(known.Answer, known.Age, known.FixedTtl, tcp, client);
+                    : processor.WriteForwarded(known.Answer, known.Age, known.FixedTtl, tcp, client, known.Turn);
             }
 
             return worker.Answer(length).ToArray();
@@ -151,8 +190,8 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
     }
 
     private sealed class PendingQuery(
-        ForwardDispatcher owner, ListenerSocket socket, byte[] packet, byte[] address, ClientAddress client, ListenerView view)
-            : IThreadPoolWorkItem
+        ForwardDispatcher owner, ListenerSocket socket, byte[] packet, byte[] address, ClientAddress client, ListenerView view,
+        bool mayBeFromNslookup) : IThreadPoolWorkItem
     {
         public void Execute() => Supervisor.Begin("dns forwards", "", RunAsync);
 
@@ -160,7 +199,8 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
         {
             try
             {
-                var answer = await owner.AnswerAsync(packet, tcp: false, client, view);
+                var answer = (mayBeFromNslookup ? owner.AnswerNslookup(packet, client, view) : null)
+                    ?? await owner.AnswerAsync(packet, tcp: false, client, view);
                 if (answer.Length > 0)
                     socket.Send(answer, address);
             }

@@ -10,5 +10,5 @@ internal interface IForwardSink
 
     /// <summary>Takes a copy and answers later through the socket. False: too much in flight.</summary>
     bool TrySubmit(ListenerSocket socket, ReadOnlySpan<byte> packet, ReadOnlySpan<byte> address, in ClientAddress client,
-        ListenerView view);
+        ListenerView view, bool mayBeFromNslookup);
 }

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Runtime.InteropServices;
 using OverlayNet.Dns.Answer;
-using OverlayNet.Dns.InKernel;
 using OverlayNet.Dns.Interop;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
@@ -18,8 +17,9 @@ internal sealed unsafe class UdpLoop : IDisposable
     private const string Name = "dns-udp";
     private const int Batch = 64;
     // An odd number of cache lines, so that the starts of the buffers do not all fall on the same few cache sets.
-    private const int BufferSize = 23 * 64;
-    private const int AddressSize = 32;
+    private const int BufferSize = 131 * 64;
+    private const int MaxQuery = 1472;
+    private const int AddressSize = 32, PortAt = 2;
     private const int MostEvents = 64;
 
     // A socket may take this many batches in a row before the others get their turn.
@@ -33,7 +33,7 @@ internal sealed unsafe class UdpLoop : IDisposable
     private readonly QueryProcessor _processor;
     private readonly RateLimiter _limiter;
     private readonly IForwardSink _forward;
-    private readonly KernelAnswers? _kernel;
+    private readonly KernelLearner? _kernel;
     private readonly TimeProvider _time;
     private readonly Thread _thread;
     private readonly int _epoll;
@@ -55,7 +55,7 @@ internal sealed unsafe class UdpLoop : IDisposable
     private int _written;
 
     public UdpLoop(int number, QueryProcessor processor, RateLimiter limiter, IForwardSink forward, TimeProvider time,
-        KernelAnswers? kernel)
+        KernelLearner? kernel)
     {
         _processor = processor;
         _limiter = limiter;
@@ -72,7 +72,8 @@ internal sealed unsafe class UdpLoop : IDisposable
 
         const int PerMessage = 64 + 16 + AddressSize + BufferSize;
         _memory = NativeMemory.AlignedAlloc(Batch * PerMessage, 64);
-        NativeMemory.Clear(_memory, Batch * PerMessage);
+        // Most of the buffers' pages are never touched.
+        NativeMemory.Clear(_memory, Batch * (PerMessage - BufferSize));
         _receive = (Libc.SeveralMessages*)_memory;
         _vectors = (Libc.IoVector*)(_receive + Batch);
         _addresses = (byte*)(_vectors + Batch);
@@ -80,7 +81,7 @@ internal sealed unsafe class UdpLoop : IDisposable
         for (var i = 0; i < Batch; i++)
         {
             _vectors[i].Base = _buffers + i * BufferSize;
-            _vectors[i].Length = BufferSize;
+            _vectors[i].Length = MaxQuery;
             _receive[i].Header.Name = _addresses + i * AddressSize;
             _receive[i].Header.NameLength = AddressSize;
             _receive[i].Header.Vectors = _vectors + i;
@@ -232,22 +233,24 @@ internal sealed unsafe class UdpLoop : IDisposable
             int answer;
             if (_limiter.Allow(client, now, out var slip))
             {
+                _processor.SourcePort = *(ushort*)(_addresses + i * AddressSize + PortAt);
                 answer = _processor.Process(packet, length, tcp: false, client, view);
                 if (answer == QueryProcessor.Forward)
                 {
-                    if (view.Relay is null)
+                    if (view.Relay is null && !_processor.MayBeFromNslookup)
                         answer = _forward.TryAnswerFromCache(_processor, packet, client, now);
                     if (answer == QueryProcessor.Forward)
                     {
                         var address = new ReadOnlySpan<byte>(_addresses + i * AddressSize, (int)_receive[i].Header.NameLength);
-                        answer = _forward.TrySubmit(socket, new ReadOnlySpan<byte>(packet, length), address, client, view)
+                        answer = _forward.TrySubmit(socket, new ReadOnlySpan<byte>(packet, length), address, client, view,
+                            _processor.MayBeFromNslookup)
                             ? QueryProcessor.Drop
                             : _processor.Fail(Rcode.ServFail, tcp: false, client);
                     }
                 }
-                else if (_processor is { Scope.KernelNumber: not 0 and var scope, LastingRecord: { IsEmpty: false } record })
+                else if (_processor is { Scope.KernelNumber: not 0, IsLasting: true })
                 {
-                    _kernel?.Learn(version, scope, _processor.Query.Type, _processor.Query.Name, record);
+                    _kernel?.Learn(version, _processor, client, view);
                 }
             }
             else

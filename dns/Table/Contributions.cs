@@ -11,6 +11,9 @@ internal enum ContributionKind : byte
     Tasks,
     Port,
     Endpoint,
+
+    /// <summary><c>name.service</c>, the target of SRV records.</summary>
+    Backend,
     EndpointAlias,
     ServicePointer,
     EndpointPointer,
@@ -57,7 +60,7 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
         {
             sink.Add(name[..length], new(ContributionKind.Endpoint, endpoint));
             if (service is not null && DnsName.TryAppend(service.Name, name, ref length))
-                sink.Add(name[..length], new(ContributionKind.Endpoint, endpoint));
+                sink.Add(name[..length], new(ContributionKind.Backend, endpoint));
         }
 
         foreach (var alias in endpoint.Aliases)
@@ -106,7 +109,7 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
             case ContributionKind.Port:
                 CollectPort((DnsService)owner, (DnsPort)contribution.Detail!, records);
                 break;
-            case ContributionKind.Endpoint or ContributionKind.EndpointAlias:
+            case ContributionKind.Endpoint or ContributionKind.Backend or ContributionKind.EndpointAlias:
                 CollectEndpoint((DnsEndpoint)contribution.Detail!, records);
                 break;
             case ContributionKind.ServicePointer:
@@ -135,7 +138,8 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
             DnsEndpointState.Unhealthy => NameRank.UnhealthyAlias,
             _ => NameRank.Container,
         },
-        _ => NameRank.Container,
+        ContributionKind.Endpoint => NameRank.Container,
+        _ => NameRank.Derived,
     };
 
     /// <summary>In units of a quarter of the configured weight, so that a recovering endpoint's share is a whole number.</summary>
@@ -152,8 +156,8 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
             return;
         }
 
-        records.Limit(service.SubsetLimit);
-        records.Draw();
+        if (!service.AllAddresses)
+            records.Draw();
         foreach (var endpoint in Serving(service))
         {
             foreach (var address in endpoint.Addresses)

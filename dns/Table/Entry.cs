@@ -8,7 +8,7 @@ namespace OverlayNet.Dns.Table;
 /// <code>
 /// 0  u32 owner      who contributed the name (see NetworkView)
 /// 4  u32 size       of the whole entry
-/// 8  u8  flags      1: several contributions were merged, 2: the name of a service
+/// 8  u8  flags      1: several contributions were merged, 2: the name of a service, 4: a container's name or alias
 /// 9  u8  sets       number of RRsets
 /// 10 u8  nameLength
 /// 11 name           lower-case wire labels without the root octet
@@ -19,8 +19,8 @@ namespace OverlayNet.Dns.Table;
 /// 0  u16 type
 /// 2  u16 count      records
 /// 4  u8  fixedSize  bytes per record, 0 when they differ
-/// 5  u8  flags      1: weighted, 2: with additional section, 4: plain questions get one record
-/// 6  u16 limit      most records in one answer, 0: all
+/// 5  u8  flags      1: weighted, 2: with additional section, 4: C libraries get one record
+/// 6  u16 padding
 /// 8  u32 size       of the whole RRset with this head
 /// 12 u32 dataSize   of the record bytes
 /// 16 record bytes; owner names are compression pointers to the question (C00C)
@@ -40,6 +40,7 @@ internal static unsafe class Entry
     public const int NameAt = 11;
     public const byte FlagMerged = 1;
     public const byte FlagService = 2;
+    public const byte FlagContainer = 4;
 
     public const int SetHead = 16;
     public const byte SetWeighted = 1;
@@ -49,6 +50,8 @@ internal static unsafe class Entry
     public static ReadOnlySpan<byte> Name(byte* entry) => new(entry + NameAt, entry[NameLengthAt]);
 
     public static bool IsService(byte* entry) => entry != null && (entry[FlagsAt] & FlagService) != 0;
+
+    public static bool IsContainer(byte* entry) => (entry[FlagsAt] & FlagContainer) != 0;
 
     public static int Size(byte* entry) => Unsafe.ReadUnaligned<int>(entry + SizeAt);
 
@@ -80,8 +83,6 @@ internal static unsafe class Entry
     public static int FixedSize(byte* set) => set[4];
 
     public static byte SetFlags(byte* set) => set[5];
-
-    public static int Limit(byte* set) => Unsafe.ReadUnaligned<ushort>(set + 6);
 
     public static int SetSize(byte* set) => Unsafe.ReadUnaligned<int>(set + 8);
 

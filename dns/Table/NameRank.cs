@@ -12,6 +12,9 @@ internal enum NameRank
     /// <summary>A container's own name in any state, or an alias of a healthy container.</summary>
     Container,
 
+    /// <summary>A backend's name below its service, or a reverse name. A container's alias cannot add to it.</summary>
+    Derived,
+
     /// <summary>Hides containers with the same name, which would bypass the service's balancing and health checks.</summary>
     Service,
 }

@@ -32,7 +32,8 @@ internal sealed class NetworkView
     /// <param name="zoneSuffix">Wire form of <c>dc.domain</c> with the root octet.</param>
     /// <param name="ttl">Seconds.</param>
     /// <param name="reverse">Whether addresses get reverse names here.</param>
-    public NetworkView(string id, string name, byte[] zoneSuffix, uint ttl, bool reverse = true)
+    /// <param name="alias">See <see cref="DnsNetwork.Alias"/>.</param>
+    public NetworkView(string id, string name, byte[] zoneSuffix, uint ttl, bool reverse = true, string? alias = null)
     {
         Id = id;
         Name = name;
@@ -41,6 +42,8 @@ internal sealed class NetworkView
         var length = 0;
         DnsName.TryAppend(name, label, ref length);
         Label = label[..length].ToArray();
+        length = 0;
+        Labels = alias is not null && DnsName.TryAppend(alias, label, ref length) ? [Label, label[..length].ToArray()] : [Label];
         _suffixLength = Label.Length + zoneSuffix.Length;
         _contributions = new Contributions([.. Label, .. zoneSuffix], reverse);
         Network = new DnsNetwork { Id = id, Name = name };
@@ -52,6 +55,9 @@ internal sealed class NetworkView
 
     /// <summary>Wire labels of the network's name; empty when it is not a legal name.</summary>
     public byte[] Label { get; }
+
+    /// <summary><see cref="Label"/>, and that of the network's alias.</summary>
+    public byte[][] Labels { get; }
 
     /// <summary>The state applied last.</summary>
     public DnsNetwork Network { get; private set; }
@@ -320,7 +326,7 @@ internal sealed class NetworkView
     };
 
     private static bool SameService(DnsService a, DnsService b) =>
-        a.Name == b.Name && a.Mode == b.Mode && a.SubsetLimit == b.SubsetLimit && a.PublishNotReady == b.PublishNotReady
+        a.Name == b.Name && a.Mode == b.Mode && a.AllAddresses == b.AllAddresses && a.PublishNotReady == b.PublishNotReady
         && Equals(a.VipV4, b.VipV4) && Equals(a.VipV6, b.VipV6)
         && ListDiff.SameItems(a.Aliases, b.Aliases, string.Equals)
         && ListDiff.SameItems(a.Ports, b.Ports, Equals)

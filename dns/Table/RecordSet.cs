@@ -19,7 +19,6 @@ internal sealed class RecordSet
     private readonly List<string[]> _txt = [];
     private byte[] _buffer = new byte[4096];
     private int _length;
-    private int _limit;
     private bool _drawn;
     private NameRank _rank;
 
@@ -36,7 +35,6 @@ internal sealed class RecordSet
         _srv.Clear();
         _ptr.Clear();
         _txt.Clear();
-        _limit = int.MaxValue;
         _drawn = false;
         _rank = NameRank.None;
     }
@@ -86,15 +84,7 @@ internal sealed class RecordSet
 
     public void AddTxt(string[] strings) => _txt.Add(strings);
 
-    /// <summary>Most addresses in one answer; contributions without a limit lift that of others only if all lack one.</summary>
-    public void Limit(int limit)
-    {
-        if (limit > 0)
-            _limit = Math.Min(_limit, limit);
-    }
-
-    /// <summary>Plain questions are to get one address, drawn by weight: resolver libraries sort what they get, and all would take the
-    /// same.</summary>
+    /// <summary>C libraries are to get one address, chosen by weight: they sort a list, and so always take the same address.</summary>
     public void Draw() => _drawn = true;
 
     /// <summary>The encoded entry; valid until the next call.</summary>
@@ -112,7 +102,8 @@ internal sealed class RecordSet
         sets += Txt(ttl);
         BitConverter.TryWriteBytes(_buffer.AsSpan(Entry.OwnerAt), owner);
         BitConverter.TryWriteBytes(_buffer.AsSpan(Entry.SizeAt), _length);
-        _buffer[Entry.FlagsAt] = (byte)((merged ? Entry.FlagMerged : 0) | (_rank == NameRank.Service ? Entry.FlagService : 0));
+        _buffer[Entry.FlagsAt] = (byte)((merged ? Entry.FlagMerged : 0) | (_rank == NameRank.Service ? Entry.FlagService : 0)
+            | (_rank is > NameRank.None and <= NameRank.Container ? Entry.FlagContainer : 0));
         _buffer[Entry.SetsAt] = (byte)sets;
         _buffer[Entry.NameLengthAt] = (byte)name.Length;
         return _buffer.AsSpan(0, _length);
@@ -127,8 +118,7 @@ internal sealed class RecordSet
         for (var i = 1; i < count; i++)
             weighted |= list[i].Weight != list[0].Weight;
 
-        var set = BeginSet(type, count, 12 + size, (byte)((weighted ? Entry.SetWeighted : 0) | (_drawn ? Entry.SetDrawn : 0)),
-            _limit == int.MaxValue ? 0 : Math.Min(_limit, ushort.MaxValue));
+        var set = BeginSet(type, count, 12 + size, (byte)((weighted ? Entry.SetWeighted : 0) | (_drawn ? Entry.SetDrawn : 0)));
         Reserve(count * (12 + size) + count * 4);
         for (var i = 0; i < count; i++)
         {
@@ -153,7 +143,7 @@ internal sealed class RecordSet
     {
         if (_srv.Count == 0)
             return 0;
-        var set = BeginSet(RrType.SRV, 0, 0, Entry.SetAdditional, 0);
+        var set = BeginSet(RrType.SRV, 0, 0, Entry.SetAdditional);
         var dataStart = _length;
         var count = 0;
         foreach (var record in _srv)
@@ -219,7 +209,7 @@ internal sealed class RecordSet
     {
         if (_ptr.Count == 0)
             return 0;
-        var set = BeginSet(RrType.PTR, _ptr.Count, 0, 0, 0);
+        var set = BeginSet(RrType.PTR, _ptr.Count, 0, 0);
         foreach (var target in _ptr)
         {
             Reserve(12 + target.Length);
@@ -237,7 +227,7 @@ internal sealed class RecordSet
     {
         if (_txt.Count == 0)
             return 0;
-        var set = BeginSet(RrType.TXT, 0, 0, 0, 0);
+        var set = BeginSet(RrType.TXT, 0, 0, 0);
         var dataStart = _length;
         var count = 0;
         foreach (var strings in _txt)
@@ -267,7 +257,7 @@ internal sealed class RecordSet
         return 1;
     }
 
-    private int BeginSet(RrType type, int count, int fixedSize, byte flags, int limit)
+    private int BeginSet(RrType type, int count, int fixedSize, byte flags)
     {
         Reserve(Entry.SetHead);
         var set = _length;
@@ -276,7 +266,7 @@ internal sealed class RecordSet
         BitConverter.TryWriteBytes(head[2..], (ushort)count);
         head[4] = (byte)fixedSize;
         head[5] = flags;
-        BitConverter.TryWriteBytes(head[6..], (ushort)limit);
+        BitConverter.TryWriteBytes(head[6..], (ushort)0);
         _length += Entry.SetHead;
         return set;
     }

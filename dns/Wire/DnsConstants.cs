@@ -85,6 +85,11 @@ internal static class Limits
     /// <summary>What crosses any sane path unfragmented (DNS flag day 2020).</summary>
     public const int EdnsUdp = 1232;
 
+    /// <summary>
+    /// The largest UDP answer, and the most that HAProxy accepts. Clients are on this host, so fragments of an answer are not lost.
+    /// </summary>
+    public const int MaxUdp = 8192;
+
     public const int Tcp = 65535;
 }
 

@@ -52,13 +52,14 @@ internal sealed class MessageWriter
     /// <summary>Writes a wire name that ends in the root octet.</summary>
     /// <param name="name">Uncompressed.</param>
     /// <param name="compress">False in data of types that forbid it (RFC 3597 §4).</param>
-    public void Name(ReadOnlySpan<byte> name, bool compress = true)
+    /// <param name="exactFrom">Keeps the name's letter case, by pointing only to equal text from this offset on; -1: any case will do.</param>
+    public void Name(ReadOnlySpan<byte> name, bool compress = true, int exactFrom = -1)
     {
         Reserve(name.Length);
         var i = 0;
         while (name[i] != 0)
         {
-            if (compress && FindName(name[i..]) is var target and >= 0)
+            if (compress && FindName(name[i..], exactFrom) is var target and >= 0)
             {
                 U16(0xC000 | target);
                 return;
@@ -83,18 +84,18 @@ internal sealed class MessageWriter
         _names.RemoveAll(at => at >= length);
     }
 
-    private int FindName(ReadOnlySpan<byte> name)
+    private int FindName(ReadOnlySpan<byte> name, int exactFrom)
     {
         foreach (var at in _names)
         {
-            if (Matches(at, name))
+            if (Matches(at, name, exactFrom))
                 return at;
         }
 
         return -1;
     }
 
-    private bool Matches(int at, ReadOnlySpan<byte> name)
+    private bool Matches(int at, ReadOnlySpan<byte> name, int exactFrom)
     {
         var i = 0;
         while (true)
@@ -112,7 +113,9 @@ internal sealed class MessageWriter
                 return true;
             for (var n = 1; n <= size; n++)
             {
-                if (at + n >= Length || DnsName.ToLower(_buffer[at + n]) != DnsName.ToLower(name[i + n]))
+                if (at + n >= Length || (exactFrom < 0
+                    ? DnsName.ToLower(_buffer[at + n]) != DnsName.ToLower(name[i + n])
+                    : at < exactFrom || _buffer[at + n] != name[i + n]))
                     return false;
             }
 

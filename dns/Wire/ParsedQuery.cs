@@ -36,6 +36,14 @@ internal unsafe struct ParsedQuery
 
     public ReadOnlySpan<byte> Name => new(Unsafe.AsPointer(ref Lower[0]), NameLength);
 
+    /// <summary>Shortens the name that is looked up. The packet's question stays as it is.</summary>
+    public void KeepFirstLabel()
+    {
+        NameLength = Lower[0] + 2;
+        Lower[NameLength - 1] = 0;
+        Labels = 1;
+    }
+
     /// <summary>
     /// Parses one question at offset 12. False: the name is compressed, too long or cut off, or type and class are.
     /// </summary>

@@ -55,7 +55,8 @@ public static class NetworkOptions
                 "interrupts traffic briefly.",
         }.Stored((Network network) => network.Encrypted, (network, value) => network with { Encrypted = value }),
         new SpecOption("--allow-overlap", nameof(NetworkCreateRequest.AllowOverlap), Switch,
-            "Allow the subnet to overlap another overlay network's subnet. Overlapping a host route is never allowed.")
+            "Allow the subnet to overlap another overlay network's subnet, or to contain a node's name server that is to run in the " +
+            "network. Overlapping a host route is never allowed.")
         { Use = OptionUse.CreateOnly }
             .Stored((Network network) => network.AllowOverlap, (network, value) => network with { AllowOverlap = value }),
         new SpecOption("--label", nameof(NetworkSpec.Labels), Labels, "Label to set.")

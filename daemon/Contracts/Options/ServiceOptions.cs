@@ -40,6 +40,10 @@ public static class ServiceOptions
         SpecOption.Of<EndpointMode>("--endpoint-mode", nameof(ServiceSpec.EndpointMode),
             "Whether the service name resolves to the service VIP (vip) or directly to the backends (dnsrr, DNS round robin).")
             .Stored((Service service) => service.EndpointMode, (service, value) => service with { EndpointMode = value }),
+        new SpecOption("--all-addresses", nameof(ServiceSpec.AllAddresses), Switch,
+            "With --endpoint-mode dnsrr, give every DNS client all backends, as Swarm does and nginx needs. Programs that use glibc then " +
+            "keep to one backend; --all-addresses=false gives them one address for each lookup again.")
+            .Stored((Service service) => service.AllAddresses, (service, value) => service with { AllAddresses = value }),
         new SpecOption("--vip", nameof(ServiceSpec.Vip), Address4, "IPv4 address of the service VIP.")
         { Default = "the next free address in the subnet", IsAllocated = true }.Stored((Service service) => service.Vip4?.ToString()),
         new SpecOption("--vip6", nameof(ServiceSpec.Vip6), Address6, "IPv6 address of the service VIP.")

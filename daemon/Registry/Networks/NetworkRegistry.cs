@@ -1,3 +1,4 @@
+using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Overlay;
 
@@ -108,6 +109,8 @@ public sealed class NetworkRegistry(RegistryCore core)
         var vni = ChooseVni(draft, wanted.Vni == 0 ? null : wanted.Vni);
         var gateway4 = subnet4 is null ? null : wanted.Gateway4 ?? Prefixes.At(subnet4.Value, 1);
         var gateway6 = wanted.Subnet6 is null ? null : wanted.Gateway6 ?? Prefixes.At(wanted.Subnet6.Value, 1);
+        foreach (var gateway in new[] { gateway4, gateway6 }.OfType<IPAddress>())
+            SubnetAllocation.CheckGateway(draft.Snapshot, gateway);
         var network = wanted with
         {
             Id = id,

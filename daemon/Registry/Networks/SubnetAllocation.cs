@@ -3,12 +3,13 @@ using OverlayNet.Contracts;
 
 namespace OverlayNet.Daemon.Registry;
 
-/// <summary>Which subnets are free: those that overlap no network, no route of a node and no external backend. Pure.</summary>
+/// <summary>Which subnets are free: those that overlap no network, no route or name server of a node, and no external backend.
+/// Pure.</summary>
 internal static class SubnetAllocation
 {
-    /// <summary>Whether no network and no node's route overlaps a subnet, and no backend outside lies in it.</summary>
     public static bool IsFree(Snapshot snapshot, IPNetwork subnet) =>
-        FindOverlap(snapshot, subnet) is null && FindHostRoute(snapshot, subnet) is null && FindBackend(snapshot, subnet) is null;
+        FindOverlap(snapshot, subnet) is null && FindHostRoute(snapshot, subnet) is null && FindBackend(snapshot, subnet) is null
+        && FindNameServer(snapshot, subnet) is null;
 
     public static IPNetwork NextSubnet(Snapshot snapshot)
     {
@@ -35,6 +36,18 @@ internal static class SubnetAllocation
         if (!allowOverlap && FindOverlap(snapshot, subnet) is var (network, other))
             throw Refuse.Conflict("subnet-overlap", field, subnet.ToString(), $"the subnet overlaps {other} of network '{network.Name}'",
                 "choose another subnet, leave it out to have one assigned, or use --allow-overlap to keep both networks isolated");
+        if (!allowOverlap && FindNameServer(snapshot, subnet) is var (user, server))
+            throw Refuse.Conflict("subnet-overlaps-name-server", field, subnet.ToString(),
+                $"the subnet contains {server}, a name server of node '{user.Name}', which could then no longer be reached",
+                "choose another subnet, or leave it out to have one assigned; if that server is to run in this network, use --allow-overlap");
+    }
+
+    /// <summary>The resolver listens on a gateway's address, and never forwards to it.</summary>
+    public static void CheckGateway(Snapshot snapshot, IPAddress gateway)
+    {
+        if (FindNameServer(snapshot, new IPNetwork(gateway, Prefixes.Bits(gateway))) is var (node, _))
+            throw Refuse.Conflict("gateway-is-name-server", Prefixes.Bits(gateway) == 32 ? "gateway" : "gateway6", gateway.ToString(),
+                $"the address is a name server of node '{node.Name}'", "choose another gateway or subnet");
     }
 
     public static IEnumerable<IPNetwork> Subnets(Network network)
@@ -44,6 +57,12 @@ internal static class SubnetAllocation
         if (network.Subnet6 is { } subnet6)
             yield return subnet6;
     }
+
+    private static (Node Node, IPAddress Server)? FindNameServer(Snapshot snapshot, IPNetwork subnet) => (
+        from node in snapshot.Nodes.Values
+        from server in node.NameServers
+        where subnet.Contains(server)
+        select ((Node, IPAddress)?)(node, server)).FirstOrDefault();
 
     private static Backend? FindBackend(Snapshot snapshot, IPNetwork subnet) =>
         snapshot.Externals.FirstOrDefault(server => subnet.Contains(server.Address!));

@@ -44,6 +44,9 @@ internal static class NewCapabilities
     /// <summary>Among <see cref="Node.Features"/>: the node's daemon knows <see cref="Service.AllPorts"/>.</summary>
     public const string AllPortsFeature = "all-ports";
 
+    /// <summary>Among <see cref="Node.Features"/>: the node's daemon knows <see cref="Service.AllAddresses"/>.</summary>
+    public const string AllAddressesFeature = "all-addresses";
+
     public static IReadOnlyList<NewVipSetting> NewVipSettings { get; } =
     [
         new("VRRP routers outside the cluster", "--partner", "partners", vip => vip.Partners.Count > 0,
@@ -93,6 +96,13 @@ internal static class NewCapabilities
                 .Select(service => $"service {service.Name}").Order(StringComparer.Ordinal),
             Stores = ["Service.allPorts"],
         },
+        new("Services that give all addresses to every DNS client (--all-addresses)",
+            "overlaynet service update --all-addresses=false SERVICE")
+        {
+            UsedBy = snapshot => snapshot.Services.Values.Where(service => service.AllAddresses)
+                .Select(service => $"service {service.Name}").Order(StringComparer.Ordinal),
+            Stores = ["Service.allAddresses"],
+        },
         new("Encrypted networks", "overlaynet network update --encrypted=false NETWORK")
         {
             UsedBy = snapshot => snapshot.Networks.Values.Where(network => network.Encrypted)
@@ -108,7 +118,7 @@ internal static class NewCapabilities
 
     /// <summary>Stored fields in the form of <see cref="NewCapability.Stores"/>.</summary>
     public static IReadOnlyList<string> Harmless { get; } =
-        ["Endpoint.restartName",
+        ["Endpoint.restartName", "Node.nameServers",
             "FloatingVip.announceMs", "FloatingVip.givenUp", "FloatingVip.startupDelayMs", "Node.retiredKey", "Node.session", "Node.tunnel",
             "Network.vniGiven", "Service.publishMode", "VipTrack.timeoutMs"];
 
@@ -135,13 +145,15 @@ internal static class NewCapabilities
                 $"upgrade that node first, or leave {setting.Option} out");
     }
 
-    /// <exception cref="RegistryException">A node would refuse connections to the service's unlisted ports.</exception>
-    public static void RequireAllPorts(Snapshot snapshot)
+    /// <param name="field">A switch that is being turned on.</param>
+    /// <param name="alternative">What to do instead of upgrading.</param>
+    /// <exception cref="RegistryException">A node lacks the feature, and would ignore the switch.</exception>
+    public static void RequireFeature(Snapshot snapshot, string feature, string field, string alternative)
     {
-        if (OlderNode(snapshot, AllPortsFeature) is { } older)
-            throw Refuse.Conflict("node-too-old", "allPorts", "true",
+        if (OlderNode(snapshot, feature) is { } older)
+            throw Refuse.Conflict("node-too-old", field, "true",
                 $"node '{older.Name}' runs an earlier release, which would ignore this setting",
-                "upgrade that node first, or leave --all-ports out and list every port with --port");
+                    $"upgrade that node first, or {alternative}");
     }
 
     /// <summary>A node whose daemon is of an earlier release; null: there is none. One that has not spoken yet has only just

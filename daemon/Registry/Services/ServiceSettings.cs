@@ -23,7 +23,11 @@ internal static class ServiceSettings
         ServiceOptions.Set.CheckRanges(after);
         CheckMode(after);
         if (after.AllPorts && !before.AllPorts)
-            NewCapabilities.RequireAllPorts(snapshot);
+            NewCapabilities.RequireFeature(snapshot, NewCapabilities.AllPortsFeature, "allPorts",
+                "leave --all-ports out and list every port with --port");
+        if (after.AllAddresses && !before.AllAddresses)
+            NewCapabilities.RequireFeature(snapshot, NewCapabilities.AllAddressesFeature, "allAddresses",
+                "leave --all-addresses out and let proxies use the name tasks.SERVICE");
         HealthTargets.RequirePort(after);
         if (spec.Ports is not null)
             CheckIngress(network, after);
@@ -45,6 +49,9 @@ internal static class ServiceSettings
 
     private static void CheckMode(Service service)
     {
+        if (service is { AllAddresses: true, EndpointMode: not EndpointMode.Dnsrr })
+            throw Refuse.Invalid("needs-dnsrr", "allAddresses", "true", "the name of a service in endpoint mode vip has only one address",
+                "use --endpoint-mode dnsrr, or --all-addresses=false");
         if (service.EndpointMode == EndpointMode.Dnsrr
             && service.Ports.FirstOrDefault(p => p.Published != 0 && p.Mode == PublishMode.Ingress) is { } port)
             throw Refuse.Invalid("publish-needs-vip", "ports", $"{port.Published}:{port.Target}",

@@ -3,17 +3,18 @@ using System.Net.Sockets;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.Daemon.Runtimes.Cni;
 
 /// <summary>What ADD answers, in the form of the configuration's version.</summary>
-public static class CniResult
+internal static class CniResult
 {
     /// <param name="endpoint">The container's attachment.</param>
     /// <param name="netns">As the runtime named the namespace.</param>
     /// <param name="mtu">In bytes.</param>
-    public static byte[] Write(CniConfig config, Endpoint endpoint, Network network, string clusterDomain, string netns, string ifName,
+    public static byte[] Write(CniConfig config, Endpoint endpoint, Network network, SearchList search, string netns, string ifName,
         int mtu)
     {
         // A plugin adds to what those before it did.
@@ -32,9 +33,8 @@ public static class CniResult
         {
             ["nameservers"] = Strings(
                 [.. new[] { network.Gateway4, network.Gateway6 }.OfType<IPAddress>().Select(address => address.ToString())]),
-            ["search"] = Strings($"{network.Name}.{clusterDomain}"),
-            // As in Docker: 'web' is asked for as it stands.
-            ["options"] = Strings("ndots:0"),
+            ["search"] = Strings([.. search.Domains]),
+            ["options"] = Strings([.. search.Options]),
         };
         return System.Text.Encoding.UTF8.GetBytes(result.ToJsonString());
 

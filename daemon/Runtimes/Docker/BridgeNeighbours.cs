@@ -3,7 +3,7 @@ using OverlayNet.Dns;
 
 namespace OverlayNet.Daemon.Runtimes.Docker;
 
-/// <summary>Derives the names that containers have on Docker's own networks. Pure.</summary>
+/// <summary>Derives the names that containers have on Docker's own networks, and the aliases of links. Pure.</summary>
 internal static class BridgeNeighbours
 {
     /// <summary>Docker resolves no names on this network.</summary>
@@ -15,11 +15,13 @@ internal static class BridgeNeighbours
         .. (from container in containers
             where container.State?.Running == true
             from network in container.NetworkSettings?.Networks ?? []
-            where network.Key != DefaultBridge && !isOverlay(network.Value.NetworkID) && AddressesOf(network.Value).Count > 0
-            group (container.Name, network.Value) by network.Value.NetworkID).SelectMany(OfNetwork),
+            where network.Key != DefaultBridge && AddressesOf(network.Value).Count > 0
+            group (container.Name, network.Value) by network.Value.NetworkID)
+                .SelectMany(network => OfNetwork(network, isOverlay(network.Key))),
     ];
 
-    private static IEnumerable<DnsNeighbour> OfNetwork(IEnumerable<(string Name, DockerContainerEndpoint Endpoint)> members)
+    private static IEnumerable<DnsNeighbour> OfNetwork(IEnumerable<(string Name, DockerContainerEndpoint Endpoint)> members,
+        bool isOverlay)
     {
         var named = (from member in members
                      from name in NamesOf(member.Name, member.Endpoint)
@@ -30,7 +32,8 @@ internal static class BridgeNeighbours
                     from target in named
                     where target.Name == parts[0].TrimStart('/')
                     select target with { Name = parts[^1].Split('/')[^1], OnlyFor = AddressesOf(member.Endpoint)[0] };
-        return named.Concat(links);
+        // The cluster knows the other names on an overlay network.
+        return isOverlay ? links.Where(link => !named.Exists(one => one.Name == link.Name)) : named.Concat(links);
     }
 
     private static IEnumerable<string> NamesOf(string container, DockerContainerEndpoint endpoint) =>

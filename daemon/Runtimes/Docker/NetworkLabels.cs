@@ -13,7 +13,7 @@ internal static class NetworkLabels
     public const string CreatedOn = "overlaynet.docker.node";
 
     /// <summary>The name in Docker, which may have characters that an overlay network's name cannot.</summary>
-    public const string DockerName = "overlaynet.docker.name";
+    public const string DockerName = PluginLabels.DockerName;
 
     public const string ProvisionalPrefix = "docker-";
     private const string ComposePrefix = "com.docker.compose.";

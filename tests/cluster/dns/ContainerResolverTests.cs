@@ -25,6 +25,14 @@ public sealed class ContainerResolverTests(ResolverCluster world) : IClassFixtur
     }
 
     [Fact]
+    public void BusyBoxs_nslookup_finds_the_names_of_both_networks()
+    {
+        Assert.Contains(world.OnlyRed, world.Both.Exec("busybox", "nslookup", "onlyred").Succeeded().Output, StringComparison.Ordinal);
+        Assert.Contains(world.OnlyBlue, world.Both.Exec("busybox", "nslookup", "onlyblue").Succeeded().Output, StringComparison.Ordinal);
+        Assert.NotEqual(0, world.Both.Exec("busybox", "nslookup", "onlyblue.red.overlay.internal").Code);
+    }
+
+    [Fact]
     public void A_name_on_both_networks_is_answered_from_the_asked_one()
     {
         Assert.Equal(world.Red, world.Dig("10.71.0.1", "web"));

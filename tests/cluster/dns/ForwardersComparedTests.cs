@@ -125,7 +125,7 @@ public sealed class ForwardersComparedTests : IDisposable
     private IReadOnlyList<string> Resolve(int forwarder, string label, int count, IReadOnlyList<int> kinds)
     {
         var configuration = Path.Combine(_directory, $"resolv.{forwarder}");
-        File.WriteAllText(configuration, $"nameserver 127.0.0.{forwarder + 1}\n{ResolverOptions.Line}\n");
+        File.WriteAllText(configuration, $"nameserver 127.0.0.{forwarder + 1}\n{ResolverOptions.Line("ndots:0")}\n");
         var names = new List<string>();
         for (var i = 0; i < count; i++)
         {

@@ -96,6 +96,25 @@ public sealed class KernelAnswersTests : IDisposable
     }
 
     [Fact]
+    public void One_query_teaches_the_kernel_the_empty_answer_of_the_other_family_until_the_name_changes()
+    {
+        Exchange(Connect(Gateway4), Query("v4only", 1));
+        foreach (var (gateway, name, opt) in new[] { (Gateway4, "v4only", null), (Gateway6, "v4only.overlay.internal", Opt(1232)) })
+        {
+            using var socket = Connect(gateway);
+            var before = _kernel.Counts.Answered;
+            var answer = Exchange(socket, Query(name, 28, opt: opt));
+            Assert.Equal(before + 1, _kernel.Counts.Answered);
+            // NOERROR, one question, no answer, the SOA record, and OPT as asked.
+            Assert.Equal($"80000100000001000{(opt is null ? 0 : 1)}", Convert.ToHexString(answer[3..12]));
+        }
+
+        var changed = new DnsService { Name = "v4only", VipV6 = Gateway6 };
+        _server.Apply(Config(Gateway4, 2) with { Networks = [Network(Gateway4) with { Services = [changed] }] });
+        Assert.Equal(Gateway6.GetAddressBytes(), Exchange(Connect(Gateway4), Query("v4only.overlay.internal", 28))[^16..]);
+    }
+
+    [Fact]
     public void What_is_not_plain_is_left_to_the_daemon()
     {
         using var socket = Connect(Gateway4);
@@ -113,7 +132,7 @@ public sealed class KernelAnswersTests : IDisposable
             ("TXT", Query("web-1.web", 16)),
             ("several addresses", Query("db", 1)),
             ("absent", Query("nobody", 1)),
-            ("without the type", Query("v4only", 28)),
+            ("without the type, but with several addresses", Query("db", 28)),
             ("of another network", Query("store", 1)),
             ("a name that ends sooner than the datagram", [.. plain[..16], .. new byte[4], 0, 0, 1, 0, 1]),
             ("octets behind the question", [.. plain, 0]),
@@ -366,20 +385,21 @@ public sealed class KernelAnswersTests : IDisposable
             Assert.Contains("fd66::99",
                 Shell.Run($"ip netns exec {_container} dig +nocookie +dnssec +time=5 +tries=1 @{Gateway6} web AAAA"));
             Assert.Contains("10.66.9.9", Shell.Run($"ip netns exec {_container} nslookup -type=a web {Gateway4}"));
-            Assert.Equal(before + (i == 0 ? 0 : 3), _kernel.Counts.Answered);
+            // The query for web's IPv6 address has taught the kernel its IPv4 address.
+            Assert.Equal(before + (i == 0 ? 1 : 3), _kernel.Counts.Answered);
         }
     }
 
     [Fact]
     public void More_names_than_there_is_room_for_are_answered_all_the_same()
     {
-        var services = Enumerable.Range(0, AnswerMaps.MostAnswers + 500).Select(
+        var services = Enumerable.Range(0, AnswerMaps.MaxAnswers / 4 + 500).Select(
             i => new DnsService { Name = "s" + i, VipV4 = new IPAddress([10, (byte)(i >> 16), (byte)(i >> 8), (byte)i]) }).ToArray();
         _server.Apply(Config(Gateway4, 1) with { Networks = [Network(Gateway4) with { Services = services }] });
         using var socket = Connect(Gateway4);
         for (var i = 0; i < services.Length; i++)
             Assert.Equal(services[i].VipV4!.GetAddressBytes(), Exchange(socket, Query("s" + i, 1))[^4..]);
-        Assert.InRange(_kernel.Counts.Names, 1, AnswerMaps.MostAnswers);
+        Assert.InRange(_kernel.Counts.Names, 1, AnswerMaps.MaxAnswers);
     }
 
     [Fact]

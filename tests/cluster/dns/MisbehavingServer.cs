@@ -34,6 +34,12 @@ public sealed record ServedQuestion(byte[] Message, bool Tcp, int Time, TimeSpan
     /// <summary>The address, or that the name has no record of the type.</summary>
     public byte[] Answer() => Type == A ? Reply(0, [Record(Pointer(HeaderSize), A, Address)]) : Reply(0, [], [NoMore]);
 
+    /// <summary>An answer from a zone whose records, and their absence, have a TTL of one second.</summary>
+    /// <param name="addresses">Null: the name does not exist.</param>
+    public byte[] From(IPAddress[]? addresses) => addresses is null || Type != A
+        ? Reply(addresses is null ? 3 : 0, [], [With(NoMore, soa => soa[8] = 1)])
+        : Reply(0, [.. addresses.Select(address => With(Record(Pointer(HeaderSize), A, address.GetAddressBytes()), one => one[9] = 1))]);
+
     public byte[] Error(int rcode) => Reply(rcode, []);
 
     public byte[] Absent() => Reply(3, [], [NoMore]);

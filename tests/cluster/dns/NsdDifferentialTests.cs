@@ -82,15 +82,6 @@ public sealed class NsdDifferentialTests : IDisposable
                 : ours.Answers.Except(nsd.Answers, StringComparer.OrdinalIgnoreCase).Any()
                     || (ours.Answers.Count == 0 && nsd.Answers.Count > 0) ? "ANY invents records" : null;
 
-        // Meant: to a plain question a service in round-robin mode names one address, for that client only.
-        if (type is RrType.A or RrType.AAAA && !ours.HasOpt && IsDrawn(name) && nsd is { Truncated: false, Answers.Count: > 1 })
-        {
-            var all = nsd.Answers.Select(answer => answer.Split(' ')[^1]);
-            return ours.Answers is [var one] && one.Split(' ') is [_, "0", _, var address] && all.Contains(address)
-                ? null
-                : "not one of the addresses";
-        }
-
         // Meant: how much of a set that does not fit is sent along is up to the server (RFC 2181 §9). nsd gives up
         // additional data earlier or later, and its OPT record is smaller than what we reserve for options.
         if (ours.Truncated || nsd.Truncated)
@@ -106,14 +97,6 @@ public sealed class NsdDifferentialTests : IDisposable
         if (ours.Answers.Count == 0 && ours.SoaOwner != nsd.SoaOwner)
             return "SOA";
         return null;
-    }
-
-    /// <summary>The names of services of <see cref="Network"/> that are in round-robin mode, or share an alias with one.</summary>
-    private static bool IsDrawn(string name)
-    {
-        var first = name.Split('.')[0].ToLowerInvariant();
-        return first == "shared" || (first.TrimStart("svcalias".ToCharArray()) is var number && first != number
-            && int.TryParse(number, NumberStyles.None, CultureInfo.InvariantCulture, out var i) && i % 3 == 0);
     }
 
     private static DnsConfig Config() => new()
@@ -136,7 +119,7 @@ public sealed class NsdDifferentialTests : IDisposable
                 Name = "svc" + i,
                 Aliases = i % 5 == 0 ? ["alias" + i, "shared"] : [],
                 Mode = i % 3 == 0 ? DnsServiceMode.RoundRobin : DnsServiceMode.Vip,
-                SubsetLimit = 0,
+                AllAddresses = true,
                 VipV4 = i % 7 == 0 ? null : new IPAddress([10, number, 0, (byte)i]),
                 VipV6 = i % 4 == 0 ? IPAddress.Parse($"fd0{number}::{i + 1:x}") : null,
                 Ports = i % 2 == 0 ? [new("http", "tcp", 8000 + i), new("metrics", "tcp", 9000)] : [],

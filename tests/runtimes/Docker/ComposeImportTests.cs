@@ -32,6 +32,7 @@ public abstract class ComposeImportScenarios(DockerCluster cluster)
         string[] Resolve(string name) =>
             _one.Exec("wiki-web-1", "getent", "hosts", name).Succeeded().Text.Split(' ', StringSplitOptions.RemoveEmptyEntries);
         Assert.Equal(Resolve("web.wiki-default.overlay.internal"), Resolve("web"));
+        Assert.Equal(Resolve("web")[0], Resolve("web.wiki_default")[0]);
         Assert.Equal(_one.Address("blog-web-1", "proxy"), Resolve("blog-web-1")[0]);
     }
 

@@ -64,6 +64,18 @@ public abstract class DockerDnsScenarios : IDisposable
     }
 
     [Fact]
+    public void BusyBoxs_nslookup_finds_a_service_with_any_search_list_and_other_programs_get_the_outside_name()
+    {
+        string[] options = ["run", "--rm", "--network", _network, "--dns-search", "corp.example", "--dns-search", "no.test",
+            Images.Busybox];
+
+        Assert.Equal([$"Address: {_vip}"], _host.Run([.. options, "nslookup", "api"]).Lines
+            .Where(line => line.StartsWith("Address: ", StringComparison.Ordinal)).Distinct());
+        Assert.Equal([PublicAnswer], _host.Run([.. options, "resolve", "api.corp.example"]).Lines);
+        Assert.NotEqual(0, _host.TryRun([.. options, "resolve", "api.no.test"]).Code);
+    }
+
+    [Fact]
     public void Bridge_neighbours_and_a_containers_own_name_servers_keep_working()
     {
         using var own = NameServer(_cluster.Cluster.Outside, PrivateServer, PrivateAnswer);
@@ -151,6 +163,20 @@ public abstract class DockerDnsScenarios : IDisposable
             Assert.Equal([neighbour], _host.Exec("client", "resolve", $"cache.{_network}-bridge").Lines);
         });
         Assert.DoesNotContain("www.example", hosts.End("TERM"), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData]
+    [InlineData("--internal")]
+    public void The_aliases_of_links_resolve_for_the_linking_container_only(params string[] options)
+    {
+        var network = $"{_network}-linked";
+        _cluster.CreateNetwork(network, options);
+        StartOn(network, "base");
+        StartOn(network, "client", "--link", "base:store", "--link", "base:api.linked.test");
+
+        Assert.All(["store", "api.linked.test"], alias => Assert.Equal([_host.Address("base", network)], Dig("client", alias)));
+        Assert.Empty(Dig("base", "store"));
     }
 
     [Fact]

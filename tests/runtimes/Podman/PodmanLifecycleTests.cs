@@ -98,6 +98,11 @@ public abstract class PodmanLifecycleScenario(CniCluster world)
             Podman("network", "reload", "reloaded");
             Assert.Equal("draining 5", world.Manager.Cli("endpoint", "inspect", "--format", "{{.State}} {{.Weight}}", "reloaded").Text);
             pool.IsServedBy("by-label");
+            world.Manager.Cli("endpoint", "activate", "reloaded");
+            world.Manager.Cli("endpoint", "set-health", "--health", "tcp:81", "reloaded");
+            Podman("network", "reload", "reloaded");
+            Assert.Equal(81, (int?)world.Manager.CliJson("endpoint", "inspect", "reloaded")[0]!["health"]?["port"]);
+            pool.IsServedBy("by-label");
             Podman("restart", "--time", "0", "reloaded");
             pool.Await("reloaded", "healthy");
             Podman("rm", "--force", "--time", "0", "reloaded");

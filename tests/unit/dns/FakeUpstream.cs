@@ -162,7 +162,8 @@ internal sealed class FakeUpstream : IDisposable
                 SourcePorts.Add(((IPEndPoint)received.RemoteEndPoint).Port);
             }
 
-            Interlocked.Increment(ref _queries);
+            if (Name(query) != ".")
+                Interlocked.Increment(ref _queries);
             foreach (var answer in Script(query))
                 await _udp.SendToAsync(answer, SocketFlags.None, received.RemoteEndPoint);
         }

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Dns;
@@ -155,44 +154,6 @@ public sealed class ForwardingTests : IDisposable
         Assert.Equal(asked == 2 ? 0 : rcode, reply.Rcode);
     }
 
-    [Fact]
-    public void ADeadUpstreamIsLeftAloneUntilItAnswersAProbe()
-    {
-        using var second = new FakeUpstream();
-        _upstream.Script = Silence;
-        using var server = Server(Config(_upstream, second), Options);
-        for (var i = 0; i < 3; i++)
-            Assert.Equal(["192.0.2.80"], server.Ask($"a{i}.example", RrType.A).Data);
-        Assert.Equal("down", server.Server.GetMetrics().Upstreams[0].State);
-        // The clock has to stand still from here on, but a health probe that meets Silence would move it. The upstream reads one query
-        // after the other, so when it has counted one more, no Silence is under way.
-        _upstream.Script = _ => [];
-        AwaitOneMoreQuery();
-        for (var i = 0; i < 20; i++)
-            server.Ask($"b{i}.example", RrType.A);
-        AwaitOneMoreQuery();
-        lock (_upstream.Seen)
-            Assert.DoesNotContain(_upstream.Seen, query => FakeUpstream.Name(query).StartsWith("b", StringComparison.OrdinalIgnoreCase));
-        _upstream.Script = query => [FakeUpstream.Answer(query, "192.0.2.99")];
-        for (var waited = Stopwatch.StartNew(); server.Server.GetMetrics().Upstreams[0].State != "up"; Thread.Sleep(20))
-        {
-            // Its next probe falls due; the answer takes as long as it takes.
-            _time.Advance(TimeSpan.FromMilliseconds(50));
-            Assert.True(waited.ElapsedMilliseconds < DnsTestServer.Patience, "the upstream is not up again");
-        }
-
-        Assert.Equal(["192.0.2.99"], server.Ask("c.example", RrType.A).Data);
-
-        void AwaitOneMoreQuery()
-        {
-            var before = _upstream.Queries;
-            using var client = new UdpClient();
-            lock (_upstream.Seen)
-                client.Send(_upstream.Seen[0], _upstream.Endpoint);
-            Assert.True(SpinWait.SpinUntil(() => _upstream.Queries > before, DnsTestServer.Patience));
-        }
-    }
-
     /// <summary>As when a machine joins a VPN: who waits for a server that is gone is served by the one that came.</summary>
     [Fact]
     public async Task AQuestionUnderWayIsPutToTheNewUpstreams()
@@ -309,6 +270,64 @@ public sealed class ForwardingTests : IDisposable
         using var node = new DnsTestServer(config, networkId: null, options: Options, time: _time);
         Assert.Equal(["192.0.2.80"], node.Ask("db.example.com", RrType.A).Data);
         Assert.Equal(["10.1.0.11"], node.Ask("web-1.web", RrType.A).Data);
+    }
+
+    [Fact]
+    public void AnAliasHidesOnlyTheAddressesOfItsDomain()
+    {
+        var proxy = SampleConfig.Endpoint("l1", "proxy", "10.1.0.50") with { Aliases = ["example.com", "only.test", "web-1.web"] };
+        _server.Server.Apply(Config(_upstream) with { Networks = [SampleConfig.Front with { Endpoints = [proxy] }] });
+        _upstream.Script = query => FakeUpstream.Name(query).ToLowerInvariant() switch
+        {
+            "example.com." => [FakeUpstream.Message(query, 0, [(FakeUpstream.Name(query), RrType.TXT, 60, [3, .. "spf"u8])])],
+            "web." => [FakeUpstream.Message(query, 0, [(FakeUpstream.Name(query), RrType.DS, 60, [1, 2])])],
+            _ => [FakeUpstream.Message(query, 3, [], [("test.", RrType.SOA, 60, FakeUpstream.Soa("test", 60))])],
+        };
+
+        Assert.Equal(["10.1.0.50"], _server.Ask("example.com", RrType.A).Data);
+        Assert.Empty(_server.Ask("example.com", RrType.AAAA).Answers);
+        Assert.Equal(0, _upstream.Queries);
+        Assert.Equal(["spf"], _server.Ask("example.com", RrType.TXT).Data);
+        Assert.Equal(["0102"], _server.Ask("web", RrType.DS).Data);
+        // From the upstream and from the cache: a name that has an address must not get NXDOMAIN.
+        Assert.All([0, 0], code => Assert.Equal(code, _server.Ask("only.test", RrType.MX).Rcode));
+        Assert.StartsWith("id=l1", Assert.Single(_server.Ask("only.test", RrType.TXT).Data), StringComparison.Ordinal);
+        Assert.Equal(["10.1.0.11"], _server.Ask("web-1.web", RrType.A).Data);
+    }
+
+    [Theory]
+    [InlineData("tasks.late")]
+    [InlineData("late.front")]
+    public async Task AWaitingQueryIsAnsweredWhenItsNameBecomesOurs(string name)
+    {
+        _upstream.Script = _ => [];
+        var asking = Task.Run(() => _server.Ask(name, RrType.A).Data.ToList());
+        Assert.True(SpinWait.SpinUntil(() => _upstream.Queries == 1, DnsTestServer.Patience));
+        _server.Server.Apply(_server.Server.Config with
+        {
+            Networks = [SampleConfig.Front with { Services = [SampleConfig.Db with { Name = "late", AllAddresses = true }] }],
+        });
+        Assert.Equal(3, (await asking).Count);
+    }
+
+    [Fact]
+    public void OnlyNslookupGetsAClusterNameUnderASearchDomain()
+    {
+        var (isRunning, checks) = (false, 0);
+        using var server = Server(Config(_upstream),
+            Options with { IsNslookupRunning = (_, name) => ++checks > 0 && isRunning && name == "web" });
+        Assert.Equal(["192.0.2.80"], server.Ask("web.corp.example", RrType.A).Data);
+        Assert.Equal((int)Rcode.NxDomain, server.Ask("web.back.overlay.internal", RrType.A).Rcode);
+
+        isRunning = true;
+        for (var i = 0; i < 30; i++)
+            Assert.Equal(["10.1.0.2"], server.Ask(i % 2 == 0 ? "web.corp.example" : "web.back.overlay.internal", RrType.A).Data);
+        Assert.Equal(["192.0.2.80"], server.Ask("web.corp.example", RrType.A, query => query.Edns = true).Data);
+
+        checks = 0;
+        for (var i = 0; i < 50; i++)
+            Assert.Equal(["192.0.2.80"], server.Ask(i % 2 == 0 ? "db.example" : "unknown.example", RrType.A).Data);
+        Assert.Equal(12, checks);
     }
 
     [Fact]

@@ -138,7 +138,7 @@ internal static class Fuzzing
         var cookies = new ServerCookies(TimeProvider.System);
         var worker = new AnswerWorker(new QueryProcessor(cookies));
         var client = ClientAddress.From(IPAddress.Loopback);
-        var most = tcp ? Limits.Tcp : Limits.EdnsUdp;
+        var most = tcp ? Limits.Tcp : Limits.MaxUdp;
         var before = GC.GetTotalMemory(forceFullCollection: true);
         for (var i = 0; i < count; i++)
         {
@@ -180,7 +180,7 @@ internal static class Fuzzing
             var tcp = random.Next(2) == 0;
             Assert.Equal(QueryProcessor.Forward, worker.Processor.Process(worker.Packet, query.Length, tcp, client, view));
             var length = worker.Processor.WriteForwarded(answer, 5, null, tcp, client);
-            Check(worker.Answer(length).ToArray(), query, tcp ? Limits.Tcp : Limits.EdnsUdp);
+            Check(worker.Answer(length).ToArray(), query, tcp ? Limits.Tcp : Limits.MaxUdp);
             var reply = Reply.Parse(worker.Answer(length).ToArray());
             Assert.DoesNotContain(reply.Answers,
                 a => a.Name.EndsWith("evil.test.", StringComparison.OrdinalIgnoreCase) && !IsAliasTarget(reply, a.Name));

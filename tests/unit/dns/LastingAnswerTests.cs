@@ -9,6 +9,7 @@ namespace OverlayNet.UnitTests.Dns;
 /// <summary>Which answers may be given to all clients of the same networks until the name changes: those the kernel gives.</summary>
 public sealed unsafe class LastingAnswerTests
 {
+    private const int Empty = 1;
     private const string Domain = "overlay.internal";
     private static readonly ZoneInfo Zone = new(Domain, "dc1", 1) { Synced = true };
 
@@ -17,6 +18,7 @@ public sealed unsafe class LastingAnswerTests
     [InlineData("WEB", 16)]
     [InlineData("www", 16)]
     [InlineData("web.front", 16)]
+    [InlineData("web.overlay.internal", 16)]
     [InlineData("web.front.overlay.internal", 16)]
     [InlineData("web.front.dc1.overlay.internal", 16)]
     [InlineData("web-1.web.front", 16)]
@@ -48,6 +50,14 @@ public sealed unsafe class LastingAnswerTests
     [InlineData(RrType.TXT, 0)]
     public void Types(RrType type, int size) => Assert.Equal(size, Ask("web", type, [SampleConfig.Front, SampleConfig.Back]));
 
+    [Theory]
+    [InlineData("store", Empty)]
+    [InlineData("db", 0)]
+    [InlineData("empty", 0)]
+    [InlineData("nobody", 0)]
+    public void An_empty_answer_lasts_if_the_other_familys_does(string name, int size) =>
+        Assert.Equal(size, Ask(name, RrType.AAAA, [SampleConfig.Front, SampleConfig.Back]));
+
     [Fact]
     public void A_network_called_as_the_data_centre_is_not_to_be_found_by_its_name_alone()
     {
@@ -58,7 +68,7 @@ public sealed unsafe class LastingAnswerTests
         Assert.Equal(16, Ask("web.dc1", RrType.A, [named]));
     }
 
-    /// <returns>Octets of the record that lasts; 0: none does.</returns>
+    /// <returns>Octets of the record that lasts, or <see cref="Empty"/>; 0: the answer does not last.</returns>
     private static int Ask(string name, RrType type, DnsNetwork[] networks)
     {
         var views = networks.Select(network =>
@@ -82,7 +92,7 @@ public sealed unsafe class LastingAnswerTests
         fixed (byte* p = packet)
         {
             processor.Process(p, query.Length, tcp: false, ClientAddress.From(IPAddress.Loopback), listener);
-            return processor.LastingRecord.Length;
+            return processor.IsLasting ? Math.Max(Empty, processor.LastingRecord.Length) : 0;
         }
     }
 }

@@ -28,6 +28,16 @@ public sealed class NamePrecedenceTests
     }
 
     [Fact]
+    public void Dockers_spelling_of_a_network_stands_for_its_name()
+    {
+        using var server = new DnsTestServer(Config);
+        server.Server.Apply(Config with { Networks = [Front with { Alias = "shop_front" }] });
+
+        Assert.All(["web.front", "web.shop_front", "web.shop_front.overlay.internal"], name =>
+            Assert.Equal(["10.1.0.2"], All(server, name)));
+    }
+
+    [Fact]
     public void A_service_on_another_network_of_the_client_hides_a_container()
     {
         var config = Config with { Networks = [Front with { Endpoints = [Endpoint("s", "store", "10.1.0.60")] }, Back] };

@@ -41,6 +41,8 @@ public sealed class OwnedNamesTests : IDisposable
     [InlineData("shared", "10.1.0.50 10.1.0.51")]
     [InlineData("node-b", "192.0.2.2")]
     [InlineData("node-b.node", "192.0.2.2")]
+    [InlineData("node-b.overlay.internal", "192.0.2.2")]
+    [InlineData("web.overlay.internal", "10.1.0.2")]
     [InlineData("node-b.node.dc1.overlay.internal", "192.0.2.2")]
     public void AddressesOfOtherNames(string name, string addresses) =>
         Assert.Equal(addresses.Split(' '), _server.Ask(name, RrType.A).Data.Order());
@@ -57,10 +59,11 @@ public sealed class OwnedNamesTests : IDisposable
     public void PlainQuestionsForARoundRobinNameGetOneAddressInEvenShares()
     {
         const int Questions = 3000;
+        using var server = new DnsTestServer(SampleConfig.Config, time: new ManualTime());
         var shares = new Dictionary<string, int>();
         for (var i = 0; i < Questions; i++)
         {
-            var answer = Assert.Single(_server.Ask("db", RrType.A).Answers);
+            var answer = Assert.Single(server.Ask("db", RrType.A).Answers);
             Assert.Equal(0u, answer.Ttl);
             shares[answer.Data] = shares.GetValueOrDefault(answer.Data) + 1;
         }
@@ -139,7 +142,7 @@ public sealed class OwnedNamesTests : IDisposable
     [InlineData("x.web.front.dc1.overlay.internal")]
     [InlineData("store.back.overlay.internal")]
     [InlineData("web.front.dc2.overlay.internal")]
-    [InlineData("web.overlay.internal")]
+    [InlineData("store.overlay.internal")]
     [InlineData("99.0.1.10.in-addr.arpa")]
     public void AbsentNames(string name)
     {

@@ -17,6 +17,14 @@ public sealed class ResolvConfTests
         Assert.False(resolvers.Rotate || resolvers.UseTcp);
     }
 
+    [Theory]
+    [InlineData("search a.example b.example. # c.example\n", "a.example b.example")]
+    [InlineData("search a.example\ndomain\tb.example\r\nsearch\n", "b.example")]
+    [InlineData("search . a..example $(id) corp\n", "corp")]
+    [InlineData("nameserver 192.0.2.1\n", "")]
+    public void TheLastSearchListCounts(string text, string domains) =>
+        Assert.Equal(domains, string.Join(' ', ResolvConf.SearchDomains(text)));
+
     [Fact]
     public void OptionsAreFollowed()
     {

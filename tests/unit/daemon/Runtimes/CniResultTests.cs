@@ -1,6 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using OverlayNet.Daemon.Agent;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Runtimes.Cni;
 using OverlayNet.UnitTests.Daemon.Registry;
 
@@ -12,8 +13,8 @@ public sealed class CniResultTests
     {
         var config = CniConfig.Parse(JsonDocument.Parse($$"""{"cniVersion":"{{version}}","name":"app"{{more}}}""").RootElement, null);
         var endpoint = TestRegistry.Endpoint("eeeeeeeeeeee", TestRegistry.NodeA, 7);
-        return JsonNode.Parse(CniResult.Write(config, endpoint, TestRegistry.Network() with { Internal = @internal }, "overlay.internal",
-            "/run/netns/x", "eth0", 1450))!.AsObject();
+        return JsonNode.Parse(CniResult.Write(config, endpoint, TestRegistry.Network() with { Internal = @internal },
+            SearchList.Of(["app"], "overlay.internal", []), "/run/netns/x", "eth0", 1450))!.AsObject();
     }
 
     [Fact]

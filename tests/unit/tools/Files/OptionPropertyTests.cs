@@ -83,6 +83,7 @@ public sealed class OptionPropertyTests : IAsyncLifetime
     // The flags without which an option is refused.
     private static readonly Dictionary<string, string> Needs = new()
     {
+        ["service --all-addresses"] = "--endpoint-mode=dnsrr",
         ["network --ip-range"] = "--subnet=10.20.0.0/24",
         ["network --gateway"] = "--subnet=10.20.0.0/24",
         ["network --gateway6"] = "--subnet6=fd00:20::/64",
@@ -128,7 +129,8 @@ public sealed class OptionPropertyTests : IAsyncLifetime
         {
             await registry.Nodes.RegisterAsync(RegistryFixture.Node(number) with
             {
-                Features = [NodeTunnel.Feature, NewCapabilities.VipSettingsFeature, NewCapabilities.AllPortsFeature],
+                Features = [NodeTunnel.Feature, NewCapabilities.VipSettingsFeature, NewCapabilities.AllPortsFeature,
+                    NewCapabilities.AllAddressesFeature],
                 Tunnel = new NodeTunnel { Active = new(1, Convert.ToBase64String(new byte[32]), 7374) },
             });
         }

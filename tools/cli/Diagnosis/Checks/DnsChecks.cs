@@ -10,9 +10,12 @@ internal static class DnsChecks
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(1);
 
+    /// <param name="hasUpstream">Some upstream server answers.</param>
+    private delegate Diagnosed? Verdict(bool hasUpstream);
+
     public static IEnumerable<Diagnosed> Run(CheckupInput input, List<DoctorStage> stages)
     {
-        var questions = new List<Func<(DoctorStage, Diagnosed?)>>();
+        var questions = new List<Func<(DoctorStage, Verdict?)>>();
         // That a daemon which does not run answers nobody is said once.
         foreach (var network in input.Networks.Where(
             network => input.Node.Condition == DaemonCondition.Running && network is { Reading: not null, Own: not null }))
@@ -26,13 +29,14 @@ internal static class DnsChecks
                     questions.Add(() => Resolver(input, network, source, gateway, tcp));
             }
         }
-        var upstreams = (input.Upstreams ?? []).Select(text => IPEndPoint.TryParse(text, out var known) ? known.Address : null)
-            .OfType<IPAddress>().Distinct().ToList();
+        var upstreams = (input.Upstreams ?? []).Select(text => IPEndPoint.TryParse(text, out var known) ? known : null)
+            .OfType<IPEndPoint>().Distinct().ToList();
         foreach (var upstream in upstreams)
-            questions.Add(() => Upstream(input, upstream, upstreams.Count));
+            questions.Add(() => Upstream(input, upstream));
         var answers = SideBySide.Run(questions, question => question());
         stages.AddRange(answers.Select(answer => answer.Item1));
-        return answers.Select(answer => answer.Item2).OfType<Diagnosed>();
+        var hasUpstream = answers.TakeLast(upstreams.Count).Any(answer => answer.Item1.Ok);
+        return answers.Select(answer => answer.Item2?.Invoke(hasUpstream)).OfType<Diagnosed>();
     }
 
     /// <summary>Upstream servers that are this resolver itself, or a stub on loopback, which may ask this resolver again.</summary>
@@ -51,7 +55,7 @@ internal static class DnsChecks
             : null;
     }
 
-    private static (DoctorStage, Diagnosed?) Resolver(CheckupInput input, NetworkView network, IPAddress source, IPAddress gateway,
+    private static (DoctorStage, Verdict?) Resolver(CheckupInput input, NetworkView network, IPAddress source, IPAddress gateway,
         bool tcp)
     {
         using var netns = NamedNamespaces.OpenPinned(network.Netns);
@@ -71,24 +75,25 @@ internal static class DnsChecks
                 "this node's DNS resolver answers SERVFAIL for the cluster domain, because it has not received the cluster's state yet",
                 $"NS query for {name}", "run 'overlaynet status' to check that the managers are reachable")
             : null;
-        return (stage, finding);
+        return (stage, _ => finding);
     }
 
-    private static (DoctorStage, Diagnosed?) Upstream(CheckupInput input, IPAddress upstream, int count)
+    private static (DoctorStage, Verdict?) Upstream(CheckupInput input, IPEndPoint server)
     {
+        var upstream = server.Address;
         var own = input.Networks.SelectMany(network => new[] { network.Network.Gateway4, network.Network.Gateway6 }).OfType<IPAddress>()
             .Concat(input.Host.Addresses.Where(entry => input.Host.NameOf(entry.Interface) == "lo").Select(entry => entry.Address));
-        var result = DnsProbe.Ask(input.Node.Host, null, upstream, ".", DnsProbe.Ns, Timeout);
+        var result = DnsProbe.Ask(input.Node.Host, null, upstream, ".", DnsProbe.Ns, Timeout, port: server.Port);
         if (result.Message is null)
-            result = DnsProbe.Ask(input.Node.Host, null, upstream, ".", DnsProbe.Ns, Timeout, tcp: true);
+            result = DnsProbe.Ask(input.Node.Host, null, upstream, ".", DnsProbe.Ns, Timeout, tcp: true, server.Port);
         // A stub on loopback that answers, such as systemd-resolved's, is as good as any other server.
         if (!(IPAddress.IsLoopback(upstream) && result.Message is not null) && Loop(upstream, own) is { } loop)
-            return (new DoctorStage { Name = $"upstream {upstream}", Ok = false, Detail = "forwarding loop" }, loop);
+            return (new DoctorStage { Name = $"upstream {upstream}", Ok = false, Detail = "forwarding loop" }, _ => loop);
         var remedy = result.Problem == DnsProbe.NoRoute
             ? $"check 'ip route get {upstream}', or remove this server from dns.upstreams"
             : "start the DNS server, allow UDP and TCP port 53 to it, or remove it from dns.upstreams";
-        return (Stage($"upstream {upstream}", result), result.Message is not null ? null
-            : count == 1 ? Diagnosed.Error("dns.upstream", upstream.ToString(),
+        return (Stage($"upstream {upstream}", result), hasUpstream => result.Message is not null ? null
+            : !hasUpstream ? Diagnosed.Error("dns.upstream", upstream.ToString(),
                 $"upstream DNS server {upstream} does not answer: {result.Problem}; names outside the cluster cannot be resolved", null,
                 remedy)
             : Diagnosed.Warning("dns.upstream", upstream.ToString(),

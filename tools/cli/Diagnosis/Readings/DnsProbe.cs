@@ -44,7 +44,7 @@ internal static class DnsProbe
     /// <param name="source">Null: whatever the kernel chooses.</param>
     /// <exception cref="FormatException">The name is none.</exception>
     public static DnsProbeResult Ask(NetworkNamespace netns, IPAddress? source, IPAddress server, string name, ushort type,
-        TimeSpan timeout, bool tcp = false)
+        TimeSpan timeout, bool tcp = false, int port = Port)
     {
         var query = Query(name, type, out var id);
         var watch = Stopwatch.StartNew();
@@ -55,7 +55,7 @@ internal static class DnsProbe
                     tcp ? ProtocolType.Tcp : ProtocolType.Udp));
             if (source is not null)
                 socket.Bind(new IPEndPoint(source, 0));
-            if (BoundedConnect.To(socket, new IPEndPoint(server, Port), timeout) is { } error)
+            if (BoundedConnect.To(socket, new IPEndPoint(server, port), timeout) is { } error)
                 throw new SocketException((int)error);
             socket.ReceiveTimeout = Math.Max(1, (int)(timeout - watch.Elapsed).TotalMilliseconds);
             var framed = new byte[2 + query.Length];

@@ -37,6 +37,9 @@ internal sealed class ExistingCluster(RegistrySnapshot? snapshot)
             yield return (new IPNetwork(node.Address, node.Address.GetAddressBytes().Length * 8), $"the address of node '{node.Name}'");
             foreach (var route in node.HostRoutes.Where(route => route.PrefixLength > 0))
                 yield return (route, $"the route {route} on node '{node.Name}'");
+            foreach (var server in node.NameServers)
+                yield return (new IPNetwork(server, server.GetAddressBytes().Length * 8),
+                    $"the name server {server} of node '{node.Name}'");
         }
     }
 }

@@ -1,0 +1,43 @@
+using System.Net;
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Dns;
+
+namespace OverlayNet.Daemon.Diagnosis;
+
+/// <summary>What <c>status</c> and <c>doctor</c> say when external names have no usable DNS server. Pure.</summary>
+internal static class UpstreamFindings
+{
+    public const string Check = "dns.no-upstream";
+
+    /// <summary>The status of the DNS part, failed if there is an outage.</summary>
+    public static PartStatus Apply(PartStatus dns, IReadOnlyList<DnsOutage> outages, Snapshot snapshot) => outages.Count == 0 || !dns.Ok
+        ? dns
+        : dns with { Ok = false, LastError = string.Join("; ", outages.Select(outage => Describe(outage, snapshot))) };
+
+    public static IEnumerable<Finding> Of(IReadOnlyList<DnsOutage> outages, Snapshot snapshot) => outages.Select(outage => new Finding
+    {
+        Severity = "error",
+        Check = Check,
+        Object = outage.Domain.Length > 0 ? outage.Domain : "external names",
+        Message = Describe(outage, snapshot),
+        Remedy = outage.Servers.Any(entry => entry.Fault == UpstreamFault.Loop)
+            ? $"let that server forward only {snapshot.ClusterDomain} to this node; it is then used again within 10 s"
+            : $"start or correct the server, or set {(outage.Domain.Length > 0 ? "dns.domains" : "dns.upstreams")} in overlaynetd.yaml",
+    });
+
+    private static string Describe(DnsOutage outage, Snapshot snapshot) =>
+        $"no usable upstream DNS server{(outage.Domain.Length > 0 ? $" for {outage.Domain}" : "")}: " + (outage.Servers.Count == 0
+            ? "the only ones configured are this node's own resolver"
+            : string.Join(", ", outage.Servers.Select(entry => $"{entry.Server} {Describe(entry.Server.Address, entry.Fault, snapshot)}")));
+
+    private static string Describe(IPAddress server, UpstreamFault fault, Snapshot snapshot) => fault switch
+    {
+        UpstreamFault.Loop => "forwards queries back to this node",
+        UpstreamFault.Rejecting => "answers only with errors",
+        _ => snapshot.Networks.Values.FirstOrDefault(one =>
+            SubnetAllocation.Subnets(one).Any(subnet => subnet.Contains(server))) is { } network
+            ? $"does not answer (its address is in the subnet of network '{network.Name}')"
+            : "does not answer",
+    };
+}

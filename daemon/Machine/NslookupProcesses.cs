@@ -1,0 +1,44 @@
+using System.Globalization;
+using OverlayNet.Kernel;
+
+namespace OverlayNet.Daemon.Machine;
+
+/// <summary>Finds a running <c>nslookup</c>, for <see cref="Dns.DnsServerOptions.IsNslookupRunning"/>.</summary>
+internal static class NslookupProcesses
+{
+    // It has only just started, so it is among the newest processes.
+    private const int MaxProcesses = 256;
+
+    /// <param name="namespaces">Paths of network namespaces.</param>
+    /// <param name="name">One of the process's arguments.</param>
+    public static bool IsRunning(IEnumerable<string> namespaces, string name)
+    {
+        // The last field is the process ID that was given out last. IDs wrap around.
+        var last = Number(Read("/proc/loadavg").TrimEnd().Split(' ')[^1]);
+        return Directory.EnumerateDirectories("/proc").Select(directory => Number(Path.GetFileName(directory))).Where(pid => pid > 0)
+            .OrderBy(pid => unchecked((uint)(last - pid))).Take(MaxProcesses)
+            // Unlike cmdline, comm can be read while a process is stuck in the kernel.
+            .Any(pid => Read($"/proc/{pid}/comm") is "nslookup\n" or "busybox\n" && Asks(Read($"/proc/{pid}/cmdline").Split('\0'), name)
+                && namespaces.Any(netns => NamespaceKey.AreSame(netns, $"/proc/{pid}/ns/net")));
+    }
+
+    internal static bool Asks(string[] command, string name) =>
+        command.SkipWhile(word => Path.GetFileName(word) == "busybox").ToArray() is [var program, .. var arguments]
+        && Path.GetFileName(program) == "nslookup"
+        && name.Equals(arguments.FirstOrDefault(word => !word.StartsWith('-')), StringComparison.OrdinalIgnoreCase);
+
+    private static int Number(string text) => int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var n) ? n : 0;
+
+    private static string Read(string path)
+    {
+        try
+        {
+            return File.ReadAllText(path);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The process has ended.
+            return "";
+        }
+    }
+}

@@ -1,0 +1,17 @@
+using System.Net;
+using OverlayNet.Dns.Forward;
+
+namespace OverlayNet.Dns;
+
+/// <summary>What the host's resolv.conf says at this moment. A file that cannot be read counts as empty.</summary>
+public static class HostDns
+{
+    /// <summary>Its name servers, and those behind a local stub resolver.</summary>
+    public static IEnumerable<IPAddress> NameServers(string path)
+    {
+        var resolvers = ResolvConf.Read(path, [], ResolvConf.ReadFile);
+        return resolvers.Servers.Concat(resolvers.Substitutes).Select(server => server.Address);
+    }
+
+    public static IReadOnlyList<string> SearchDomains(string path) => ResolvConf.SearchDomains(ResolvConf.ReadFile(path) ?? "");
+}

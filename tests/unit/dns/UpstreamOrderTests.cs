@@ -1,0 +1,238 @@
+using System.Collections.Concurrent;
+using System.Net.Sockets;
+using OverlayNet.Dns;
+using OverlayNet.Dns.Forward;
+
+namespace OverlayNet.UnitTests.Dns;
+
+/// <summary>A preferred server and a fallback that have different records. The clock moves only when a test moves it.</summary>
+public sealed class UpstreamOrderTests : IDisposable
+{
+    private const string Inside = "192.0.2.1", Outside = "192.0.2.2";
+
+    private readonly ManualTime _time = new();
+    private readonly FakeUpstream _preferred = new() { TcpScript = _ => null }, _fallback = new() { TcpScript = _ => null };
+    private readonly Forwarder _forwarder;
+
+    public UpstreamOrderTests()
+    {
+        _preferred.Script = query => [FakeUpstream.Answer(query, Inside)];
+        _fallback.Script = query => [FakeUpstream.Answer(query, Outside)];
+        _forwarder = new Forwarder(new DnsServerOptions { UpstreamHeartbeat = TimeSpan.FromMinutes(1) },
+            Microsoft.Extensions.Logging.Abstractions.NullLogger.Instance, _time);
+        _forwarder.Apply(new DnsForwardConfig { Upstreams = [_preferred.Endpoint, _fallback.Endpoint] }, []);
+    }
+
+    private Upstream Preferred => _forwarder.Upstreams.All[0];
+
+    public void Dispose()
+    {
+        _forwarder.Dispose();
+        _preferred.Dispose();
+        _fallback.Dispose();
+    }
+
+    [Fact]
+    public async Task A_slow_answer_of_a_healthy_server_wins_and_the_fallback_never_sees_the_name()
+    {
+        var (asking, first) = AskSlowName();
+        Advance(3000);
+        _preferred.AnswerLate(first, FakeUpstream.Answer(first, Inside));
+
+        Assert.Equal((Inside, 60u), Result(await asking));
+        Assert.Equal(0, _fallback.Queries);
+        Assert.True(Preferred is { IsUp: true, Losses.IsLossy: false });
+    }
+
+    [Fact]
+    public async Task A_slow_answer_also_wins_over_an_expired_one()
+    {
+        await Ask("slow.example");
+        Advance(59_000);
+        await Ask("keep-alive.example");
+        Advance(2000);
+        var (asking, first) = AskSlowName();
+        Advance(2500);
+        _preferred.AnswerLate(first, FakeUpstream.Answer(first, "192.0.2.9"));
+
+        Assert.Equal(("192.0.2.9", 60u), Result(await asking));
+    }
+
+    [Fact]
+    public async Task A_name_that_a_healthy_server_never_answers_goes_to_the_fallback_and_is_cached_briefly()
+    {
+        var (asking, _) = AskSlowName();
+        Advance(3200);
+
+        Assert.Equal((Outside, 2u), Result(await asking));
+        Assert.True(Preferred.IsUp);
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(3)]
+    public async Task After_an_error_the_fallbacks_answer_is_cached_briefly(int rcode)
+    {
+        _preferred.Script = query => [FakeUpstream.Message(query, 2, [])];
+        _fallback.Script = query => [rcode == 0 ? FakeUpstream.Answer(query, Outside) : Absent(query)];
+        Assert.Equal((Rcode)rcode, (await Ask("db.example")).Answer.Rcode);
+        Assert.Equal(ForwardOrigin.Cache, (await Ask("db.example")).Origin);
+
+        _preferred.Script = query => [FakeUpstream.Answer(query, Inside)];
+        Advance(2000);
+        Assert.Equal((Inside, 60u), Result(await Ask("db.example")));
+    }
+
+    [Fact]
+    public async Task A_server_that_loses_queries_gets_them_again_and_is_demoted_until_it_recovers()
+    {
+        var seen = new ConcurrentDictionary<string, bool>(StringComparer.OrdinalIgnoreCase) { ["."] = true };
+        _preferred.Script = query => seen.TryAdd(FakeUpstream.Name(query), true) ? [] : [FakeUpstream.Answer(query, Inside)];
+        for (var i = 0; !Preferred.Losses.IsLossy; i++)
+        {
+            Assert.InRange(i, 0, 20);
+            var asking = Ask($"n{i}.example");
+            Until(() => seen.ContainsKey($"n{i}.example."));
+            Advance(400);
+            Assert.Equal(Inside, Result(await asking).Address);
+            Advance(400);
+        }
+
+        _preferred.Script = _ => [];
+        Assert.Equal((Outside, 2u), Result(await Ask("now.example")));
+
+        _preferred.Script = query => [FakeUpstream.Answer(query, Inside)];
+        PassTimeUntil(() => !Preferred.Losses.IsLossy && !Preferred.IsSuspect);
+        Assert.Equal((Inside, 60u), Result(await Ask("later.example")));
+    }
+
+    [Fact]
+    public async Task A_lossy_server_is_waited_for_when_the_fallback_does_not_know_the_name()
+    {
+        for (var i = 0; i < 6; i++)
+        {
+            Preferred.Losses.Lost(Query($"n{i}.example"), timedOut: false);
+            Preferred.Losses.Answered();
+        }
+
+        _preferred.Script = _ => [];
+        _fallback.Script = query => [Absent(query)];
+        var asking = Ask("internal.example");
+        // NXDOMAIN is confirmed by a second query, in lower case.
+        Until(() => _preferred.Queries == 1 && _fallback.Queries == 2);
+        _preferred.Script = query => [FakeUpstream.Answer(query, Inside)];
+        Advance(400);
+
+        Assert.Equal((Inside, 60u), Result(await asking));
+    }
+
+    [Fact]
+    public async Task A_dead_server_is_left_alone_until_it_answers_a_probe_and_then_outranks_the_cache()
+    {
+        _preferred.Script = _ => [];
+        var asking = Ask("a.example");
+        Advance(400);
+        Until(() => Preferred.IsSuspect);
+        Advance(1600);
+        Assert.Equal((Outside, 60u), Result(await asking));
+        Assert.True(Preferred.IsDown);
+        Assert.Empty(_forwarder.Upstreams.Outages);
+
+        // No time passes, so none of them waits for it.
+        for (var i = 0; i < 20; i++)
+            Assert.Equal((Outside, 60u), Result(await Ask($"b{i}.example")));
+
+        _preferred.Script = query => [FakeUpstream.Answer(query, Inside)];
+        PassTimeUntil(() => Preferred.IsUp);
+        Assert.Equal((Inside, 60u), Result(await Ask("b0.example")));
+    }
+
+    [Fact]
+    public async Task Servers_that_die_while_nobody_asks_are_reported_until_one_returns()
+    {
+        await Ask("a.example");
+        _preferred.Script = query => [FakeUpstream.Message(query, 2, [])];
+        await Ask("b.example");
+        _preferred.Script = _fallback.Script = _ => [];
+        Advance(61_000);
+        Advance(2000);
+        Assert.Equal([UpstreamFault.Down, UpstreamFault.Down],
+            Assert.Single(_forwarder.Upstreams.Outages).Servers.Select(one => one.Fault));
+
+        _fallback.Script = query => [FakeUpstream.Answer(query, Outside)];
+        PassTimeUntil(() => !_forwarder.Upstreams.Outages.Any());
+    }
+
+    [Fact]
+    public async Task Servers_that_refuse_everything_are_reported()
+    {
+        _preferred.Script = _fallback.Script = query => [FakeUpstream.Message(query, 5, [])];
+        for (var i = 0; i < 3; i++)
+            await Ask($"n{i}.example");
+        Until(() => _forwarder.Upstreams.Outages.Any());
+
+        _fallback.Script = query => [FakeUpstream.Answer(query, Outside)];
+        await Ask("again.example");
+        Assert.Empty(_forwarder.Upstreams.Outages);
+    }
+
+    [Fact]
+    public async Task A_server_that_is_down_and_refuses_connections_costs_no_time()
+    {
+        _forwarder.Apply(new DnsForwardConfig { Upstreams = [new(System.Net.IPAddress.Parse("127.3.2.1"), 9)] }, []);
+        var first = Ask("a.example");
+        PassTimeUntil(() => first.IsCompleted && Preferred.IsDown);
+
+        Assert.Equal(Rcode.ServFail, (await Ask("b.example")).Answer.Rcode);
+    }
+
+    [Fact]
+    public async Task A_corrected_loop_recovers()
+    {
+        using var loop = new UdpClient(new System.Net.IPEndPoint(System.Net.IPAddress.Loopback, 0));
+        _forwarder.Apply(new DnsForwardConfig { Upstreams = [(System.Net.IPEndPoint)loop.Client.LocalEndPoint!] }, []);
+        var probe = await loop.ReceiveAsync();
+        await _forwarder.ResolveAsync(Query(FakeUpstream.Name(probe.Buffer)) with { Type = RrType.TXT });
+        Assert.Equal(UpstreamFault.Loop, Assert.Single(Assert.Single(_forwarder.Upstreams.Outages).Servers).Fault);
+
+        PassTimeUntil(() => !Preferred.IsLooping);
+    }
+
+    private static UpstreamQuery Query(string name) => new(DnsName.Encode(name.TrimEnd('.')), RrType.A, false, false, false);
+
+    private static byte[] Absent(byte[] query) =>
+        FakeUpstream.Message(query, 3, [], [("example.", RrType.SOA, 300, FakeUpstream.Soa("example", 300))]);
+
+    private static (string Address, uint Ttl) Result(ForwardResult result) =>
+        (string.Join('.', result.Answer.Body.TakeLast(4)), result.Answer.Ttl);
+
+    private static void Until(Func<bool> condition) => Assert.True(SpinWait.SpinUntil(condition, DnsTestServer.Patience));
+
+    private Task<ForwardResult> Ask(string name) =>
+        _forwarder.ResolveAsync(Query(name)).WaitAsync(TimeSpan.FromMilliseconds(DnsTestServer.Patience));
+
+    private void Advance(int milliseconds) => _time.Advance(TimeSpan.FromMilliseconds(milliseconds));
+
+    private void PassTimeUntil(Func<bool> condition) => Until(() =>
+    {
+        Advance(20);
+        Thread.Sleep(2);
+        return condition();
+    });
+
+    /// <summary>Returns when the first timeout has passed, and the preferred server has answered the probe that followed.</summary>
+    private (Task<ForwardResult> Asking, byte[] FirstDatagram) AskSlowName()
+    {
+        byte[]? first = null;
+        _preferred.Script = query =>
+        {
+            first ??= query;
+            return FakeUpstream.Name(query) == "." ? [FakeUpstream.Message(query, 0, [])] : [];
+        };
+        var asking = Ask("slow.example");
+        Until(() => first is not null);
+        Advance(400);
+        Until(() => Preferred.HeardAt == _time.GetTimestamp());
+        return (asking, first!);
+    }
+}
