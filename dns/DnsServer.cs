@@ -324,9 +324,9 @@ public sealed partial class DnsServer : IDisposable
     private IEnumerable<byte[]> AskedForms(NetworkView view, byte[] name) =>
     [
         [.. name, 0],
-        [.. name, .. _zone.Domain],
+        [.. name, .. _zone.SearchDomain],
         .. view.Labels.SelectMany(label =>
-            (byte[][])[[.. name, .. label, 0], [.. name, .. label, .. _zone.Suffix], [.. name, .. label, .. _zone.Domain]]),
+            ((byte[][])[[0], _zone.Suffix, _zone.Domain, _zone.SearchDomain]).Select(domain => (byte[])[.. name, .. label, .. domain])),
     ];
 
     private void ApplyNodes(DnsConfig config, bool anew)

@@ -13,5 +13,12 @@ public static class HostDns
         return resolvers.Servers.Concat(resolvers.Substitutes).Select(server => server.Address);
     }
 
-    public static IReadOnlyList<string> SearchDomains(string path) => ResolvConf.SearchDomains(ResolvConf.ReadFile(path) ?? "");
+    public static HostSearch Search(string path)
+    {
+        var text = ResolvConf.ReadFile(path) ?? "";
+        return new HostSearch(ResolvConf.SearchDomains(text), ResolvConf.Ndots(text));
+    }
 }
+
+/// <summary>The search list of a resolv.conf, and its option <c>ndots</c>.</summary>
+public sealed record HostSearch(IReadOnlyList<string> Domains, int Ndots = 1);

@@ -5,6 +5,7 @@ using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
+using OverlayNet.Dns;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Agent;
@@ -24,8 +25,7 @@ internal sealed partial class Attachments(
     /// <summary>Whether a container that a plugin attaches gets traffic only once its runtime has been asked about it.</summary>
     public Func<bool> AwaitsRuntime { get; set; } = () => false;
 
-    /// <summary>Reads the host's search list.</summary>
-    public required Func<IReadOnlyList<string>> HostDomains { get; init; }
+    public required Func<HostSearch> ReadHostSearch { get; init; }
 
     /// <summary>Adds a runtime whose containers may also be attached without its plugin.</summary>
     /// <param name="labelsOf">Gives the labels for the endpoint; null: the namespace is not this runtime's.</param>
@@ -113,6 +113,12 @@ internal sealed partial class Attachments(
             : Find(request.Network ?? "", request.Netns ?? ""))
             ?? throw Refuse.NotFound(Kinds.Endpoint, request.Endpoint ?? $"{request.Netns} on network {request.Network}",
                 "the endpoint is not on this node", "list the endpoints with 'overlaynet endpoint ls'");
+        await DetachAsync(endpoint);
+    }
+
+    /// <inheritdoc cref="LocalEndpoints.RemoveAsync"/>
+    public async Task DetachAsync(Endpoint endpoint)
+    {
         await endpoints.RemoveAsync(endpoint);
         ResolvConf.Release(endpoint.Id, endpoint.Netns, endpoints.All, follower.Current);
         // A runtime also detaches a container that it only stops.
@@ -127,7 +133,7 @@ internal sealed partial class Attachments(
     {
         var snapshot = follower.Current;
         var others = ResolvConf.Attachments(netns, endpoints.All, snapshot).Select(endpoint => snapshot.Networks[endpoint.NetworkId].Name);
-        return SearchList.Of(others.Prepend(network.Name), snapshot.ClusterDomain, HostDomains());
+        return SearchList.Of(others.Prepend(network.Name), snapshot.ClusterDomain, ReadHostSearch());
     }
 
     private async Task<Dictionary<string, string>?> RecogniseAsync(AttachRequest request) =>
@@ -200,7 +206,7 @@ internal sealed partial class Attachments(
         }
         var network = follower.Current.Networks[endpoint.NetworkId];
         if (request.WriteResolvConf)
-            ResolvConf.Write(request.Netns, endpoints.All, follower.Current, HostDomains());
+            ResolvConf.Write(request.Netns, endpoints.All, follower.Current, ReadHostSearch());
         return new AttachResponse
         {
             Endpoint = endpoint,

@@ -72,6 +72,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         var probed = KernelFeatures.Probe();
         var (kernelAnswers, inKernel) = MakeKernelAnswers(options, time);
         _kernelAnswers = kernelAnswers;
+        var nslookups = new NslookupProcesses();
         Dns = new DnsServer(new DnsServerOptions
         {
             CookieSecret = CookieSecret(options.State),
@@ -80,7 +81,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
             DnstapEvery = options.DnstapEvery,
             Identity = options.NodeName,
             UpstreamHeartbeat = TimeSpan.FromSeconds(15),
-            IsNslookupRunning = (client, name) => NslookupProcesses.IsRunning(Follower.Current.ContainersOn(membership.NodeId)
+            IsNslookupRunning = (client, name) => nslookups.IsRunning(Follower.Current.ContainersOn(membership.NodeId)
                 .Where(endpoint => client.Equals(endpoint.Address4) || client.Equals(endpoint.Address6)).Select(one => one.Netns), name),
             // Less than the 5 s after which C libraries give up on a query.
             NeighbourWait = TimeSpan.FromSeconds(options.DockerPluginSocket is not null && File.Exists(options.DockerSocket) ? 4 : 0),
@@ -140,7 +141,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         Attachments = new Attachments(membership.NodeId, Follower, Endpoints, Reserve, MtuOf, Tell, time,
             loggers.CreateLogger<Attachments>())
         {
-            HostDomains = () => HostDns.SearchDomains(options.ResolvConf),
+            ReadHostSearch = () => HostDns.Search(options.ResolvConf),
         };
         Health = new HealthAgent(
             membership.NodeId, registry, Follower, Reconciler, () => Plane.Draining,

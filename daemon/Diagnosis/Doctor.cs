@@ -30,7 +30,7 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
             ("identity", () => IdentityFindings.Of(agent)),
             ("host.underlay", Underlay),
             ("host.forwarding", Forwarding),
-            (UpstreamFindings.Check, () => UpstreamFindings.Of(agent.Dns.Outages, agent.Follower.Current)),
+            (UpstreamFindings.Check, () => UpstreamFindings.Of(agent.Dns.Outages, agent.Dns.DumpUpstreams().Count, agent.Follower.Current)),
             ("tunnel", () => TunnelFindings.Of(agent)),
             ("peers", () => PeerFindings.Of(agent)),
             ("desired-state", DesiredState),

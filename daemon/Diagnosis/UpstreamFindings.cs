@@ -15,7 +15,13 @@ internal static class UpstreamFindings
         ? dns
         : dns with { Ok = false, LastError = string.Join("; ", outages.Select(outage => Describe(outage, snapshot))) };
 
-    public static IEnumerable<Finding> Of(IReadOnlyList<DnsOutage> outages, Snapshot snapshot) => outages.Select(outage => new Finding
+    /// <param name="upstreams">How many there are in all. If all are down, the command's own probes show that, and are more recent.</param>
+    public static IEnumerable<Finding> Of(IReadOnlyList<DnsOutage> outages, int upstreams, Snapshot snapshot) => outages
+        .Where(outage => upstreams == 0 || outage.Servers.Count(entry => entry.Fault == UpstreamFault.Down) < upstreams
+            || outage.Servers.Any(entry => NetworkOf(entry.Server.Address, snapshot) is not null))
+        .Select(outage => ToFinding(outage, snapshot));
+
+    private static Finding ToFinding(DnsOutage outage, Snapshot snapshot) => new()
     {
         Severity = "error",
         Check = Check,
@@ -24,7 +30,7 @@ internal static class UpstreamFindings
         Remedy = outage.Servers.Any(entry => entry.Fault == UpstreamFault.Loop)
             ? $"let that server forward only {snapshot.ClusterDomain} to this node; it is then used again within 10 s"
             : $"start or correct the server, or set {(outage.Domain.Length > 0 ? "dns.domains" : "dns.upstreams")} in overlaynetd.yaml",
-    });
+    };
 
     private static string Describe(DnsOutage outage, Snapshot snapshot) =>
         $"no usable upstream DNS server{(outage.Domain.Length > 0 ? $" for {outage.Domain}" : "")}: " + (outage.Servers.Count == 0
@@ -35,9 +41,11 @@ internal static class UpstreamFindings
     {
         UpstreamFault.Loop => "forwards queries back to this node",
         UpstreamFault.Rejecting => "answers only with errors",
-        _ => snapshot.Networks.Values.FirstOrDefault(one =>
-            SubnetAllocation.Subnets(one).Any(subnet => subnet.Contains(server))) is { } network
+        _ => NetworkOf(server, snapshot) is { } network
             ? $"does not answer (its address is in the subnet of network '{network.Name}')"
             : "does not answer",
     };
+
+    private static Network? NetworkOf(IPAddress server, Snapshot snapshot) =>
+        snapshot.Networks.Values.FirstOrDefault(network => SubnetAllocation.Subnets(network).Any(subnet => subnet.Contains(server)));
 }

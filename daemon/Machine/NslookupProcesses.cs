@@ -4,28 +4,34 @@ using OverlayNet.Kernel;
 namespace OverlayNet.Daemon.Machine;
 
 /// <summary>Finds a running <c>nslookup</c>, for <see cref="Dns.DnsServerOptions.IsNslookupRunning"/>.</summary>
-internal static class NslookupProcesses
+internal sealed class NslookupProcesses
 {
     // It has only just started, so it is among the newest processes.
-    private const int MaxProcesses = 256;
+    private const int MaxProcesses = 48;
+    private volatile Newest? _newest;
 
     /// <param name="namespaces">Paths of network namespaces.</param>
     /// <param name="name">One of the process's arguments.</param>
-    public static bool IsRunning(IEnumerable<string> namespaces, string name)
+    public bool IsRunning(IEnumerable<string> namespaces, string name) => NewestProcesses()
+        // Unlike cmdline, comm can be read while a process is stuck in the kernel.
+        .Any(pid => Read($"/proc/{pid}/comm") is "nslookup\n" or "busybox\n" && Asks(Read($"/proc/{pid}/cmdline").Split('\0'), name)
+            && namespaces.Any(netns => NamespaceKey.AreSame(netns, $"/proc/{pid}/ns/net")));
+
+    /// <summary>BusyBox splits its options at '=' in place, so a name cannot be told from an option's value.</summary>
+    internal static bool Asks(string[] command, string name) =>
+        command.SkipWhile(word => Path.GetFileName(word) == "busybox").ToArray() is [var program, .. var arguments]
+        && Path.GetFileName(program) == "nslookup" && arguments.Contains(name, StringComparer.OrdinalIgnoreCase);
+
+    private int[] NewestProcesses()
     {
         // The last field is the process ID that was given out last. IDs wrap around.
         var last = Number(Read("/proc/loadavg").TrimEnd().Split(' ')[^1]);
-        return Directory.EnumerateDirectories("/proc").Select(directory => Number(Path.GetFileName(directory))).Where(pid => pid > 0)
-            .OrderBy(pid => unchecked((uint)(last - pid))).Take(MaxProcesses)
-            // Unlike cmdline, comm can be read while a process is stuck in the kernel.
-            .Any(pid => Read($"/proc/{pid}/comm") is "nslookup\n" or "busybox\n" && Asks(Read($"/proc/{pid}/cmdline").Split('\0'), name)
-                && namespaces.Any(netns => NamespaceKey.AreSame(netns, $"/proc/{pid}/ns/net")));
+        return (_newest = _newest is { } known && known.Last == last ? known : new Newest(last,
+        [
+            .. Directory.EnumerateDirectories("/proc").Select(directory => Number(Path.GetFileName(directory))).Where(pid => pid > 0)
+                .OrderBy(pid => unchecked((uint)(last - pid))).Take(MaxProcesses),
+        ])).Ids;
     }
-
-    internal static bool Asks(string[] command, string name) =>
-        command.SkipWhile(word => Path.GetFileName(word) == "busybox").ToArray() is [var program, .. var arguments]
-        && Path.GetFileName(program) == "nslookup"
-        && name.Equals(arguments.FirstOrDefault(word => !word.StartsWith('-')), StringComparison.OrdinalIgnoreCase);
 
     private static int Number(string text) => int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var n) ? n : 0;
 
@@ -41,4 +47,6 @@ internal static class NslookupProcesses
             return "";
         }
     }
+
+    private sealed record Newest(int Last, int[] Ids);
 }

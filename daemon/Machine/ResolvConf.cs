@@ -1,6 +1,7 @@
 using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Dns;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Machine;
@@ -19,14 +20,13 @@ public static class ResolvConf
     private static readonly Lock Gate = new();
 
     /// <param name="local">This node's endpoints, without those that are being removed.</param>
-    /// <param name="hostDomains">The host's search list.</param>
-    public static void Write(string netnsPath, IEnumerable<Endpoint> local, Snapshot snapshot, IEnumerable<string> hostDomains,
+    public static void Write(string netnsPath, IEnumerable<Endpoint> local, Snapshot snapshot, HostSearch host,
         string root = Root)
     {
         if (NameOf(netnsPath) is not { } name)
             return;
         lock (Gate)
-            Update(Path.Combine(root, name, FileName), netnsPath, local, snapshot, hostDomains);
+            Update(Path.Combine(root, name, FileName), netnsPath, local, snapshot, host);
     }
 
     /// <summary>Takes an endpoint's network out of its namespace's file, if that file is ours.</summary>
@@ -46,7 +46,7 @@ public static class ResolvConf
                 if (ReadOurs(path) is { } lines && (NameOf(left) is not null || NamespaceKey.AreSame(netns, left)
                     || lines.Any(line => line.StartsWith(OwnersMark, StringComparison.Ordinal) && line.Split(' ').Contains(endpointId))))
                     Update(path, netns, local.Where(other => other.Id != endpointId), snapshot,
-                        lines.Where(line => line.StartsWith("search ", StringComparison.Ordinal)).SelectMany(line => line.Split(' ')[1..]));
+                        SearchOf(lines));
             }
         }
     }
@@ -97,7 +97,7 @@ public static class ResolvConf
     }
 
     private static void Update(string path, string netnsPath, IEnumerable<Endpoint> local, Snapshot snapshot,
-        IEnumerable<string> hostDomains)
+        HostSearch host)
     {
         var owners = Attachments(netnsPath, local, snapshot);
         if (owners.Count == 0)
@@ -106,7 +106,7 @@ public static class ResolvConf
             return;
         }
         var networks = owners.ConvertAll(endpoint => snapshot.Networks[endpoint.NetworkId]);
-        var search = SearchList.Of(networks.Select(network => network.Name), snapshot.ClusterDomain, hostDomains);
+        var search = SearchList.Of(networks.Select(network => network.Name), snapshot.ClusterDomain, host);
         string[] lines =
         [
             Mark,
@@ -121,6 +121,15 @@ public static class ResolvConf
         FileOps.CreateDirectory(Path.GetDirectoryName(path)!, FileOps.PublicDirectory);
         // In place: running processes see this file through a bind mount.
         FileOps.Write(path, string.Join('\n', lines) + "\n", FileOps.Public);
+    }
+
+    /// <summary>The host's settings when the file was written. The first <c>ndots</c> on the line is the host's.</summary>
+    private static HostSearch SearchOf(string[] lines)
+    {
+        var words = lines.Select(line => line.Split([' ', ':'])).ToList();
+        return new HostSearch(words.Find(line => line[0] == "search")?[1..] ?? [],
+            words.Find(line => line[0] == "options") is [_, "ndots", var value, ..] && int.TryParse(value, null, out var ndots)
+                ? ndots : 1);
     }
 
     private static string[]? ReadOurs(string path)

@@ -1,3 +1,5 @@
+using OverlayNet.Dns;
+
 namespace OverlayNet.Daemon.Machine;
 
 /// <summary>The search domains of a container's resolv.conf, and the <c>ndots</c> options that go with them. Pure.</summary>
@@ -7,16 +9,17 @@ internal sealed record SearchList(IReadOnlyList<string> Domains, IReadOnlyList<s
     private const int MaxLength = 254 - 7;
 
     /// <param name="networks">Names of the container's networks, in search order.</param>
-    /// <param name="hostDomains">The host's search list.</param>
-    public static SearchList Of(IEnumerable<string> networks, string clusterDomain, IEnumerable<string> hostDomains)
+    public static SearchList Of(IEnumerable<string> networks, string clusterDomain, HostSearch hostSearch)
     {
         var own = networks.Select(network => $"{network}.{clusterDomain}").ToList();
-        var host = hostDomains.Where(domain => !$".{domain}".EndsWith($".{clusterDomain}", StringComparison.OrdinalIgnoreCase)).ToList();
+        var host = hostSearch.Domains.Where(domain => !$".{domain}".EndsWith($".{clusterDomain}", StringComparison.OrdinalIgnoreCase))
+            .ToList();
         // With ndots:0, as in Docker, 'web' is looked up as it is, before the search list. musl then never uses the list, so it gets
-        // ndots:1: it reads the first value on the line, and other libraries the last. NAME.CLUSTER-DOMAIN means the same as NAME.
+        // the host's: it reads the first value on the line, and other libraries the last. The first domain keeps the order of names for it.
         return host.Count == 0
             ? new SearchList(Fitting(own), ["ndots:0"])
-            : new SearchList(Fitting([clusterDomain, .. own, .. host], keep: host), ["ndots:1", "ndots:0"]);
+            : new SearchList(Fitting([$"{ClusterLabels.AllNetworks}.{clusterDomain}", .. own, .. host], keep: host),
+                [$"ndots:{Math.Max(1, hostSearch.Ndots)}", "ndots:0"]);
     }
 
     /// <summary>Drops domains from the end until the line fits. Networks go first, because their names resolve without them.</summary>

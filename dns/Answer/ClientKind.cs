@@ -11,7 +11,7 @@ internal enum ClientKind
     /// <summary>glibc with <c>options edns0</c>, which Docker copies from a host with systemd-resolved.</summary>
     Glibc,
 
-    /// <summary>HAProxy with its default or its largest payload size. It has no TCP, and discards truncated address answers.</summary>
+    /// <summary>A payload size that only HAProxy uses: a small one, or its largest. It discards truncated address answers.</summary>
     HAProxy,
 }
 
@@ -24,6 +24,6 @@ internal static class ClientKinds
         tcp || query.Type == (ushort)RrType.ANY || (query.HasOpt && query.CookieLength != 0) ? ClientKind.Other
         : !query.HasOpt ? ClientKind.Plain
         : query.UdpSize == GlibcUdpSize ? ClientKind.Glibc
-        : query.UdpSize is Limits.PlainUdp or Limits.MaxUdp ? ClientKind.HAProxy
+        : query.UdpSize is < GlibcUdpSize or Limits.MaxUdp ? ClientKind.HAProxy
         : ClientKind.Other;
 }

@@ -8,13 +8,13 @@ namespace OverlayNet.Dns.Answer;
 /// <summary>
 /// BusyBox's <c>nslookup web</c> never asks for <c>web</c>, only for <c>web.DOMAIN</c> with each search domain, and fails if any of them
 /// does not exist. Other programs send the same queries and mean these names, so the sender's command line has to decide. Reading it is
-/// slow, so a name that other programs ask for is checked only a few times a minute.
+/// slow, so a name that other programs ask for is checked only a few times a second.
 /// </summary>
 /// <param name="isRunning">See <see cref="DnsServerOptions.IsNslookupRunning"/>.</param>
 internal sealed class NslookupQueries(Func<IPAddress, string, bool> isRunning, TimeProvider time)
 {
-    private const int MaxChecksPerName = 12, MaxChecks = 600;
-    private static readonly TimeSpan Period = TimeSpan.FromMinutes(1);
+    private const int MaxChecksPerName = 16, MaxChecks = 200;
+    private static readonly TimeSpan Period = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
 

@@ -32,26 +32,23 @@ internal sealed unsafe partial class QueryProcessor
             return ServFail("this node has not received the cluster state yet, and a single-label name may belong to the cluster");
         }
 
-        // web.network before name.service: networks are named by the administrator.
-        var relativeLength = query.NameLength - 1;
-        if (query.Labels > 1)
-        {
-            var lastAt = query.LabelAt[query.Labels - 1];
-            var network = scope.Find(new ReadOnlySpan<byte>(name + lastAt, relativeLength - lastAt));
-            if (network is not null && TryAnswer(ref query, network, name, lastAt, RootOwner, "name.network"))
-            {
-                _unambiguous = true;
-                return true;
-            }
-        }
-
-        return Search(ref query, name, query.Labels, relativeLength, RootOwner, view, scope) ?? NotFound(ref query, name, view, scope);
+        return Search(ref query, name, query.Labels, query.NameLength - 1, RootOwner, view, scope)
+            ?? NotFound(ref query, name, view, scope);
     }
 
-    /// <summary>Looks for a name without a network in all networks of the client.</summary>
+    /// <summary>Looks for a name without the cluster's domain in the networks of the client.</summary>
     /// <returns>Null: none has it.</returns>
     private bool? Search(ref ParsedQuery query, byte* name, int labels, int length, int soaOwnerAt, ListenerView view, Scope scope)
     {
+        // web.network before name.service: networks are named by the administrator.
+        var lastAt = query.LabelAt[labels - 1];
+        if (labels > 1 && scope.Find(new ReadOnlySpan<byte>(name + lastAt, length - lastAt)) is { } named
+            && TryAnswer(ref query, named, name, lastAt, soaOwnerAt, "name.network"))
+        {
+            _unambiguous = true;
+            return true;
+        }
+
         var hash = NameHash.Compute(name, length);
         foreach (var network in scope.Views)
         {
@@ -68,7 +65,7 @@ internal sealed unsafe partial class QueryProcessor
             {
                 _shadow = entry;
                 _shadowTable = table;
-                return false;
+                return Withhold(query.Type == (ushort)RrType.MX ? WithheldAnswer.MailOfAlias : WithheldAnswer.None);
             }
 
             if (view.Relay is not null && soaOwnerAt == RootOwner && network == scope.Views[^1])
@@ -211,10 +208,14 @@ internal sealed unsafe partial class QueryProcessor
         if (domainLabel == 0)
             return Apex(ref query, zone, domainAt);
 
-        // name.domain means the same as the name alone. It leads a search list, so that the cluster's names come before the host's.
-        if (domainLabel == 1 && !LabelIs(ref query, name, 0, domainAt, "\u0002ns"u8) && view.Delegations?.Covers(query.Name) != true
-            && Search(ref query, name, 1, domainAt, domainAt, view, scope) is { } found)
-            return found;
+        if (query.Name[query.LabelAt[domainLabel - 1]..].SequenceEqual(zone.SearchDomain))
+        {
+            Trace?.Because("name not found in any of the client's networks");
+            return domainLabel == 1
+                ? Negative(Rcode.NoError, zone, domainAt)
+                : Search(ref query, name, domainLabel - 1, query.LabelAt[domainLabel - 1], domainAt, view, scope)
+                    ?? Negative(Rcode.NxDomain, zone, domainAt);
+        }
 
         var last = domainLabel - 1;
         var end = domainAt;

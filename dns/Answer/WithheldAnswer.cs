@@ -14,4 +14,7 @@ internal enum WithheldAnswer
 
     /// <summary>An overlay container's records. A <see cref="DnsNeighbour"/> may have the same name, and comes first.</summary>
     Container,
+
+    /// <summary>The outside MX records of a container's alias. Docker's resolver says that its own names have none.</summary>
+    MailOfAlias,
 }

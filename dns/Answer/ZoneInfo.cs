@@ -17,6 +17,7 @@ internal sealed class ZoneInfo
         DomainLabels = DnsName.CountLabels(Domain);
         Dc = DnsName.Encode(dataCenter)[..^1];
         Suffix = [.. Dc, .. Domain];
+        SearchDomain = [.. DnsName.Encode(ClusterLabels.AllNetworks)[..^1], .. Domain];
         NegativeTtl = negativeTtl;
 
         // mname ns.<domain>, rname hostmaster.<domain>; serial, refresh, retry, expire, minimum (RFC 1035 §3.3.13).
@@ -44,6 +45,9 @@ internal sealed class ZoneInfo
 
     /// <summary>Wire form of <c>dc.domain</c> with the root octet.</summary>
     public byte[] Suffix { get; }
+
+    /// <summary>Wire form of <see cref="ClusterLabels.AllNetworks"/> and the domain, with the root octet.</summary>
+    public byte[] SearchDomain { get; }
 
     /// <summary>Seconds.</summary>
     public uint NegativeTtl { get; }

@@ -61,7 +61,7 @@ public sealed record DnsServerOptions
     /// <summary>Whether the container with an address runs <c>nslookup LABEL</c> at this moment; null: nobody can tell.</summary>
     public Func<IPAddress, string, bool>? IsNslookupRunning { get; init; }
 
-    /// <summary>An upstream that has answered before is probed after this long without an answer; zero: never.</summary>
+    /// <summary>An upstream is probed until its first answer, and after this long without one; zero: only after timeouts.</summary>
     public TimeSpan UpstreamHeartbeat { get; init; }
 
     /// <summary>

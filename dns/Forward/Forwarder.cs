@@ -202,8 +202,8 @@ internal sealed partial class Forwarder : IDisposable
         Refresh();
         foreach (var upstream in _options.UpstreamHeartbeat > TimeSpan.Zero ? Upstreams.All : [])
         {
-            if (upstream.HeardAt is { } heardAt && _time.GetElapsedTime(heardAt) >= _options.UpstreamHeartbeat)
-                upstream.Suspect(heardAt);
+            if (upstream.HeardAt is var heardAt && (heardAt is null || _time.GetElapsedTime(heardAt.Value) >= _options.UpstreamHeartbeat))
+                upstream.Suspect(heardAt ?? 0);
         }
     }
 

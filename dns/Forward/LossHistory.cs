@@ -16,7 +16,7 @@ internal sealed class LossHistory(TimeProvider time)
 
     public bool IsLossy => Current is var losses && BitOperations.PopCount(losses & All) >= MinLosses && (losses & Recent) != 0;
 
-    /// <summary>Nothing has got through lately, so waiting for the server is unlikely to help.</summary>
+    /// <summary>Nothing has got through lately, so waiting long for the server is unlikely to help.</summary>
     public bool IsLosingAll => (Current & Newest) == Newest;
 
     public UpstreamQuery? LastLost { get; private set; }

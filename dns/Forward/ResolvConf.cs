@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Net;
 
 namespace OverlayNet.Dns.Forward;
@@ -58,6 +59,12 @@ internal static class ResolvConf
             .Where(domain => domain.Split('.')
                 .All(label => label.Length > 0 && label.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_'))),
     ];
+
+    /// <summary>A name with fewer dots is tried with the search domains first.</summary>
+    public static int Ndots(string text) =>
+        text.Split('\n').Select(Words).Where(words => words is ["options", ..]).SelectMany(words => words)
+        .Select(word => word.Split(':') is ["ndots", var value] && int.TryParse(value, NumberStyles.None, null, out var dots) ? dots : -1)
+        .LastOrDefault(dots => dots >= 0, 1);
 
     public static string? ReadFile(string path)
     {

@@ -131,8 +131,8 @@ internal sealed class ServerRace
         if (!server.Losses.IsLossy)
             return Min(_context.PreferredTimeout - runner.Age, server.UntilDown);
         // A name that the fallback does not know may be an internal one.
-        return later is { Rcode: Rcode.NxDomain } && !server.Losses.IsLosingAll
-            ? Min(_context.SilenceTimeout - runner.Age, server.UntilDown)
+        return later is { Rcode: Rcode.NxDomain }
+            ? Min((server.Losses.IsLosingAll ? server.Wait * 3 : _context.SilenceTimeout) - runner.Age, server.UntilDown)
             : TimeSpan.Zero;
     }
 

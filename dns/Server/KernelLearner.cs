@@ -23,12 +23,12 @@ internal sealed unsafe class KernelLearner(KernelAnswers kernel, QueryProcessor 
             return;
         var name = answered.Query.Name;
         var label = name[..(name[0] + 1)];
-        var isShort = answered.Query.Labels == 1 || name[label.Length..].SequenceEqual(view.Zone.Domain);
+        var isShort = answered.Query.Labels == 1 || name[label.Length..].SequenceEqual(view.Zone.SearchDomain);
         foreach (var type in (ReadOnlySpan<RrType>)[RrType.A, RrType.AAAA])
         {
             Ask(version, isShort ? label : name[..^1], [0], type, client, view);
             if (isShort)
-                Ask(version, label, view.Zone.Domain, type, client, view);
+                Ask(version, label, view.Zone.SearchDomain, type, client, view);
         }
     }
 

@@ -32,7 +32,7 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
     public async Task<(byte[]? Answer, bool Failed)> AskAsync(ClientResolver resolver, byte[] query, bool tcp, WithheldAnswer withheld)
     {
         using var socket = resolver.Socket;
-        if (socket is null)
+        if (socket is null || (withheld == WithheldAnswer.MailOfAlias && resolver.Upstreams != ClientUpstreams.Own))
             return (null, false);
         var accepted = withheld == WithheldAnswer.UnknownLabel ? Accepted.ExistingNames
             : withheld == WithheldAnswer.Node || resolver.Upstreams == ClientUpstreams.Node ? Accepted.OwnRecords

@@ -9,6 +9,16 @@ public static class DnsPorts
     public const ushort Redirected = 10053;
 }
 
+/// <summary>Labels with a fixed meaning in the cluster's domain.</summary>
+public static class ClusterLabels
+{
+    /// <summary>
+    /// In place of a network's name: all networks of the client, so <c>web._all.DOMAIN</c> means the same as <c>web</c>. No network can
+    /// have this name.
+    /// </summary>
+    public const string AllNetworks = "_all";
+}
+
 /// <summary>RR types (IANA "DNS parameters"); any other value may appear on the wire.</summary>
 public enum RrType : ushort
 {

@@ -67,7 +67,7 @@ internal sealed class CniHandler(NodeAgent agent)
     {
         if (!agent.Follower.Synced)
             throw new CniException(CniErrorCode.TryAgain, "this node has not reached a manager yet", "check 'overlaynet status'");
-        await Task.WhenAll(agent.Endpoints.All.Where(which).Select(agent.Endpoints.RemoveAsync));
+        await Task.WhenAll(agent.Endpoints.All.Where(which).Select(endpoint => agent.Attachments.DetachAsync(endpoint)));
         return [];
     }
 

@@ -20,6 +20,9 @@ internal sealed partial class NetworkMirror(
     private static readonly TimeSpan DriverTimeout = TimeSpan.FromSeconds(10);
     private readonly SemaphoreSlim _syncing = new(1, 1);
 
+    // As of the last sync; false also if the cluster has no network of a swarm.
+    private volatile bool _isOutsideSwarm;
+
     // The Docker network that the sync itself is removing.
     private volatile string? _removing;
 
@@ -38,6 +41,8 @@ internal sealed partial class NetworkMirror(
         {
             var (all, containers) = (await docker.NetworksAsync(cancellation), await connections.ListAsync(cancellation));
             var ours = all.FindAll(IsOurs);
+            _isOutsideSwarm = agent.Follower.Current.Networks.Values.Any(network => network.Labels.ContainsKey(SwarmDriver.NetworkLabel))
+                && !await connections.IsInSwarmAsync(cancellation);
             foreach (var network in ours)
                 Recover(network);
             await swarm.SyncAsync(ours, containers, cancellation);
@@ -103,7 +108,8 @@ internal sealed partial class NetworkMirror(
 
     public void Dispose() => _syncing.Dispose();
 
-    private static bool IsOfSwarm(Network network) => network.Labels.ContainsKey(SwarmDriver.NetworkLabel);
+    /// <summary>Swarm adds its networks to Docker itself, and takes them away when the host leaves.</summary>
+    private bool IsOfSwarm(Network network) => !_isOutsideSwarm && network.Labels.ContainsKey(SwarmDriver.NetworkLabel);
 
     private bool IsOurs(DockerNetwork network) => network.Driver == driver && network.Scope == "local";
 
@@ -163,7 +169,8 @@ internal sealed partial class NetworkMirror(
         // Docker cannot change a network, so an outdated one is replaced when no running container uses it.
         var isOutdated = network.Labels?.ContainsKey(ManagedLabel) == true
             && !NetworkLabels.IsOwnedBy(known, network.Id, agent.Membership.NodeId)
-            && ((network.Attachable && swarm.IsAtRisk) || NetworkLabels.OfCompose(known.Labels).Except(network.Labels).Any());
+            && (IsOfSwarm(known) || (network.Attachable && swarm.IsAtRisk)
+                || NetworkLabels.OfCompose(known.Labels).Except(network.Labels).Any());
         return isOutdated && !containers.Exists(entry => entry.IsRunning && entry.Endpoint.NetworkID == network.Id)
             && await RemoveAsync(network, "it has to be created again with other settings", cancellation);
     }

@@ -55,11 +55,11 @@ public sealed class HostResolutionTests : IDisposable
         Assert.Equal([Web, Db], ((string[])["web", "db"]).Select(name => _office.Client.Exec("dig", "+short", "+noedns", name).Text));
         foreach (var library in Libraries)
         {
-            Assert.Equal([outside, outside, _office.Node.Address],
-                ((string[])["ldap", "web.corp.example", "node1"]).Select(name => _office.Resolve(library, name)));
+            Assert.Equal([outside, outside, outside, outside, _office.Node.Address],
+                ((string[])["ldap", "front", "ns", "web.corp.example", "node1"]).Select(name => _office.Resolve(library, name)));
         }
 
-        var nslookup = _office.Client.Exec("busybox", "nslookup", "db").Succeeded().Lines;
+        var nslookup = _office.Client.Exec("busybox", "nslookup", "-type=a", "db").Succeeded().Lines;
         Assert.Equal([$"Address: {Db}"], nslookup.Where(line => line.StartsWith("Address: ", StringComparison.Ordinal)).Distinct());
 
         _office.Node.Stop();
@@ -80,12 +80,11 @@ public sealed class HostResolutionTests : IDisposable
         Assert.Equal(2, refused.Code);
         Assert.Contains($"{Company}, a name server of node 'node1'", refused.Error, StringComparison.Ordinal);
 
-        Assert.Empty(_office.Resolve("glibc", "www.example"));
         Wait.Until("status shows the outage", () => !(bool)DnsPart()["ok"]!);
         Assert.Contains($"{Public}:53 does not answer", (string)DnsPart()["lastError"]!, StringComparison.Ordinal);
         var findings = JsonNode.Parse(_office.Node.TryCli("doctor", "--json").Output)!["findings"]!.AsArray()
             .Where(finding => ((string)finding!["check"]!).StartsWith("dns.", StringComparison.Ordinal)).ToList();
-        Assert.Equal(["dns.no-upstream error", "dns.upstream error"],
+        Assert.Equal(["dns.upstream error"],
             findings.Select(finding => $"{finding!["check"]} {finding["severity"]}").Distinct().Order(StringComparer.Ordinal));
 
         using var fallback = _office.Serve(Public, question => question.Answer());

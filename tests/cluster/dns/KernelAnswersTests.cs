@@ -99,7 +99,7 @@ public sealed class KernelAnswersTests : IDisposable
     public void One_query_teaches_the_kernel_the_empty_answer_of_the_other_family_until_the_name_changes()
     {
         Exchange(Connect(Gateway4), Query("v4only", 1));
-        foreach (var (gateway, name, opt) in new[] { (Gateway4, "v4only", null), (Gateway6, "v4only.overlay.internal", Opt(1232)) })
+        foreach (var (gateway, name, opt) in new[] { (Gateway4, "v4only", null), (Gateway6, "v4only._all.overlay.internal", Opt(1232)) })
         {
             using var socket = Connect(gateway);
             var before = _kernel.Counts.Answered;
@@ -111,7 +111,7 @@ public sealed class KernelAnswersTests : IDisposable
 
         var changed = new DnsService { Name = "v4only", VipV6 = Gateway6 };
         _server.Apply(Config(Gateway4, 2) with { Networks = [Network(Gateway4) with { Services = [changed] }] });
-        Assert.Equal(Gateway6.GetAddressBytes(), Exchange(Connect(Gateway4), Query("v4only.overlay.internal", 28))[^16..]);
+        Assert.Equal(Gateway6.GetAddressBytes(), Exchange(Connect(Gateway4), Query("v4only._all.overlay.internal", 28))[^16..]);
     }
 
     [Fact]

@@ -76,6 +76,16 @@ public abstract class DockerDnsScenarios : IDisposable
     }
 
     [Fact]
+    public void An_alias_does_not_hide_its_domains_mail_servers()
+    {
+        Start("proxy", "--network-alias", MailDomain);
+        WithHostNameServer(Cluster.OutsideAddress, () => Start("client"));
+
+        Assert.Equal([_host.Address("proxy", _network)], Dig("client", MailDomain));
+        Assert.Equal(["1 mail.example."], Dig("client", MailDomain, "MX"));
+    }
+
+    [Fact]
     public void Bridge_neighbours_and_a_containers_own_name_servers_keep_working()
     {
         using var own = NameServer(_cluster.Cluster.Outside, PrivateServer, PrivateAnswer);

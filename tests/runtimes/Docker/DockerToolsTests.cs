@@ -72,6 +72,10 @@ public sealed class DockerToolsTests(DockerCluster cluster) : IClassFixture<Dock
             from.host.Exec(from.id[0], "ping", "-c", "2", "-W", "2", task.Address).Succeeded();
         one.Run("service", "rm", "tasks-of-swarm");
         Wait.Until("no task is left", () => cluster.Endpoints("swarm-made").Count == 0, TimeSpan.FromSeconds(60));
+        two.Run("swarm", "leave");
+        Wait.Until("the host that has left has the network again",
+            () => two.Run("network", "ls", "--format", "{{.Name}} {{.Scope}}").Lines.Contains("swarm-made local"));
+        two.Run("run", "--rm", "--network", "swarm-made", Images.Busybox, "ping", "-c", "1", "10.63.0.1");
         Wait.Until("the network goes", () => one.TryRun("network", "rm", "swarm-made").Code == 0);
         Wait.Until("also from the cluster", () => cluster.Manager.TryCli("network", "inspect", "swarm-made").Code != 0);
     }

@@ -96,7 +96,8 @@ public abstract class PodmanLifecycleScenario(CniCluster world)
             world.Manager.Cli("endpoint", "set-weight", "reloaded", "5");
             world.Manager.Cli("endpoint", "drain", "reloaded");
             Podman("network", "reload", "reloaded");
-            Assert.Equal("draining 5", world.Manager.Cli("endpoint", "inspect", "--format", "{{.State}} {{.Weight}}", "reloaded").Text);
+            Assert.Contains("reloaded draining 5",
+                world.Manager.Cli("endpoint", "ls", "--format", "{{.Name}} {{.State}} {{.Weight}}").Lines);
             pool.IsServedBy("by-label");
             world.Manager.Cli("endpoint", "activate", "reloaded");
             world.Manager.Cli("endpoint", "set-health", "--health", "tcp:81", "reloaded");

@@ -19,6 +19,9 @@ internal sealed class FakeUpstream : IDisposable
     /// <summary>The same over TCP.</summary>
     public Func<byte[], byte[]?> TcpScript { get; set; } = query => Answer(query, "192.0.2.81");
 
+    /// <summary>Whether the scripts also get the probes for the root's name servers, which are otherwise dropped.</summary>
+    public bool ScriptsProbes { get; init; }
+
     public FakeUpstream()
     {
         (_udp, _tcp) = Listen();
@@ -169,7 +172,8 @@ internal sealed class FakeUpstream : IDisposable
         }
     }
 
-    private static bool IsProbe(byte[] query) => Name(query).EndsWith("loop-probe.internal.", StringComparison.OrdinalIgnoreCase);
+    private bool IsProbe(byte[] query) => (Name(query) == "." && !ScriptsProbes)
+        || Name(query).EndsWith("loop-probe.internal.", StringComparison.OrdinalIgnoreCase);
 
     private async Task RunTcpAsync()
     {

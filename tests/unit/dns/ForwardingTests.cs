@@ -327,7 +327,10 @@ public sealed class ForwardingTests : IDisposable
         checks = 0;
         for (var i = 0; i < 50; i++)
             Assert.Equal(["192.0.2.80"], server.Ask(i % 2 == 0 ? "db.example" : "unknown.example", RrType.A).Data);
-        Assert.Equal(12, checks);
+        Assert.Equal(16, checks);
+        _time.Advance(TimeSpan.FromSeconds(1));
+        server.Ask("db.example", RrType.A);
+        Assert.Equal(17, checks);
     }
 
     [Fact]

@@ -18,7 +18,7 @@ public sealed unsafe class LastingAnswerTests
     [InlineData("WEB", 16)]
     [InlineData("www", 16)]
     [InlineData("web.front", 16)]
-    [InlineData("web.overlay.internal", 16)]
+    [InlineData("web._all.overlay.internal", 16)]
     [InlineData("web.front.overlay.internal", 16)]
     [InlineData("web.front.dc1.overlay.internal", 16)]
     [InlineData("web-1.web.front", 16)]

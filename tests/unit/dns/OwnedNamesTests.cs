@@ -41,8 +41,10 @@ public sealed class OwnedNamesTests : IDisposable
     [InlineData("shared", "10.1.0.50 10.1.0.51")]
     [InlineData("node-b", "192.0.2.2")]
     [InlineData("node-b.node", "192.0.2.2")]
-    [InlineData("node-b.overlay.internal", "192.0.2.2")]
-    [InlineData("web.overlay.internal", "10.1.0.2")]
+    [InlineData("node-b._all.overlay.internal", "192.0.2.2")]
+    [InlineData("web._all.overlay.internal", "10.1.0.2")]
+    [InlineData("web.front._all.overlay.internal", "10.1.0.2")]
+    [InlineData("web-1.web._all.overlay.internal", "10.1.0.11")]
     [InlineData("node-b.node.dc1.overlay.internal", "192.0.2.2")]
     public void AddressesOfOtherNames(string name, string addresses) =>
         Assert.Equal(addresses.Split(' '), _server.Ask(name, RrType.A).Data.Order());
@@ -142,7 +144,10 @@ public sealed class OwnedNamesTests : IDisposable
     [InlineData("x.web.front.dc1.overlay.internal")]
     [InlineData("store.back.overlay.internal")]
     [InlineData("web.front.dc2.overlay.internal")]
-    [InlineData("store.overlay.internal")]
+    [InlineData("web.overlay.internal")]
+    [InlineData("store._all.overlay.internal")]
+    [InlineData("front._all.overlay.internal")]
+    [InlineData("ns._all.overlay.internal")]
     [InlineData("99.0.1.10.in-addr.arpa")]
     public void AbsentNames(string name)
     {

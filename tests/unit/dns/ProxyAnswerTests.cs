@@ -30,6 +30,7 @@ public sealed class ProxyAnswerTests : IDisposable
     // HAProxy discards a truncated answer with addresses.
     [InlineData("web", RrType.A, 512, 30, false)]
     [InlineData("tasks.web", RrType.A, 512, 29, false)]
+    [InlineData("web", RrType.A, 900, 54, false)]
     [InlineData("huge", RrType.A, 8192, 509, false)]
     [InlineData("huge", RrType.A, 65535, 509, true)]
     public void An_answer_has_the_records_that_fit_and_always_the_same(string name, RrType type, int size, int records, bool truncated)

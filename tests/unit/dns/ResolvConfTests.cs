@@ -25,6 +25,11 @@ public sealed class ResolvConfTests
     public void TheLastSearchListCounts(string text, string domains) =>
         Assert.Equal(domains, string.Join(' ', ResolvConf.SearchDomains(text)));
 
+    [Theory]
+    [InlineData("options ndots:3 rotate\noptions ndots:2 ndots:x\n# ndots:9\n", 2)]
+    [InlineData("options rotate\n", 1)]
+    public void TheLastNdotsCounts(string text, int ndots) => Assert.Equal(ndots, ResolvConf.Ndots(text));
+
     [Fact]
     public void OptionsAreFollowed()
     {

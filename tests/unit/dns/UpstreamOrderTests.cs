@@ -1,5 +1,7 @@
 using System.Collections.Concurrent;
+using System.Net;
 using System.Net.Sockets;
+using Microsoft.Extensions.Logging.Abstractions;
 using OverlayNet.Dns;
 using OverlayNet.Dns.Forward;
 
@@ -11,15 +13,15 @@ public sealed class UpstreamOrderTests : IDisposable
     private const string Inside = "192.0.2.1", Outside = "192.0.2.2";
 
     private readonly ManualTime _time = new();
-    private readonly FakeUpstream _preferred = new() { TcpScript = _ => null }, _fallback = new() { TcpScript = _ => null };
+    private readonly FakeUpstream _preferred = new() { TcpScript = _ => null, ScriptsProbes = true };
+    private readonly FakeUpstream _fallback = new() { TcpScript = _ => null, ScriptsProbes = true };
     private readonly Forwarder _forwarder;
 
     public UpstreamOrderTests()
     {
         _preferred.Script = query => [FakeUpstream.Answer(query, Inside)];
         _fallback.Script = query => [FakeUpstream.Answer(query, Outside)];
-        _forwarder = new Forwarder(new DnsServerOptions { UpstreamHeartbeat = TimeSpan.FromMinutes(1) },
-            Microsoft.Extensions.Logging.Abstractions.NullLogger.Instance, _time);
+        _forwarder = new Forwarder(new DnsServerOptions(), NullLogger.Instance, _time);
         _forwarder.Apply(new DnsForwardConfig { Upstreams = [_preferred.Endpoint, _fallback.Endpoint] }, []);
     }
 
@@ -48,9 +50,7 @@ public sealed class UpstreamOrderTests : IDisposable
     public async Task A_slow_answer_also_wins_over_an_expired_one()
     {
         await Ask("slow.example");
-        Advance(59_000);
-        await Ask("keep-alive.example");
-        Advance(2000);
+        Advance(61_000);
         var (asking, first) = AskSlowName();
         Advance(2500);
         _preferred.AnswerLate(first, FakeUpstream.Answer(first, "192.0.2.9"));
@@ -106,13 +106,16 @@ public sealed class UpstreamOrderTests : IDisposable
         Assert.Equal((Inside, 60u), Result(await Ask("later.example")));
     }
 
-    [Fact]
-    public async Task A_lossy_server_is_waited_for_when_the_fallback_does_not_know_the_name()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_lossy_server_is_waited_for_when_the_fallback_does_not_know_the_name(bool losesAll)
     {
         for (var i = 0; i < 6; i++)
         {
             Preferred.Losses.Lost(Query($"n{i}.example"), timedOut: false);
-            Preferred.Losses.Answered();
+            if (!losesAll)
+                Preferred.Losses.Answered();
         }
 
         _preferred.Script = _ => [];
@@ -148,19 +151,18 @@ public sealed class UpstreamOrderTests : IDisposable
     }
 
     [Fact]
-    public async Task Servers_that_die_while_nobody_asks_are_reported_until_one_returns()
+    public void A_server_that_nobody_asks_is_reported_when_it_is_dead_from_the_start_or_dies_later()
     {
-        await Ask("a.example");
-        _preferred.Script = query => [FakeUpstream.Message(query, 2, [])];
-        await Ask("b.example");
-        _preferred.Script = _fallback.Script = _ => [];
-        Advance(61_000);
-        Advance(2000);
-        Assert.Equal([UpstreamFault.Down, UpstreamFault.Down],
-            Assert.Single(_forwarder.Upstreams.Outages).Servers.Select(one => one.Fault));
-
-        _fallback.Script = query => [FakeUpstream.Answer(query, Outside)];
-        PassTimeUntil(() => !_forwarder.Upstreams.Outages.Any());
+        using var idle = new Forwarder(new DnsServerOptions { UpstreamHeartbeat = TimeSpan.FromSeconds(2) }, NullLogger.Instance, _time);
+        _preferred.Script = _ => [];
+        idle.Apply(new DnsForwardConfig { Upstreams = [_preferred.Endpoint] }, []);
+        for (var outage = 0; outage < 2; outage++)
+        {
+            _preferred.Script = _ => [];
+            PassTimeUntil(() => idle.Upstreams.Outages.Any(one => one.Servers is [(_, UpstreamFault.Down)]));
+            _preferred.Script = query => [FakeUpstream.Answer(query, Inside)];
+            PassTimeUntil(() => !idle.Upstreams.Outages.Any());
+        }
     }
 
     [Fact]
@@ -179,7 +181,7 @@ public sealed class UpstreamOrderTests : IDisposable
     [Fact]
     public async Task A_server_that_is_down_and_refuses_connections_costs_no_time()
     {
-        _forwarder.Apply(new DnsForwardConfig { Upstreams = [new(System.Net.IPAddress.Parse("127.3.2.1"), 9)] }, []);
+        _forwarder.Apply(new DnsForwardConfig { Upstreams = [new(IPAddress.Parse("127.3.2.1"), 9)] }, []);
         var first = Ask("a.example");
         PassTimeUntil(() => first.IsCompleted && Preferred.IsDown);
 
@@ -189,8 +191,8 @@ public sealed class UpstreamOrderTests : IDisposable
     [Fact]
     public async Task A_corrected_loop_recovers()
     {
-        using var loop = new UdpClient(new System.Net.IPEndPoint(System.Net.IPAddress.Loopback, 0));
-        _forwarder.Apply(new DnsForwardConfig { Upstreams = [(System.Net.IPEndPoint)loop.Client.LocalEndPoint!] }, []);
+        using var loop = new UdpClient(new IPEndPoint(IPAddress.Loopback, 0));
+        _forwarder.Apply(new DnsForwardConfig { Upstreams = [(IPEndPoint)loop.Client.LocalEndPoint!] }, []);
         var probe = await loop.ReceiveAsync();
         await _forwarder.ResolveAsync(Query(FakeUpstream.Name(probe.Buffer)) with { Type = RrType.TXT });
         Assert.Equal(UpstreamFault.Loop, Assert.Single(Assert.Single(_forwarder.Upstreams.Outages).Servers).Fault);

@@ -61,7 +61,7 @@ public sealed class ResolvConfTests : IDisposable
         var (first, second, other) = (Endpoint("e1", NodeA, 11, netns: "/run/netns/web"),
             Endpoint("e2", NodeA, 12, network: back.Id, service: null, netns: "/var/run/netns/web"), Endpoint("e3", NodeA, 13));
         var snapshot = With([first, second, other], networks: [Network(), back]);
-        ResolvConf.Write(second.Netns, [first, second, other], snapshot, [], _directory.Path);
+        ResolvConf.Write(second.Netns, [first, second, other], snapshot, new([]), _directory.Path);
         Assert.Contains($"search {Network().Name}.{snapshot.ClusterDomain} back.{snapshot.ClusterDomain}", System.IO.File.ReadLines(File));
 
         ResolvConf.Release(first.Id, first.Netns, [second, other], snapshot, _directory.Path);
@@ -77,27 +77,26 @@ public sealed class ResolvConfTests : IDisposable
         var (first, second) = (Endpoint("e1", NodeA, 11, netns: "/run/netns/web"),
             Endpoint("e2", NodeA, 12, network: "othernetwork", service: null, netns: "/run/netns/web"));
         var snapshot = With([first, second], networks: [Network(), Network("othernetwork", "back", 4098)]);
-        ResolvConf.Write(second.Netns, [first, second], snapshot, ["corp.example", "other.overlay.internal"], _directory.Path);
+        ResolvConf.Write(second.Netns, [first, second], snapshot, new(["corp.example", "other.overlay.internal"], 2), _directory.Path);
         ResolvConf.Release(first.Id, first.Netns, [second], snapshot, _directory.Path);
 
-        Assert.Contains("search overlay.internal back.overlay.internal corp.example", System.IO.File.ReadLines(File));
-        Assert.Contains(ResolverOptions.Line("ndots:1", "ndots:0"), System.IO.File.ReadLines(File));
+        Assert.Contains("search _all.overlay.internal back.overlay.internal corp.example", System.IO.File.ReadLines(File));
+        Assert.Contains(ResolverOptions.Line("ndots:2", "ndots:0"), System.IO.File.ReadLines(File));
     }
 
     [Fact]
     public void A_search_line_that_musl_would_ignore_loses_networks_first()
     {
-        var domains = SearchList.Of(Enumerable.Range(0, 30).Select(i => $"net{i}"), "overlay.internal", ["corp.example"]).Domains;
+        var domains = SearchList.Of(Enumerable.Range(0, 30).Select(i => $"net{i}"), "overlay.internal", new(["corp.example"])).Domains;
 
         Assert.InRange($"search {string.Join(' ', domains)}\n".Length, 230, 255);
-        Assert.Equal(["overlay.internal", "net0.overlay.internal", "corp.example"], [domains[0], domains[1], domains[^1]]);
+        Assert.Equal(["_all.overlay.internal", "net0.overlay.internal", "corp.example"], [domains[0], domains[1], domains[^1]]);
     }
 
     [Theory]
     [InlineData("nslookup web", true)]
-    [InlineData("/bin/busybox nslookup -type=a WEB 10.0.0.1", true)]
+    [InlineData("/bin/busybox nslookup -type a WEB 10.0.0.1", true)]
     [InlineData("nslookup web.corp.example", false)]
-    [InlineData("nslookup db web", false)]
     [InlineData("busybox ping web", false)]
     public void Only_nslookup_of_the_short_name_counts(string command, bool counts) =>
         Assert.Equal(counts, NslookupProcesses.Asks(command.Split(' '), "web"));

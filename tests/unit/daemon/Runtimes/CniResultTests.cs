@@ -14,7 +14,7 @@ public sealed class CniResultTests
         var config = CniConfig.Parse(JsonDocument.Parse($$"""{"cniVersion":"{{version}}","name":"app"{{more}}}""").RootElement, null);
         var endpoint = TestRegistry.Endpoint("eeeeeeeeeeee", TestRegistry.NodeA, 7);
         return JsonNode.Parse(CniResult.Write(config, endpoint, TestRegistry.Network() with { Internal = @internal },
-            SearchList.Of(["app"], "overlay.internal", []), "/run/netns/x", "eth0", 1450))!.AsObject();
+            SearchList.Of(["app"], "overlay.internal", new([])), "/run/netns/x", "eth0", 1450))!.AsObject();
     }
 
     [Fact]
