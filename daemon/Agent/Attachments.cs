@@ -69,6 +69,12 @@ internal sealed partial class Attachments(
                 return await CompleteAsync(request, previous, follower.Current.Revision, EndpointState.Healthy);
             await endpoints.RemoveAsync(previous);
         }
+        return await endpoints.AttachingAsync(id, () => AttachNewAsync(request, id, identity, @interface, cancellation));
+    }
+
+    private async Task<AttachResponse> AttachNewAsync(AttachRequest request, string id, string? identity, string @interface,
+        CancellationToken cancellation)
+    {
         var reloaded = _detached.Find(id, request, identity, follower.Current);
         var (created, revision) = await CreateAsync(request, new EndpointCreateRequest(request, id, request.Name ?? "", nodeId)
         {

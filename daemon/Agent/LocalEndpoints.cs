@@ -20,6 +20,9 @@ internal sealed partial class LocalEndpoints(
     private static readonly TimeSpan BuildTimeout = TimeSpan.FromSeconds(15);
     private readonly ConcurrentDictionary<string, byte> _markingReady = new();
 
+    // Ids of the endpoints for which an attach request is in progress.
+    private readonly ConcurrentDictionary<string, bool> _attaching = new();
+
     // Ids of the endpoints that the previous run of the daemon left in the state 'starting'.
     private ConcurrentDictionary<string, bool>? _interrupted;
 
@@ -27,6 +30,20 @@ internal sealed partial class LocalEndpoints(
     public IEnumerable<Endpoint> All => follower.Current is var snapshot && snapshot.Nodes.TryGetValue(nodeId, out var node)
         ? snapshot.EndpointsOf(node).Where(endpoint => endpoint.Kind == EndpointKind.Container)
         : [];
+
+    /// <summary>Runs an attach request, which alone decides when its endpoint is ready.</summary>
+    public async Task<T> AttachingAsync<T>(string id, Func<Task<T>> attach)
+    {
+        _attaching[id] = true;
+        try
+        {
+            return await attach();
+        }
+        finally
+        {
+            _attaching.TryRemove(id, out _);
+        }
+    }
 
     /// <summary>Allocates the addresses. The endpoint is in the state 'starting'.</summary>
     /// <param name="required">Aliases that the user gave explicitly.</param>
@@ -72,8 +89,8 @@ internal sealed partial class LocalEndpoints(
     }
 
     /// <summary>
-    /// Marks endpoints as ready for which no attach request is waiting: those whose interface the runtime configures itself, and those
-    /// that a restart of the daemon interrupted. Called after each apply.
+    /// Marks endpoints as ready for which no attach request is waiting: those whose interface the runtime configures itself, those
+    /// that a restart of the daemon interrupted, and those whose health check was removed before they passed it. Called after each apply.
     /// </summary>
     public void OnApplied(ApplyOutcome outcome)
     {
@@ -83,6 +100,13 @@ internal sealed partial class LocalEndpoints(
             if (follower.Current.Endpoints.GetValueOrDefault(id) is { State: EndpointState.Starting, Netns.Length: > 0 } endpoint
                 && (RuntimeLabels.IsConfiguredByRuntime(endpoint) || _interrupted.ContainsKey(id)) && _markingReady.TryAdd(id, 0))
                 Supervisor.Begin("endpoints", endpoint.Name, () => MarkReadyAsync(endpoint, @interface));
+        }
+        foreach (var endpoint in All.Where(one => one is { State: EndpointState.Starting, ServiceId: not null, Netns.Length: > 0 }))
+        {
+            if (!_attaching.ContainsKey(endpoint.Id) && !_interrupted.ContainsKey(endpoint.Id) && !outcome.Errors.ContainsKey(endpoint.Id)
+                && !RuntimeLabels.IsConfiguredByRuntime(endpoint) && HealthTargets.CheckOf(follower.Current, new Backend(endpoint)) is null
+                && _markingReady.TryAdd(endpoint.Id, 0))
+                Supervisor.Begin("endpoints", endpoint.Name, () => MarkReadyAsync(endpoint, endpoint.Interface));
         }
     }
 

@@ -37,6 +37,20 @@ public sealed class DeploymentTests(HealthCluster health)
     }
 
     [Fact]
+    public void A_starting_backend_gets_traffic_once_the_check_that_it_fails_is_removed()
+    {
+        using var service = health.Empty("http:/");
+        var (first, second) = (service.Add($"{service.Name}-1", Worker, serve: false),
+            service.Add($"{service.Name}-2", Worker, serve: false));
+        health.Manager.Cli("endpoint", "set-health", "--health", "tcp:81", second.Name);
+
+        health.Manager.Cli("service", "update", "--health", "none", service.Name);
+        Assert.Equal(first.Name, Worker.Cli("service", "wait", "--timeout", "30s", service.Name).Text);
+        health.Manager.Cli("endpoint", "set-health", "--health", "none", second.Name);
+        Worker.Cli("service", "wait", "--healthy", "2", "--timeout", "30s", service.Name);
+    }
+
+    [Fact]
     public void A_name_stands_for_the_services_that_one_cluster_file_has_on_several_networks()
     {
         var file = Path.Combine(health.Manager.Directory, "both.yaml");

@@ -123,8 +123,8 @@ public sealed class UpstreamOrderTests : IDisposable
         var asking = Ask("internal.example");
         // NXDOMAIN is confirmed by a second query, in lower case.
         Until(() => _preferred.Queries == 1 && _fallback.Queries == 2);
-        _preferred.Script = query => [FakeUpstream.Answer(query, Inside)];
-        Advance(400);
+        Advance(200);
+        _preferred.AnswerLate(_preferred.Seen[0], FakeUpstream.Answer(_preferred.Seen[0], Inside));
 
         Assert.Equal((Inside, 60u), Result(await asking));
     }
@@ -231,10 +231,10 @@ public sealed class UpstreamOrderTests : IDisposable
             first ??= query;
             return FakeUpstream.Name(query) == "." ? [FakeUpstream.Message(query, 0, [])] : [];
         };
-        var asking = Ask("slow.example");
+        var (askedAt, asking) = (_time.GetTimestamp(), Ask("slow.example"));
         Until(() => first is not null);
         Advance(400);
-        Until(() => Preferred.HeardAt == _time.GetTimestamp());
+        Until(() => Preferred.HeardAt > askedAt);
         return (asking, first!);
     }
 }
