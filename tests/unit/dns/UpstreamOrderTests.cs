@@ -93,9 +93,9 @@ public sealed class UpstreamOrderTests : IDisposable
             Assert.InRange(i, 0, 20);
             var asking = Ask($"n{i}.example");
             Until(() => seen.ContainsKey($"n{i}.example."));
-            Advance(400);
+            Advance(800);
             Assert.Equal(Inside, Result(await asking).Address);
-            Advance(400);
+            Advance(800);
         }
 
         _preferred.Script = _ => [];
