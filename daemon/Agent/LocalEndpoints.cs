@@ -99,24 +99,35 @@ internal sealed partial class LocalEndpoints(
         {
             if (follower.Current.Endpoints.GetValueOrDefault(id) is { State: EndpointState.Starting, Netns.Length: > 0 } endpoint
                 && (RuntimeLabels.IsConfiguredByRuntime(endpoint) || _interrupted.ContainsKey(id)) && _markingReady.TryAdd(id, 0))
-                Supervisor.Begin("endpoints", endpoint.Name, () => MarkReadyAsync(endpoint, @interface));
+                Supervisor.Begin("endpoints", endpoint.Name, () =>
+                    MarkReadyAsync(endpoint, new() { State = EndpointState.Healthy, Interface = @interface }));
         }
-        foreach (var endpoint in All.Where(one => one is { State: EndpointState.Starting, ServiceId: not null, Netns.Length: > 0 }))
+        foreach (var endpoint in All.Where(one => one is { ServiceId: not null, Netns.Length: > 0 } && !_attaching.ContainsKey(one.Id)))
         {
-            if (!_attaching.ContainsKey(endpoint.Id) && !_interrupted.ContainsKey(endpoint.Id) && !outcome.Errors.ContainsKey(endpoint.Id)
-                && !RuntimeLabels.IsConfiguredByRuntime(endpoint) && HealthTargets.CheckOf(follower.Current, new Backend(endpoint)) is null
-                && _markingReady.TryAdd(endpoint.Id, 0))
-                Supervisor.Begin("endpoints", endpoint.Name, () => MarkReadyAsync(endpoint, endpoint.Interface));
+            if (Admission(endpoint, outcome) is { } request && _markingReady.TryAdd(endpoint.Id, 0))
+                Supervisor.Begin("endpoints", endpoint.Name, () => MarkReadyAsync(endpoint, request));
         }
     }
 
-    private async Task MarkReadyAsync(Endpoint endpoint, string @interface)
+    /// <returns>The update for a backend that waits for a check that its service no longer has; null: there is none.</returns>
+    private EndpointUpdateRequest? Admission(Endpoint endpoint, ApplyOutcome outcome)
+    {
+        var isUnfinished = endpoint.State == EndpointState.Starting && (_interrupted!.ContainsKey(endpoint.Id)
+            || outcome.Errors.ContainsKey(endpoint.Id) || RuntimeLabels.IsConfiguredByRuntime(endpoint));
+        var waiting = isUnfinished ? null : Backend.AllOf(endpoint, null)
+            .FirstOrDefault(one => one.StoredState == EndpointState.Starting && HealthTargets.CheckOf(follower.Current, one) is null);
+        return waiting is null ? null
+            : waiting.ServiceId == endpoint.ServiceId ? new() { State = EndpointState.Healthy }
+            : new() { Further = new() { Service = waiting.ServiceId!, State = EndpointState.Healthy } };
+    }
+
+    private async Task MarkReadyAsync(Endpoint endpoint, EndpointUpdateRequest request)
     {
         try
         {
-            await writer.UpdateAsync(endpoint.Id, new() { State = EndpointState.Healthy, Interface = @interface });
+            await writer.UpdateAsync(endpoint.Id, request);
             _interrupted!.TryRemove(endpoint.Id, out _);
-            Log.Ready(logger, endpoint.Id, endpoint.Name, @interface);
+            Log.Ready(logger, endpoint.Id, endpoint.Name, request.Interface ?? endpoint.Interface);
         }
         catch (Exception e) when (e is RegistryException or IOException)
         {

@@ -14,12 +14,13 @@ internal sealed record SearchList(IReadOnlyList<string> Domains, IReadOnlyList<s
         var own = networks.Select(network => $"{network}.{clusterDomain}").ToList();
         var host = hostSearch.Domains.Where(domain => !$".{domain}".EndsWith($".{clusterDomain}", StringComparison.OrdinalIgnoreCase))
             .ToList();
-        // With ndots:0, as in Docker, 'web' is looked up as it is, before the search list. musl then never uses the list, so it gets
-        // the host's: it reads the first value on the line, and other libraries the last. The first domain keeps the order of names for it.
-        return host.Count == 0
-            ? new SearchList(Fitting(own), ["ndots:0"])
-            : new SearchList(Fitting([$"{ClusterLabels.AllNetworks}.{clusterDomain}", .. own, .. host], keep: host),
-                [$"ndots:{Math.Max(1, hostSearch.Ndots)}", "ndots:0"]);
+        // With ndots:0, as in Docker, 'web' is looked up as it is, before the search list.
+        if (host.Count == 0)
+            return new SearchList(Fitting(own), ["ndots:0"]);
+        // musl then never uses the list, so it gets ndots:1: it reads the first value on the line, and other libraries the last. Where the
+        // list comes before the name itself, its first domain keeps the cluster's names first.
+        return new SearchList(Fitting([$"{ClusterLabels.AllNetworks}.{clusterDomain}", .. own, .. host], keep: host),
+            hostSearch.Ndots > 1 ? [$"ndots:{hostSearch.Ndots}"] : ["ndots:1", "ndots:0"]);
     }
 
     /// <summary>Drops domains from the end until the line fits. Networks go first, because their names resolve without them.</summary>

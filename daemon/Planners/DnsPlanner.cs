@@ -162,6 +162,8 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
             Id = backend.Endpoint.Id,
             Name = backend.Origin == BackendOrigin.External ? LabelOf(backend) : backend.Name,
             External = backend.Origin == BackendOrigin.External,
+            IsNameProvisional = RuntimeLabels.IsConfiguredByRuntime(backend.Endpoint)
+                && !backend.Endpoint.Labels.ContainsKey(RuntimeLabels.DockerContainer),
             Port = backend.Port,
             Addresses = [.. backend.Addresses],
             Weight = Math.Min(backend.Weight * SrvUnit, MostDnsWeight),

@@ -68,6 +68,9 @@ internal sealed unsafe partial class QueryProcessor
                 return Withhold(query.Type == (ushort)RrType.MX ? WithheldAnswer.MailOfAlias : WithheldAnswer.None);
             }
 
+            // Docker's resolver knows a container's name before its API does.
+            if (view.Relay is not null && soaOwnerAt == RootOwner && Entry.IsProvisional(entry))
+                return Withhold(WithheldAnswer.UnknownLabel);
             if (view.Relay is not null && soaOwnerAt == RootOwner && network == scope.Views[^1])
                 return Withhold(WithheldAnswer.Node);
             var mayBeNeighbour = !isService && soaOwnerAt == RootOwner && view.Neighbours?.MayHave(hash) == true;

@@ -6,7 +6,7 @@ internal enum WithheldAnswer
     /// <summary>Nothing from its own tables: the name is external.</summary>
     None,
 
-    /// <summary>NXDOMAIN for a single label.</summary>
+    /// <summary>NXDOMAIN for a single label, or a provisional reverse name. Any name that the client's resolver finds is better.</summary>
     UnknownLabel,
 
     /// <summary>A node's address. A container on another network of the client may have the same name, and comes first.</summary>

@@ -148,6 +148,9 @@ public sealed record DnsEndpoint
     /// <summary>A machine outside the cluster: its reverse name is its owner's to answer.</summary>
     public bool External { get; init; }
 
+    /// <summary>Its runtime has not said yet what the container is called.</summary>
+    public bool IsNameProvisional { get; init; }
+
     /// <summary>Port that SRV gives for it; 0: the service port's target.</summary>
     public int Port { get; init; }
 }

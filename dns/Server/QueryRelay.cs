@@ -11,9 +11,6 @@ namespace OverlayNet.Dns.Server;
 /// </summary>
 internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
 {
-    /// <summary>The TTL that Docker gives its own records, as opposed to those it forwards (libnetwork/resolver.go, respTTL).</summary>
-    private const uint DockerTtl = 600;
-
     // Docker answers its own names at once. Waiting longer only waits for its upstream servers.
     private static readonly TimeSpan OwnRecordTimeout = TimeSpan.FromMilliseconds(500), LabelTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan NextServerAfter = TimeSpan.FromSeconds(1.5);
@@ -51,7 +48,11 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
             var answer = await (tcp
                 ? ExchangeStreamAsync(socket, resolver.Servers[0], query, timeout.Token)
                 : ExchangeInTurnAsync(socket, resolver.Servers, query, timeout.Token));
-            return answer.Length >= Header.Size && IsAccepted(answer, accepted, resolver)
+            // For a neighbour without an IPv6 address, Docker sends an empty answer, as an upstream server may for any name.
+            var evidence = accepted == Accepted.OwnRecords && !tcp && AsIPv4Query(query, answer) is { } other
+                ? await ExchangeInTurnAsync(socket, resolver.Servers, other, timeout.Token)
+                : answer;
+            return evidence.Length >= Header.Size && IsAccepted(evidence, accepted, resolver, tcp)
                 ? (answer, false)
                 : (null, accepted == Accepted.All);
         }
@@ -79,24 +80,39 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
         return neighbours.Find(name, resolver.OtherAddresses);
     }
 
-    private static bool IsAccepted(byte[] answer, Accepted accepted, ClientResolver resolver)
+    /// <returns>The query for the name's A records, if the answer to its AAAA query is empty and has no SOA record; else null.</returns>
+    private static byte[]? AsIPv4Query(byte[] query, byte[] answer)
+    {
+        var reader = new MessageReader(answer);
+        if (answer.Length < Header.Size || !reader.TryReadQuestion(stackalloc byte[Limits.NameLength], out var length, out var type, out _)
+            || !IsBareEmpty(reader, type) || Header.Size + length + 2 > query.Length)
+            return null;
+        var other = (byte[])query.Clone();
+        other[Header.Size + length + 1] = (byte)RrType.A;
+        return other;
+    }
+
+    private static bool IsBareEmpty(MessageReader reader, RrType type) =>
+        type == RrType.AAAA && reader.Rcode == (int)Rcode.NoError && reader.Count(Header.AnCount) + reader.Count(Header.NsCount) == 0;
+
+    /// <summary>Unlike the records that the resolver forwards, its own are about addresses in the client's subnets.</summary>
+    private static bool IsAccepted(byte[] answer, Accepted accepted, ClientResolver resolver, bool tcp)
     {
         var reader = new MessageReader(answer);
         if (accepted != Accepted.OwnRecords)
             return accepted == Accepted.All || reader.Rcode == (int)Rcode.NoError;
-        if (reader.Rcode != (int)Rcode.NoError || !reader.TryReadQuestion(stackalloc byte[Limits.NameLength], out _, out var type, out _))
+        Span<byte> name = stackalloc byte[Limits.NameLength];
+        if (reader.Rcode != (int)Rcode.NoError || !reader.TryReadQuestion(name, out var length, out var type, out _))
             return false;
-        // For a container without an IPv6 address, Docker sends an empty answer. Unlike a forwarded one, it has no SOA record.
-        return reader.Count(Header.AnCount) == 0
-            ? type == RrType.AAAA && reader.Count(Header.NsCount) == 0
-            : reader.TryReadRecord(out var record) && (record.Ttl == DockerTtl || IsNeighbour(answer, record, resolver));
+        if (reader.Count(Header.AnCount) == 0 || !reader.TryReadRecord(out var record))
+            return tcp && IsBareEmpty(reader, type);
+        foreach (ref var letter in name[..length])
+            letter = DnsName.ToLower(letter);
+        var address = (record.Type, record.DataLength) is (RrType.A, 4) or (RrType.AAAA, 16)
+            ? new IPAddress(answer.AsSpan(record.DataAt, record.DataLength))
+            : record.Type == RrType.PTR && DnsName.TryParseReverse(name[..(length - 1)], out var reversed, out _) ? reversed : null;
+        return address is not null && resolver.OtherAddresses.Any(own => new IPNetwork(own.Address, own.PrefixLength).Contains(address));
     }
-
-    /// <summary>The TTL of podman's own records differs between its releases, but their addresses are in the client's subnets.</summary>
-    private static bool IsNeighbour(byte[] answer, WireRecord record, ClientResolver resolver) =>
-        (record.Type, record.DataLength) is (RrType.A, 4) or (RrType.AAAA, 16)
-        && new IPAddress(answer.AsSpan(record.DataAt, record.DataLength)) is var address
-        && resolver.OtherAddresses.Any(own => new IPNetwork(own.Address, own.PrefixLength).Contains(address));
 
     private async Task<byte[]> ExchangeInTurnAsync(Socket socket, IReadOnlyList<IPEndPoint> servers, byte[] query,
         CancellationToken cancellation)

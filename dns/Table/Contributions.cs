@@ -117,6 +117,7 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
                 break;
             case ContributionKind.EndpointPointer:
                 records.AddPtr(FullName(((DnsEndpoint)contribution.Detail!).Name, (owner as DnsService)?.Name));
+                records.IsProvisional |= ((DnsEndpoint)contribution.Detail!).IsNameProvisional;
                 break;
             default:
                 break;

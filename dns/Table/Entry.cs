@@ -8,7 +8,8 @@ namespace OverlayNet.Dns.Table;
 /// <code>
 /// 0  u32 owner      who contributed the name (see NetworkView)
 /// 4  u32 size       of the whole entry
-/// 8  u8  flags      1: several contributions were merged, 2: the name of a service, 4: a container's name or alias
+/// 8  u8  flags      1: several contributions were merged, 2: the name of a service, 4: a container's name or alias,
+///                   8: the reverse name of a container whose name is not known yet
 /// 9  u8  sets       number of RRsets
 /// 10 u8  nameLength
 /// 11 name           lower-case wire labels without the root octet
@@ -41,6 +42,7 @@ internal static unsafe class Entry
     public const byte FlagMerged = 1;
     public const byte FlagService = 2;
     public const byte FlagContainer = 4;
+    public const byte FlagProvisional = 8;
 
     public const int SetHead = 16;
     public const byte SetWeighted = 1;
@@ -52,6 +54,8 @@ internal static unsafe class Entry
     public static bool IsService(byte* entry) => entry != null && (entry[FlagsAt] & FlagService) != 0;
 
     public static bool IsContainer(byte* entry) => (entry[FlagsAt] & FlagContainer) != 0;
+
+    public static bool IsProvisional(byte* entry) => (entry[FlagsAt] & FlagProvisional) != 0;
 
     public static int Size(byte* entry) => Unsafe.ReadUnaligned<int>(entry + SizeAt);
 

@@ -28,8 +28,12 @@ internal sealed class RecordSet
     /// <param name="Addresses">For the additional section.</param>
     public readonly record struct SrvRecord(int Weight, int Port, byte[] Target, IReadOnlyList<IPAddress> Addresses);
 
+    /// <summary>A PTR record has a name that is about to be replaced.</summary>
+    public bool IsProvisional { get; set; }
+
     public void Clear()
     {
+        IsProvisional = false;
         _v4.Clear();
         _v6.Clear();
         _srv.Clear();
@@ -103,7 +107,8 @@ internal sealed class RecordSet
         BitConverter.TryWriteBytes(_buffer.AsSpan(Entry.OwnerAt), owner);
         BitConverter.TryWriteBytes(_buffer.AsSpan(Entry.SizeAt), _length);
         _buffer[Entry.FlagsAt] = (byte)((merged ? Entry.FlagMerged : 0) | (_rank == NameRank.Service ? Entry.FlagService : 0)
-            | (_rank is > NameRank.None and <= NameRank.Container ? Entry.FlagContainer : 0));
+            | (_rank is > NameRank.None and <= NameRank.Container ? Entry.FlagContainer : 0)
+            | (IsProvisional ? Entry.FlagProvisional : 0));
         _buffer[Entry.SetsAt] = (byte)sets;
         _buffer[Entry.NameLengthAt] = (byte)name.Length;
         return _buffer.AsSpan(0, _length);

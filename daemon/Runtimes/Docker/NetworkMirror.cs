@@ -48,7 +48,7 @@ internal sealed partial class NetworkMirror(
             await swarm.SyncAsync(ours, containers, cancellation);
             foreach (var network in ours)
             {
-                if (await FollowAsync(network, containers, cancellation))
+                if (await FollowAsync(network, all, containers, cancellation))
                     all.Remove(network);
             }
             var removed = bindings.All.Keys.Except(all.Select(network => network.Id)).Where(bindings.IsSettled).ToHashSet();
@@ -159,17 +159,26 @@ internal sealed partial class NetworkMirror(
     }
 
     /// <returns>True: the Docker network was removed.</returns>
-    private async Task<bool> FollowAsync(DockerNetwork network, List<ContainerConnection> containers, CancellationToken cancellation)
+    private async Task<bool> FollowAsync(DockerNetwork network, List<DockerNetwork> all, List<ContainerConnection> containers,
+        CancellationToken cancellation)
     {
         if (bindings.Find(network.Id) is null)
             return false;
         if (Linked(network.Id) is not { } known)
             return await RemoveAsync(network, "it is no longer in the cluster", cancellation);
         await CompleteAsync(network, cancellation);
+        if (IsOfSwarm(known))
+        {
+            // A stopped container would not find the swarm's network in place of this one.
+            return network.Labels?.ContainsKey(ManagedLabel) == true
+                && all.Exists(other => other.Name == network.Name && other.Scope == "swarm")
+                && !containers.Exists(entry => entry.Endpoint.NetworkID == network.Id)
+                && await RemoveAsync(network, "the swarm provides it", cancellation);
+        }
         // Docker cannot change a network, so an outdated one is replaced when no running container uses it.
         var isOutdated = network.Labels?.ContainsKey(ManagedLabel) == true
             && !NetworkLabels.IsOwnedBy(known, network.Id, agent.Membership.NodeId)
-            && (IsOfSwarm(known) || (network.Attachable && swarm.IsAtRisk)
+            && ((network.Attachable && swarm.IsAtRisk)
                 || NetworkLabels.OfCompose(known.Labels).Except(network.Labels).Any());
         return isOutdated && !containers.Exists(entry => entry.IsRunning && entry.Endpoint.NetworkID == network.Id)
             && await RemoveAsync(network, "it has to be created again with other settings", cancellation);

@@ -92,7 +92,8 @@ public sealed class CaptureTests(WebCluster web, ITestOutputHelper output) : IDi
         string[] fields = ["vxlan.vni", "ip.src", "ip.dst", "ipv6.src", "ipv6.dst", "tcp.srcport", "tcp.dstport", "udp.srcport",
             "udp.dstport", "vrrp.virt_rtr_id", "vrrp.prio", "dns.qry.name", "dns.id", "arp.opcode", "icmp.type"];
         var theirs = Commands.Run("tshark", ["-r", file, "-n", "-o", "tcp.desegment_tcp_streams:FALSE", "-T", "fields",
-            .. fields.SelectMany(field => (string[])["-e", field])]).Succeeded().Output.Split('\n')[..^1];
+            .. fields.SelectMany(field => (string[])["-e", field])]).Succeeded().Output
+            .Replace("<Root>", ".", StringComparison.Ordinal).Split('\n')[..^1];
         var ours = web.Cluster.Nodes[0].TryCli("capture", "--read", file, "--json").Lines;
         Assert.True(theirs.Length >= wanted);
         Assert.Empty(Commands.Run("tshark", "-r", file, "-n", "-o", "tcp.desegment_tcp_streams:FALSE", "-d", "tcp.port==80,data", "-Y",

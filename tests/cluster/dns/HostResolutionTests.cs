@@ -59,6 +59,9 @@ public sealed class HostResolutionTests : IDisposable
                 ((string[])["ldap", "front", "ns", "web.corp.example", "node1"]).Select(name => _office.Resolve(library, name)));
         }
 
+        // As in a podman container, or on a host with a higher ndots.
+        Assert.StartsWith(Db, _office.Client.Exec("env", "RES_OPTIONS=ndots:3", "getent", "ahosts", "db.back").Text,
+            StringComparison.Ordinal);
         var nslookup = _office.Client.Exec("busybox", "nslookup", "-type=a", "db").Succeeded().Lines;
         Assert.Equal([$"Address: {Db}"], nslookup.Where(line => line.StartsWith("Address: ", StringComparison.Ordinal)).Distinct());
 

@@ -48,6 +48,32 @@ public sealed class DeploymentTests(HealthCluster health)
         Assert.Equal(first.Name, Worker.Cli("service", "wait", "--timeout", "30s", service.Name).Text);
         health.Manager.Cli("endpoint", "set-health", "--health", "none", second.Name);
         Worker.Cli("service", "wait", "--healthy", "2", "--timeout", "30s", service.Name);
+
+        using var further = health.Empty("http:/");
+        var both = health.Cluster.Attach($"{service.Name}-3", Worker, HealthCluster.Network, $"{service.Name},{further.Name}");
+        health.Manager.Cli("service", "update", "--health", "none", further.Name);
+        Worker.Cli("service", "wait", "--timeout", "30s", further.Name);
+        both.Remove();
+    }
+
+    [Fact]
+    public void A_drain_can_name_this_nodes_container_when_another_nodes_endpoint_has_its_name()
+    {
+        using var service = health.Service("http:/", "--health-interval", "200ms");
+        var other = service.Backends[0];
+        var own = health.Cluster.Attach($"{other.Name}-node2", Worker, HealthCluster.Network, service.Name, "--alias", other.Name);
+
+        Worker.Cli("endpoint", "drain", "--local", other.Name);
+        Assert.Equal(("draining", "healthy"),
+            (health.Apis[0].State(service.Name, own.Name), health.Apis[0].State(service.Name, other.Name)));
+        Worker.Cli("endpoint", "activate", "--local", other.Name);
+        Assert.NotEqual("draining", health.Apis[0].State(service.Name, own.Name));
+        Assert.Equal(2, Worker.TryCli("endpoint", "drain", "--local", "nobody").Code);
+
+        var mirror = health.Cluster.Attach($"{own.Name}-node1", health.Manager, HealthCluster.Network, service.Name, "--alias", own.Name);
+        Assert.Contains("is on another node", health.Manager.Cli("endpoint", "drain", own.Name).Error, StringComparison.Ordinal);
+        own.Remove();
+        mirror.Remove();
     }
 
     [Fact]

@@ -76,6 +76,15 @@ public abstract class DockerDnsScenarios : IDisposable
     }
 
     [Fact]
+    public void A_containers_first_command_finds_its_reverse_name()
+    {
+        var found = _host.Run("run", "--rm", "--name", "member", "--network", _network, Images.Busybox, "sh", "-c",
+            "exec nslookup $(busybox hostname -i)");
+
+        Assert.Contains($"name = member.{_network}", found.Output, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void An_alias_does_not_hide_its_domains_mail_servers()
     {
         Start("proxy", "--network-alias", MailDomain);
@@ -170,6 +179,9 @@ public abstract class DockerDnsScenarios : IDisposable
 
             Assert.Equal([PublicAnswer], _host.Run("run", "--rm", "--network", _network, Images.Busybox, "resolve", "www.example").Lines);
             Assert.Equal([PublicAnswer], Dig("client", "other.example"));
+            // It has the TTL of Docker's own records.
+            Assert.Equal([PublicAnswer], Dig("client", "ten.minutes.example"));
+            Assert.StartsWith("cache.", Assert.Single(Dig("client", "-x", neighbour)), StringComparison.Ordinal);
             Assert.Equal([neighbour], _host.Exec("client", "resolve", $"cache.{_network}-bridge").Lines);
         });
         Assert.DoesNotContain("www.example", hosts.End("TERM"), StringComparison.Ordinal);

@@ -75,7 +75,11 @@ public sealed class DockerToolsTests(DockerCluster cluster) : IClassFixture<Dock
         two.Run("swarm", "leave");
         Wait.Until("the host that has left has the network again",
             () => two.Run("network", "ls", "--format", "{{.Name}} {{.Scope}}").Lines.Contains("swarm-made local"));
-        two.Run("run", "--rm", "--network", "swarm-made", Images.Busybox, "ping", "-c", "1", "10.63.0.1");
+        two.Run("run", "--name", "left", "--network", "swarm-made", Images.Busybox, "ping", "-c", "1", "10.63.0.1");
+        two.Run("swarm", "init", "--advertise-addr", two.Node.Address, "--data-path-port", "7790");
+        cluster.CreateNetwork("synced");
+        two.Run("start", "--attach", "left");
+        two.Run("rm", "left");
         Wait.Until("the network goes", () => one.TryRun("network", "rm", "swarm-made").Code == 0);
         Wait.Until("also from the cluster", () => cluster.Manager.TryCli("network", "inspect", "swarm-made").Code != 0);
     }

@@ -16,5 +16,5 @@ public static class NameServers
         "ip", "netns", "exec", netns, "sh", "-c",
         $"exec {Programs.Require("dnsmasq", "dnsmasq-base")} --no-daemon --conf-file=/dev/null --no-resolv --no-hosts --bind-interfaces " +
             $"--listen-address={address} --address=/example/{answer} --local=/example/ --local=/#/ --log-queries " +
-            $"--mx-host={MailDomain},mail.example 2>&1").Says("started");
+            $"--mx-host={MailDomain},mail.example --host-record=ten.minutes.example,{answer},600 2>&1").Says("started");
 }

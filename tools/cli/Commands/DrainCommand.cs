@@ -15,14 +15,21 @@ internal static class DrainCommand
         {
             Description = "Return immediately instead of waiting for open connections to end.",
         };
+        var local = LocalContainers.Option();
         var command = new CliCommand(
             "drain",
             "Stop sending new connections to endpoints, and wait until their open connections end or the service's drain timeout expires.",
-            "endpoint drain web1", "endpoint drain --detach web1 web2") { network, detach, references };
+            "endpoint drain web1", "endpoint drain --detach web1 web2", "endpoint drain --local shop-app-1")
+        { network, detach, local, references };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
-            var names = await Objects.LookAtAllAsync(
-                parsed, parsed.GetValue(references)!, EndpointCommands.May(api, parsed, network, cancellation));
+            var (given, onNetwork) = (parsed.GetValue(references)!, parsed.GetValue(network));
+            var names = await Objects.LookAtAllAsync(parsed,
+                parsed.GetValue(local) ? await LocalContainers.EndpointsAsync(api, given, onNetwork, cancellation) : given,
+                EndpointCommands.May(api, parsed, network, cancellation));
+            foreach (var name in shell.IsForPeer(parsed) ? [] : await LocalContainers.ShadowedAsync(api, names, onNetwork, cancellation))
+                parsed.InvocationConfiguration.Error.WriteLine($"overlaynet: endpoint {name} is on another node; for this node's " +
+                    $"container of that name, activate the endpoint again and run 'overlaynet endpoint drain --local {name}'");
             // All at once: that two containers stop together must not take twice the time.
             foreach (var reference in names)
             {
@@ -34,7 +41,7 @@ internal static class DrainCommand
             await Objects.FinishAsync(parsed, names,
                 reference => parsed.GetValue(detach)
                     ? Task.CompletedTask
-                    : Drains.WaitAsync(api, reference, parsed.GetValue(network), parsed.InvocationConfiguration.Error, cancellation));
+                    : Drains.WaitAsync(api, reference, onNetwork, parsed.InvocationConfiguration.Error, cancellation));
         });
         return command;
     }

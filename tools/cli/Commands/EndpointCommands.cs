@@ -1,6 +1,7 @@
 using System.CommandLine;
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Api;
+using OverlayNet.Tools.Deployment;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
 
@@ -86,12 +87,14 @@ internal static class EndpointCommands
     {
         var references = Objects.References("ENDPOINT", "endpoint", ListPath, shell);
         var network = Network(shell);
-        var command = new CliCommand(verb, description, $"endpoint {verb} web1") { network, references };
-        shell.Action(command,
-            (parsed, api, cancellation) =>
-                Objects.EachAsync(parsed, parsed.GetValue(references)!, May(api, parsed, network, cancellation), reference =>
-                    api.PatchAsync(Objects.PathOf(ListPath, reference, parsed, network), new EndpointUpdateRequest { State = state },
-                        OverlayNetJson.Default.EndpointUpdateRequest, cancellation)));
+        var local = LocalContainers.Option();
+        var command = new CliCommand(verb, description, $"endpoint {verb} web1") { network, local, references };
+        shell.Action(command, async (parsed, api, cancellation) => await Objects.EachAsync(parsed,
+            parsed.GetValue(local)
+                ? await LocalContainers.EndpointsAsync(api, parsed.GetValue(references)!, parsed.GetValue(network), cancellation)
+                : parsed.GetValue(references)!,
+            May(api, parsed, network, cancellation), reference => api.PatchAsync(Objects.PathOf(ListPath, reference, parsed, network),
+                new EndpointUpdateRequest { State = state }, OverlayNetJson.Default.EndpointUpdateRequest, cancellation)));
         return command;
     }
 

@@ -2,6 +2,7 @@ using System.Net;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using OverlayNet.Contracts;
+using OverlayNet.Dns;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Output;
 
@@ -152,7 +153,10 @@ internal static class NetavarkPlugin
     /// <summary>What podman shows of the attachment and writes into resolv.conf.</summary>
     public static JsonObject Status(AttachResponse attached, bool usesDns = true) => new()
     {
-        ["dns_search_domains"] = usesDns ? new JsonArray($"{attached.Network.Name}.{attached.ClusterDomain}") : [],
+        // podman joins the lists of a container's networks in random order, and does not set ndots:0.
+        ["dns_search_domains"] = usesDns
+            ? new JsonArray($"{ClusterLabels.AllNetworks}.{attached.ClusterDomain}", $"{attached.Network.Name}.{attached.ClusterDomain}")
+            : [],
         ["dns_server_ips"] = usesDns ? new JsonArray([.. attached.Dns.Select(address => (JsonNode)JsonValue.Create($"{address}")!)]) : [],
         ["interfaces"] = new JsonObject
         {

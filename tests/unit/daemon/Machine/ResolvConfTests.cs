@@ -81,7 +81,7 @@ public sealed class ResolvConfTests : IDisposable
         ResolvConf.Release(first.Id, first.Netns, [second], snapshot, _directory.Path);
 
         Assert.Contains("search _all.overlay.internal back.overlay.internal corp.example", System.IO.File.ReadLines(File));
-        Assert.Contains(ResolverOptions.Line("ndots:2", "ndots:0"), System.IO.File.ReadLines(File));
+        Assert.Contains(ResolverOptions.Line("ndots:2"), System.IO.File.ReadLines(File));
     }
 
     [Fact]

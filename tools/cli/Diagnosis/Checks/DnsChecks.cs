@@ -91,13 +91,13 @@ internal static class DnsChecks
             return (new DoctorStage { Name = $"upstream {upstream}", Ok = false, Detail = "forwarding loop" }, _ => loop);
         var remedy = result.Problem == DnsProbe.NoRoute
             ? $"check 'ip route get {upstream}', or remove this server from dns.upstreams"
-            : "start the DNS server, allow UDP and TCP port 53 to it, or remove it from dns.upstreams";
+            : "start the DNS server, allow UDP and TCP port 53 to it, or remove it from dns.upstreams or dns.domains";
         return (Stage($"upstream {upstream}", result), hasUpstream => result.Message is not null ? null
             : !hasUpstream ? Diagnosed.Error("dns.upstream", upstream.ToString(),
                 $"upstream DNS server {upstream} does not answer: {result.Problem}; names outside the cluster cannot be resolved", null,
                 remedy)
             : Diagnosed.Warning("dns.upstream", upstream.ToString(),
-                $"upstream DNS server {upstream} does not answer: {result.Problem}; queries go to the other upstream servers", null,
+                $"upstream DNS server {upstream} does not answer: {result.Problem}; its names depend on other upstream servers", null,
                 remedy));
     }
 
