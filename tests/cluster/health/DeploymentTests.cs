@@ -139,7 +139,7 @@ public sealed class DeploymentTests(HealthCluster health)
         var late = service.Add($"{service.Name}-late", Worker, serve: false);
         Assert.Contains("has 1 of 2 healthy backends on node node2",
             Worker.TryCli("service", "rollout", "--timeout", "0", service.Name, "--", "true").Error, StringComparison.Ordinal);
-        late.Remove();
+        service.Remove(late);
 
         var lost = Worker.TryCli("service", "rollout", "--timeout", "1s", service.Name, "--", Overlaynet, "--socket", Worker.Socket,
             "endpoint", "set-weight", own.Name, "0");

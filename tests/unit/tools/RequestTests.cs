@@ -99,8 +99,10 @@ public sealed class RequestTests
 
         Assert.Equal("", error);
         Assert.Equal(0, code);
-        var asked = Assert.Single(daemon.Asked);
-        Assert.Equal(request, asked.Request);
+        // Before a drain, the CLI asks which node it is on, to warn when the name means another node's container.
+        string[] expected = command.StartsWith("endpoint drain", StringComparison.Ordinal) ? ["GET /v1/status", request] : [request];
+        Assert.Equal(expected, daemon.Asked.Select(entry => entry.Request));
+        var asked = daemon.Asked.Last();
         if (body.Length == 0)
             Assert.Equal("", asked.Body);
         else
