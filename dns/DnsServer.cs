@@ -322,12 +322,11 @@ public sealed partial class DnsServer : IDisposable
 
     /// <summary>Every name, with the root octet, by which a network's clients get the answer of one of its entries.</summary>
     private IEnumerable<byte[]> AskedForms(NetworkView view, byte[] name) =>
-    [
-        [.. name, 0],
-        [.. name, .. _zone.SearchDomain],
-        .. view.Labels.SelectMany(label =>
-            ((byte[][])[[0], _zone.Suffix, _zone.Domain, _zone.SearchDomain]).Select(domain => (byte[])[.. name, .. label, .. domain])),
-    ];
+        from labels in view.Labels
+            .SelectMany(label => ((byte[][])[[0], _zone.Suffix, _zone.Domain]).Select(domain => (byte[])[.. name, .. label, .. domain[..^1]]))
+            .Prepend(name)
+        from domain in (byte[][])[[0], _zone.SearchDomain]
+        select (byte[])[.. labels, .. domain];
 
     private void ApplyNodes(DnsConfig config, bool anew)
     {

@@ -50,6 +50,8 @@ internal sealed unsafe partial class QueryProcessor
         }
 
         var hash = NameHash.Compute(name, length);
+        var hasNoDomain = soaOwnerAt == RootOwner;
+        var asksRuntime = hasNoDomain && view.Relay is not null;
         foreach (var network in scope.Views)
         {
             var table = network.Table;
@@ -61,7 +63,7 @@ internal sealed unsafe partial class QueryProcessor
             var isService = Entry.IsService(entry);
             if (!isService && scope.HasSeveralNetworks && HasService(scope.Views, name, length, hash))
                 continue;
-            if (soaOwnerAt == RootOwner && !scope.InternalOnly && IsForOutside(ref query, entry))
+            if (hasNoDomain && !scope.InternalOnly && IsForOutside(ref query, entry))
             {
                 _shadow = entry;
                 _shadowTable = table;
@@ -69,15 +71,15 @@ internal sealed unsafe partial class QueryProcessor
             }
 
             // Docker's resolver knows a container's name before its API does.
-            if (view.Relay is not null && soaOwnerAt == RootOwner && Entry.IsProvisional(entry))
+            if (asksRuntime && Entry.IsProvisional(entry))
                 return Withhold(WithheldAnswer.UnknownLabel);
-            if (view.Relay is not null && soaOwnerAt == RootOwner && network == scope.Views[^1])
+            if (asksRuntime && network == scope.Views[^1])
                 return Withhold(WithheldAnswer.Node);
-            var mayBeNeighbour = !isService && soaOwnerAt == RootOwner && view.Neighbours?.MayHave(hash) == true;
-            if (mayBeNeighbour && view.Relay is not null)
+            var mayBeNeighbour = !isService && hasNoDomain && view.Neighbours?.MayHave(hash) == true;
+            if (mayBeNeighbour && asksRuntime)
                 return Withhold(WithheldAnswer.Container);
             Found(network, entry, "name found in one of the client's networks");
-            _unambiguous = labels == 1 && !mayBeNeighbour;
+            _unambiguous = !mayBeNeighbour;
             AnswerEntry(ref query, entry, view.Zone, soaOwnerAt);
             GC.KeepAlive(table);
             return true;
@@ -212,54 +214,59 @@ internal sealed unsafe partial class QueryProcessor
             return Apex(ref query, zone, domainAt);
 
         if (query.Name[query.LabelAt[domainLabel - 1]..].SequenceEqual(zone.SearchDomain))
-        {
-            Trace?.Because("name not found in any of the client's networks");
-            return domainLabel == 1
-                ? Negative(Rcode.NoError, zone, domainAt)
-                : Search(ref query, name, domainLabel - 1, query.LabelAt[domainLabel - 1], domainAt, view, scope)
-                    ?? Negative(Rcode.NxDomain, zone, domainAt);
-        }
-
-        var last = domainLabel - 1;
-        var end = domainAt;
-        if (LabelIs(ref query, name, last, end, zone.Dc))
-        {
-            if (last == 0)
-            {
-                Trace?.Because("query for the data centre's domain itself (no host name), which has no records");
-                return Negative(Rcode.NoError, zone, domainAt);
-            }
-
-            var dcAt = query.LabelAt[last];
-            if (TryQualified(ref query, name, last - 1, dcAt, domainAt, scope))
-            {
-                _unambiguous = true;
-                return true;
-            }
-
-            // A network called as the data centre: a name found here would give way to one found above.
-            if (TryQualified(ref query, name, last, end, domainAt, scope))
-                return true;
-        }
-        else if (TryQualified(ref query, name, last, end, domainAt, scope))
-        {
-            _unambiguous = true;
+            return ResolveInSearchDomain(ref query, name, domainLabel - 1, domainAt, view, scope);
+        if (TryFullName(ref query, name, domainLabel, query.NameLength - 1, domainAt, scope))
             return true;
-        }
-
-        // service.network.dc.domain of another data centre: the network that imports it has the whole name.
-        foreach (var network in domainLabel >= 3 ? scope.Views : [])
-        {
-            if (TryAnswer(ref query, network, name, query.NameLength - 1, domainAt, "name imported from a peer cluster"))
-                return true;
-        }
-
-        if (last == 0 && LabelIs(ref query, name, 0, end, "\u0002ns"u8))
+        if (domainLabel == 1 && LabelIs(ref query, name, 0, domainAt, "\u0002ns"u8))
             return NameServer(ref query, view, domainAt);
         if (view.Delegations is { } delegations && delegations.Covers(query.Name))
             return scope.InternalOnly && StaysInside(Rcode.NxDomain, zone, domainAt);
         Trace?.Because("name in the cluster domain, but not found in any of the client's networks");
         return Negative(Rcode.NxDomain, zone, domainAt);
+    }
+
+    /// <summary>
+    /// Any cluster name followed by <see cref="ZoneInfo.SearchDomain"/>. With a high <c>ndots</c>, that includes fully qualified names.
+    /// </summary>
+    private bool ResolveInSearchDomain(ref ParsedQuery query, byte* name, int labels, int domainAt, ListenerView view, Scope scope)
+    {
+        var zone = view.Zone;
+        Trace?.Because("name not found in any of the client's networks");
+        if (labels == 0)
+            return Negative(Rcode.NoError, zone, domainAt);
+        var (length, domainLabel) = (query.LabelAt[labels], labels - zone.DomainLabels);
+        var found = domainLabel > 0 && LabelIs(ref query, name, domainLabel, length, zone.Domain.AsSpan(..^1))
+            ? TryFullName(ref query, name, domainLabel, length, domainAt, scope)
+            : Search(ref query, name, labels, length, domainAt, view, scope) is not null;
+        return found || Negative(Rcode.NxDomain, zone, domainAt);
+    }
+
+    /// <summary>The first <paramref name="length"/> octets, in which the cluster domain starts at <paramref name="domainLabel"/>.</summary>
+    private bool TryFullName(ref ParsedQuery query, byte* name, int domainLabel, int length, int soaOwnerAt, Scope scope)
+    {
+        var (last, end) = (domainLabel - 1, query.LabelAt[domainLabel]);
+        var hasDataCenter = LabelIs(ref query, name, last, end, _zone!.Dc);
+        if (hasDataCenter && last == 0)
+        {
+            Trace?.Because("query for the data centre's domain itself (no host name), which has no records");
+            return Negative(Rcode.NoError, _zone, soaOwnerAt);
+        }
+
+        _unambiguous = hasDataCenter
+            ? TryQualified(ref query, name, last - 1, query.LabelAt[last], soaOwnerAt, scope)
+            : TryQualified(ref query, name, last, end, soaOwnerAt, scope);
+        // In a network that is named like the data centre, a name is hidden as soon as the lookup above finds one.
+        if (_unambiguous || (hasDataCenter && TryQualified(ref query, name, last, end, soaOwnerAt, scope)))
+            return true;
+
+        // service.network.dc.domain of another data centre: the network that imports it has the whole name.
+        foreach (var network in domainLabel >= 3 ? scope.Views : [])
+        {
+            if (TryAnswer(ref query, network, name, length, soaOwnerAt, "name imported from a peer cluster"))
+                return true;
+        }
+
+        return false;
     }
 
     /// <summary>The name before <paramref name="end"/>, whose last label <paramref name="networkLabel"/> names a network.</summary>
@@ -283,14 +290,7 @@ internal sealed unsafe partial class QueryProcessor
         var table = network.Table;
         var entry = table.Find(name, length, NameHash.Compute(name, length));
         if (entry == null)
-        {
-            // Above every tasks.service.network, so it is empty, not absent (RFC 8020).
-            if (!new ReadOnlySpan<byte>(name, length).SequenceEqual("\u0005tasks"u8))
-                return false;
-            Trace?.In(network, "query for 'tasks' without a service name; use tasks.SERVICE to list a service's backends");
-            return Negative(Rcode.NoError, _zone!, soaOwnerAt);
-        }
-
+            return false;
         Found(network, entry, rule);
         AnswerEntry(ref query, entry, _zone!, soaOwnerAt);
         GC.KeepAlive(table);

@@ -22,13 +22,12 @@ internal sealed unsafe class KernelLearner(KernelAnswers kernel, QueryProcessor 
         if (!Put(version, answered, view))
             return;
         var name = answered.Query.Name;
-        var label = name[..(name[0] + 1)];
-        var isShort = answered.Query.Labels == 1 || name[label.Length..].SequenceEqual(view.Zone.SearchDomain);
+        var domain = view.Zone.SearchDomain;
+        var labels = name[..^(DnsName.IsAtOrBelow(name, domain) ? domain.Length : 1)];
         foreach (var type in (ReadOnlySpan<RrType>)[RrType.A, RrType.AAAA])
         {
-            Ask(version, isShort ? label : name[..^1], [0], type, client, view);
-            if (isShort)
-                Ask(version, label, view.Zone.SearchDomain, type, client, view);
+            Ask(version, labels, [0], type, client, view);
+            Ask(version, labels, domain, type, client, view);
         }
     }
 

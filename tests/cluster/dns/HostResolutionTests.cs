@@ -55,8 +55,8 @@ public sealed class HostResolutionTests : IDisposable
         Assert.Equal([Web, Db], ((string[])["web", "db"]).Select(name => _office.Client.Exec("dig", "+short", "+noedns", name).Text));
         foreach (var library in Libraries)
         {
-            Assert.Equal([outside, outside, outside, outside, _office.Node.Address],
-                ((string[])["ldap", "front", "ns", "web.corp.example", "node1"]).Select(name => _office.Resolve(library, name)));
+            Assert.Equal([outside, outside, outside, outside, outside, _office.Node.Address],
+                ((string[])["ldap", "front", "ns", "tasks", "web.corp.example", "node1"]).Select(name => _office.Resolve(library, name)));
         }
 
         // As in a podman container, or on a host with a higher ndots.

@@ -11,12 +11,14 @@ public sealed class OfficeCluster : IDisposable
 {
     public const string Company = "10.96.0.10", Public = "198.51.100.11", Web = "10.73.0.80", Db = "10.74.0.80";
 
-    public OfficeCluster()
+    /// <param name="ndots">The host's.</param>
+    public OfficeCluster(int ndots = 1)
     {
         Cluster = Cluster.Lay(1);
         try
         {
-            File.WriteAllText(ResolvConf, $"nameserver {Company}\nnameserver {Public}\nsearch corp.example\noptions timeout:3\n");
+            File.WriteAllText(ResolvConf,
+                $"nameserver {Company}\nnameserver {Public}\nsearch corp.example\noptions timeout:3 ndots:{ndots}\n");
             var settings = Path.Combine(Node.Directory, "config.yaml");
             File.WriteAllLines(settings, File.ReadAllLines(settings)
                 .Select(line => line.StartsWith("  upstreams:", StringComparison.Ordinal) ? $"  resolvConf: {ResolvConf}" : line));

@@ -22,8 +22,9 @@ public sealed unsafe class LastingAnswerTests
     [InlineData("web.front.overlay.internal", 16)]
     [InlineData("web.front.dc1.overlay.internal", 16)]
     [InlineData("web-1.web.front", 16)]
-    // A dotted name could be of another network of one of the clients.
-    [InlineData("web-1.web", 0)]
+    [InlineData("web-1.web", 16)]
+    [InlineData("web.front.overlay.internal._all.overlay.internal", 16)]
+    [InlineData("web-1.web.front.dc1.overlay.internal._all.overlay.internal", 16)]
     // In the client's second network.
     [InlineData("store", 16)]
     [InlineData("store.back", 16)]

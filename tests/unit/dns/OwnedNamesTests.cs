@@ -112,6 +112,23 @@ public sealed class OwnedNamesTests : IDisposable
         Assert.Equal(["id=e1 state=healthy weight=8 node=node-a"], _server.Ask("web-1.web", RrType.TXT).Data);
     }
 
+    [Fact]
+    public void A_service_that_is_named_like_its_network_has_its_tasks()
+    {
+        _server.Server.Apply(SampleConfig.Config with { Networks = [SampleConfig.Front with { Name = "db" }] });
+
+        Assert.All(["tasks.db", "tasks.db._all.overlay.internal", "tasks.db.db"],
+            name => Assert.Equal(3, _server.Ask(name, RrType.A).Answers.Count));
+    }
+
+    /// <summary>musl ends its search at an empty answer, and the host's domains come later.</summary>
+    [Theory]
+    [InlineData("tasks._all.overlay.internal")]
+    [InlineData("tasks.front.overlay.internal")]
+    [InlineData("nobody.front.overlay.internal._all.overlay.internal")]
+    [InlineData("overlay.internal._all.overlay.internal")]
+    public void A_name_with_nothing_at_or_below_it_is_absent(string name) => Assert.Equal(3, _server.Ask(name, RrType.A).Rcode);
+
     [Theory]
     [InlineData("lone", RrType.AAAA)]
     [InlineData("web", RrType.MX)]
@@ -121,7 +138,6 @@ public sealed class OwnedNamesTests : IDisposable
     [InlineData("tasks.empty.front", RrType.A)]
     [InlineData("_tcp.web", RrType.SRV)]
     [InlineData("front.dc1.overlay.internal", RrType.A)]
-    [InlineData("tasks.front.dc1.overlay.internal", RrType.A)]
     [InlineData("dc1.overlay.internal", RrType.A)]
     [InlineData("overlay.internal", RrType.A)]
     [InlineData("0.1.10.in-addr.arpa", RrType.PTR)]
