@@ -58,6 +58,7 @@ internal sealed class DockerSandbox(RedirectedContainer container, NetworkNamesp
             }, otherLinks.Count > 0)
             {
                 OtherAddresses = AddressesOf(otherLinks),
+                HasListedNeighbours = true,
             };
         }
         catch

@@ -6,6 +6,7 @@ namespace OverlayNet.Dns.Answer;
 /// <summary>The names of this node's <see cref="DnsNeighbour"/>s. One thread writes, any may read.</summary>
 internal sealed class NeighbourTable
 {
+    private static readonly byte[] Unlisted = DnsName.Encode(DnsNeighbour.Unlisted);
     private readonly TaskCompletionSource _set = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile Dictionary<uint, (byte[] Name, DnsNeighbour Neighbour)[]> _byHash = [];
 
@@ -51,6 +52,13 @@ internal sealed class NeighbourTable
             .Prepend(links).FirstOrDefault(group => group.Count > 0);
         return found?.SelectMany(one => one.Addresses).Distinct().Shuffle().ToArray();
     }
+
+    /// <summary>Whether a name is known not to be a neighbour's name or reverse name.</summary>
+    /// <inheritdoc cref="Find" path="/param"/>
+    public bool Excludes(byte[] name, IReadOnlyList<(IPAddress Address, int PrefixLength)> client) =>
+        DnsName.TryParseReverse(name.AsSpan(..^1), out var address, out _)
+            ? !client.Any(own => new IPNetwork(own.Address, own.PrefixLength).Contains(address))
+            : _set.Task.IsCompleted && Find(name, client) is null && Find(Unlisted, client) is null;
 
     /// <summary>The addresses behind the alias of one of a client's links; null: it has no such link.</summary>
     public IPAddress[]? FindLink(byte[] name, IPAddress client) =>

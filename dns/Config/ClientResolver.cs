@@ -13,6 +13,9 @@ public sealed record ClientResolver(Socket? Socket, IReadOnlyList<IPEndPoint> Se
     /// <summary>The client's addresses on those other networks.</summary>
     public IReadOnlyList<(IPAddress Address, int PrefixLength)> OtherAddresses { get; init; } = [];
 
+    /// <summary>The names on those networks are among the server's <see cref="DnsNeighbour"/>s.</summary>
+    public bool HasListedNeighbours { get; init; }
+
     /// <summary>One of those networks leads outside, so external names are forwarded even if the overlay networks are internal.</summary>
     public bool ReachesOutside { get; init; }
 }

@@ -9,6 +9,9 @@ namespace OverlayNet.Dns;
 /// <param name="Addresses">The container's addresses on that network.</param>
 public sealed record DnsNeighbour(string Name, IReadOnlyList<IPAddress> Addresses)
 {
+    /// <summary>The name for a network that has members on other hosts, whose names only the clients' resolver knows.</summary>
+    public const string Unlisted = "*";
+
     /// <summary>For a link's alias: the address of the only client that sees the name.</summary>
     public IPAddress? OnlyFor { get; init; }
 }

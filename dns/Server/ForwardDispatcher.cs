@@ -85,7 +85,9 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
             }
             else if (redirected is not null && await open(client.ToIPAddress(), tcp ? SocketType.Stream : SocketType.Dgram) is { } resolver)
             {
-                if (await relay.AskAsync(resolver, packet, tcp, withheld) is var (answer, failed) && (answer is not null || failed))
+                var relayed = new RelayedQuery(packet, tcp, withheld, view.Neighbours!.Excludes(redirected.Name, resolver.OtherAddresses));
+                var (answer, failed) = await relay.AskAsync(resolver, relayed, () => open(client.ToIPAddress(), SocketType.Dgram));
+                if (answer is not null || failed)
                     return Finish(packet, tcp, client, view, null, answer);
                 fallback = resolver.ReachesOutside ? outside : fallback;
             }

@@ -25,9 +25,12 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
         OwnRecords,
     }
 
+    /// <param name="openUdp">Opens the same resolver again, for a second query.</param>
     /// <returns>The answer for the client, if any. Without one, the server fails the query or else handles it like any other.</returns>
-    public async Task<(byte[]? Answer, bool Failed)> AskAsync(ClientResolver resolver, byte[] query, bool tcp, WithheldAnswer withheld)
+    public async Task<(byte[]? Answer, bool Failed)> AskAsync(ClientResolver resolver, RelayedQuery relayed,
+        Func<Task<ClientResolver?>> openUdp)
     {
+        var (query, tcp, withheld, isNoNeighbour) = relayed;
         using var socket = resolver.Socket;
         if (socket is null || (withheld == WithheldAnswer.MailOfAlias && resolver.Upstreams != ClientUpstreams.Own))
             return (null, false);
@@ -35,7 +38,9 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
             : withheld == WithheldAnswer.Node || resolver.Upstreams == ClientUpstreams.Node ? Accepted.OwnRecords
             : resolver.Upstreams == ClientUpstreams.Either ? Accepted.ExistingNames
             : Accepted.All;
-        if (accepted == Accepted.OwnRecords && !resolver.HasOtherNetworks)
+        // The resolver would pass the name to the host's servers. A node's name is asked anyway: its namesake may have just started.
+        if (accepted == Accepted.OwnRecords
+            && (!resolver.HasOtherNetworks || (withheld != WithheldAnswer.Node && resolver.HasListedNeighbours && isNoNeighbour)))
             return (null, false);
         using var timeout = new CancellationTokenSource(accepted switch
         {
@@ -49,10 +54,14 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
                 ? ExchangeStreamAsync(socket, resolver.Servers[0], query, timeout.Token)
                 : ExchangeInTurnAsync(socket, resolver.Servers, query, timeout.Token));
             // For a neighbour without an IPv6 address, Docker sends an empty answer, as an upstream server may for any name.
-            var evidence = accepted == Accepted.OwnRecords && !tcp && AsIPv4Query(query, answer) is { } other
-                ? await ExchangeInTurnAsync(socket, resolver.Servers, other, timeout.Token)
-                : answer;
-            return evidence.Length >= Header.Size && IsAccepted(evidence, accepted, resolver, tcp)
+            var evidence = answer;
+            if (accepted == Accepted.OwnRecords && AsIPv4Query(query, answer) is { } other)
+            {
+                using var udp = tcp ? (await openUdp())?.Socket : socket;
+                evidence = udp is null ? [] : await ExchangeInTurnAsync(udp, resolver.Servers, other, timeout.Token);
+            }
+
+            return evidence.Length >= Header.Size && IsAccepted(evidence, accepted, resolver)
                 ? (answer, false)
                 : (null, accepted == Accepted.All);
         }
@@ -85,27 +94,25 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
     {
         var reader = new MessageReader(answer);
         if (answer.Length < Header.Size || !reader.TryReadQuestion(stackalloc byte[Limits.NameLength], out var length, out var type, out _)
-            || !IsBareEmpty(reader, type) || Header.Size + length + 2 > query.Length)
+            || type != RrType.AAAA || reader.Rcode != (int)Rcode.NoError || reader.Count(Header.AnCount) + reader.Count(Header.NsCount) > 0
+            || Header.Size + length + 2 > query.Length)
             return null;
         var other = (byte[])query.Clone();
         other[Header.Size + length + 1] = (byte)RrType.A;
         return other;
     }
 
-    private static bool IsBareEmpty(MessageReader reader, RrType type) =>
-        type == RrType.AAAA && reader.Rcode == (int)Rcode.NoError && reader.Count(Header.AnCount) + reader.Count(Header.NsCount) == 0;
-
     /// <summary>Unlike the records that the resolver forwards, its own are about addresses in the client's subnets.</summary>
-    private static bool IsAccepted(byte[] answer, Accepted accepted, ClientResolver resolver, bool tcp)
+    private static bool IsAccepted(byte[] answer, Accepted accepted, ClientResolver resolver)
     {
         var reader = new MessageReader(answer);
         if (accepted != Accepted.OwnRecords)
             return accepted == Accepted.All || reader.Rcode == (int)Rcode.NoError;
         Span<byte> name = stackalloc byte[Limits.NameLength];
-        if (reader.Rcode != (int)Rcode.NoError || !reader.TryReadQuestion(name, out var length, out var type, out _))
+        if (reader.Rcode != (int)Rcode.NoError || !reader.TryReadQuestion(name, out var length, out _, out _))
             return false;
         if (reader.Count(Header.AnCount) == 0 || !reader.TryReadRecord(out var record))
-            return tcp && IsBareEmpty(reader, type);
+            return false;
         foreach (ref var letter in name[..length])
             letter = DnsName.ToLower(letter);
         var address = (record.Type, record.DataLength) is (RrType.A, 4) or (RrType.AAAA, 16)

@@ -9,6 +9,9 @@ internal static class BridgeNeighbours
     /// <summary>Docker resolves no names on this network.</summary>
     private const string DefaultBridge = "bridge";
 
+    /// <summary>The ID of a network that exists on one host. Swarm's IDs are shorter.</summary>
+    private const int LocalIdLength = 64;
+
     /// <param name="isOverlay">Whether the Docker network with this ID is an overlay network.</param>
     public static List<DnsNeighbour> Of(IEnumerable<DockerContainer> containers, Func<string, bool> isOverlay) =>
     [
@@ -16,12 +19,12 @@ internal static class BridgeNeighbours
             where container.State?.Running == true
             from network in container.NetworkSettings?.Networks ?? []
             where network.Key != DefaultBridge && AddressesOf(network.Value).Count > 0
-            group (container.Name, network.Value) by network.Value.NetworkID)
-                .SelectMany(network => OfNetwork(network, isOverlay(network.Key))),
+            group (container.Name, network.Value) by (Name: network.Key, Id: network.Value.NetworkID))
+                .SelectMany(members => OfNetwork(members, members.Key.Name, members.Key.Id, isOverlay(members.Key.Id))),
     ];
 
     private static IEnumerable<DnsNeighbour> OfNetwork(IEnumerable<(string Name, DockerContainerEndpoint Endpoint)> members,
-        bool isOverlay)
+        string network, string id, bool isOverlay)
     {
         var named = (from member in members
                      from name in NamesOf(member.Name, member.Endpoint)
@@ -33,7 +36,13 @@ internal static class BridgeNeighbours
                     where target.Name == parts[0].TrimStart('/')
                     select target with { Name = parts[^1].Split('/')[^1], OnlyFor = AddressesOf(member.Endpoint)[0] };
         // The cluster knows the other names on an overlay network.
-        return isOverlay ? links.Where(link => !named.Exists(one => one.Name == link.Name)) : named.Concat(links);
+        if (isOverlay)
+            return links.Where(link => !named.Exists(one => one.Name == link.Name));
+        return
+        [
+            .. named, .. named.Select(one => one with { Name = $"{one.Name}.{network}" }), .. links,
+            .. named.Take(id.Length == LocalIdLength ? 0 : 1).Select(one => one with { Name = DnsNeighbour.Unlisted }),
+        ];
     }
 
     private static IEnumerable<string> NamesOf(string container, DockerContainerEndpoint endpoint) =>

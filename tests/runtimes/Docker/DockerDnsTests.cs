@@ -183,8 +183,12 @@ public abstract class DockerDnsScenarios : IDisposable
             Assert.Equal([PublicAnswer], Dig("client", "ten.minutes.example"));
             Assert.StartsWith("cache.", Assert.Single(Dig("client", "-x", neighbour)), StringComparison.Ordinal);
             Assert.Equal([neighbour], _host.Exec("client", "resolve", $"cache.{_network}-bridge").Lines);
+            Assert.Contains("status: NOERROR", In("client", "dig", "@127.0.0.11", "+tcp", $"cache.{_network}-bridge", "AAAA").Output,
+                StringComparison.Ordinal);
+            Start("published", "-p", "80");
+            Assert.All(["client", "published"], name => Assert.Equal([PublicAnswer], Dig(name, "+tcp", "a.example", "a.example", "AAAA")));
         });
-        Assert.DoesNotContain("www.example", hosts.End("TERM"), StringComparison.Ordinal);
+        Assert.DoesNotMatch(@"query\[\w+\] \S+\.example ", hosts.End("TERM"));
     }
 
     [Theory]
