@@ -52,6 +52,20 @@ internal sealed class DockerApi : IDisposable
     public Task<List<DockerNetwork>> NetworksAsync(CancellationToken cancellation) =>
         GetAsync("networks", DockerJson.Default.ListDockerNetwork, cancellation);
 
+    /// <summary>The IDs of a network's endpoints on this host. Docker takes no container's lock for this.</summary>
+    public async Task<IEnumerable<string>> EndpointsAsync(string networkId, CancellationToken cancellation)
+    {
+        try
+        {
+            var network = await GetAsync($"networks/{networkId}", DockerJson.Default.DockerNetworkMembers, cancellation);
+            return network.Containers?.Values.Select(member => member.EndpointID).OfType<string>() ?? [];
+        }
+        catch (DockerException e) when (e.Status == HttpStatusCode.NotFound)
+        {
+            return [];
+        }
+    }
+
     /// <summary>Running containers.</summary>
     public Task<List<DockerContainerEntry>> ContainersAsync(CancellationToken cancellation) =>
         GetAsync("containers/json", DockerJson.Default.ListDockerContainerEntry, cancellation);

@@ -2,6 +2,7 @@ using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Runtimes.Docker;
 
@@ -9,7 +10,7 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 internal sealed partial class DockerEndpointRepair(
     NodeAgent agent, DockerEndpoints endpoints, NetworkBindings bindings, ContainerFollower containers, TimeProvider time, ILogger logger)
 {
-    /// <summary>How long Docker must lack an endpoint before it is removed: Docker does not list containers that it is starting.</summary>
+    /// <summary>How long Docker must lack an endpoint before it is removed: the driver hears of it before the API lists it.</summary>
     private static readonly TimeSpan RemovalDelay = TimeSpan.FromSeconds(20);
     private readonly Dictionary<string, long> _missingSince = [];
 
@@ -27,23 +28,50 @@ internal sealed partial class DockerEndpointRepair(
             {
                 if (container is not { State.Running: true, NetworkSettings.Networks: { } networks })
                     return;
-                foreach (var endpoint in networks.Values.Where(endpoint => endpoint.EndpointID.Length > 0))
+                var connected = networks.Values.Where(endpoint => endpoint.EndpointID.Length > 0).ToList();
+                live.UnionWith(connected.Select(endpoint => endpoint.EndpointID));
+                if (connected.Exists(endpoint => bindings.Find(endpoint.NetworkID) is not null)
+                    && await IsNamespaceHiddenAsync(docker, container, cancellation))
                 {
-                    live.Add(endpoint.EndpointID);
-                    if (endpoints.Find(endpoint.EndpointID) is null && await AdoptAsync(container, endpoint) is { } problem)
+                    problems.Add(Report(container, "gets no traffic, because overlaynetd cannot see its network namespace " +
+                        $"{container.NetworkSettings.SandboxKey}; if overlaynetd runs in a container, mount /run:/run:rshared"));
+                    return;
+                }
+                foreach (var endpoint in connected.Where(endpoint => endpoints.Find(endpoint.EndpointID) is null))
+                {
+                    if (await AdoptAsync(container, endpoint) is { } problem)
                         problems.Add(problem);
                 }
             });
         Problems = problems;
         // A container that could not be inspected may have any of the endpoints.
         if (complete)
-            await RemoveMissingAsync(live);
+            await RemoveMissingAsync(docker, live, cancellation);
+    }
+
+    /// <summary>The second inspection rules out a container that has ended since the first.</summary>
+    private static async Task<bool> IsNamespaceHiddenAsync(DockerApi docker, DockerContainer container, CancellationToken cancellation) =>
+        container.NetworkSettings!.SandboxKey is ['/', ..] sandbox && !NetworkNamespace.Exists(sandbox)
+        && await docker.ContainerAsync(container.Id, cancellation) is { State.Running: true } again
+        && again.NetworkSettings?.SandboxKey == sandbox;
+
+    /// <summary>Logs a container's problem when it is new, and returns its text.</summary>
+    private string Report(DockerContainer container, string description)
+    {
+        var name = container.Name.TrimStart('/');
+        var problem = $"container {name} {description}";
+        if (!Problems.Contains(problem))
+        {
+            Log.Problem(logger, problem);
+            agent.Events.Append("docker", "problem", name, problem);
+        }
+        return problem;
     }
 
     /// <returns>Why the endpoint could not be registered with the addresses that it has; null: it was, or it is not ours.</returns>
     private async Task<string?> AdoptAsync(DockerContainer container, DockerContainerEndpoint docker)
     {
-        var (name, sandbox) = (container.Name.TrimStart('/'), container.NetworkSettings!.SandboxKey);
+        var sandbox = container.NetworkSettings!.SandboxKey;
         if (bindings.Find(docker.NetworkID) is not { } networkId || !endpoints.Snapshot.Networks.TryGetValue(networkId, out var network)
             || !sandbox.StartsWith('/') || !IPAddress.TryParse(docker.IPAddress, out var address))
             return null;
@@ -65,18 +93,12 @@ internal sealed partial class DockerEndpointRepair(
         }
         catch (RegistryException e)
         {
-            var problem = $"container {name} cannot be registered again on network '{network.Name}': {e.Message}; restart the container";
-            if (!Problems.Contains(problem))
-            {
-                Log.NotAdopted(logger, problem);
-                agent.Events.Append("docker", "problem", name, problem);
-            }
-            return problem;
+            return Report(container, $"cannot be registered again on network '{network.Name}': {e.Message}; restart the container");
         }
     }
 
     /// <summary>Removes the endpoints of containers that ended without a call to the network driver.</summary>
-    private async Task RemoveMissingAsync(HashSet<string> live)
+    private async Task RemoveMissingAsync(DockerApi docker, HashSet<string> live, CancellationToken cancellation)
     {
         var missing = endpoints.All.Where(endpoint => !live.Contains(endpoint.Labels[RuntimeLabels.DockerEndpoint])).ToList();
         foreach (var id in _missingSince.Keys.Except(missing.Select(endpoint => endpoint.Id)).ToList())
@@ -88,12 +110,26 @@ internal sealed partial class DockerEndpointRepair(
                 _missingSince[endpoint.Id] = time.GetTimestamp();
                 continue;
             }
-            if (time.GetElapsedTime(since) < RemovalDelay || endpoints.SinceTouched(endpoint) < RemovalDelay)
+            if (time.GetElapsedTime(since) < RemovalDelay || endpoints.SinceTouched(endpoint) < RemovalDelay
+                || await IsStartingAsync(docker, endpoint, cancellation))
                 continue;
             Log.Missing(logger, endpoint.Id, endpoint.Name);
             agent.Events.Append("docker", "withdraw", endpoint.Name, "endpoint removed because Docker no longer has its container");
             await endpoints.RemoveAsync(endpoint);
         }
+    }
+
+    /// <summary>Docker does not list a container until its start has finished, which can take minutes on an overloaded host.</summary>
+    private async Task<bool> IsStartingAsync(DockerApi docker, Endpoint endpoint, CancellationToken cancellation)
+    {
+        if (endpoint.Labels.ContainsKey(RuntimeLabels.DockerContainer))
+            return false;
+        foreach (var (dockerNetworkId, _) in bindings.All.Where(binding => binding.Value == endpoint.NetworkId).ToList())
+        {
+            if ((await docker.EndpointsAsync(dockerNetworkId, cancellation)).Contains(endpoint.Labels[RuntimeLabels.DockerEndpoint]))
+                return true;
+        }
+        return false;
     }
 
     private static partial class Log
@@ -107,6 +143,6 @@ internal sealed partial class DockerEndpointRepair(
         public static partial void Missing(ILogger logger, string id, string name);
 
         [LoggerMessage(18, LogLevel.Warning, "docker: {Problem}")]
-        public static partial void NotAdopted(ILogger logger, string problem);
+        public static partial void Problem(ILogger logger, string problem);
     }
 }

@@ -35,6 +35,11 @@ internal sealed record DockerNetwork
     public Dictionary<string, string>? Labels { get; init; }
 }
 
+/// <summary>The part of a network's inspection that lists its endpoints on this host, including those of starting containers.</summary>
+internal sealed record DockerNetworkMembers(Dictionary<string, DockerNetworkMember>? Containers);
+
+internal sealed record DockerNetworkMember(string? EndpointID);
+
 internal sealed record DockerNetworkCreate
 {
     public required string Name { get; init; }
@@ -187,6 +192,7 @@ internal sealed record DockerError
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
 [JsonSerializable(typeof(DockerVersion))]
 [JsonSerializable(typeof(List<DockerNetwork>))]
+[JsonSerializable(typeof(DockerNetworkMembers))]
 [JsonSerializable(typeof(DockerNetworkCreate))]
 [JsonSerializable(typeof(List<DockerContainerEntry>))]
 [JsonSerializable(typeof(DockerContainer))]
