@@ -70,7 +70,7 @@ public sealed class PublishedPortTests(CniCluster world) : IClassFixture<CniClus
     public void A_port_that_is_taken_or_cannot_work_is_refused_with_the_reason(string runtime)
     {
         world.Manager.Cli("service", "create", "--network", "app", "--port", "8091:80", "front");
-        Wait.Until("the host knows the service", () => Nft("list ruleset").Contains("8091", StringComparison.Ordinal));
+        Wait.Until("the host knows the service", HasRulesForTheService);
         using var first = Run(runtime, "8090:80");
         using var process = BackgroundProcess.In(Host.Netns, "python3", "-c",
             "import socket, time; server = socket.create_server(('127.0.0.1', 8092)); print('bound', flush=True); time.sleep(600)")
@@ -91,7 +91,10 @@ public sealed class PublishedPortTests(CniCluster world) : IClassFixture<CniClus
         AssertAnswers(beside, Ask(Outside, Host.Address, 8092));
         AssertAnswers(first, Ask(Outside, Host.Address, 8090));
         world.Manager.Cli("service", "rm", "front");
-        Wait.Until("the service is gone", () => !Nft("list ruleset").Contains("8091", StringComparison.Ordinal));
+        Wait.Until("the service is gone", () => !HasRulesForTheService(), seen: () => Nft("list ruleset"));
+
+        // A whole word without counters, because the hexadecimal digest in a rule's comment may contain these digits.
+        bool HasRulesForTheService() => Shell(Host.Netns, "nft --stateless list ruleset | grep -w 8091 || true").Length > 0;
     }
 
     [Fact]
