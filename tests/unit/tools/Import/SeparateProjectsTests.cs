@@ -169,6 +169,20 @@ public sealed class SeparateProjectsTests : ImportFixture
             """, File.ReadAllText(PathOf("override.yaml")).Split('\n', 2)[1]);
     }
 
+    [Fact]
+    public async Task The_override_file_removes_a_host_name_that_only_Swarm_expands()
+    {
+        var services = Write("services.json", """
+            {"Spec": {"Name": "wiki_web", "Labels": {"com.docker.stack.namespace": "wiki"},
+                      "TaskTemplate": {"ContainerSpec": {"Hostname": "web-{{.Task.Slot}}"}, "Networks": [{"Target": "wiki"}]}}}
+            """);
+
+        var (_, notes) = await Import("swarm", "--stack", "wiki", "--override", PathOf("override.yaml"), Stacks()[0], services);
+
+        Assert.Contains("web-{{.Task.Slot}}", notes, StringComparison.Ordinal);
+        Assert.Contains("    hostname: !reset null\n", File.ReadAllText(PathOf("override.yaml")), StringComparison.Ordinal);
+    }
+
     // One JSON value on each line, as 'docker service inspect --format' writes them.
     private string[] Stacks() =>
     [

@@ -57,6 +57,8 @@ internal static class OverrideFile
                 body.Append($"    ports: {(kept.Count == 0 ? "!reset" : "!override")} {List(kept.Select(port => port.ToString()))}\n");
             if (self.HostName is { } hostName)
                 body.Append($"    hostname: {Value(hostName)}\n");
+            else if (source.HasHostNameTemplate)
+                body.Append("    hostname: !reset null\n");
             if (self.ExtraHosts.Count > 0)
                 body.Append($"    extra_hosts: {List(self.ExtraHosts)}\n");
             // With Docker's default, ndots:0, a resolver would try the bare name before the search domains.

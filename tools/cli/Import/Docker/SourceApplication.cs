@@ -59,6 +59,9 @@ internal sealed record SourceService(Place Place, string Key, string Name, strin
     /// <summary>The services that its containers' <c>overlaynet.service</c> label names already.</summary>
     public IReadOnlyList<string> MemberOf { get; init; } = [];
 
+    /// <summary>Its host name has a Swarm template such as <c>{{.Task.Slot}}</c>, which Compose does not expand.</summary>
+    public bool HasHostNameTemplate { get; init; }
+
     /// <summary>Empty for Swarm, where a service's name has always meant its VIP.</summary>
     public SourceHostUse HostUse { get; init; } = new([], CanSetHostName: false);
 }

@@ -104,11 +104,17 @@ internal sealed class SwarmImport(Imported into, List<Problem> problems)
             into.Note(mode.Place, $"the containers of '{name}' are started by Swarm, and OverlayNet does not start containers",
                 $"start them with Compose (see --override), Nomad or systemd, with the label '{OverrideFile.ServiceLabel}=" +
                     $"{DockerNames.Service(name)}'");
+        var hostName = spec.Map("TaskTemplate")!.Map("ContainerSpec")?.Text("Hostname") ?? "";
+        var hasTemplate = hostName.Contains("{{", StringComparison.Ordinal);
+        if (hasTemplate)
+            into.Note(service.Place, $"the host name '{hostName}' of '{name}' is a template that only Swarm expands",
+                "the file that --override writes removes it, so each container's host name is its short ID");
         return new SourceService(service.Place, KeyOf(name, StackOf(spec)), name, StackOf(spec), attachments)
         {
             Ports = ports,
             IsDnsrr = spec.Map("EndpointSpec")?.Text("Mode") == "dnsrr",
             Labels = Labels(spec),
+            HasHostNameTemplate = hasTemplate,
         };
     }
 
