@@ -23,11 +23,12 @@ internal static class DrainCommand
         { network, detach, local, references };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
-            var (given, onNetwork) = (parsed.GetValue(references)!, parsed.GetValue(network));
+            var (isLocal, onNetwork) = (parsed.GetValue(local), parsed.GetValue(network));
             var names = await Objects.LookAtAllAsync(parsed,
-                parsed.GetValue(local) ? await LocalContainers.EndpointsAsync(api, given, onNetwork, cancellation) : given,
+                await LocalContainers.ReferencesAsync(api, parsed.GetValue(references)!, isLocal, onNetwork, cancellation),
                 EndpointCommands.May(api, parsed, network, cancellation));
-            foreach (var name in shell.IsForPeer(parsed) ? [] : await LocalContainers.ShadowedAsync(api, names, onNetwork, cancellation))
+            var shadowed = isLocal || shell.IsForPeer(parsed) ? [] : await LocalContainers.ShadowedAsync(api, names, onNetwork, cancellation);
+            foreach (var name in shadowed)
                 parsed.InvocationConfiguration.Error.WriteLine($"overlaynet: endpoint {name} is on another node; for this node's " +
                     $"container of that name, activate the endpoint again and run 'overlaynet endpoint drain --local {name}'");
             // All at once: that two containers stop together must not take twice the time.

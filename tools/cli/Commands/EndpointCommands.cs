@@ -90,9 +90,8 @@ internal static class EndpointCommands
         var local = LocalContainers.Option();
         var command = new CliCommand(verb, description, $"endpoint {verb} web1") { network, local, references };
         shell.Action(command, async (parsed, api, cancellation) => await Objects.EachAsync(parsed,
-            parsed.GetValue(local)
-                ? await LocalContainers.EndpointsAsync(api, parsed.GetValue(references)!, parsed.GetValue(network), cancellation)
-                : parsed.GetValue(references)!,
+            await LocalContainers.ReferencesAsync(api, parsed.GetValue(references)!, parsed.GetValue(local), parsed.GetValue(network),
+                cancellation),
             May(api, parsed, network, cancellation), reference => api.PatchAsync(Objects.PathOf(ListPath, reference, parsed, network),
                 new EndpointUpdateRequest { State = state }, OverlayNetJson.Default.EndpointUpdateRequest, cancellation)));
         return command;

@@ -17,11 +17,13 @@ internal static class LocalContainers
             "the one given with --network.",
     };
 
-    /// <returns>The IDs of their endpoints.</returns>
+    /// <returns>With <paramref name="isLocal"/> the IDs of their endpoints, and otherwise the names as given.</returns>
     /// <exception cref="CommandFailure">A name belongs to no container of this node, or to several.</exception>
-    public static async Task<string[]> EndpointsAsync(ApiClient api, IEnumerable<string> names, string? network,
+    public static async Task<string[]> ReferencesAsync(ApiClient api, string[] names, bool isLocal, string? network,
         CancellationToken cancellation)
     {
+        if (!isLocal)
+            return names;
         var local = await ListAsync(api, network, cancellation);
         return [.. names.SelectMany(name => Named(local, name).GroupBy(endpoint => endpoint.Netns).ToList() switch
         {

@@ -8,14 +8,12 @@ namespace OverlayNet.Tools.Diagnosis.Checks;
 /// <summary>Each stage of name resolution, with its latency: the network's resolver over UDP and TCP, and every upstream server.</summary>
 internal static class DnsChecks
 {
+    private const string UpstreamCheck = "dns.upstream";
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(1);
-
-    /// <param name="hasUpstream">Some upstream server answers.</param>
-    private delegate Diagnosed? Verdict(bool hasUpstream);
 
     public static IEnumerable<Diagnosed> Run(CheckupInput input, List<DoctorStage> stages)
     {
-        var questions = new List<Func<(DoctorStage, Verdict?)>>();
+        var questions = new List<Func<(DoctorStage, Diagnosed?)>>();
         // That a daemon which does not run answers nobody is said once.
         foreach (var network in input.Networks.Where(
             network => input.Node.Condition == DaemonCondition.Running && network is { Reading: not null, Own: not null }))
@@ -35,8 +33,10 @@ internal static class DnsChecks
             questions.Add(() => Upstream(input, upstream));
         var answers = SideBySide.Run(questions, question => question());
         stages.AddRange(answers.Select(answer => answer.Item1));
-        var hasUpstream = answers.TakeLast(upstreams.Count).Any(answer => answer.Item1.Ok);
-        return answers.Select(answer => answer.Item2?.Invoke(hasUpstream)).OfType<Diagnosed>();
+        var findings = answers.Select(answer => answer.Item2).OfType<Diagnosed>();
+        // The daemon knows which names each server has, and reports those that have lost all their servers.
+        return answers.TakeLast(upstreams.Count).Any(answer => answer.Item1.Ok) ? findings
+            : findings.Select(one => one.Finding.Check == UpstreamCheck ? AsOutage(one.Finding) : one);
     }
 
     /// <summary>Upstream servers that are this resolver itself, or a stub on loopback, which may ask this resolver again.</summary>
@@ -55,7 +55,7 @@ internal static class DnsChecks
             : null;
     }
 
-    private static (DoctorStage, Verdict?) Resolver(CheckupInput input, NetworkView network, IPAddress source, IPAddress gateway,
+    private static (DoctorStage, Diagnosed?) Resolver(CheckupInput input, NetworkView network, IPAddress source, IPAddress gateway,
         bool tcp)
     {
         using var netns = NamedNamespaces.OpenPinned(network.Netns);
@@ -75,10 +75,10 @@ internal static class DnsChecks
                 "this node's DNS resolver answers SERVFAIL for the cluster domain, because it has not received the cluster's state yet",
                 $"NS query for {name}", "run 'overlaynet status' to check that the managers are reachable")
             : null;
-        return (stage, _ => finding);
+        return (stage, finding);
     }
 
-    private static (DoctorStage, Verdict?) Upstream(CheckupInput input, IPEndPoint server)
+    private static (DoctorStage, Diagnosed?) Upstream(CheckupInput input, IPEndPoint server)
     {
         var upstream = server.Address;
         var own = input.Networks.SelectMany(network => new[] { network.Network.Gateway4, network.Network.Gateway6 }).OfType<IPAddress>()
@@ -88,18 +88,16 @@ internal static class DnsChecks
             result = DnsProbe.Ask(input.Node.Host, null, upstream, ".", DnsProbe.Ns, Timeout, tcp: true, server.Port);
         // A stub on loopback that answers, such as systemd-resolved's, is as good as any other server.
         if (!(IPAddress.IsLoopback(upstream) && result.Message is not null) && Loop(upstream, own) is { } loop)
-            return (new DoctorStage { Name = $"upstream {upstream}", Ok = false, Detail = "forwarding loop" }, _ => loop);
+            return (new DoctorStage { Name = $"upstream {upstream}", Ok = false, Detail = "forwarding loop" }, loop);
         var remedy = result.Problem == DnsProbe.NoRoute
             ? $"check 'ip route get {upstream}', or remove this server from dns.upstreams"
             : "start the DNS server, allow UDP and TCP port 53 to it, or remove it from dns.upstreams or dns.domains";
-        return (Stage($"upstream {upstream}", result), hasUpstream => result.Message is not null ? null
-            : !hasUpstream ? Diagnosed.Error("dns.upstream", upstream.ToString(),
-                $"upstream DNS server {upstream} does not answer: {result.Problem}; names outside the cluster cannot be resolved", null,
-                remedy)
-            : Diagnosed.Warning("dns.upstream", upstream.ToString(),
-                $"upstream DNS server {upstream} does not answer: {result.Problem}; its names depend on other upstream servers", null,
-                remedy));
+        return (Stage($"upstream {upstream}", result), result.Message is not null ? null : Diagnosed.Warning(UpstreamCheck,
+            upstream.ToString(), $"upstream DNS server {upstream} does not answer: {result.Problem}", null, remedy));
     }
+
+    private static Diagnosed AsOutage(Finding finding) =>
+        new(finding with { Severity = "error", Message = $"{finding.Message}; names outside the cluster cannot be resolved" });
 
     private static DoctorStage Stage(string name, DnsProbeResult result) =>
         new()
