@@ -8,7 +8,7 @@ using OverlayNet.ClusterTests.Harness;
 
 var runs = args.Contains("--quick") ? 20 : 200;
 using var cluster = Cluster.Start();
-// A name that does not exist yet is asked upstream. Without a server there, the asker's own time-out would be measured.
+// A name that does not exist yet is asked upstream.
 using var upstream = BackgroundProcess.In(cluster.Outside, "dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts",
     "--bind-interfaces", $"--listen-address={Cluster.OutsideAddress}", "--address=/#/").Says("started");
 var manager = cluster.Nodes[0];
@@ -18,8 +18,15 @@ var gateway = new IPEndPoint(IPAddress.Parse("10.99.0.1"), 53);
 var askers = cluster.Nodes.Select(node => new Asker(cluster.Attach($"ask{node.Index}", node, "net"), gateway)).ToList();
 
 var samples = new List<Sample>();
-for (var run = 0; run < runs; run++)
+BackgroundProcess? deadUpstream = null;
+for (var run = 0; run < 2 * runs; run++)
 {
+    if (run == runs)
+    {
+        // From here on, the upstream server takes queries and answers none.
+        upstream.End("TERM");
+        deadUpstream = BackgroundProcess.In(cluster.Outside, "socat", "-u", $"UDP-RECV:53,bind={Cluster.OutsideAddress}", "/dev/null");
+    }
     var name = string.Create(CultureInfo.InvariantCulture, $"s{run}");
     var service = manager.CliJson("service", "create", "--network", "net", "--port", "80", name);
     var vip = new IPEndPoint(IPAddress.Parse((string)service["vip4"]!), 80);
@@ -46,5 +53,6 @@ for (var run = 0; run < runs; run++)
 }
 foreach (var asker in askers)
     asker.Dispose();
-Report.Print(samples, args.Contains("--json"));
+deadUpstream?.Dispose();
+Report.Print(samples[..runs], samples[runs..], args.Contains("--json"));
 return 0;

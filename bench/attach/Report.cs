@@ -8,7 +8,7 @@ internal readonly record struct Sample(double Attach, double Name, double Vip);
 
 internal static class Report
 {
-    public static void Print(IReadOnlyList<Sample> samples, bool json)
+    public static void Print(IReadOnlyList<Sample> samples, IReadOnlyList<Sample> withDeadUpstream, bool json)
     {
         (string Name, double[] Values)[] rows =
         [
@@ -16,6 +16,8 @@ internal static class Report
             ("name answers on all nodes", [.. samples.Select(sample => sample.Name)]),
             ("vip balances on all nodes", [.. samples.Select(sample => sample.Vip)]),
             ("both, after the call returned", [.. samples.Select(sample => Math.Max(sample.Name, sample.Vip))]),
+            ("attach call, dead upstream", [.. withDeadUpstream.Select(sample => sample.Attach)]),
+            ("both, dead upstream", [.. withDeadUpstream.Select(sample => Math.Max(sample.Name, sample.Vip))]),
         ];
         if (json)
         {
