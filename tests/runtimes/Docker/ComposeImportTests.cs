@@ -28,6 +28,9 @@ public abstract class ComposeImportScenarios(DockerCluster cluster)
         }
         Assert.Equal(["blog-web-1", "wiki-web-1"], [Assert.Single(Backends("proxy", "web")), Assert.Single(Backends("proxy", "wiki_web"))]);
 
+        var stranger = ComposeProgram.Run(Path.Combine(_one.Directory, "blog"), _one.Socket, "-p", "other", "up", "-d", "db");
+        Assert.Contains("other-default declared as external", stranger.Error, StringComparison.Ordinal);
+
         // This container sees a service named web on each of its networks. It gets its own project's, and still finds other names.
         string[] Resolve(string name) =>
             _one.Exec("wiki-web-1", "getent", "hosts", name).Succeeded().Text.Split(' ', StringSplitOptions.RemoveEmptyEntries);

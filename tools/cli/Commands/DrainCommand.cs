@@ -27,7 +27,9 @@ internal static class DrainCommand
             var names = await Objects.LookAtAllAsync(parsed,
                 await LocalContainers.ReferencesAsync(api, parsed.GetValue(references)!, isLocal, onNetwork, cancellation),
                 EndpointCommands.May(api, parsed, network, cancellation));
-            var shadowed = isLocal || shell.IsForPeer(parsed) ? [] : await LocalContainers.ShadowedAsync(api, names, onNetwork, cancellation);
+            var shadowed = isLocal || shell.IsForPeer(parsed)
+                ? []
+                : await LocalContainers.ShadowedAsync(api, names, onNetwork, cancellation);
             foreach (var name in shadowed)
                 parsed.InvocationConfiguration.Error.WriteLine($"overlaynet: endpoint {name} is on another node; for this node's " +
                     $"container of that name, activate the endpoint again and run 'overlaynet endpoint drain --local {name}'");

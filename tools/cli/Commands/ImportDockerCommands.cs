@@ -113,8 +113,15 @@ internal static class ImportDockerCommands
         Conversion? conversion = null;
         return ImportCommand.Write(parsed, (into, problems) =>
         {
-            if (read(into, problems) is { } application && problems.Count == 0)
-                conversion = Conversion.Run(application, cluster, into, problems);
+            if (read(into, problems) is not { } application || problems.Count > 0)
+                return;
+            conversion = Conversion.Run(application, cluster, into, problems);
+            if (overridePath is null)
+                return;
+            OverrideFile.CheckProject(overridePath, application.Project);
+            if (OverrideFile.FixedNetworks(conversion).FirstOrDefault() is { } network)
+                into.Note(network.Place, $"the override file puts the containers on network '{conversion.Networks[network.Name].Name}' " +
+                    "under any project name", "for another project from the same files, repeat the import with another --override file");
         }, overridePath is null ? null : () => OverrideFile.Write(overridePath, conversion!));
     }
 

@@ -22,6 +22,7 @@ public sealed class OverrideFileTests : ImportFixture
 
         Assert.Equal(
             """
+            # Project: "shop"
             services:
               "web":
                 labels:
@@ -37,10 +38,10 @@ public sealed class OverrideFileTests : ImportFixture
                 ports: !override ["127.0.0.1:5432:5432"]
             networks:
               "no": !override
-                name: "shop-no"
+                name: "${COMPOSE_PROJECT_NAME}-no"
                 external: true
               "default": !override
-                name: "shop-default"
+                name: "${COMPOSE_PROJECT_NAME}-default"
                 external: true
 
             """, File.ReadAllText(Override).Split('\n', 2)[1]);
@@ -69,6 +70,28 @@ public sealed class OverrideFileTests : ImportFixture
         await AssertRefused("was not generated", "compose", Write("shop/compose.yaml", Project), "--override", Override);
 
         Assert.Equal(text, File.ReadAllText(Override));
+    }
+
+    [Fact]
+    public async Task Another_projects_file_is_never_replaced()
+    {
+        await Import("compose", Write("shop/compose.yaml", Project), "--override", Override);
+        var written = File.ReadAllText(Override);
+
+        await AssertRefused("compose.stage.yaml", "compose", "-p", "stage", PathOf("shop/compose.yaml"), "--override", Override);
+
+        Assert.Equal(written, File.ReadAllText(Override));
+    }
+
+    [Fact]
+    public async Task A_note_says_if_the_networks_do_not_follow_the_project_name_or_an_interface_is_named()
+    {
+        var file = Write("shop/compose.yaml", "services: {web: {networks: {default: {interface_name: lan0}}}}");
+
+        var (_, notes) = await Import("compose", "-p", "my_shop", file, "--override", Override);
+
+        Assert.Contains("on network 'my-shop-default' under any project name", notes, StringComparison.Ordinal);
+        Assert.Contains("remove interface_name", notes, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -152,6 +152,7 @@ public sealed class SeparateProjectsTests : ImportFixture
         Assert.Equal(["blog-back/blog_web 80", "blog-web-ingress/blog_web 8080:80"], Services());
         Assert.Equal(
             """
+            # Project: "blog"
             services:
               "web":
                 labels:
@@ -160,10 +161,10 @@ public sealed class SeparateProjectsTests : ImportFixture
                 networks: ["blog_web-ingress"]
             networks:
               "back": !override
-                name: "blog-back"
+                name: "${COMPOSE_PROJECT_NAME}-back"
                 external: true
               "blog_web-ingress": !override
-                name: "blog-web-ingress"
+                name: "${COMPOSE_PROJECT_NAME}-web-ingress"
                 external: true
 
             """, File.ReadAllText(PathOf("override.yaml")).Split('\n', 2)[1]);

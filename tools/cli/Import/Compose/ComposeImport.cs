@@ -163,6 +163,9 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
             if (settings["mac_address"] is { } mac)
                 into.Note(mac.Place, $"service '{service.Name}' sets a MAC address, but OverlayNet derives it from the IP address",
                     "remove mac_address");
+            if (settings["interface_name"] is { } name)
+                into.Note(name.Place, $"service '{service.Name}' names an interface, which Docker does not let a network plugin do",
+                    "remove interface_name, or the container will not start");
             if ((settings["ipv4_address"] ?? settings["ipv6_address"]) is { } address)
                 into.Note(address.Place, $"service '{service.Name}' has a static address, which only one container in the cluster can use",
                     "start this service on one host only");

@@ -29,7 +29,7 @@ internal sealed class ComposeSchema(ComposeVariables variables, List<Problem> pr
     private static readonly Shape SearchedList = (schema, node) =>
         Searched(schema, node is ListNode ? node : new ListNode(node.Place, [node]) { Tag = node.Tag });
 
-    private static readonly Shape Attachment = Fields("ipv4_address ipv6_address mac_address", ("aliases", Scalars));
+    private static readonly Shape Attachment = Fields("ipv4_address ipv6_address mac_address interface_name", ("aliases", Scalars));
 
     private static readonly Shape Service = Fields("network_mode mac_address",
         ("extends", Either(Scalar, Fields("file service"))), ("profiles", Scalars), ("provider", Fields("type")),
