@@ -2,7 +2,7 @@ using System.Numerics;
 
 namespace OverlayNet.Dns.Forward;
 
-/// <summary>Which of a server's recent queries were lost, or timed out although another server found the name.</summary>
+/// <summary>Which of a server's recent queries were lost.</summary>
 internal sealed class LossHistory(TimeProvider time)
 {
     // Lossy: five of the last 16, of which one is among the last six. The newest result is the lowest bit.
@@ -37,14 +37,13 @@ internal sealed class LossHistory(TimeProvider time)
     }
 
     /// <param name="query">Losses of one name count once: the fault may be that name's.</param>
-    /// <param name="timedOut">Repeating it did not help. That costs the client seconds, and counts twice.</param>
-    public void Lost(UpstreamQuery query, bool timedOut)
+    public void Lost(UpstreamQuery query)
     {
         lock (_lock)
         {
             var losses = Current;
             if ((losses & 1) == 0 || !query.Name.AsSpan().SequenceEqual(LastLost!.Name))
-                _losses = timedOut ? losses << 2 | 3 : losses << 1 | 1;
+                _losses = losses << 1 | 1;
             (_lostAt, LastLost) = (time.GetTimestamp(), query);
         }
     }

@@ -17,8 +17,8 @@ internal enum RaceKind
 
 /// <summary>
 /// One query to a list of servers. The first is asked, again and again while it does not answer. The next is asked as well once the first
-/// has failed, is down, or has used up its time; and at once if the first is known to lose queries. Sockets stay open to the end, so a
-/// late answer counts.
+/// has failed, is down, or has used up its time; and at once if the first is known to lose queries or to ignore this domain. Sockets
+/// stay open to the end, so a late answer counts.
 /// </summary>
 internal sealed class ServerRace
 {
@@ -128,12 +128,17 @@ internal sealed class ServerRace
             return later is null ? server.Wait - runner.Age : TimeSpan.Zero;
         if (server.IsLooping)
             return TimeSpan.Zero;
-        if (!server.Losses.IsLossy)
-            return Min(_context.PreferredTimeout - runner.Age, server.UntilDown);
         // A name that the fallback does not know may be an internal one.
-        return later is { Rcode: Rcode.NxDomain }
-            ? Min((server.Losses.IsLosingAll ? server.Wait * 3 : _context.SilenceTimeout) - runner.Age, server.UntilDown)
-            : TimeSpan.Zero;
+        var isAbsent = later is { Rcode: Rcode.NxDomain };
+        var timeout = (server.Losses.IsLossy, runner.Timeouts) switch
+        {
+            (false, TimeoutPattern.None) => _context.PreferredTimeout,
+            (true, _) when isAbsent && server.Losses.IsLosingAll => server.Wait * 3,
+            _ when isAbsent => _context.SilenceTimeout,
+            (false, TimeoutPattern.OtherDomains) => _context.Options.UpstreamTry,
+            _ => TimeSpan.Zero,
+        };
+        return Min(timeout - runner.Age, server.UntilDown);
     }
 
     /// <summary>All servers have failed. False: they are not asked again.</summary>

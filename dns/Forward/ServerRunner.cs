@@ -30,12 +30,15 @@ internal sealed class ServerRunner(
 
     public ServerDialogue Dialogue { get; private set; } = new(query, server.Abilities);
 
+    /// <summary>As it was when the query began.</summary>
+    public TimeoutPattern Timeouts { get; } = isProbe ? TimeoutPattern.None : server.Timeouts.PatternFor(query);
+
     public TimeSpan Age => context.Time.GetElapsedTime(_begun);
 
     /// <summary>How long to listen for an answer to the first datagram after the race has ended.</summary>
     public TimeSpan Linger => isProbe || _first is null || _firstAnswered || Dialogue.IsUseless || server.IsDown ? TimeSpan.Zero
         : _heard ? server.Wait
-        : context.SilenceTimeout - Age;
+        : (Timeouts == TimeoutPattern.None ? context.SilenceTimeout : context.PreferredTimeout) - Age;
 
     /// <summary>Puts the questions that are due.</summary>
     public void Ask()
@@ -100,7 +103,11 @@ internal sealed class ServerRunner(
             server.Suspect(_begun);
         if (_first is null || _firstAnswered || server.IsDown || !(_heard || found))
             return;
-        server.Losses.Lost(query, timedOut: !_heard && Age >= context.PreferredTimeout);
+        if (!_heard && !Dialogue.IsUseless && !server.Losses.IsLossy
+            && (Timeouts != TimeoutPattern.None || Age >= context.PreferredTimeout))
+            server.Timeouts.TimedOut(query);
+        else
+            server.Losses.Lost(query);
         if (server.Losses.IsLossy)
             server.Probes.Start();
     }
@@ -184,5 +191,7 @@ internal sealed class ServerRunner(
     {
         _heard = true;
         server.Heard(after);
+        if (!isProbe)
+            server.Timeouts.Answered(query);
     }
 }

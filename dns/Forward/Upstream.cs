@@ -28,6 +28,7 @@ internal sealed class Upstream
         (Endpoint, _context) = (endpoint, context);
         Abilities = new ServerAbilities(context.Time);
         Losses = new LossHistory(context.Time);
+        Timeouts = new TimeoutHistory(context.Time);
         Probes = new UpstreamProbes(this, context, stop);
     }
 
@@ -36,6 +37,8 @@ internal sealed class Upstream
     public ServerAbilities Abilities { get; }
 
     public LossHistory Losses { get; }
+
+    public TimeoutHistory Timeouts { get; }
 
     public UpstreamProbes Probes { get; }
 

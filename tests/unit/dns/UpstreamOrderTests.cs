@@ -113,7 +113,7 @@ public sealed class UpstreamOrderTests : IDisposable
     {
         for (var i = 0; i < 6; i++)
         {
-            Preferred.Losses.Lost(Query($"n{i}.example"), timedOut: false);
+            Preferred.Losses.Lost(Query($"n{i}.example"));
             if (!losesAll)
                 Preferred.Losses.Answered();
         }
@@ -127,6 +127,52 @@ public sealed class UpstreamOrderTests : IDisposable
         _preferred.AnswerLate(_preferred.Seen[0], FakeUpstream.Answer(_preferred.Seen[0], Inside));
 
         Assert.Equal((Inside, 60u), Result(await asking));
+    }
+
+    [Theory]
+    [InlineData("t9.blocked.example", (int)RrType.AAAA)]
+    [InlineData("db.corp.example", (int)RrType.A)]
+    public async Task Timeouts_for_one_domain_and_type_do_not_demote_the_server_for_others(string name, int type)
+    {
+        await TimeOut("t1.blocked.example", "t2.blocked.example", "t3.blocked.example");
+        // No time passes.
+        Assert.Equal((Outside, 2u), Result(await Ask("t4.blocked.example")));
+
+        var asking = _forwarder.ResolveAsync(Query(name) with { Type = (RrType)type }).WaitAsync(TimeSpan.FromMinutes(1));
+        Until(() => SentToPreferred(name) is not null);
+        Advance(600);
+        var first = SentToPreferred(name)!;
+        _preferred.AnswerLate(first,
+            FakeUpstream.Message(first, 0, [(FakeUpstream.Name(first), (RrType)type, 60, new byte[type == (int)RrType.A ? 4 : 16])]));
+
+        Assert.Equal(("0.0.0.0", 60u), Result(await asking));
+        Assert.DoesNotContain(_fallback.Seen.ToArray(), packet => IsFor(packet, name));
+    }
+
+    [Fact]
+    public async Task A_server_that_answers_only_probes_gets_less_time_until_it_answers_a_client()
+    {
+        await TimeOut("a.one.example", "a.two.example", "a.three.example");
+        var asking = Ask("a.four.example");
+        Until(() => SentToPreferred("a.four.example") is not null);
+        Advance(800);
+        Assert.Equal((Outside, 2u), Result(await asking));
+
+        _preferred.Script = query => [FakeUpstream.Answer(query, Inside)];
+        Assert.Equal((Inside, 60u), Result(await Ask("a.five.example")));
+        Assert.Equal(TimeoutPattern.None, Preferred.Timeouts.PatternFor(Query("a.six.example")));
+    }
+
+    [Fact]
+    public async Task A_domain_returns_to_the_preferred_server_with_its_first_answer()
+    {
+        await TimeOut("t1.zone.example", "t2.zone.example", "t3.zone.example");
+        _preferred.Script = query => [FakeUpstream.Answer(query, Inside)];
+
+        await Ask("t4.zone.example");
+
+        Until(() => Preferred.Timeouts.PatternFor(Query("t5.zone.example")) == TimeoutPattern.None);
+        Assert.Equal((Inside, 60u), Result(await Ask("t5.zone.example")));
     }
 
     [Fact]
@@ -221,6 +267,27 @@ public sealed class UpstreamOrderTests : IDisposable
         Thread.Sleep(2);
         return condition();
     });
+
+    private static bool IsFor(byte[] packet, string name) =>
+        FakeUpstream.Name(packet).Equals($"{name}.", StringComparison.OrdinalIgnoreCase);
+
+    private byte[]? SentToPreferred(string name)
+    {
+        lock (_preferred.Seen)
+            return _preferred.Seen.Find(packet => IsFor(packet, name));
+    }
+
+    /// <summary>Asks for the names at once. From now on, the preferred server answers only probes.</summary>
+    private async Task TimeOut(params string[] names)
+    {
+        _preferred.Script = query => FakeUpstream.Name(query) == "." ? [FakeUpstream.Message(query, 0, [])] : [];
+        var (askedAt, asking) = (_time.GetTimestamp(), names.Select(Ask).ToList());
+        Until(() => names.All(name => SentToPreferred(name) is not null));
+        Advance(400);
+        Until(() => Preferred.HeardAt > askedAt);
+        Advance(3200);
+        Assert.All(await Task.WhenAll(asking), result => Assert.Equal((Outside, 2u), Result(result)));
+    }
 
     /// <summary>Returns when the first timeout has passed, and the preferred server has answered the probe that followed.</summary>
     private (Task<ForwardResult> Asking, byte[] FirstDatagram) AskSlowName()
