@@ -144,7 +144,7 @@ public sealed partial class DnsServer : IDisposable
             _appliedAt = _time.GetUtcNow();
             if (viewsChanged)
                 RefreshListenerViews();
-            if (viewsChanged || _zone.Synced != wasSynced)
+            if (_zone.Synced != wasSynced)
                 _kernel?.Clear();
 
             if (forwardChanged)
@@ -163,6 +163,9 @@ public sealed partial class DnsServer : IDisposable
                 _kernel?.Forget(scope.KernelNumber, added);
         }
     }
+
+    /// <summary>Replaces the list of all pending clients on this node.</summary>
+    public void SetPendingClients(IEnumerable<PendingClient> clients) => _dispatcher.SetPendingClients(clients);
 
     /// <summary>Starts answering on sockets the caller made (<see cref="DnsSockets"/>) or inherited.</summary>
     /// <param name="id">Name for <see cref="RemoveListener"/>.</param>
@@ -323,7 +326,8 @@ public sealed partial class DnsServer : IDisposable
     /// <summary>Every name, with the root octet, by which a network's clients get the answer of one of its entries.</summary>
     private IEnumerable<byte[]> AskedForms(NetworkView view, byte[] name) =>
         from labels in view.Labels
-            .SelectMany(label => ((byte[][])[[0], _zone.Suffix, _zone.Domain]).Select(domain => (byte[])[.. name, .. label, .. domain[..^1]]))
+            .SelectMany(label => ((byte[][])[[0], _zone.Suffix, _zone.Domain])
+                .Select(domain => (byte[])[.. name, .. label, .. domain[..^1]]))
             .Prepend(name)
         from domain in (byte[][])[[0], _zone.SearchDomain]
         select (byte[])[.. labels, .. domain];
@@ -344,11 +348,15 @@ public sealed partial class DnsServer : IDisposable
     /// <summary>Views are made together, so that listeners and sources with the same networks share their scopes.</summary>
     private void RefreshListenerViews()
     {
+        var before = new Dictionary<string, Scope>(_scopes);
         _scopes.Clear();
         _sources = _config.Sources.ToLookup(s => s.NetworkId);
         foreach (var listener in _listeners.Values)
             listener.View = MakeListenerView(listener.NetworkId, listener.Relay);
         _kernel?.SetClients(_config.Sources.Select(source => (source.NetworkId, source.Address, ScopeOf(source).KernelNumber)));
+        // A scope that nobody has now would miss later changes of its names.
+        _kernel?.KeepOnly(_scopes.Where(scope => before.GetValueOrDefault(scope.Key)?.Views.SequenceEqual(scope.Value.Views) == true)
+            .Select(scope => scope.Value.KernelNumber).ToHashSet());
     }
 
     private ListenerView MakeListenerView(string? networkId, OpenClientResolver? relay = null, bool forwardsForInternal = false)

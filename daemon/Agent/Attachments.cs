@@ -135,11 +135,15 @@ internal sealed partial class Attachments(
     }
 
     /// <summary>For a runtime that writes its container's resolv.conf itself.</summary>
-    public SearchList SearchListOf(Network network, string netns)
+    /// <param name="isJoined">See <see cref="SearchList.ToBeJoined"/>.</param>
+    public SearchList SearchListOf(Network network, string netns, bool isJoined)
     {
         var snapshot = follower.Current;
         var others = ResolvConf.Attachments(netns, endpoints.All, snapshot).Select(endpoint => snapshot.Networks[endpoint.NetworkId].Name);
-        return SearchList.Of(others.Prepend(network.Name), snapshot.ClusterDomain, ReadHostSearch());
+        var networks = others.Prepend(network.Name).Distinct().ToList();
+        return isJoined
+            ? SearchList.ToBeJoined(networks, snapshot.ClusterDomain, ReadHostSearch())
+            : SearchList.Of(networks, snapshot.ClusterDomain, ReadHostSearch());
     }
 
     private async Task<Dictionary<string, string>?> RecogniseAsync(AttachRequest request) =>

@@ -52,14 +52,15 @@ internal sealed class DnsPart(DnsServer server, DnsListeners listeners, Answerin
         server.Apply(config);
         // Before the listeners, which let go of what nobody took over.
         answering.Apply(networks);
-        containers = redirects.Select(containers);
-        var listen = ListenAddresses(config, networks, containers);
+        var selected = redirects.Select(containers);
+        var listen = ListenAddresses(config, networks, selected);
         // A listener opens before queries are redirected to it, and closes after the last redirect is gone.
         var failures = ApplyListeners([.. _listening.Where(old => old.Port == DnsPorts.Redirected).Except(listen), .. listen], networks,
             whole);
         var compared = networks.Where(network => network.Compared).Select(network => network.NetworkId).ToHashSet();
-        foreach (var (netns, error) in redirects.Apply(Namespaces(networks), containers, compared))
+        foreach (var (netns, error) in redirects.Apply(Namespaces(networks), selected, compared))
             (failures ??= []).Add(new DnsFailure(netns, "redirect DNS queries", error));
+        server.SetPendingClients(redirects.ApplyInspections(containers));
         if (_listening.Count > listen.Count)
             (failures ??= []).AddRange(ApplyListeners(listen, networks, whole: false) ?? []);
         return failures;

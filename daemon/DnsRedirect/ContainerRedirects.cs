@@ -15,7 +15,7 @@ namespace OverlayNet.Daemon.DnsRedirect;
 /// </summary>
 internal sealed class ContainerRedirects : IDisposable
 {
-    private static readonly TimeSpan SettleTimeout = TimeSpan.FromSeconds(4), InspectTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan SettleTimeout = TimeSpan.FromSeconds(4);
     private readonly bool _hasNodeUpstreams;
     private readonly TimeProvider _time;
     private readonly BackgroundCloser _closer = new();
@@ -119,10 +119,9 @@ internal sealed class ContainerRedirects : IDisposable
             if (!_byAddress.TryGetValue((networkId, client), out var redirect)
                 || !await redirect.Settled.Task.WaitAsync(SettleTimeout, _time))
                 return null;
-            // Docker reports a container's --dns just after its process has started. All queries share one deadline for that.
+            // Docker reports a container's --dns just after its process has started.
             if (_hasNodeUpstreams || redirect.Wanted.IsInternal)
-                await (redirect.Inspection ??= redirect.Inspected.Task.WaitAsync(InspectTimeout, _time))
-                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await redirect.Inspection.WaitAsync();
             using var sandbox = Sandbox.Open(redirect.Wanted);
             return sandbox?.OpenResolver(type, _hasNodeUpstreams);
         }
@@ -143,10 +142,10 @@ internal sealed class ContainerRedirects : IDisposable
         var byAddress = new Dictionary<(string, IPAddress), Redirect>();
         foreach (var container in containers)
         {
-            var redirect = _byPath.GetOrAdd(container.Netns, _ => new Redirect { Wanted = container });
+            var redirect = _byPath.GetOrAdd(container.Netns, _ => new Redirect { Wanted = container, Inspection = new(_time) });
             redirect.Wanted = container;
             if (container.HasOwnUpstreams is not null || !container.IsAttachedByDocker)
-                redirect.Inspected.TrySetResult();
+                redirect.Inspection.Complete();
             foreach (var link in container.Links)
                 byAddress[(link.NetworkId, link.Address)] = redirect;
         }
@@ -204,10 +203,6 @@ internal sealed class ContainerRedirects : IDisposable
         /// <summary>Whether queries may be relayed; not known while the redirect is being installed.</summary>
         public TaskCompletionSource<bool> Settled { get; set; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-        /// <summary>Nothing more will be learned about the container's name servers.</summary>
-        public TaskCompletionSource Inspected { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
-
-        /// <summary><see cref="Inspected"/>, with a timeout that runs from the first relayed query.</summary>
-        public Task? Inspection { get; set; }
+        public required Inspection Inspection { get; init; }
     }
 }

@@ -17,6 +17,8 @@ internal sealed class DnsRedirects(DaemonOptions options, TimeProvider time, ILo
     private readonly RedirectSelection _selection = new();
     private bool _hasSelected;
 
+    private UninspectedContainers Uninspected => field ??= new(_containers, time);
+
     /// <inheritdoc cref="RedirectSelection.NoteBridgeChange"/>
     public bool NoteBridgeChange() => _selection.NoteBridgeChange();
 
@@ -54,6 +56,9 @@ internal sealed class DnsRedirects(DaemonOptions options, TimeProvider time, ILo
         _containers.Settle(pending);
         return errors;
     }
+
+    /// <inheritdoc cref="UninspectedContainers.Apply"/>
+    public List<PendingClient> ApplyInspections(IReadOnlyList<RedirectedContainer> candidates) => Uninspected.Apply(candidates);
 
     public void Dispose()
     {

@@ -12,8 +12,7 @@ internal sealed record SearchList(IReadOnlyList<string> Domains, IReadOnlyList<s
     public static SearchList Of(IEnumerable<string> networks, string clusterDomain, HostSearch hostSearch)
     {
         var own = networks.Select(network => $"{network}.{clusterDomain}").ToList();
-        var host = hostSearch.Domains.Where(domain => !$".{domain}".EndsWith($".{clusterDomain}", StringComparison.OrdinalIgnoreCase))
-            .ToList();
+        var host = Outside(hostSearch, clusterDomain);
         // With ndots:0, as in Docker, 'web' is looked up as it is, before the search list.
         if (host.Count == 0)
             return new SearchList(Fitting(own), ["ndots:0"]);
@@ -22,6 +21,27 @@ internal sealed record SearchList(IReadOnlyList<string> Domains, IReadOnlyList<s
         return new SearchList(Fitting([$"{ClusterLabels.AllNetworks}.{clusterDomain}", .. own, .. host], keep: host),
             hostSearch.Ndots > 1 ? [$"ndots:{hostSearch.Ndots}"] : ["ndots:1", "ndots:0"]);
     }
+
+    /// <summary>
+    /// For a runtime that joins the lists of all attachments in any order and appends the host's domains, without removing repetitions.
+    /// Only the first attachment has the whole list.
+    /// </summary>
+    /// <param name="networks">The new attachment's network, and then the earlier ones.</param>
+    public static SearchList ToBeJoined(IReadOnlyList<string> networks, string clusterDomain, HostSearch hostSearch)
+    {
+        var whole = Of(networks, clusterDomain, hostSearch);
+        if (networks.Count == 1)
+            return whole;
+        var host = Outside(hostSearch, clusterDomain);
+        var (all, own) = ($"{ClusterLabels.AllNetworks}.{clusterDomain}", $"{networks[0]}.{clusterDomain}");
+        // With room for two more networks, which then get only the domain that stands for all of them.
+        string[] joined =
+            [.. Enumerable.Repeat(all, networks.Count + 2), .. networks.Select(name => $"{name}.{clusterDomain}"), .. host, .. host];
+        return whole with { Domains = host.Count == 0 ? [own] : string.Join(' ', joined).Length <= MaxLength ? [all, own] : [all] };
+    }
+
+    private static List<string> Outside(HostSearch hostSearch, string clusterDomain) =>
+        [.. hostSearch.Domains.Where(domain => !$".{domain}".EndsWith($".{clusterDomain}", StringComparison.OrdinalIgnoreCase))];
 
     /// <summary>Drops domains from the end until the line fits. Networks go first, because their names resolve without them.</summary>
     private static List<string> Fitting(List<string> domains, List<string>? keep = null)

@@ -38,6 +38,9 @@ public sealed record RedirectedContainer(string Netns, string? NetnsIdentity, IR
     /// <summary>From <see cref="ServersLabel"/>.</summary>
     public IReadOnlyList<IPAddress> OwnServers { get; init; } = [];
 
+    /// <summary>Its addresses while podman's API has yet to report its <c>--dns</c>, which netavark does not pass to plugins.</summary>
+    public IReadOnlyList<IPAddress> UninspectedAddresses { get; init; } = [];
+
     /// <summary>The addresses on which a podman container may have other name servers than ours.</summary>
     public IEnumerable<IPAddress> OtherServers => BridgeAddresses.Union(OwnServers);
 
@@ -64,6 +67,9 @@ public sealed record RedirectedContainer(string Netns, string? NetnsIdentity, IR
             MayHaveDockerResolver = all.Exists(MayBeDockers),
             OwnServers = [.. all.SelectMany(endpoint => endpoint.Labels.GetValueOrDefault(ServersLabel, "").Split(','))
                 .Select(text => IPAddress.TryParse(text, out var server) ? server : null).OfType<IPAddress>().Distinct()],
+            UninspectedAddresses = upstreams is not null ? [] : [.. all
+                .Where(one => one.Labels.ContainsKey(RuntimeLabels.NetavarkContainer) && RuntimeStates.Of(one) == RuntimeState.Starting)
+                .SelectMany(Reserves.AddressesOf)],
             MayBeOnBridge = all.Exists(HasDnsFromPlugin),
             IsInternal = all.TrueForAll(endpoint => snapshot.Networks.GetValueOrDefault(endpoint.NetworkId)?.Internal != false),
             HasOwnUpstreams = upstreams is null ? null : upstreams == OwnUpstreams,

@@ -13,6 +13,9 @@ internal enum ClientKind
 
     /// <summary>A payload size that only HAProxy uses: a small one, or its largest. It discards truncated address answers.</summary>
     HAProxy,
+
+    /// <summary>UDP with another payload size and no cookie: Go, a forwarder, or HAProxy if it keeps its socket.</summary>
+    Edns,
 }
 
 internal static class ClientKinds
@@ -25,5 +28,5 @@ internal static class ClientKinds
         : !query.HasOpt ? ClientKind.Plain
         : query.UdpSize == GlibcUdpSize ? ClientKind.Glibc
         : query.UdpSize is < GlibcUdpSize or Limits.MaxUdp ? ClientKind.HAProxy
-        : ClientKind.Other;
+        : ClientKind.Edns;
 }

@@ -55,7 +55,7 @@ internal sealed unsafe partial class QueryProcessor
         {
             // Always the same records: a proxy replaces its servers whenever the set changes.
             count = fits;
-            if (_kind != ClientKind.HAProxy)
+            if (_kind != ClientKind.HAProxy && !(_kind == ClientKind.Edns && Sockets?.Note(_client, SourcePort, Query) == true))
                 _flags1 |= Header.Tc;
         }
 

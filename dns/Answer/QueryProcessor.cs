@@ -206,8 +206,8 @@ internal sealed unsafe partial class QueryProcessor
     /// <param name="fixedTtl">When given, every TTL.</param>
     /// <param name="tcp">As in <see cref="Process"/>.</param>
     /// <param name="client">As in <see cref="Process"/>.</param>
-    /// <param name="turn">How far to rotate its addresses.</param>
-    public int WriteForwarded(ForwardedAnswer answer, uint age, uint? fixedTtl, bool tcp, in ClientAddress client, int turn = 0)
+    /// <param name="rotate">Start its addresses at a random one. A counter would not do: musl sends each query to all its servers.</param>
+    public int WriteForwarded(ForwardedAnswer answer, uint age, uint? fixedTtl, bool tcp, in ClientAddress client, bool rotate = true)
     {
         ref var query = ref _scratch[0];
         if (answer.Rcode == Rcode.NxDomain && _shadowTable is not null)
@@ -223,7 +223,8 @@ internal sealed unsafe partial class QueryProcessor
             _flags1 |= Header.Tc;
         // A name that is absent outside may be one of ours in a moment.
         answer.Write(new Span<byte>(_packet + _position, size), age, fixedTtl, _zone!.NegativeTtl);
-        answer.Rotate(new Span<byte>(_packet + _position, size), _answers, turn);
+        if (rotate && _answers > 1)
+            answer.Rotate(new Span<byte>(_packet + _position, size), _answers, Random.Shared.Next());
         _position += size;
         return Finish(ref query, tcp, client);
     }

@@ -14,8 +14,7 @@ internal enum ForwardOrigin
     Failed,
 }
 
-/// <param name="Turn">How far to rotate the answer's addresses.</param>
-internal readonly record struct ForwardResult(ForwardedAnswer Answer, ForwardOrigin Origin, uint Age, int Turn = 0)
+internal readonly record struct ForwardResult(ForwardedAnswer Answer, ForwardOrigin Origin, uint Age)
 {
     /// <summary>TTL of answers served past their time (RFC 8767 §4).</summary>
     public uint? FixedTtl => Origin == ForwardOrigin.Stale ? Forwarder.StaleTtl : null;
@@ -164,7 +163,7 @@ internal sealed partial class Forwarder : IDisposable
         var now = _time.GetTimestamp();
         var probe = new CacheProbe(query.Name, query.Type, query.DnssecOk, query.CheckingDisabled, query.WantsAuthentic);
         if (Lookup(probe, now, out var stale) is { } hit)
-            return new(hit.Answer, stale ? ForwardOrigin.Stale : ForwardOrigin.Cache, AgeOf(hit, now), hit.Hits);
+            return new(hit.Answer, stale ? ForwardOrigin.Stale : ForwardOrigin.Cache, AgeOf(hit, now));
 
         var expired = Expired(query, now);
         var asking = AskAsync(query, client);
@@ -220,7 +219,7 @@ internal sealed partial class Forwarder : IDisposable
         entry.StaleUntil = now + Ticks(FailureRecheck);
         entry.Hit();
         Interlocked.Increment(ref _stale);
-        return new(entry.Answer, ForwardOrigin.Stale, AgeOf(entry, now), entry.Hits);
+        return new(entry.Answer, ForwardOrigin.Stale, AgeOf(entry, now));
     }
 
     private ForwardResult Fail()

@@ -28,6 +28,8 @@ internal struct AnswerKey : IEquatable<AnswerKey>
 
     private byte _first;
 
+    public readonly uint Scope => BitConverter.ToUInt32(((ReadOnlySpan<byte>)this)[NetworkAt..]);
+
     /// <param name="name">Lower-case wire form with the root octet, at most <see cref="NameRoom"/> octets.</param>
     public static AnswerKey Of(uint network, ushort type, ReadOnlySpan<byte> name)
     {

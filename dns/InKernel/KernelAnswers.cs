@@ -333,6 +333,18 @@ public sealed class KernelAnswers : IDisposable
         }
     }
 
+    /// <summary>Removes the answers of all other scopes.</summary>
+    internal void KeepOnly(IReadOnlySet<uint> scopes)
+    {
+        lock (_lock)
+        {
+            Volatile.Write(ref _version, _version + 1);
+            var gone = _known.Where(key => !scopes.Contains(key.Scope)).ToList();
+            _known.ExceptWith(gone);
+            TakeOut(gone);
+        }
+    }
+
     /// <summary>Takes everything out.</summary>
     internal void Clear()
     {

@@ -19,6 +19,7 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
 
     private readonly ClientQuota _waiting = new(options.ForwardsInFlight * WaitingPerQuestion,
         options.ForwardsPerClient * WaitingPerQuestion);
+    private volatile Dictionary<ClientAddress, PendingClient> _pending = [];
     private long _cacheHits;
     private TaskCompletionSource _namesChanged = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -34,9 +35,12 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
     public void NamesChanged() =>
         Interlocked.Exchange(ref _namesChanged, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
 
+    public void SetPendingClients(IEnumerable<PendingClient> clients) =>
+        _pending = clients.DistinctBy(client => client.Address).ToDictionary(client => ClientAddress.From(client.Address));
+
     public unsafe int TryAnswerFromCache(QueryProcessor processor, byte* packet, in ClientAddress client, long now)
     {
-        if (!processor.Synced)
+        if (!processor.Synced || _pending.ContainsKey(client))
             return QueryProcessor.Forward;
         ref var query = ref processor.Query;
         var probe = new CacheProbe(
@@ -45,8 +49,7 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
         if (forwarder.Lookup(probe, now, out var stale) is not { } entry)
             return QueryProcessor.Forward;
         _cacheHits++;
-        return processor.WriteForwarded(entry.Answer, forwarder.AgeOf(entry, now), stale ? Forwarder.StaleTtl : null, tcp: false, client,
-            entry.Hits);
+        return processor.WriteForwarded(entry.Answer, forwarder.AgeOf(entry, now), stale ? Forwarder.StaleTtl : null, tcp: false, client);
     }
 
     public bool TrySubmit(ListenerSocket socket, ReadOnlySpan<byte> packet, ReadOnlySpan<byte> address, in ClientAddress client,
@@ -75,6 +78,7 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
 
     private async Task<byte[]> AnswerAsync(byte[] packet, bool tcp, ClientAddress client, ListenerView view)
     {
+        var type = tcp ? SocketType.Stream : SocketType.Dgram;
         if (view.Relay is var (open, fallback, outside))
         {
             var redirected = Parse(packet, tcp, client, view, out var withheld);
@@ -83,7 +87,7 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
                 if (await QueryRelay.FindNeighbourAsync(open, view.Neighbours!, redirected!.Name, client) is { } neighbour)
                     return Finish(packet, tcp, client, view, null, neighbour: neighbour);
             }
-            else if (redirected is not null && await open(client.ToIPAddress(), tcp ? SocketType.Stream : SocketType.Dgram) is { } resolver)
+            else if (redirected is not null && await open(client.ToIPAddress(), type) is { } resolver)
             {
                 var relayed = new RelayedQuery(packet, tcp, withheld, view.Neighbours!.Excludes(redirected.Name, resolver.OtherAddresses));
                 var (answer, failed) = await relay.AskAsync(resolver, relayed, () => open(client.ToIPAddress(), SocketType.Dgram));
@@ -96,6 +100,13 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
             if (redirected is not null && view.Neighbours!.FindLink(redirected.Name, client.ToIPAddress()) is { } linked)
                 return Finish(packet, tcp, client, view, null, neighbour: linked);
             view = fallback;
+        }
+        else if (_pending.GetValueOrDefault(client) is { } pending && await pending.OpenResolver(type) is { } own)
+        {
+            var relayed = new RelayedQuery(packet, tcp, WithheldAnswer.None, IsNoNeighbour: false);
+            var (answer, failed) = await relay.AskAsync(own, relayed, () => pending.OpenResolver(SocketType.Dgram));
+            if (answer is not null || failed)
+                return Finish(packet, tcp, client, view, null, answer);
         }
 
         Task<ForwardResult>? asking = null;
@@ -180,7 +191,8 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
                 var unsure = result is { Answer.Rcode: Rcode.NxDomain } && !view.Zone.Synced;
                 length = result is not { } known || unsure
                     ? processor.Fail(Rcode.ServFail, tcp, client)
-                    : processor.WriteForwarded(known.Answer, known.Age, known.FixedTtl, tcp, client, known.Turn);
+                    : processor.WriteForwarded(known.Answer, known.Age, known.FixedTtl, tcp, client,
+                        rotate: known.Origin != ForwardOrigin.Upstream);
             }
 
             return worker.Answer(length).ToArray();

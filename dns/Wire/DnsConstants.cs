@@ -13,10 +13,10 @@ public static class DnsPorts
 public static class ClusterLabels
 {
     /// <summary>
-    /// In place of a network's name: all networks of the client, so <c>web._all.DOMAIN</c> means the same as <c>web</c>. No network can
-    /// have this name.
+    /// In place of a network's name: all networks of the client, so <c>web.any-net.DOMAIN</c> means the same as <c>web</c>. It is a valid
+    /// host name, because Docker's and podman's <c>--dns-search</c> refuse any other.
     /// </summary>
-    public const string AllNetworks = "_all";
+    public const string AllNetworks = "any-net";
 }
 
 /// <summary>RR types (IANA "DNS parameters"); any other value may appear on the wire.</summary>

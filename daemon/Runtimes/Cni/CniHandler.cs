@@ -58,8 +58,8 @@ internal sealed class CniHandler(NodeAgent agent)
             }, CniOptions.Ports(request.Config)),
             Container = new RuntimeContainer("cni", config.Name, attachment.ContainerId, config.ContainerName, config.ContainerAliases),
         }, cancellation);
-        return CniResult.Write(config, attached.Endpoint, attached.Network,
-            agent.Attachments.SearchListOf(attached.Network, attachment.Netns), attachment.Netns, attachment.IfName, attached.Mtu);
+        var search = agent.Attachments.SearchListOf(attached.Network, attachment.Netns, isJoined: CniArguments.IsFromPodman(request.Args));
+        return CniResult.Write(config, attached.Endpoint, attached.Network, search, attachment.Netns, attachment.IfName, attached.Mtu);
     }
 
     /// <summary>An endpoint that is already gone is not an error.</summary>

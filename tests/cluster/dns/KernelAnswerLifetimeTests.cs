@@ -16,7 +16,7 @@ public sealed class KernelAnswerLifetimeTests : KernelAnswersNetwork
     public void One_query_teaches_the_kernel_the_empty_answer_of_the_other_family_until_the_name_changes()
     {
         Exchange(Connect(Gateway4), Query("v4only", 1));
-        foreach (var (gateway, name, opt) in new[] { (Gateway4, "v4only", null), (Gateway6, "v4only._all.overlay.internal", Opt(1232)) })
+        foreach (var (gateway, name, opt) in new[] { (Gateway4, "v4only", null), (Gateway6, "v4only.any-net.overlay.internal", Opt(1232)) })
         {
             using var socket = Connect(gateway);
             var before = Answers.Counts.Answered;
@@ -28,7 +28,7 @@ public sealed class KernelAnswerLifetimeTests : KernelAnswersNetwork
 
         var changed = new DnsService { Name = "v4only", VipV6 = Gateway6 };
         Server.Apply(Config(Gateway4, 2) with { Networks = [Network(Gateway4) with { Services = [changed] }] });
-        Assert.Equal(Gateway6.GetAddressBytes(), Exchange(Connect(Gateway4), Query("v4only._all.overlay.internal", 28))[^16..]);
+        Assert.Equal(Gateway6.GetAddressBytes(), Exchange(Connect(Gateway4), Query("v4only.any-net.overlay.internal", 28))[^16..]);
     }
 
     [Fact]
@@ -176,12 +176,29 @@ public sealed class KernelAnswerLifetimeTests : KernelAnswersNetwork
         Assert.InRange(Answers.Counts.Names, 1, AnswerMaps.MaxAnswers);
     }
 
+    [Fact]
+    public void Answers_stay_when_other_networks_and_their_clients_come_and_go_but_not_when_their_own_is_renamed()
+    {
+        using var socket = Connect(Gateway4);
+        Exchange(socket, Query("web.front", 1));
+        var config = Server.Config;
+
+        Server.Apply(config with { Sources = [new DnsSource("n1", Plain4, ["n2", "n1"], HasFixedOrder: true)] });
+        Server.Apply(config with { Networks = [config.Networks[0]] });
+        Server.Apply(config);
+        Exchange(socket, Query("web.front", 1));
+        Assert.Equal(1, Answers.Counts.Answered);
+
+        Server.Apply(config with { Networks = [config.Networks[0] with { Name = "renamed" }] });
+        Assert.Equal(0, Answers.Counts.Names);
+    }
+
     [Theory]
     [InlineData("web-1.web")]
-    [InlineData("web-1.web._all.overlay.internal")]
-    [InlineData("web-1.web.front._all.overlay.internal")]
-    [InlineData("web-1.web.front.overlay.internal._all.overlay.internal")]
-    [InlineData("web-1.web.front.dc1.overlay.internal._all.overlay.internal")]
+    [InlineData("web-1.web.any-net.overlay.internal")]
+    [InlineData("web-1.web.front.any-net.overlay.internal")]
+    [InlineData("web-1.web.front.overlay.internal.any-net.overlay.internal")]
+    [InlineData("web-1.web.front.dc1.overlay.internal.any-net.overlay.internal")]
     public void Every_form_of_a_name_leaves_the_kernel_with_the_name(string name)
     {
         using var socket = Connect(Gateway4);

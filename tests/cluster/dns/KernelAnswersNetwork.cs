@@ -19,7 +19,8 @@ namespace OverlayNet.ClusterTests.Dns;
 public abstract class KernelAnswersNetwork : IDisposable
 {
     private protected const int Port = 53, TimeoutMs = 60_000;
-    private protected const string Device = "br0", BridgePort = "p0", Listeners = "test", Attached = "test/bridge", AttachedToPort = "test/port";
+    private protected const string Device = "br0", BridgePort = "p0", Listeners = "test", Attached = "test/bridge",
+        AttachedToPort = "test/port";
 
     private protected static readonly IPAddress Gateway4 = IPAddress.Parse("10.66.0.1"),
         Gateway6 = IPAddress.Parse("fd66::1"), Plain4 = IPAddress.Parse("10.66.0.3");

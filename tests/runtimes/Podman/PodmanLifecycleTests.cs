@@ -143,6 +143,12 @@ public abstract class PodmanLifecycleScenario(CniCluster world)
                 () => podman(["exec", "own-dns", "wget", "-qO-", "http://by-label/"]).Text == "by-label"
                     && podman(["exec", "own-dns", "nslookup", "-type=a", "corp.example"]).Output
                         .Contains(NameServers.PrivateAnswer, StringComparison.Ordinal));
+            for (var i = 0; i < 3; i++)
+            {
+                var first = podman(
+                    ["run", "--rm", "--network", "app", "--dns", own, PodmanCluster.Image, "nslookup", "-type=a", "a.example"]);
+                Assert.Contains(NameServers.PrivateAnswer, first.Output, StringComparison.Ordinal);
+            }
         }
 
         void Podman(params string[] arguments) => podman(arguments).Succeeded();

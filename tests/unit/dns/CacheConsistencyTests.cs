@@ -28,11 +28,18 @@ public sealed class CacheConsistencyTests : IDisposable
             (FakeUpstream.Name(query), RrType.CNAME, 60, TestQuery.Wire("cdn.test")),
             .. Enumerable.Range(1, 3).Select(i => ("cdn.test.", type, 60u, Enumerable.Repeat((byte)i, size).ToArray())),
         ])];
-        var replies = Enumerable.Range(0, 6)
-            .Select(i => i < 3 ? _server.Ask("a.example", type) : _server.ExchangeTcp(TestQuery.Build("a.example", type))[0]).ToList();
+        string Order(Reply reply) => string.Concat(reply.Answers.Skip(1).Select(record => record.Raw[0]));
+        Assert.Equal("123", Order(_server.Ask("a.example", type)));
 
-        Assert.Equal(["123", "231", "312", "123", "231", "312"],
-            replies.Select(reply => string.Concat(reply.Answers.Skip(1).Select(record => record.Raw[0]))));
+        // musl sends each query to all of its up to three servers, and uses the first answer.
+        foreach (var servers in (int[])[1, 2, 3])
+        {
+            Assert.Equal(["123", "231", "312"], Enumerable.Range(0, 60 * servers).Select(_ => Order(_server.Ask("a.example", type)))
+                .ToList().Where((_, i) => i % servers == 0).Distinct().Order());
+        }
+
+        Assert.Equal(["123", "231", "312"],
+            Enumerable.Range(0, 60).Select(_ => Order(_server.ExchangeTcp(TestQuery.Build("a.example", type))[0])).Distinct().Order());
         Assert.Equal(1, _upstream.Queries);
     }
 

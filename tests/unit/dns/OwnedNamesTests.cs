@@ -41,10 +41,10 @@ public sealed class OwnedNamesTests : IDisposable
     [InlineData("shared", "10.1.0.50 10.1.0.51")]
     [InlineData("node-b", "192.0.2.2")]
     [InlineData("node-b.node", "192.0.2.2")]
-    [InlineData("node-b._all.overlay.internal", "192.0.2.2")]
-    [InlineData("web._all.overlay.internal", "10.1.0.2")]
-    [InlineData("web.front._all.overlay.internal", "10.1.0.2")]
-    [InlineData("web-1.web._all.overlay.internal", "10.1.0.11")]
+    [InlineData("node-b.any-net.overlay.internal", "192.0.2.2")]
+    [InlineData("web.any-net.overlay.internal", "10.1.0.2")]
+    [InlineData("web.front.any-net.overlay.internal", "10.1.0.2")]
+    [InlineData("web-1.web.any-net.overlay.internal", "10.1.0.11")]
     [InlineData("node-b.node.dc1.overlay.internal", "192.0.2.2")]
     public void AddressesOfOtherNames(string name, string addresses) =>
         Assert.Equal(addresses.Split(' '), _server.Ask(name, RrType.A).Data.Order());
@@ -117,16 +117,16 @@ public sealed class OwnedNamesTests : IDisposable
     {
         _server.Server.Apply(SampleConfig.Config with { Networks = [SampleConfig.Front with { Name = "db" }] });
 
-        Assert.All(["tasks.db", "tasks.db._all.overlay.internal", "tasks.db.db"],
+        Assert.All(["tasks.db", "tasks.db.any-net.overlay.internal", "tasks.db.db"],
             name => Assert.Equal(3, _server.Ask(name, RrType.A).Answers.Count));
     }
 
     /// <summary>musl ends its search at an empty answer, and the host's domains come later.</summary>
     [Theory]
-    [InlineData("tasks._all.overlay.internal")]
+    [InlineData("tasks.any-net.overlay.internal")]
     [InlineData("tasks.front.overlay.internal")]
-    [InlineData("nobody.front.overlay.internal._all.overlay.internal")]
-    [InlineData("overlay.internal._all.overlay.internal")]
+    [InlineData("nobody.front.overlay.internal.any-net.overlay.internal")]
+    [InlineData("overlay.internal.any-net.overlay.internal")]
     public void A_name_with_nothing_at_or_below_it_is_absent(string name) => Assert.Equal(3, _server.Ask(name, RrType.A).Rcode);
 
     [Theory]
@@ -161,9 +161,9 @@ public sealed class OwnedNamesTests : IDisposable
     [InlineData("store.back.overlay.internal")]
     [InlineData("web.front.dc2.overlay.internal")]
     [InlineData("web.overlay.internal")]
-    [InlineData("store._all.overlay.internal")]
-    [InlineData("front._all.overlay.internal")]
-    [InlineData("ns._all.overlay.internal")]
+    [InlineData("store.any-net.overlay.internal")]
+    [InlineData("front.any-net.overlay.internal")]
+    [InlineData("ns.any-net.overlay.internal")]
     [InlineData("99.0.1.10.in-addr.arpa")]
     public void AbsentNames(string name)
     {

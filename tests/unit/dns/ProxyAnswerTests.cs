@@ -76,6 +76,27 @@ public sealed class ProxyAnswerTests : IDisposable
         }
     }
 
+    [Theory]
+    [InlineData(1232)]
+    [InlineData(4096)]
+    public void An_EDNS_client_that_keeps_its_socket_gets_a_part_that_it_will_not_discard(int size)
+    {
+        using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
+        socket.ReceiveTimeout = (int)TimeSpan.FromMinutes(1).TotalMilliseconds;
+        socket.Connect(IPAddress.Loopback, _server.Port);
+
+        var replies = Enumerable.Range(0, 3).Select(_ =>
+        {
+            var buffer = new byte[size];
+            _time.Advance(TimeSpan.FromSeconds(1));
+            socket.Send(TestQuery.Build("huge", RrType.A, new QueryOptions { Edns = true, UdpSize = size }));
+            return Reply.Parse(buffer[..socket.Receive(buffer)]);
+        }).ToList();
+
+        Assert.Equal([true, false, false], replies.Select(reply => reply.Tc));
+        Assert.Equal(replies[0].Data.Order(), replies[2].Data.Order());
+    }
+
     private static DnsService Service(string name, int backends) => new()
     {
         Name = name,

@@ -137,7 +137,7 @@ public sealed class NetavarkTests
         });
 
         Assert.Equal(
-            """{"dns_search_domains":["_all.overlay.internal","app.overlay.internal"],"dns_server_ips":["10.10.0.1","fd00:10::1"],"interfaces":{"eth1":{"mac_address":"0a:00:00:00:00:01","subnets":[{"ipnet":"10.10.0.50/24","gateway":"10.10.0.1"},{"ipnet":"fd00:10::50/64","gateway":"fd00:10::1"}]}}}""",
+            """{"dns_search_domains":["any-net.overlay.internal","app.overlay.internal"],"dns_server_ips":["10.10.0.1","fd00:10::1"],"interfaces":{"eth1":{"mac_address":"0a:00:00:00:00:01","subnets":[{"ipnet":"10.10.0.50/24","gateway":"10.10.0.1"},{"ipnet":"fd00:10::50/64","gateway":"fd00:10::1"}]}}}""",
             status.ToJsonString());
     }
 

@@ -80,7 +80,7 @@ public sealed class ResolvConfTests : IDisposable
         ResolvConf.Write(second.Netns, [first, second], snapshot, new(["corp.example", "other.overlay.internal"], 2), _directory.Path);
         ResolvConf.Release(first.Id, first.Netns, [second], snapshot, _directory.Path);
 
-        Assert.Contains("search _all.overlay.internal back.overlay.internal corp.example", System.IO.File.ReadLines(File));
+        Assert.Contains("search any-net.overlay.internal back.overlay.internal corp.example", System.IO.File.ReadLines(File));
         Assert.Contains(ResolverOptions.Line("ndots:2"), System.IO.File.ReadLines(File));
     }
 
@@ -90,7 +90,22 @@ public sealed class ResolvConfTests : IDisposable
         var domains = SearchList.Of(Enumerable.Range(0, 30).Select(i => $"net{i}"), "overlay.internal", new(["corp.example"])).Domains;
 
         Assert.InRange($"search {string.Join(' ', domains)}\n".Length, 230, 255);
-        Assert.Equal(["_all.overlay.internal", "net0.overlay.internal", "corp.example"], [domains[0], domains[1], domains[^1]]);
+        Assert.Equal(["any-net.overlay.internal", "net0.overlay.internal", "corp.example"], [domains[0], domains[1], domains[^1]]);
+    }
+
+    [Theory]
+    [InlineData(2)]
+    [InlineData(3)]
+    [InlineData(4)]
+    public void The_lists_that_podman_joins_fit_the_line_in_any_order(int count)
+    {
+        var host = new OverlayNet.Dns.HostSearch(["eu-west-1.compute.internal", "corp.example"]);
+        var lists = Enumerable.Range(1, count).Select(attached =>
+            SearchList.ToBeJoined([.. Enumerable.Range(0, attached).Reverse().Select(i => $"net{i}")], "overlay.internal", host).Domains)
+            .ToList();
+
+        Assert.InRange($"search {string.Join(' ', lists.SelectMany(list => list).Concat(host.Domains))}\n".Length, 0, 255);
+        Assert.All(lists, list => Assert.Equal("any-net.overlay.internal", list[0]));
     }
 
     [Theory]
