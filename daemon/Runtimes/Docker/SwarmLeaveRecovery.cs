@@ -23,7 +23,7 @@ internal sealed partial class SwarmLeaveRecovery(string state, ContainerConnecti
     public bool IsActive => IsAtRisk || _saved is { Count: > 0 };
 
     /// <param name="networks">The Docker networks of our driver and of the Swarm plugin.</param>
-    /// <param name="current">Must be read before the call: Docker reports that it has left the swarm before it disconnects anything.</param>
+    /// <param name="current">Read it before the call: Docker reports that it has left the swarm before it disconnects.</param>
     /// <param name="exists">Whether the cluster has the overlay network with this ID.</param>
     /// <exception cref="DockerException">Docker does not answer.</exception>
     public async Task SyncAsync(List<LinkedNetwork> networks, List<ContainerConnection> current, Func<string, bool> exists,
