@@ -45,9 +45,7 @@ internal sealed partial class NetworkMirror(
                 && !await connections.IsInSwarmAsync(cancellation);
             foreach (var network in ours)
                 Recover(network);
-            await swarm.SyncAsync(
-                [.. from network in all let id = bindings.Find(network.Id) where id is not null select new LinkedNetwork(network, id)],
-                containers, agent.Follower.Current.Networks.ContainsKey, cancellation);
+            await swarm.SyncAsync(ours, containers, cancellation);
             foreach (var network in ours)
             {
                 if (await FollowAsync(network, all, containers, cancellation))

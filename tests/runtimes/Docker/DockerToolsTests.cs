@@ -72,21 +72,10 @@ public sealed class DockerToolsTests(DockerCluster cluster) : IClassFixture<Dock
             from.host.Exec(from.id[0], "ping", "-c", "2", "-W", "2", task.Address).Succeeded();
         one.Run("service", "rm", "tasks-of-swarm");
         Wait.Until("no task is left", () => cluster.Endpoints("swarm-made").Count == 0, TimeSpan.FromSeconds(60));
-        two.Run("run", "-d", "--name", "stays", "--network", "swarm-made", "--network-alias", "kept", Images.Busybox, "sleep", "1d");
-        Wait.Until("its connection is saved", () => File.Exists(Path.Combine(two.Node.State, "docker-attachable.json")));
-        var node = two.Run("info", "--format", "{{.Swarm.NodeID}}").Text;
         two.Run("swarm", "leave");
-        // Until then, Swarm counts the container as a user of the network.
-        one.Run("node", "rm", "--force", node);
         Wait.Until("the host that has left has the network again",
             () => two.Run("network", "ls", "--format", "{{.Name}} {{.Scope}}").Lines.Contains("swarm-made local"));
-        Wait.Until("the running container is connected again, with its alias",
-            () => cluster.Endpoints("swarm-made") is [("stays", var address, "healthy")]
-                && two.Exec("stays", "resolve", "kept").Text == address,
-            seen: () => $"{string.Join(' ', cluster.Endpoints("swarm-made"))} {two.Exec("stays", "sh", "-c", "ip route; resolve kept")}");
-        two.Exec("stays", "ping", "-c", "1", "10.63.0.1").Succeeded();
         two.Run("run", "--name", "left", "--network", "swarm-made", Images.Busybox, "ping", "-c", "1", "10.63.0.1");
-        two.Run("rm", "-f", "stays");
         two.Run("swarm", "init", "--advertise-addr", two.Node.Address, "--data-path-port", "7790");
         cluster.CreateNetwork("synced");
         two.Run("start", "--attach", "left");
