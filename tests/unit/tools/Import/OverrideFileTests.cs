@@ -94,6 +94,16 @@ public sealed class OverrideFileTests : ImportFixture
         Assert.Contains("remove interface_name", notes, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("53:53/udp", true)]
+    [InlineData("192.0.2.7:53:53/udp", false)]
+    public async Task A_note_says_that_port_53_needs_one_address(string port, bool isNoted)
+    {
+        var (_, notes) = await Import("compose", Write("shop/compose.yaml", $"services: {{dns: {{ports: [\"{port}\"]}}}}"));
+
+        Assert.Equal(isNoted, notes.Contains("to one address of the host", StringComparison.Ordinal));
+    }
+
     [Fact]
     public async Task Edits_of_a_generated_file_are_never_lost()
     {

@@ -26,15 +26,20 @@ internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnu
             (obstacle is null ? moved : kept).Add(port);
             if (obstacle is not null)
                 into.Note(port.Place, $"port {port} of service '{service.Name}' stays with Docker, because {obstacle}",
-                    Holder(port) is null
-                        ? $"keep it in the container's ports (-p {port}), where it applies to the container's own host"
-                        : "choose another host port: that service gets this port's traffic on every node");
+                    Remedy(port));
         }
         if (entry is { HasIPv6: false } && moved.Find(port => port.Address != AllIPv4) is { } first && _notedNetworks.Add(entry.Name))
             into.Note(first.Place, $"ports that are published through network '{entry.Name}' answer on the hosts' IPv4 addresses only",
                 "if clients connect over IPv6, enable IPv6 on the network before you apply the file");
         return (moved, kept, isHostMode && moved.Count > 0);
     }
+
+    private string Remedy(SourcePort port) =>
+        Holder(port) is not null ? "choose another host port: that service gets this port's traffic on every node"
+        : port is { IsOnAllAddresses: true, Published: { } range } && range.First <= DnsPort && DnsPort < range.First + range.Count
+            ? $"limit the mapping (-p {port}) to one address of the host, as in 192.0.2.1:53:53; otherwise the container does not " +
+                "start, because the node's resolver has port 53 on 169.254.53.53"
+            : $"keep it in the container's ports (-p {port}), where it applies to the container's own host";
 
     private (Service Service, int Port)? Holder(SourcePort port) => (
         from other in foreign
