@@ -17,8 +17,4 @@ public static class CniArguments
         }
         return arguments;
     }
-
-    /// <summary>podman names the container as Kubernetes names a pod, but gives no namespace.</summary>
-    public static bool IsFromPodman(string? text) =>
-        Parse(text) is var arguments && arguments.ContainsKey("K8S_POD_NAME") && !arguments.ContainsKey("K8S_POD_NAMESPACE");
 }

@@ -58,7 +58,7 @@ internal sealed class CniHandler(NodeAgent agent)
             }, CniOptions.Ports(request.Config)),
             Container = new RuntimeContainer("cni", config.Name, attachment.ContainerId, config.ContainerName, config.ContainerAliases),
         }, cancellation);
-        var search = agent.Attachments.SearchListOf(attached.Network, attachment.Netns, isJoined: CniArguments.IsFromPodman(request.Args));
+        var search = agent.Attachments.SearchListOf(attached.Network, attachment.Netns, isJoined: CniResult.IsForPodman(attachment.Netns));
         return CniResult.Write(config, attached.Endpoint, attached.Network, search, attachment.Netns, attachment.IfName, attached.Mtu);
     }
 

@@ -26,6 +26,15 @@ public sealed class PodmanTests(PodmanCluster world) : IClassFixture<PodmanClust
     }
 
     [Fact]
+    public void Musl_finds_only_our_name_servers_in_the_three_places_that_it_reads()
+    {
+        var lines = world.Hosts[0].Run("run", "--rm", "--network", "app", PodmanCluster.Image, "cat", "/etc/resolv.conf").Succeeded().Lines;
+
+        Assert.Equal(["nameserver 10.10.0.1", "nameserver fd00:10::1", "nameserver 10.10.0.1"],
+            lines.Where(line => line.StartsWith("nameserver", StringComparison.Ordinal)).Take(3));
+    }
+
+    [Fact]
     public void Members_of_a_service_share_its_requests()
     {
         for (var i = 0; i < 2; i++)
