@@ -34,6 +34,7 @@ public sealed partial class DnsServer : IDisposable
     private readonly UdpLoop[] _udp;
     private readonly KernelAnswers? _kernel;
     private readonly NeighbourTable _neighbours;
+    private readonly PendingClients _pending = new();
     private readonly NslookupQueries? _nslookups;
     private readonly Dictionary<string, Listener> _listeners = [];
     private readonly Dictionary<string, NetworkView> _views = [];
@@ -165,7 +166,7 @@ public sealed partial class DnsServer : IDisposable
     }
 
     /// <summary>Replaces the list of all pending clients on this node.</summary>
-    public void SetPendingClients(IEnumerable<PendingClient> clients) => _dispatcher.SetPendingClients(clients);
+    public void SetPendingClients(IEnumerable<PendingClient> clients) => _pending.Set(clients);
 
     /// <summary>Starts answering on sockets the caller made (<see cref="DnsSockets"/>) or inherited.</summary>
     /// <param name="id">Name for <see cref="RemoveListener"/>.</param>
@@ -395,6 +396,7 @@ public sealed partial class DnsServer : IDisposable
         {
             ForwardedLabels = labels.Length == 0 ? null : new DomainSet(labels),
             Neighbours = _neighbours,
+            Pending = _pending,
             Nslookups = _nslookups,
             Relay = relay is null ? null : (relay, MakeListenerView(networkId), MakeListenerView(networkId, forwardsForInternal: true)),
             ForwardsForInternal = forwardsForInternal,

@@ -32,7 +32,9 @@ internal sealed class BridgeSandbox(RedirectedContainer container, NetworkNamesp
         IReadOnlyList<IPAddress> servers = ListeningServer() is { } listening ? [listening] : Container.OwnServers;
         var (addresses, reachesOutside) = (AddressesOf(links), HasDefaultRoute(links));
         // A bridge may have no name server, and the host's firewall may then drop the query instead of refusing it.
-        var socket = servers.Count == 0 ? null : Netns.Run(() => new Socket(AddressFamily.InterNetwork, type, ProtocolType.Unspecified));
+        var socket = servers.Count == 0 ? null : Netns.Run(() => servers.All(server => server.AddressFamily == AddressFamily.InterNetwork)
+            ? new Socket(AddressFamily.InterNetwork, type, ProtocolType.Unspecified)
+            : new Socket(AddressFamily.InterNetworkV6, type, ProtocolType.Unspecified) { DualMode = true });
         var upstreams = Container.HasOwnUpstreams switch
         {
             true => ClientUpstreams.Own,
@@ -40,8 +42,7 @@ internal sealed class BridgeSandbox(RedirectedContainer container, NetworkNamesp
             // An internal bridge's server forwards nothing.
             _ => hasNodeUpstreams || !reachesOutside ? ClientUpstreams.Either : ClientUpstreams.Host,
         };
-        return new ClientResolver(socket, [.. servers.Select(server => new IPEndPoint(server, BridgeTables.RelayPort))], upstreams,
-            HasOtherNetworks: links.Count > 0)
+        return new ClientResolver(socket, [.. servers.Select(BridgeTables.RelayTo)], upstreams, HasOtherNetworks: links.Count > 0)
         {
             OtherAddresses = addresses,
             ReachesOutside = reachesOutside,
@@ -64,7 +65,7 @@ internal sealed class BridgeSandbox(RedirectedContainer container, NetworkNamesp
         using var socket = Netns.Run(() => new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp));
         try
         {
-            socket.Connect(server, BridgeTables.RelayPort);
+            socket.Connect(BridgeTables.RelayTo(server));
             return ((IPEndPoint)socket.LocalEndPoint!).Address;
         }
         catch (SocketException)

@@ -17,15 +17,20 @@ internal static class BridgeTables
     /// The daemon's own queries go to this port of the other server and are translated to port 53. Unlike a packet mark, a port also
     /// keeps their conntrack entries apart from those of a client that has the same source port.
     /// </summary>
-    public const ushort RelayPort = 10054;
+    private const ushort RelayPort = 10054;
 
     private const string Name = "overlaynet-bridge-dns";
 
     public static IReadOnlyList<NfTable> All { get; } = [new(NfFamily.IPv4, Name), new(NfFamily.IPv6, Name)];
 
-    /// <summary>All name servers that the container may ask, in both families.</summary>
-    public static IEnumerable<IPAddress> Servers(RedirectedContainer container) =>
-        container.OtherServers.Union(container.Links.SelectMany(link => new[] { link.Gateway, link.Gateway6 }).OfType<IPAddress>());
+    /// <summary>All name servers that the container may ask, in both families, except the IPv6 servers of <c>--dns</c>.</summary>
+    public static IEnumerable<IPAddress> Servers(RedirectedContainer container) => container.BridgeAddresses
+        .Union(container.OwnServers.Where(server => server.AddressFamily == AddressFamily.InterNetwork))
+        .Union(container.Links.SelectMany(link => new[] { link.Gateway, link.Gateway6 }).OfType<IPAddress>());
+
+    /// <summary>Where the daemon sends a query for one of the container's servers.</summary>
+    public static IPEndPoint RelayTo(IPAddress server) =>
+        new(server, server.AddressFamily == AddressFamily.InterNetwork ? RelayPort : DnsPorts.Standard);
 
     /// <param name="sourceFor">The address that the container sends from to reach a server; null: it has no route.</param>
     public static IEnumerable<OwnedTable> Build(RedirectedContainer container, Func<IPAddress, IPAddress?> sourceFor)

@@ -135,7 +135,7 @@ internal sealed unsafe partial class QueryProcessor
         {
             if (!scope.InternalOnly && MayLeave(ref query, view))
                 return false;
-            if (view.Relay is not null)
+            if (MayBeRelayed)
                 return Withhold(WithheldAnswer.UnknownLabel);
             Trace?.Because("single-label name not found in any of the client's networks");
             return Negative(Rcode.NxDomain, zone, RootOwner);
@@ -156,7 +156,7 @@ internal sealed unsafe partial class QueryProcessor
             }
         }
 
-        return scope.InternalOnly && view is { Relay: null, ForwardsForInternal: false } && StaysInside(Rcode.NxDomain, zone, RootOwner);
+        return scope.InternalOnly && !MayBeRelayed && !view.ForwardsForInternal && StaysInside(Rcode.NxDomain, zone, RootOwner);
     }
 
     private bool Withhold(WithheldAnswer answer)

@@ -94,6 +94,9 @@ internal sealed unsafe partial class QueryProcessor
     /// <summary>The result was <see cref="Forward"/>, and the query is one to check with <see cref="NslookupQueries"/>.</summary>
     public bool MayBeFromNslookup { get; private set; }
 
+    /// <summary>The result was <see cref="Forward"/>, and the client's own resolver is asked before the cache.</summary>
+    public bool MayBeRelayed { get; private set; }
+
     /// <summary>Set to learn how an answer came about; null on the query path.</summary>
     public AnswerTrace? Trace { get; set; }
 
@@ -108,9 +111,10 @@ internal sealed unsafe partial class QueryProcessor
     /// <param name="view">What the listener answers from.</param>
     /// <param name="again">A query that was counted before.</param>
     /// <param name="asFirstLabel">Answer as if the name had only its first label.</param>
+    /// <param name="wasRelayed">The client's own resolver has answered, which counts for every name that the cluster lacks.</param>
     /// <returns>Length of the answer, <see cref="Drop"/>, or <see cref="Forward"/> with the packet untouched.</returns>
     public int Process(byte* packet, int length, bool tcp, in ClientAddress client, ListenerView view, bool again = false,
-        bool asFirstLabel = false)
+        bool asFirstLabel = false, bool wasRelayed = false)
     {
         Scope = null;
         Withheld = WithheldAnswer.None;
@@ -172,6 +176,7 @@ internal sealed unsafe partial class QueryProcessor
 
         var scope = view.ScopeOf(client);
         Scope = scope;
+        MayBeRelayed = view.Relay is not null || wasRelayed || (!again && view.Pending?.Find(client) is not null);
         if (asFirstLabel)
             query.KeepFirstLabel();
         var isOurs = Resolve(ref query, view, scope);

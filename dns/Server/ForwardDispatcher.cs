@@ -19,7 +19,6 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
 
     private readonly ClientQuota _waiting = new(options.ForwardsInFlight * WaitingPerQuestion,
         options.ForwardsPerClient * WaitingPerQuestion);
-    private volatile Dictionary<ClientAddress, PendingClient> _pending = [];
     private long _cacheHits;
     private TaskCompletionSource _namesChanged = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -35,12 +34,9 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
     public void NamesChanged() =>
         Interlocked.Exchange(ref _namesChanged, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
 
-    public void SetPendingClients(IEnumerable<PendingClient> clients) =>
-        _pending = clients.DistinctBy(client => client.Address).ToDictionary(client => ClientAddress.From(client.Address));
-
     public unsafe int TryAnswerFromCache(QueryProcessor processor, byte* packet, in ClientAddress client, long now)
     {
-        if (!processor.Synced || _pending.ContainsKey(client))
+        if (!processor.Synced)
             return QueryProcessor.Forward;
         ref var query = ref processor.Query;
         var probe = new CacheProbe(
@@ -101,7 +97,7 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
                 return Finish(packet, tcp, client, view, null, neighbour: linked);
             view = fallback;
         }
-        else if (_pending.GetValueOrDefault(client) is { } pending && await pending.OpenResolver(type) is { } own)
+        else if (view.Pending?.Find(client) is { } pending && await pending.OpenResolver(type) is { } own)
         {
             var relayed = new RelayedQuery(packet, tcp, WithheldAnswer.None, IsNoNeighbour: false);
             var (answer, failed) = await relay.AskAsync(own, relayed, () => pending.OpenResolver(SocketType.Dgram));
@@ -176,7 +172,7 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
             worker.Load(packet);
             var processor = worker.Processor;
             // The name may have become ours while the upstream was asked.
-            var length = processor.Process(worker.Packet, packet.Length, tcp, client, view, again: true);
+            var length = processor.Process(worker.Packet, packet.Length, tcp, client, view, again: true, wasRelayed: relayed is not null);
             if (length == QueryProcessor.Forward && relayed is not null)
             {
                 length = processor.WriteRelayed(relayed, tcp, client);

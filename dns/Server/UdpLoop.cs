@@ -237,7 +237,7 @@ internal sealed unsafe class UdpLoop : IDisposable
                 answer = _processor.Process(packet, length, tcp: false, client, view);
                 if (answer == QueryProcessor.Forward)
                 {
-                    if (view.Relay is null && !_processor.MayBeFromNslookup)
+                    if (!_processor.MayBeRelayed && !_processor.MayBeFromNslookup)
                         answer = _forward.TryAnswerFromCache(_processor, packet, client, now);
                     if (answer == QueryProcessor.Forward)
                     {

@@ -27,7 +27,7 @@ internal sealed record ContainerEndpoint(Endpoint Endpoint, DockerContainerEndpo
 /// <param name="endpoints">All of the container's endpoints.</param>
 internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container, IReadOnlyList<ContainerEndpoint> endpoints)
 {
-    private const string NodeResolver = "169.254.53.53";
+    private const string NodeResolver = "169.254.53.53", NodeResolver6 = "fd6f:7665:726c:53::53";
 
     /// <returns>The change (null: none), and a setting that could not be applied (null: none).</returns>
     public (EndpointUpdateRequest? Change, string? Problem) For(ContainerEndpoint attached, RuntimeState state)
@@ -108,17 +108,22 @@ internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container
     }
 
     /// <summary>
-    /// podman gives a container either its <c>--dns</c> servers or ours, so the daemon relays to them. It reaches only IPv4 addresses
-    /// outside the container, and need not relay to itself.
+    /// podman gives a container either its <c>--dns</c> servers or ours, so the daemon relays to them. It reaches only addresses
+    /// outside the container, and need not relay if it is the first server itself.
     /// </summary>
-    private List<IPAddress> RelayedNameServers() =>
+    private List<IPAddress> RelayedNameServers() => IsNodeResolverFirst ? [] :
     [
         .. (container.HostConfig?.Dns ?? []).Select(text => IPAddress.TryParse(text, out var address) ? address : null).OfType<IPAddress>()
-            .Where(address => address.GetAddressBytes() is [not 127, _, _, _] && $"{address}" != NodeResolver),
+            .Where(address => !IPAddress.IsLoopback(address) && !address.IsIPv6LinkLocal
+                && $"{address}" is not (NodeResolver or NodeResolver6)),
     ];
 
-    private string? DroppedNameServers() => container.HostConfig?.Dns is [_, ..] servers && servers is not [NodeResolver]
-        && RelayedNameServers().Count == 0 && endpoints.All(one => one.IsFromPodmanPlugin)
+    private bool IsNodeResolverFirst => container.HostConfig?.Dns is [NodeResolver or NodeResolver6, ..];
+
+    /// <summary>With CNI, the container asks its <c>--dns</c> servers itself, and only IPv4 queries can be redirected.</summary>
+    private string? DroppedNameServers() => container.HostConfig?.Dns is [_, ..] servers && !IsNodeResolverFirst
+        && endpoints.All(one => one.IsFromPodmanPlugin) && !RelayedNameServers().Exists(server => Prefixes.Bits(server) == 32
+            || endpoints.All(one => one.Endpoint.Labels.ContainsKey(RuntimeLabels.NetavarkContainer)))
         && !endpoints.All(one => one.Endpoint.Labels.ContainsKey(PluginLabels.NoDns))
             ? $"--dns {string.Join(',', servers)} cannot be combined with the cluster's names: give an IPv4 address outside the container"
             : null;

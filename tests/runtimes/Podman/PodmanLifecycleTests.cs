@@ -143,10 +143,12 @@ public abstract class PodmanLifecycleScenario(CniCluster world)
                 () => podman(["exec", "own-dns", "wget", "-qO-", "http://by-label/"]).Text == "by-label"
                     && podman(["exec", "own-dns", "nslookup", "-type=a", "corp.example"]).Output
                         .Contains(NameServers.PrivateAnswer, StringComparison.Ordinal));
-            for (var i = 0; i < 3; i++)
+            const string own6 = "2001:db8:2::fe";
+            using var server6 = NameServers.NameServer(world.Cluster.Outside, own6, NameServers.PrivateAnswer);
+            foreach (var address in (string[])[own, own6, own, own6])
             {
                 var first = podman(
-                    ["run", "--rm", "--network", "app", "--dns", own, PodmanCluster.Image, "nslookup", "-type=a", "a.example"]);
+                    ["run", "--rm", "--network", "app", "--dns", address, PodmanCluster.Image, "nslookup", "-type=a", "a.example"]);
                 Assert.Contains(NameServers.PrivateAnswer, first.Output, StringComparison.Ordinal);
             }
         }

@@ -169,7 +169,9 @@ public class ContainerPlanTests
     [Theory]
     [InlineData("10.5.0.53,::1,169.254.53.53,10.5.0.54", "10.5.0.53,10.5.0.54", false)]
     [InlineData("169.254.53.53", null, false)]
-    [InlineData("127.0.0.1,fd00::53", null, true)]
+    [InlineData("169.254.53.53,10.5.0.53", null, false)]
+    [InlineData("127.0.0.1,fd00::53", "fd00::53", false)]
+    [InlineData("127.0.0.1,fe80::53", null, true)]
     public void The_name_servers_of_a_podman_container_are_relayed_to_or_reported(string given, string? relayed, bool isReported)
     {
         var labels = new Dictionary<string, string> { [RuntimeLabels.NetavarkContainer] = ContainerId };
