@@ -45,8 +45,7 @@ internal static class ImportDockerCommands
         };
         command.SetAction(async (parsed, cancellation) =>
         {
-            var options = new ComposeOptions(parsed.GetValue(files) ?? [], Environment.GetEnvironmentVariables().Cast<DictionaryEntry>()
-                .ToDictionary(entry => (string)entry.Key, entry => (string?)entry.Value ?? ""))
+            var options = new ComposeOptions(parsed.GetValue(files) ?? [], Variables())
             {
                 Name = parsed.GetValue(name),
                 Directory = parsed.GetValue(directory),
@@ -74,26 +73,33 @@ internal static class ImportDockerCommands
                 "host, which must be a Swarm manager.",
             Arity = ArgumentArity.ZeroOrMore
         };
-        var socket = new Option<string>("--docker")
-        {
-            Description = $"Path of the Docker API socket. Default: {DockerSocket}.",
-            HelpName = "PATH",
-            DefaultValueFactory = _ => DockerSocket,
-        };
+        var socket = Inputs.Text("--docker", $"Path of the Docker API socket. Default: a unix:// DOCKER_HOST, or {DockerSocket}.", "PATH");
+        var stackFiles = Inputs.Texts("--compose-file", "File that the stack was deployed from. --override needs it for networks that " +
+            "are external or have a 'name:'. Default: none.", "FILE");
         var stack = Inputs.Text("--stack", "Import only this stack. Default: all networks and services.", "NAME");
         var overrideFile = OverrideOption();
         var command = new CliCommand("swarm", "Convert Docker Swarm overlay networks and services.", "import swarm > cluster.yaml",
-            "import swarm --stack shop --override compose.override.yaml > cluster.yaml",
-            "import swarm networks.json services.json > cluster.yaml") { socket, stack, overrideFile, files };
+            "import swarm --stack shop --compose-file stack.yaml --override compose.override.yaml > cluster.yaml",
+            "import swarm networks.json services.json > cluster.yaml") { socket, stack, stackFiles, overrideFile, files };
         command.SetAction(async (parsed, cancellation) =>
         {
+            var deployedFrom = parsed.GetValue(stackFiles) ?? [];
+            if (deployedFrom.Length > 0 && parsed.GetValue(overrideFile) is null)
+                throw new CommandFailure(ExitCodes.BadInput, $"--compose-file '{deployedFrom[0]}' is used only for the override file",
+                    "add --override FILE, or leave it out");
             var texts = parsed.GetValue(files) is { Length: > 0 } given
                 ? [.. given.Select(file => (file, InputFiles.ReadOne(file)))]
-                : await AskAsync(parsed.GetValue(socket)!, cancellation);
+                : await AskAsync(parsed.GetValue(socket) ?? DefaultSocket(), cancellation);
             var (path, cluster) = (parsed.GetValue(overrideFile), await ReadClusterAsync(shell, parsed, cancellation));
             return Write(parsed, path, cluster, (into, problems) =>
             {
-                var import = new SwarmImport(into, problems);
+                var project = deployedFrom.Length == 0
+                    ? null
+                    : ComposeProject.Load(new ComposeOptions(deployedFrom, Variables()) { Name = "stack" }, into, problems);
+                var import = new SwarmImport(into, problems)
+                {
+                    NetworkKeys = project is null ? null : new ComposeImport(project, into, problems).NetworkKeys(),
+                };
                 foreach (var (file, text) in texts)
                     JsonTree.Read(file, text, problems).ForEach(import.Read);
                 return problems.Count > 0 ? null : import.Finish(parsed.GetValue(stack), cluster.IsKnown, forOverride: path is not null);
@@ -101,6 +107,13 @@ internal static class ImportDockerCommands
         });
         return command;
     }
+
+    private static Dictionary<string, string> Variables() => Environment.GetEnvironmentVariables().Cast<DictionaryEntry>()
+        .ToDictionary(entry => (string)entry.Key, entry => (string?)entry.Value ?? "");
+
+    /// <summary>Earlier releases ignored DOCKER_HOST, so a remote host in it is no error.</summary>
+    private static string DefaultSocket() =>
+        Environment.GetEnvironmentVariable("DOCKER_HOST")?.Split("://", 2) is ["unix", var path] ? path : DockerSocket;
 
     private static Option<string?> OverrideOption() => Inputs.Text("--override",
         "Also write a Compose override file that puts the containers into the imported networks and services. Default: none.", "FILE");

@@ -66,12 +66,24 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
         return [];
     }
 
+    /// <summary>The keys of the networks whose names do not follow from the project's, by name.</summary>
+    public Dictionary<string, string> NetworkKeys() => (
+        from entry in project.Document.Map("networks")?.Entries ?? []
+        let settings = SettingsOf(entry)
+        let name = GivenName(settings) ?? (IsExternal(settings) ? entry.Key : null)
+        where name is not null
+        select (name, entry.Key)).DistinctBy(pair => pair.name).ToDictionary();
+
+    private bool IsExternal(MapNode network) => network["external"] is MapNode || Boolean(network, "external") == true;
+
+    private static string? GivenName(MapNode network) =>
+        new[] { network.Text("name"), network.Map("external")?.Text("name") }.FirstOrDefault(name => name is { Length: > 0 });
+
     /// <returns>Null: the network stays with Docker.</returns>
     private SourceNetwork? Network(MapEntry entry, List<MapNode> attachments, long containers)
     {
         var settings = SettingsOf(entry);
-        var isExternal = settings["external"] is MapNode || Boolean(settings, "external") == true;
-        var given = new[] { settings.Text("name"), settings.Map("external")?.Text("name") }.FirstOrDefault(name => name is { Length: > 0 });
+        var (isExternal, given) = (IsExternal(settings), GivenName(settings));
         var name = given ?? (isExternal ? entry.Key : $"{project.Name}_{entry.Key}");
         var reason = attachments.Count == 0 ? "no imported service uses it"
             : isExternal && name is "bridge" or "host" or "none" ? "it is one of Docker's predefined networks"

@@ -9,6 +9,9 @@ internal sealed class SwarmImport(Imported into, List<Problem> problems)
 {
     private readonly List<MapNode> _networks = [], _services = [];
 
+    /// <summary>The stack file's keys for networks that have a name of their own, by that name. Swarm does not record them.</summary>
+    public IReadOnlyDictionary<string, string>? NetworkKeys { get; init; }
+
     /// <param name="answer">A list of networks or services, or one of them.</param>
     public void Read(FileNode answer)
     {
@@ -58,10 +61,13 @@ internal sealed class SwarmImport(Imported into, List<Problem> problems)
         if (pools.Count > 0)
             into.Note(network.Place, $"a container cannot be on Swarm's and on OverlayNet's subnet {pools[0].Subnet} at once",
                 $"choose another subnet for '{DockerNames.Network(name)}', or remove Swarm's network first");
-        var key = KeyOf(name, stack);
-        if (forOverride && key == name && (owner == stack || DockerNames.Network(name) != name))
+        var key = NetworkKeys?.GetValueOrDefault(name) ?? KeyOf(name, stack);
+        if (forOverride && key == name && NetworkKeys is null)
             into.Note(network.Place, $"the override file assumes that the stack file's key for network '{name}' is '{name}'",
-                "if the key differs, rename it in the stack file");
+                "if the key differs, repeat the import with --compose-file STACK_FILE");
+        else if (forOverride && key == name && !NetworkKeys!.ContainsKey(name))
+            problems.Add(new Problem(network.Place, $"the stack uses the network '{name}', which is not in the files of --compose-file",
+                "give the files that the stack was deployed from, with the same environment variables"));
         return new SourceNetwork(network.Place, key, name,
             owner is not null && owner == (stack ?? owner) && KeyOf(name, owner) != name ? NetworkScope.Project : NetworkScope.Shared)
         {
@@ -109,6 +115,10 @@ internal sealed class SwarmImport(Imported into, List<Problem> problems)
         if (hasTemplate)
             into.Note(service.Place, $"the host name '{hostName}' of '{name}' is a template that only Swarm expands",
                 "the file that --override writes removes it, so each container's host name is its short ID");
+        if (spec.Map("TaskTemplate")!.Map("ContainerSpec")?.List("Env").OfType<TextNode>()
+            .FirstOrDefault(variable => variable.Text.Contains("{{", StringComparison.Ordinal)) is { } template)
+            into.Note(template.Place, $"the variable {template.Text.Split('=')[0]} of '{name}' is a template that only Swarm expands",
+                "give it a value in the stack file before you start the containers with Compose");
         return new SourceService(service.Place, KeyOf(name, StackOf(spec)), name, StackOf(spec), attachments)
         {
             Ports = ports,
