@@ -128,7 +128,7 @@ internal sealed class AnswerCache(long capacity)
         }
     }
 
-    /// <summary>Removes what lies at or below a wire name; everything when null. Returns how many.</summary>
+    /// <summary>Removes the answers for a domain and for aliases that lead into it; all if null. Returns how many.</summary>
     public int Flush(byte[]? domain)
     {
         lock (_writing)
@@ -136,7 +136,7 @@ internal sealed class AnswerCache(long capacity)
             var removed = 0;
             foreach (var (query, entry) in _entries)
             {
-                if (domain is not null && !DnsName.IsAtOrBelow(query.Name, domain))
+                if (domain is not null && !entry.Answer.AliasTargets.Append(query.Name).Any(name => DnsName.IsAtOrBelow(name, domain)))
                     continue;
                 if (_entries.TryRemove(query, out _))
                 {

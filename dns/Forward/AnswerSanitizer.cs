@@ -121,6 +121,7 @@ internal sealed class AnswerSanitizer
             Answers = answerCount,
             Authorities = proofs + servers,
             Needed = answerCount + (dnssecOk ? proofs : 0),
+            AliasTargets = [.. _chain.Skip(1)],
             IsNegative = isNegative,
             IsReferral = isSilent && answerCount == 0 && servers > 0 && (message[Header.Flags2] & Header.Ra) == 0,
             OpenAlias = isSilent && _chain.Count > 1 && !Array.Exists(owners, owner => owner.AsSpan().SequenceEqual(_chainEnd))
@@ -153,6 +154,7 @@ internal sealed class AnswerSanitizer
                 Authenticated = aliases.Authenticated && rest.Authenticated,
                 Ttl = Math.Min(aliases.Ttl == 0 ? uint.MaxValue : aliases.Ttl, rest.Ttl),
                 Source = rest.Source,
+                AliasTargets = [.. aliases.AliasTargets, .. rest.AliasTargets],
                 Summaries = [.. aliases.Summaries, .. rest.Summaries],
                 Addresses = (aliases.Answers + rest.Addresses.First, rest.Addresses.Count),
                 Outranking = [.. aliases.Outranking.Union(rest.Outranking)],

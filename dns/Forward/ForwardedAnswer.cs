@@ -48,6 +48,9 @@ internal sealed record ForwardedAnswer
     /// <summary>What it says about each name and type, for finding the cached answers that it replaces.</summary>
     public RecordSummary[] Summaries { get; init; } = [];
 
+    /// <summary>The lower-case wire names that the answer's aliases lead to.</summary>
+    public byte[][] AliasTargets { get; init; } = [];
+
     /// <summary>The records that are the name's addresses, by their position among all records.</summary>
     public (int First, int Count) Addresses { get; init; }
 

@@ -83,6 +83,18 @@ public sealed class CacheConsistencyTests : IDisposable
     }
 
     [Fact]
+    public void Flushing_a_domain_removes_the_answers_for_aliases_that_lead_into_it()
+    {
+        _upstream.Script = query => [FakeUpstream.Message(query, 0,
+        [
+            (FakeUpstream.Name(query), RrType.CNAME, 60, TestQuery.Wire("Edge.CDN.test")), ("edge.cdn.test.", RrType.A, 60, [192, 0, 2, 1]),
+        ])];
+        _server.Ask("www.example", RrType.A);
+
+        Assert.Equal((0, 1), (_server.Server.FlushCache("other.test"), _server.Server.FlushCache("cdn.test")));
+    }
+
+    [Fact]
     public void Names_in_record_data_keep_their_case()
     {
         const string name = "_mongodb._tcp.databases.example.com";
