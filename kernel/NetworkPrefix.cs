@@ -21,4 +21,16 @@ public static class NetworkPrefix
         }
         return new IPNetwork(new IPAddress(octets[..count]), length);
     }
+
+    /// <summary>The fewest prefixes that cover a network except for some addresses.</summary>
+    public static IEnumerable<IPNetwork> Without(IPNetwork network, IReadOnlyList<IPAddress> addresses)
+    {
+        if (!addresses.Any(network.Contains))
+            return [network];
+        var (upper, length) = (network.BaseAddress.GetAddressBytes(), network.PrefixLength);
+        if (length == upper.Length * 8)
+            return [];
+        upper[length / 8] |= (byte)(0x80 >> length % 8);
+        return new[] { network.BaseAddress, new IPAddress(upper) }.SelectMany(half => Without(new IPNetwork(half, length + 1), addresses));
+    }
 }

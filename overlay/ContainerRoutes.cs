@@ -6,7 +6,7 @@ namespace OverlayNet.Overlay;
 /// <summary>
 /// A container's routes to what only this network's namespace serves: the resolver, and services of peers. Its default route may lead
 /// through another network or one of Docker's bridges, where queries would not get this network's names and traffic for a peer would not
-/// be encrypted. Pure.
+/// be encrypted. Docker's resolver also needs routes to the host's name servers that are in the subnet. Pure.
 /// </summary>
 internal static class ContainerRoutes
 {
@@ -23,7 +23,8 @@ internal static class ContainerRoutes
         var metric = Metric + (uint)link;
         var wanted =
             from gateway in gateways
-            from destination in config.ResolverAddresses.Select(RuleParts.Only).Concat(network.PeerLinks.SelectMany(peer => peer.Theirs))
+            from destination in config.ResolverAddresses.Concat(network.Bypassed).Select(RuleParts.Only)
+                .Concat(network.PeerLinks.SelectMany(peer => peer.Theirs))
             where destination.BaseAddress.AddressFamily == gateway.AddressFamily
             select new Route { Destination = destination, Gateway = gateway, Interface = link, Metric = metric };
         return RouteTable.Difference([.. wanted], [.. present.Where(route => route.Metric == metric)], [link]);

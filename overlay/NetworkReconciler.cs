@@ -248,7 +248,9 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
             foreach (var (inside, outside) in transit.Pairs)
             {
                 addresses.Want(transit.Interface, inside, OnlyHost(inside) - 1);
-                routes.Add(new Route { Destination = Default(inside), Gateway = outside, Interface = transit.Interface });
+                routes.AddRange(network.Bypassed.Where(address => address.AddressFamily == inside.AddressFamily).Select(RuleParts.Only)
+                    .Append(Default(inside))
+                    .Select(to => new Route { Destination = to, Gateway = outside, Interface = transit.Interface }));
             }
         }
         account.Send(network.Name, socket, addresses.Difference(new RouteAddresses(socket).Dump(), ours));

@@ -97,6 +97,9 @@ public sealed record OverlayNetwork
     /// </summary>
     public bool HostAccess { get; init; }
 
+    /// <summary>Addresses in the subnets that this node reaches outside the network: its own name servers.</summary>
+    public IReadOnlyList<IPAddress> Bypassed { get; init; } = [];
+
     /// <summary>A container of this node publishes ports on the host through this network.</summary>
     public bool PublishesContainerPorts { get; init; }
 

@@ -108,8 +108,8 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
         {
             var isIp4 = own.AddressFamily == AddressFamily.InterNetwork;
             if ((isIp4 ? network.Subnet4 : network.Subnet6) is { } subnet)
-                routes.Add(
-                    new Route { Destination = subnet, Gateway = inside, Interface = outside.Index, Source = own, Table = HostTable });
+                routes.AddRange(NetworkPrefix.Without(subnet, network.Bypassed).Select(part =>
+                    new Route { Destination = part, Gateway = inside, Interface = outside.Index, Source = own, Table = HostTable }));
             // Ports that somebody else forwards to a container here, as podman's -p does, come from outside: they find it by its own
             // address alone.
             containers.AddRange(network.Endpoints.Select(endpoint => isIp4 ? endpoint.Address4 : endpoint.Address6).OfType<IPAddress>()

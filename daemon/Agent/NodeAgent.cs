@@ -108,6 +108,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
                 Tunnel = TunnelKeys?.Current is { } keys
                     ? new TunnelFacts(keys.Active, keys.Standby, TunnelKeys.Userspace, registry.Session?.IsOurs != false)
                     : null,
+                NameServers = _host.NameServers,
                 Ways = PeerProber.Ways,
                 Reused = Journal.Reused,
                 Uncommitted = UncommittedNetworks.Of(Journal.Created),
@@ -299,7 +300,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         // Beats also come with every application; the host need not be read again for each.
         // Each network gives the host a link and routes, so a host with many is read less often.
         if (_time.GetElapsedTime(_hostReadAt) >= _options.HeartbeatInterval * Math.Clamp(Plane.NetworkCount / 10, 1, 4))
-            Supervisor.Guard("heartbeat", "this host's MTU and routes", () => _host = ReadHost());
+            Supervisor.Guard("heartbeat", "this host's MTU and routes", RefreshHost);
         return new HeartbeatRequest
         {
             NodeId = Membership.NodeId,
@@ -314,6 +315,15 @@ internal sealed partial class NodeAgent : IAsyncDisposable
             Trust = Trust?.Invoke().Trust ?? "",
             Issuer = Trust?.Invoke().Issuer ?? "",
         };
+    }
+
+    private void RefreshHost()
+    {
+        var host = ReadHost();
+        var hasSameServers = host.NameServers.SequenceEqual(_host.NameServers);
+        _host = hasSameServers ? host with { NameServers = _host.NameServers } : host;
+        if (!hasSameServers)
+            Reconciler.Wake();
     }
 
     private HostState ReadHost()

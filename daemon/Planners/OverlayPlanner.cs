@@ -16,6 +16,9 @@ public sealed record NodeFacts(string NodeId, IPAddress UnderlayAddress, int Und
     /// <summary>Null: the node cannot encrypt.</summary>
     public TunnelFacts? Tunnel { get; init; }
 
+    /// <summary>The upstream servers of the host and of the daemon. The same list object for as long as they do not change.</summary>
+    public IReadOnlyList<IPAddress> NameServers { get; init; } = [];
+
     public PeerWays Ways { get; init; } = PeerWays.Untried;
 
     public ReusedAddresses Reused { get; init; } = ReusedAddresses.None;
@@ -180,6 +183,7 @@ public static class OverlayPlanner
             Encrypted = network.Encrypted,
             PeerLinks = PeerPlanner.Links(snapshot, node, network),
             HostAccess = own is not null && !network.Internal && !SharesSubnet(snapshot, network),
+            Bypassed = BypassedNameServers.Of(snapshot, network, node.NameServers, sameServices?.Bypassed),
             PublishesContainerPorts = containers.Any(endpoint => HostPortPlanner.Publishes(network, endpoint)),
             Blocked = node.Reused.ByNetwork.GetValueOrDefault(network.Id),
             Endpoints =

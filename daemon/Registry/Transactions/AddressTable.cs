@@ -53,13 +53,14 @@ internal readonly struct AddressPool
         _last = _first + UInt128.Min(Prefixes.LastOffset(within), MaxOffset);
     }
 
-    public static AddressPool? V4(AddressTable table, Network network) => network.Subnet4 is { } subnet
-        ? new AddressPool(table, subnet, network.IpRange4, network.Gateway4)
-        : null;
-
-    public static AddressPool? V6(AddressTable table, Network network) => network.Subnet6 is { } subnet
-        ? new AddressPool(table, subnet, null, network.Gateway6)
-        : null;
+    /// <summary>The pool of one family, which avoids the nodes' name servers; null: the network has no such subnet.</summary>
+    public static AddressPool? Of(AddressTable table, Snapshot snapshot, Network network, bool v6) =>
+        (v6 ? network.Subnet6 : network.Subnet4) is { } subnet
+            ? new AddressPool(table, subnet, v6 ? null : network.IpRange4, v6 ? network.Gateway6 : network.Gateway4)
+            {
+                Avoided = [.. snapshot.Nodes.Values.SelectMany(node => node.NameServers).Where(subnet.Contains).Distinct()],
+            }
+            : null;
 
     /// <summary>Why nobody can have an address, or null: the network's own, the broadcast and the gateway address.</summary>
     public string? Reserved(IPAddress address)
@@ -71,6 +72,9 @@ internal readonly struct AddressPool
             return "this is the broadcast address";
         return address.Equals(_gateway) ? "this is the gateway address" : null;
     }
+
+    /// <summary>Never chosen, but given to whoever asks for them.</summary>
+    public IReadOnlyCollection<IPAddress> Avoided { get; init; } = [];
 
     public bool IsHalfTaken
     {
@@ -108,7 +112,7 @@ internal readonly struct AddressPool
         if (last is not null && Contains(last) && Prefixes.Offset(_prefix, last) is var offset && offset >= _first && offset < _last)
             start = offset + 1;
         // Three addresses are reserved; of the others only those in the table can be in the way.
-        var tries = UInt128.Min(size, (UInt128)(_table.Entries.Count + _table.Pending.Count + 4));
+        var tries = UInt128.Min(size, (UInt128)(_table.Entries.Count + _table.Pending.Count + Avoided.Count + 4));
         for (UInt128 i = 0; i < tries; i++)
         {
             var address = Prefixes.At(_prefix, _first + ((start - _first + i) % size));
@@ -120,7 +124,7 @@ internal readonly struct AddressPool
 
     private bool IsFree(IPAddress address, long nowUnixMs, TimeSpan quarantine, bool sparesPending = true)
     {
-        if (sparesPending && _table.Pending.Contains(address) || Reserved(address) is not null)
+        if (sparesPending && _table.Pending.Contains(address) || Reserved(address) is not null || Avoided.Contains(address))
             return false;
         if (!_table.Entries.TryGetValue(address, out var entry))
             return true;
@@ -135,7 +139,7 @@ internal readonly struct AddressPool
         foreach (var (address, entry) in _table.Entries)
         {
             if (entry.Owner is not null || entry.FreedAtUnixMs >= freedAt || !Contains(address)
-                || _table.Pending.Contains(address) || Reserved(address) is not null)
+                || _table.Pending.Contains(address) || Reserved(address) is not null || Avoided.Contains(address))
                 continue;
             var offset = Prefixes.Offset(_prefix, address);
             if (offset >= _first && offset <= _last)

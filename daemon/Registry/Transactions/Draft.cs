@@ -109,7 +109,7 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
         if (State.Waiting.Count > 0)
             throw Recovering();
         var table = State.Addresses(network.Id);
-        var (pool4, pool6) = (AddressPool.V4(table, network), AddressPool.V6(table, network));
+        var (pool4, pool6) = (AddressPool.Of(table, Snapshot, network, v6: false), AddressPool.Of(table, Snapshot, network, v6: true));
         // Checked before anything is taken: a refusal must leave no trace.
         CheckWanted(table, pool4, network, wanted4, field4, network.Subnet4, reserveOf);
         CheckWanted(table, pool6, network, wanted6, field6, network.Subnet6, reserveOf);
@@ -143,7 +143,7 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
             throw Recovering();
         var table = State.Addresses(network.Id);
         var isIp4 = wanted.AddressFamily == System.Net.Sockets.AddressFamily.InterNetwork;
-        CheckWanted(table, isIp4 ? AddressPool.V4(table, network) : AddressPool.V6(table, network), network, wanted, field,
+        CheckWanted(table, AddressPool.Of(table, Snapshot, network, v6: !isIp4), network, wanted, field,
             isIp4 ? network.Subnet4 : network.Subnet6, reserveOf: null);
         Take(table, network, wanted, ownerKey);
         Free(network.Id, before);
@@ -225,7 +225,7 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
     {
         var table = State.Addresses(network.Id);
         if (State.Waiting.Count > 0
-            || (v6 ? AddressPool.V6(table, network) : AddressPool.V4(table, network)) is not { IsHalfTaken: false } pool
+            || AddressPool.Of(table, Snapshot, network, v6) is not { IsHalfTaken: false } pool
             || pool.Next(v6 ? table.Last6 : table.Last4, NowUnixMs, quarantine) is not { } address)
             return false;
         Take(table, network, address, ownerKey: "");

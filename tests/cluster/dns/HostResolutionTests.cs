@@ -96,6 +96,38 @@ public sealed class HostResolutionTests : IDisposable
         JsonNode DnsPart() => _office.Node.CliJson("status")["parts"]!.AsArray().Single(part => (string?)part!["name"] == "dns")!;
     }
 
+    [Theory]
+    [InlineData("10.73.0.200", "10.73.0.201", "--ip")]
+    [InlineData("fd73::c8", "fd73::c9", "--ip6")]
+    public void A_later_name_server_inside_a_subnet_is_reached_outside_until_a_container_has_its_address(string server, string neighbour,
+        string option)
+    {
+        var network = server.Contains(':') ? "six" : "front";
+        if (network == "six")
+        {
+            _office.Node.Cli("network", "create", "--subnet6", "fd73::/64", network);
+            _office.Client.Attach(network);
+        }
+        Commands.Run("ip", "-n", _office.Cluster.Outside, "address", "add", server, "dev", "lo").Succeeded();
+        using var outside = _office.Serve(server, question => question.From([IPAddress.Parse("203.0.1.1")]));
+        _office.Cluster.Attach("next", _office.Node, network, null, option, neighbour);
+
+        File.WriteAllText(_office.ResolvConf, $"nameserver {server}\noptions timeout:1 attempts:1\n");
+
+        Wait.Until("the host reaches the server", () => _office.Resolve("host", "first.example") == "203.0.1.1",
+            seen: () => Commands.In(_office.Node.Netns, "ip", "route", "get", server).Text);
+        Assert.All(Libraries, library => Assert.Equal("203.0.1.1", _office.Resolve(library, $"{library}.example")));
+        // As Docker's resolver asks.
+        Assert.Equal("203.0.1.1", _office.Client.Exec("dig", "+short", "+tries=1", $"@{server}", "direct.example").Text);
+        Commands.In(_office.Node.Netns, "ping", "-c1", "-W2", neighbour).Succeeded();
+        Assert.DoesNotContain(JsonNode.Parse(_office.Node.TryCli("doctor", "--json").Output)!["findings"]!.AsArray(),
+            finding => (string?)finding!["severity"] == "error");
+
+        var inside = _office.Cluster.Attach("dns", _office.Node, network, null, option, server);
+        using var own = new MisbehavingServer(inside.Netns, IPAddress.Parse(server), question => question.From([new([203, 0, 2, 1])]));
+        Assert.Equal(("203.0.2.1", "203.0.2.1"), (_office.Resolve("host", "second.example"), _office.Resolve("glibc", "third.example")));
+    }
+
     /// <summary>A server's records, each with a delay. It loses the first query for two of its names after each change.</summary>
     private sealed class Zone
     {

@@ -175,7 +175,7 @@ public sealed class MisbehavingServer : IDisposable
         {
             while (true)
             {
-                var received = await socket.ReceiveFromAsync(buffer, SocketFlags.None, new IPEndPoint(IPAddress.Any, 0));
+                var received = await socket.ReceiveFromAsync(buffer, SocketFlags.None, socket.LocalEndPoint!);
                 _ = SendLaterAsync(Decide(buffer[..received.ReceivedBytes], tcp: false),
                     answer => socket.SendToAsync(answer, SocketFlags.None, received.RemoteEndPoint));
             }

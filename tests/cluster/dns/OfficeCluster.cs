@@ -48,7 +48,7 @@ public sealed class OfficeCluster : IDisposable
 
     public Container Client { get; }
 
-    private string ResolvConf => Path.Combine(Node.Directory, "resolv.conf");
+    public string ResolvConf => Path.Combine(Node.Directory, "resolv.conf");
 
     public MisbehavingServer Serve(string address, Func<ServedQuestion, ServedAnswer> behaviour) =>
         new(Cluster.Outside, IPAddress.Parse(address), behaviour);

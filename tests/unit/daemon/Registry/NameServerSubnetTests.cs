@@ -38,6 +38,17 @@ public sealed class NameServerSubnetTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Their_addresses_are_assigned_only_on_request()
+    {
+        await _fixture.Registry.Networks.CreateAsync(new() { Name = "app", Subnet = "10.96.0.8/29", AllowOverlap = true });
+
+        var automatic = await _fixture.Registry.Services.CreateAsync(new() { Name = "web", Network = "app" });
+        var wanted = await _fixture.Registry.Services.CreateAsync(new() { Name = "dns", Network = "app", Vip = "10.96.0.10" });
+
+        Assert.Equal(("10.96.0.11", "10.96.0.10"), ($"{automatic.Value.Vip4}", $"{wanted.Value.Vip4}"));
+    }
+
+    [Fact]
     public async Task A_server_may_be_meant_to_run_in_the_network()
     {
         var request = new NetworkCreateRequest { Name = "app", Subnet = "10.96.0.0/24", AllowOverlap = true };
