@@ -16,7 +16,7 @@ public static class ResolvConf
     private const string Mark = "# written by overlaynetd", OwnersMark = "# for endpoints";
 
     // MAXNS of glibc and musl.
-    private const int MaxServers = 3;
+    public const int MaxServers = 3;
     private static readonly Lock Gate = new();
 
     /// <param name="local">This node's endpoints, without those that are being removed.</param>

@@ -8,5 +8,6 @@ internal sealed class PendingClients
     public void Set(IEnumerable<PendingClient> clients) =>
         _byAddress = clients.DistinctBy(client => client.Address).ToDictionary(client => ClientAddress.From(client.Address));
 
-    public PendingClient? Find(in ClientAddress client) => _byAddress.TryGetValue(client, out var pending) ? pending : null;
+    public PendingClient? Find(in ClientAddress client) =>
+        _byAddress is { Count: > 0 } all && all.TryGetValue(client, out var pending) ? pending : null;
 }

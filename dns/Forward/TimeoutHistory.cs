@@ -56,7 +56,11 @@ internal sealed class TimeoutHistory(TimeProvider time)
         lock (_lock)
         {
             _answers++;
-            _timeouts.RemoveAll(one => AreSiblings(one.Query, query));
+            for (var i = _timeouts.Count - 1; i >= 0; i--)
+            {
+                if (AreSiblings(_timeouts[i].Query, query))
+                    _timeouts.RemoveAt(i);
+            }
         }
     }
 

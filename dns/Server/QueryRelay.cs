@@ -30,7 +30,7 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
     public async Task<(byte[]? Answer, bool Failed)> AskAsync(ClientResolver resolver, RelayedQuery relayed,
         Func<Task<ClientResolver?>> openUdp)
     {
-        var (query, tcp, withheld, isNoNeighbour) = relayed;
+        var (query, tcp, withheld, name, neighbours) = relayed;
         using var socket = resolver.Socket;
         if (socket is null || (withheld == WithheldAnswer.MailOfAlias && resolver.Upstreams != ClientUpstreams.Own))
             return (null, false);
@@ -39,8 +39,9 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
             : resolver.Upstreams == ClientUpstreams.Either ? Accepted.ExistingNames
             : Accepted.All;
         // The resolver would pass the name to the host's servers. A node's name is asked anyway: its namesake may have just started.
-        if (accepted == Accepted.OwnRecords
-            && (!resolver.HasOtherNetworks || (withheld != WithheldAnswer.Node && resolver.HasListedNeighbours && isNoNeighbour)))
+        if (accepted == Accepted.OwnRecords && (!resolver.HasOtherNetworks
+            || (withheld != WithheldAnswer.Node && resolver.HasListedNeighbours
+                && neighbours?.Excludes(name!, resolver.OtherAddresses) == true)))
             return (null, false);
         using var timeout = new CancellationTokenSource(accepted switch
         {

@@ -11,9 +11,6 @@ namespace OverlayNet.Daemon.Runtimes.Cni;
 /// <summary>What ADD answers, in the form of the configuration's version.</summary>
 internal static class CniResult
 {
-    // MAXNS of glibc and musl.
-    private const int MaxNameServers = 3;
-
     /// <summary>podman names its namespaces netns-UUID, and adds the host's DNS settings to those of the result.</summary>
     public static bool IsForPodman(string netns) =>
         Path.GetFileName(netns).Split('-', 2) is ["netns", var id] && Guid.TryParseExact(id, "D", out _);
@@ -38,7 +35,7 @@ internal static class CniResult
         Family(endpoint.Address6, network.Subnet6, network.Gateway6);
         var servers = new[] { network.Gateway4, network.Gateway6 }.OfType<IPAddress>().Select(address => address.ToString()).ToList();
         // musl asks all servers at once, and the host's would deny the cluster's names. It does not read past the third.
-        while (IsForPodman(netns) && servers.Count is > 0 and < MaxNameServers)
+        while (IsForPodman(netns) && servers.Count is > 0 and < ResolvConf.MaxServers)
             servers.Add(servers[0]);
         result["dns"] = new JsonObject
         {

@@ -27,8 +27,6 @@ internal sealed record ContainerEndpoint(Endpoint Endpoint, DockerContainerEndpo
 /// <param name="endpoints">All of the container's endpoints.</param>
 internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container, IReadOnlyList<ContainerEndpoint> endpoints)
 {
-    private const string NodeResolver = "169.254.53.53", NodeResolver6 = "fd6f:7665:726c:53::53";
-
     /// <returns>The change (null: none), and a setting that could not be applied (null: none).</returns>
     public (EndpointUpdateRequest? Change, string? Problem) For(ContainerEndpoint attached, RuntimeState state)
     {
@@ -115,10 +113,11 @@ internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container
     [
         .. (container.HostConfig?.Dns ?? []).Select(text => IPAddress.TryParse(text, out var address) ? address : null).OfType<IPAddress>()
             .Where(address => !IPAddress.IsLoopback(address) && !address.IsIPv6LinkLocal
-                && $"{address}" is not (NodeResolver or NodeResolver6)),
+                && !NodeResolver.DefaultAddresses.Contains(address)),
     ];
 
-    private bool IsNodeResolverFirst => container.HostConfig?.Dns is [NodeResolver or NodeResolver6, ..];
+    private bool IsNodeResolverFirst => container.HostConfig?.Dns is [var first, ..]
+        && NodeResolver.DefaultAddresses.Contains(Prefixes.ParseAddress(first));
 
     /// <summary>With CNI, the container asks its <c>--dns</c> servers itself, and only IPv4 queries can be redirected.</summary>
     private string? DroppedNameServers() => container.HostConfig?.Dns is [_, ..] servers && !IsNodeResolverFirst

@@ -250,9 +250,6 @@ internal sealed class TraceRun(NodeView node, Func<string, string, string, Task<
 
     private static int NamespacePort(string path) => NamespaceReading.Of(path)?.Link(ObjectNames.Tunnel)?.Vxlan?.Port ?? 4789;
 
-    private static HashSet<IPAddress> Resolvers(Network network) =>
-        [.. new[] { network.Gateway4, network.Gateway6 }.OfType<IPAddress>(), .. Fixed];
-
-    /// <summary>The resolver's fixed addresses, as they are unless the daemon's configuration says otherwise.</summary>
-    private static IPAddress[] Fixed { get; } = [IPAddress.Parse("169.254.53.53"), IPAddress.Parse("fd6f:7665:726c:53::53")];
+    public static HashSet<IPAddress> Resolvers(Network network) =>
+        [.. new[] { network.Gateway4, network.Gateway6 }.OfType<IPAddress>(), .. NodeResolver.DefaultAddresses];
 }

@@ -97,8 +97,7 @@ internal static class AddressChecks
     /// <param name="ask">Asks a name server that is not ours for the cluster's names.</param>
     public static IEnumerable<Diagnosed> Resolver(Endpoint endpoint, Network network, string? resolvConf, Func<IPAddress, Stranger> ask)
     {
-        HashSet<IPAddress> ours = [.. new[] { network.Gateway4, network.Gateway6 }.OfType<IPAddress>(), IPAddress.Parse("169.254.53.53"),
-            IPAddress.Parse("fd6f:7665:726c:53::53")];
+        var ours = TraceRun.Resolvers(network);
         if (TraceWalk.Resolver(endpoint.Name, resolvConf, ours, ask) is not { Ok: false } hop)
             yield break;
         var file = $"/etc/netns/{Path.GetFileName(endpoint.Netns)}/resolv.conf";

@@ -36,7 +36,7 @@ internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnu
 
     private string Remedy(SourcePort port) =>
         Holder(port) is not null ? "choose another host port: that service gets this port's traffic on every node"
-        : port is { IsOnAllAddresses: true, Published: { } range } && range.First <= DnsPort && DnsPort < range.First + range.Count
+        : port is { IsOnAllAddresses: true, Published: { } range } && range.Contains(DnsPort)
             ? $"limit the mapping (-p {port}) to one address of the host, as in 192.0.2.1:53:53; otherwise the container does not " +
                 "start, because the node's resolver has port 53 on 169.254.53.53"
             : $"keep it in the container's ports (-p {port}), where it applies to the container's own host";
@@ -44,7 +44,7 @@ internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnu
     private (Service Service, int Port)? Holder(SourcePort port) => (
         from other in foreign
         from used in other.Ports
-        where port.Published is { } range && used.Published >= range.First && used.Published < range.First + range.Count
+        where port.Published?.Contains(used.Published) == true
             && port.Protocol == (used.Protocol == PortProtocol.Udp ? "udp" : "tcp")
         select ((Service, int)?)(other, used.Published)).FirstOrDefault();
 

@@ -1,0 +1,11 @@
+using System.Net;
+
+namespace OverlayNet.Contracts;
+
+/// <summary>The DNS resolver that every node runs.</summary>
+public static class NodeResolver
+{
+    /// <summary>The default of the setting <c>dns.addresses</c>.</summary>
+    public static IReadOnlyList<IPAddress> DefaultAddresses { get; } =
+        [IPAddress.Parse("169.254.53.53"), IPAddress.Parse("fd6f:7665:726c:53::53")];
+}
