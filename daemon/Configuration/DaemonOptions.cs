@@ -48,7 +48,14 @@ public sealed class DaemonOptions
     /// <summary>Age at which the tunnel's key is replaced; zero: never.</summary>
     public TimeSpan TunnelRotation { get; set; }
     public IReadOnlyList<IPEndPoint> Upstreams { get; set; } = [];
-    public string ResolvConf { get; set; } = "/etc/resolv.conf";
+    public string ResolvConf
+    {
+        get;
+        set => (field, HasResolvConf) = (value, true);
+    } = "/etc/resolv.conf";
+
+    /// <summary><see cref="ResolvConf"/> was set, if only to its default.</summary>
+    internal bool HasResolvConf { get; private set; }
     public IReadOnlyList<DnsDomainUpstreams> DomainUpstreams { get; set; } = [];
 
     /// <summary>Every n-th DNS query is logged; 0: none.</summary>

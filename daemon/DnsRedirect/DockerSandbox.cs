@@ -46,6 +46,7 @@ internal sealed class DockerSandbox(RedirectedContainer container, NetworkNamesp
         var otherLinks = OtherLinks().FindAll(link => link.IsUp);
         if (IsIsolated(otherLinks.Count > 0))
             return null;
+        var swarmLinks = Container.Links.Where(link => link.IsOfSwarm).Select(link => (link.Address, link.Subnet.PrefixLength)).ToList();
         var socket = new Socket(AddressFamily.InterNetwork, type, ProtocolType.Unspecified);
         try
         {
@@ -53,12 +54,12 @@ internal sealed class DockerSandbox(RedirectedContainer container, NetworkNamesp
             return new ClientResolver(socket, [new IPEndPoint(DockerDns.Resolver, DnsPorts.Standard)], Container switch
             {
                 { HasOwnUpstreams: true } => ClientUpstreams.Own,
-                { HasOwnUpstreams: false, IsInternal: false } when hasNodeUpstreams => ClientUpstreams.Node,
+                { HasOwnUpstreams: false, IsInternal: false } when hasNodeUpstreams || Container.HasHostUpstreams => ClientUpstreams.Node,
                 _ => ClientUpstreams.Host,
-            }, otherLinks.Count > 0)
+            }, otherLinks.Count + swarmLinks.Count > 0)
             {
-                OtherAddresses = AddressesOf(otherLinks),
-                HasListedNeighbours = true,
+                OtherAddresses = [.. AddressesOf(otherLinks), .. swarmLinks],
+                HasListedNeighbours = swarmLinks.Count == 0,
             };
         }
         catch

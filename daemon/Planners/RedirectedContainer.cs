@@ -14,6 +14,9 @@ public sealed record RedirectedContainer(string Netns, string? NetnsIdentity, IR
     /// <summary>An endpoint label that says whether the container was started with <c>--dns</c> (<see cref="OwnUpstreams"/>).</summary>
     public const string UpstreamsLabel = "overlaynet.docker.dns", OwnUpstreams = "own", DefaultUpstreams = "default";
 
+    /// <summary>Instead of <see cref="DefaultUpstreams"/>, if the runtime's default is known to be the host's servers.</summary>
+    public const string HostUpstreams = "host";
+
     /// <summary>An endpoint label with those <c>--dns</c> servers of a podman container that queries can be relayed to.</summary>
     public const string ServersLabel = "overlaynet.podman.dns";
 
@@ -25,6 +28,9 @@ public sealed record RedirectedContainer(string Netns, string? NetnsIdentity, IR
 
     /// <summary>It was started with <c>--dns</c>. Null: Docker has not said yet.</summary>
     public bool? HasOwnUpstreams { get; init; }
+
+    /// <summary>Its runtime would ask the host's servers, which this node's resolver can do as well.</summary>
+    public bool HasHostUpstreams { get; init; }
 
     /// <summary>Its namespace is not in /run/netns, where Docker puts none.</summary>
     public bool MayHaveDockerResolver { get; init; }
@@ -57,7 +63,7 @@ public sealed record RedirectedContainer(string Netns, string? NetnsIdentity, IR
             if (endpoint.Address4 is { } address
                 && snapshot.Networks.GetValueOrDefault(endpoint.NetworkId) is { Subnet4: { } subnet, Gateway4: { } gateway } network)
                 links.Add(new RedirectLink(endpoint.NetworkId, subnet, gateway, address, MacAddress.Parse(endpoint.Mac),
-                    endpoint.State == EndpointState.Starting, network.Gateway6));
+                    endpoint.State == EndpointState.Starting, network.Gateway6, network.Labels.ContainsKey(RuntimeLabels.SwarmNetwork)));
         }
         var docker = all.Find(RuntimeLabels.IsConfiguredByRuntime);
         var upstreams = all.Select(endpoint => endpoint.Labels.GetValueOrDefault(UpstreamsLabel)).OfType<string>().FirstOrDefault();
@@ -73,13 +79,14 @@ public sealed record RedirectedContainer(string Netns, string? NetnsIdentity, IR
             MayBeOnBridge = all.Exists(HasDnsFromPlugin),
             IsInternal = all.TrueForAll(endpoint => snapshot.Networks.GetValueOrDefault(endpoint.NetworkId)?.Internal != false),
             HasOwnUpstreams = upstreams is null ? null : upstreams == OwnUpstreams,
+            HasHostUpstreams = upstreams == HostUpstreams,
         };
     }
 
     public bool Equals(RedirectedContainer? other) => other is not null && Links.SequenceEqual(other.Links)
         && BridgeAddresses.SequenceEqual(other.BridgeAddresses) && OwnServers.SequenceEqual(other.OwnServers)
-        && (Netns, NetnsIdentity, IsAttachedByDocker, IsInternal, HasOwnUpstreams)
-        == (other.Netns, other.NetnsIdentity, other.IsAttachedByDocker, other.IsInternal, other.HasOwnUpstreams);
+        && (Netns, NetnsIdentity, IsAttachedByDocker, IsInternal, HasOwnUpstreams, HasHostUpstreams)
+        == (other.Netns, other.NetnsIdentity, other.IsAttachedByDocker, other.IsInternal, other.HasOwnUpstreams, other.HasHostUpstreams);
 
     public override int GetHashCode() => Netns.GetHashCode(StringComparison.Ordinal);
 
@@ -92,5 +99,6 @@ public sealed record RedirectedContainer(string Netns, string? NetnsIdentity, IR
 
 /// <summary>A container's IPv4 attachment to one network.</summary>
 /// <param name="IsAttaching">Its interface may not be in the container yet.</param>
+/// <param name="IsOfSwarm">Swarm has names of its own on the network, which only Docker's resolver knows.</param>
 public sealed record RedirectLink(string NetworkId, IPNetwork Subnet, IPAddress Gateway, IPAddress Address, MacAddress Mac,
-    bool IsAttaching, IPAddress? Gateway6 = null);
+    bool IsAttaching, IPAddress? Gateway6 = null, bool IsOfSwarm = false);

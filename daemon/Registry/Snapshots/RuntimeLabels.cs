@@ -17,6 +17,9 @@ public static class RuntimeLabels
     /// <summary>The container's id, once podman's API has confirmed that the container is podman's.</summary>
     public const string PodmanContainer = "overlaynet.podman.container";
 
+    /// <summary>On a network that was created through the Swarm plugin: its ID in the swarm.</summary>
+    public const string SwarmNetwork = "overlaynet.docker.swarm";
+
     /// <summary>The id that a registration through Consul's API gave the service.</summary>
     public const string ConsulId = "consul.id";
 

@@ -89,8 +89,9 @@ internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container
         var labels = RuntimeStates.With(attached.Endpoint.Labels, state);
         labels[attached.IdLabel] = container.Id;
         if (container.HostConfig is { } host)
-            labels[RedirectedContainer.UpstreamsLabel] =
-                host.Dns is { Count: > 0 } ? RedirectedContainer.OwnUpstreams : RedirectedContainer.DefaultUpstreams;
+            labels[RedirectedContainer.UpstreamsLabel] = host.Dns is { Count: > 0 } ? RedirectedContainer.OwnUpstreams
+                : container.UsesHostServers ? RedirectedContainer.HostUpstreams
+                : RedirectedContainer.DefaultUpstreams;
         if (attached.IsFromPodmanPlugin && RelayedNameServers() is [_, ..] servers)
             labels[RedirectedContainer.ServersLabel] = string.Join(',', servers);
         return labels.ToHashSet().SetEquals(attached.Endpoint.Labels) ? null : labels;

@@ -41,7 +41,7 @@ internal sealed class DockerClaims(NodeAgent agent, ContainerConnections connect
             ? snapshot.Networks.GetValueOrDefault(bound)
             : snapshot.Find(Kinds.Network, DnsLabel.From(connection.NetworkName)).Value;
         // Swarm chooses its tasks' addresses, and moves them between nodes.
-        if (network is null || network.Labels.ContainsKey(SwarmDriver.NetworkLabel))
+        if (network is null || network.Labels.ContainsKey(RuntimeLabels.SwarmNetwork))
             return null;
         var (ip, ip6) = (Address(settings.IPAMConfig?.IPv4Address), Address(settings.IPAMConfig?.IPv6Address));
         return new RestartClaim(network.Id, connection.ContainerId, ip, ip6) { IsDocker = true, IsNew = connection.IsNew };

@@ -48,6 +48,9 @@ internal sealed partial class DockerFollower : IAsyncDisposable
         _containers = new ContainerFollower(Name, agent, matched, _connection, time, logger, _stop.Token)
         {
             Refreshed = PublishNeighbours,
+            Inspect = async (id, stop) => await docker.ContainerAsync(id, stop) is { } container
+                ? container with { UsesHostServers = DockerResolvConf.UsesHostServers(container.ResolvConfPath) }
+                : null,
         };
         _bindings = bindings;
         _repair = new DockerEndpointRepair(agent, endpoints, bindings, _containers, time, logger);

@@ -13,6 +13,7 @@ internal sealed record DockerVersion
 internal sealed record DockerIpamConfig
 {
     public string? Subnet { get; init; }
+    public string? IPRange { get; init; }
     public string? Gateway { get; init; }
 }
 
@@ -159,6 +160,11 @@ internal sealed record DockerContainer
     public DockerHostConfig? HostConfig { get; init; }
     public DockerContainerState? State { get; init; }
     public DockerContainerNetworks? NetworkSettings { get; init; }
+    public string? ResolvConfPath { get; init; }
+
+    /// <summary>See <see cref="DockerResolvConf"/>.</summary>
+    [JsonIgnore]
+    public bool UsesHostServers { get; init; }
 
     /// <summary>For the infra container of a podman pod, the pod's other containers that count; otherwise null.</summary>
     [JsonIgnore]

@@ -92,6 +92,8 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
                 "check that dockerd is running and that the setting docker.socket in overlaynetd.yaml is correct");
         foreach (var problem in _follower.Problems)
             yield return Finding("warning", "docker.container", "containers", problem, null, null);
+        foreach (var (network, problem) in _mirror.SwarmProblems)
+            yield return Finding("warning", "docker.network", network, problem, null, null);
         foreach (var (network, reason) in _mirror.Missing)
             yield return Finding("warning", "docker.network", network, "the network could not be created in Docker on this host", reason,
                 "rename or remove the conflicting Docker network, or use the overlay network only with 'overlaynet attach'");

@@ -29,6 +29,9 @@ internal sealed partial class NetworkMirror(
     /// <summary>Networks of the cluster that this Docker does not have, each with the reason.</summary>
     public IReadOnlyDictionary<string, string> Missing { get; private set; } = new Dictionary<string, string>();
 
+    /// <summary>Networks of the Swarm plugin that will not work as they are.</summary>
+    public IReadOnlyList<(string Network, string Problem)> SwarmProblems { get; private set; } = [];
+
     /// <summary>Whether an event about a container calls for a sync.</summary>
     public bool IsAffectedBy(DockerEvent entry) => swarm.IsActive && entry.Action is "start" or "connect" or "disconnect";
 
@@ -41,14 +44,16 @@ internal sealed partial class NetworkMirror(
         {
             var (all, containers) = (await docker.NetworksAsync(cancellation), await connections.ListAsync(cancellation));
             var ours = all.FindAll(IsOurs);
-            _isOutsideSwarm = agent.Follower.Current.Networks.Values.Any(network => network.Labels.ContainsKey(SwarmDriver.NetworkLabel))
+            _isOutsideSwarm = agent.Follower.Current.Networks.Values.Any(network => network.Labels.ContainsKey(RuntimeLabels.SwarmNetwork))
                 && !await connections.IsInSwarmAsync(cancellation);
             foreach (var network in ours)
                 Recover(network);
-            await swarm.SyncAsync(ours, containers, cancellation);
+            await swarm.SyncAsync(
+                [.. from network in all let id = bindings.Find(network.Id) where id is not null select new LinkedNetwork(network, id)],
+                containers, agent.Follower.Current.Networks.ContainsKey, cancellation);
             foreach (var network in ours)
             {
-                if (await FollowAsync(network, all, containers, cancellation))
+                if (await FollowAsync(network, containers, cancellation))
                     all.Remove(network);
             }
             var removed = bindings.All.Keys.Except(all.Select(network => network.Id)).Where(bindings.IsSettled).ToHashSet();
@@ -56,6 +61,7 @@ internal sealed partial class NetworkMirror(
                 await ForgetAsync(id, cancellation);
             await CreateMissingAsync(all, removed, containers, cancellation);
             await ReconnectStoppedAsync(all, containers, cancellation);
+            SwarmProblems = [.. from network in all let text = SwarmProblem(network) where text is not null select (network.Name, text)];
         }
         finally
         {
@@ -109,7 +115,12 @@ internal sealed partial class NetworkMirror(
     public void Dispose() => _syncing.Dispose();
 
     /// <summary>Swarm adds its networks to Docker itself, and takes them away when the host leaves.</summary>
-    private bool IsOfSwarm(Network network) => !_isOutsideSwarm && network.Labels.ContainsKey(SwarmDriver.NetworkLabel);
+    private bool IsOfSwarm(Network network) => !_isOutsideSwarm && network.Labels.ContainsKey(RuntimeLabels.SwarmNetwork);
+
+    private string? SwarmProblem(DockerNetwork docker) => Linked(docker.Id) is not { } network || !IsOfSwarm(network) ? null
+        : IsOurs(docker) ? "containers from before this host joined the swarm keep a local network of this name, which hides the " +
+            "swarm's; remove them, or disconnect them from it"
+        : SwarmDriver.RangeProblem(docker, network);
 
     private bool IsOurs(DockerNetwork network) => network.Driver == driver && network.Scope == "local";
 
@@ -159,8 +170,7 @@ internal sealed partial class NetworkMirror(
     }
 
     /// <returns>True: the Docker network was removed.</returns>
-    private async Task<bool> FollowAsync(DockerNetwork network, List<DockerNetwork> all, List<ContainerConnection> containers,
-        CancellationToken cancellation)
+    private async Task<bool> FollowAsync(DockerNetwork network, List<ContainerConnection> containers, CancellationToken cancellation)
     {
         if (bindings.Find(network.Id) is null)
             return false;
@@ -169,9 +179,8 @@ internal sealed partial class NetworkMirror(
         await CompleteAsync(network, cancellation);
         if (IsOfSwarm(known))
         {
-            // A stopped container would not find the swarm's network in place of this one.
+            // Docker 25 and newer use this one for the swarm's tasks while it exists. But a stopped container would not find the swarm's.
             return network.Labels?.ContainsKey(ManagedLabel) == true
-                && all.Exists(other => other.Name == network.Name && other.Scope == "swarm")
                 && !containers.Exists(entry => entry.Endpoint.NetworkID == network.Id)
                 && await RemoveAsync(network, "the swarm provides it", cancellation);
         }

@@ -11,9 +11,6 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 /// </summary>
 internal sealed class SwarmDriver(NodeAgent agent)
 {
-    /// <summary>Label of a network of the swarm's: its id there. Docker has it from the swarm, not from us.</summary>
-    public const string NetworkLabel = "overlaynet.docker.swarm";
-
     public async Task<AllocateNetworkResponse> AllocateNetworkAsync(AllocateNetworkRequest request)
     {
         var options = request.Options ?? [];
@@ -28,8 +25,17 @@ internal sealed class SwarmDriver(NodeAgent agent)
             await agent.Registry.DeleteNetworkAsync(network.Id, CancellationToken.None);
     }
 
-    private Network? Find(string swarmId) =>
-        agent.Follower.Current.Networks.Values.FirstOrDefault(known => known.Labels.GetValueOrDefault(NetworkLabel) == swarmId);
+    /// <summary>Swarm assigns addresses in turn, so that it reaches ours sooner or later unless its range ends before them.</summary>
+    /// <returns>Null: it cannot, or Docker does not say.</returns>
+    public static string? RangeProblem(DockerNetwork docker, Network network) =>
+        network is { Subnet4: { } subnet, IpRange4: { } ours } && docker.IPAM?.Config?.Find(pool => pool.Subnet == $"{subnet}") is { } pool
+        && Prefixes.Overlap(Prefixes.Parse(pool.IPRange ?? "") is var (address, length) ? Prefixes.Of(address, length) : subnet, ours)
+            ? $"Swarm will also assign addresses in {ours}, which has the node addresses and service VIPs, and those containers will " +
+                $"not start; create the network with --ip-range {Prefixes.Of(subnet.BaseAddress, subnet.PrefixLength + 1)}"
+            : null;
+
+    private Network? Find(string swarmId) => agent.Follower.Current.Networks.Values
+        .FirstOrDefault(known => known.Labels.GetValueOrDefault(RuntimeLabels.SwarmNetwork) == swarmId);
 
     private async Task<Network> CreateAsync(AllocateNetworkRequest request, Dictionary<string, string> options)
     {
@@ -39,7 +45,7 @@ internal sealed class SwarmDriver(NodeAgent agent)
             var (network, revision) = await agent.Registry.CreateNetworkAsync(wanted with
             {
                 IpRange = Prefixes.Parse(wanted.Subnet!) is var (address, length) ? LastQuarter(Prefixes.Of(address, length)) : null,
-                Labels = new() { [NetworkLabel] = request.NetworkID },
+                Labels = new() { [RuntimeLabels.SwarmNetwork] = request.NetworkID },
             }, CancellationToken.None);
             await agent.Follower.WaitForAsync(revision, CancellationToken.None);
             return network;
@@ -53,7 +59,7 @@ internal sealed class SwarmDriver(NodeAgent agent)
         }
     }
 
-    /// <summary>Swarm assigns addresses from the start of the subnet, so node addresses and service VIPs come from its end.</summary>
+    /// <summary>Node addresses and service VIPs come from the end of the subnet. See <see cref="RangeProblem"/>.</summary>
     private static string LastQuarter(IPNetwork subnet) =>
         Prefixes.Of(Prefixes.At(subnet, Prefixes.LastOffset(subnet)), subnet.PrefixLength + 2).ToString();
 }
