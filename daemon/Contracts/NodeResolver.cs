@@ -8,4 +8,8 @@ public static class NodeResolver
     /// <summary>The default of the setting <c>dns.addresses</c>.</summary>
     public static IReadOnlyList<IPAddress> DefaultAddresses { get; } =
         [IPAddress.Parse("169.254.53.53"), IPAddress.Parse("fd6f:7665:726c:53::53")];
+
+    /// <summary>Where a network's containers reach it, unless that setting says otherwise.</summary>
+    public static HashSet<IPAddress> AddressesIn(Network network) =>
+        [.. new[] { network.Gateway4, network.Gateway6 }.OfType<IPAddress>(), .. DefaultAddresses];
 }

@@ -73,7 +73,12 @@ internal static class ImportDockerCommands
                 "host, which must be a Swarm manager.",
             Arity = ArgumentArity.ZeroOrMore
         };
-        var socket = Inputs.Text("--docker", $"Path of the Docker API socket. Default: a unix:// DOCKER_HOST, or {DockerSocket}.", "PATH");
+        var socket = new Option<string>("--docker")
+        {
+            Description = $"Path of the Docker API socket. Default: a unix:// DOCKER_HOST, or {DockerSocket}.",
+            HelpName = "PATH",
+            DefaultValueFactory = _ => DefaultSocket(),
+        };
         var stackFiles = Inputs.Texts("--compose-file", "File that the stack was deployed from. --override needs it for networks that " +
             "are external or have a 'name:'. Default: none.", "FILE");
         var stack = Inputs.Text("--stack", "Import only this stack. Default: all networks and services.", "NAME");
@@ -89,7 +94,7 @@ internal static class ImportDockerCommands
                     "add --override FILE, or leave it out");
             var texts = parsed.GetValue(files) is { Length: > 0 } given
                 ? [.. given.Select(file => (file, InputFiles.ReadOne(file)))]
-                : await AskAsync(parsed.GetValue(socket) ?? DefaultSocket(), cancellation);
+                : await AskAsync(parsed.GetValue(socket)!, cancellation);
             var (path, cluster) = (parsed.GetValue(overrideFile), await ReadClusterAsync(shell, parsed, cancellation));
             return Write(parsed, path, cluster, (into, problems) =>
             {

@@ -84,7 +84,7 @@ internal sealed class TraceRun(NodeView node, Func<string, string, string, Task<
     {
         if (target.Address is { } literal)
             return [literal];
-        if (TraceWalk.Resolver(endpoint.Name, ContainerFiles.ResolvConf(endpoint), Resolvers(network),
+        if (TraceWalk.Resolver(endpoint.Name, ContainerFiles.ResolvConf(endpoint), NodeResolver.AddressesIn(network),
             server => DnsProbe.AskStranger(client, server, node.Snapshot.ClusterDomain)) is { } resolver)
             hops.Add(resolver);
         if (DockerRedirect.Missing(endpoint) is { } missing)
@@ -249,7 +249,4 @@ internal sealed class TraceRun(NodeView node, Func<string, string, string, Task<
     }
 
     private static int NamespacePort(string path) => NamespaceReading.Of(path)?.Link(ObjectNames.Tunnel)?.Vxlan?.Port ?? 4789;
-
-    public static HashSet<IPAddress> Resolvers(Network network) =>
-        [.. new[] { network.Gateway4, network.Gateway6 }.OfType<IPAddress>(), .. NodeResolver.DefaultAddresses];
 }

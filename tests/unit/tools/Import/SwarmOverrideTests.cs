@@ -8,7 +8,8 @@ public sealed class SwarmOverrideTests : ImportFixture
          {"Name": "proxy", "Id": "n2", "Driver": "overlay", "IPAM": {}},
          {"Name": "shop_default", "Id": "n3", "Driver": "overlay", "IPAM": {}, "Labels": {"com.docker.stack.namespace": "shop"}},
          {"ID": "s1", "Spec": {"Name": "shop_web", "Labels": {"com.docker.stack.namespace": "shop"}, "TaskTemplate": {
-           "ContainerSpec": {"Env": ["A=1", "SLOT={{.Task.Slot}}"]}, "Networks": [{"Target": "n1"}, {"Target": "n2"}, {"Target": "n3"}]}}}]
+           "ContainerSpec": {"Env": ["A=1", "SLOT={{.Task.Slot}}"], "Labels": {"overlaynet.service": "extra"}},
+           "Networks": [{"Target": "n1"}, {"Target": "n2"}, {"Target": "n3"}]}}}]
         """;
 
     private string[] Arguments => ["swarm", Write("inspect.json", Inspected), "--override", PathOf("override.yaml")];
@@ -37,6 +38,7 @@ public sealed class SwarmOverrideTests : ImportFixture
                 external: true
 
             """, File.ReadAllText(PathOf("override.yaml")), StringComparison.Ordinal);
+        Assert.Contains("overlaynet.service: \"shop_web,extra\"", File.ReadAllText(PathOf("override.yaml")), StringComparison.Ordinal);
         Assert.DoesNotContain("assumes", notes, StringComparison.Ordinal);
         await Apply(output);
     }

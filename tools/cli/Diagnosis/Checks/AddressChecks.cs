@@ -97,7 +97,7 @@ internal static class AddressChecks
     /// <param name="ask">Asks a name server that is not ours for the cluster's names.</param>
     public static IEnumerable<Diagnosed> Resolver(Endpoint endpoint, Network network, string? resolvConf, Func<IPAddress, Stranger> ask)
     {
-        var ours = TraceRun.Resolvers(network);
+        var ours = NodeResolver.AddressesIn(network);
         if (TraceWalk.Resolver(endpoint.Name, resolvConf, ours, ask) is not { Ok: false } hop)
             yield break;
         var file = $"/etc/netns/{Path.GetFileName(endpoint.Netns)}/resolv.conf";

@@ -147,8 +147,7 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
             Labels = deploy?.Map("labels")?.Entries ?? [],
             HostUse = ComposeHostUse.Read(settings,
                 all.Select(other => other.Settings).Where(other => other.Text("network_mode") == $"service:{service.Name}"), project),
-            MemberOf = (settings.Map("labels")?.Text(OverrideFile.ServiceLabel) ?? "")
-                .Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries),
+            MemberOf = OverrideFile.ServicesIn(settings.Map("labels")),
         };
     }
 

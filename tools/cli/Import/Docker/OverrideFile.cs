@@ -17,6 +17,10 @@ internal static class OverrideFile
 
     private const UnixFileMode Mode = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.OtherRead;
 
+    /// <summary>The services that containers with these labels already join.</summary>
+    public static IReadOnlyList<string> ServicesIn(MapNode? labels) => (labels?.Text(ServiceLabel) ?? "")
+        .Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+
     /// <exception cref="CommandFailure">It was generated, and edited since.</exception>
     public static bool IsGenerated(string path, string text)
     {

@@ -110,12 +110,13 @@ internal sealed class SwarmImport(Imported into, List<Problem> problems)
             into.Note(mode.Place, $"the containers of '{name}' are started by Swarm, and OverlayNet does not start containers",
                 $"start them with Compose (see --override), Nomad or systemd, with the label '{OverrideFile.ServiceLabel}=" +
                     $"{DockerNames.Service(name)}'");
-        var hostName = spec.Map("TaskTemplate")!.Map("ContainerSpec")?.Text("Hostname") ?? "";
+        var container = spec.Map("TaskTemplate")!.Map("ContainerSpec");
+        var hostName = container?.Text("Hostname") ?? "";
         var hasTemplate = hostName.Contains("{{", StringComparison.Ordinal);
         if (hasTemplate)
             into.Note(service.Place, $"the host name '{hostName}' of '{name}' is a template that only Swarm expands",
                 "the file that --override writes removes it, so each container's host name is its short ID");
-        if (spec.Map("TaskTemplate")!.Map("ContainerSpec")?.List("Env").OfType<TextNode>()
+        if (container?.List("Env").OfType<TextNode>()
             .FirstOrDefault(variable => variable.Text.Contains("{{", StringComparison.Ordinal)) is { } template)
             into.Note(template.Place, $"the variable {template.Text.Split('=')[0]} of '{name}' is a template that only Swarm expands",
                 "give it a value in the stack file before you start the containers with Compose");
@@ -124,6 +125,7 @@ internal sealed class SwarmImport(Imported into, List<Problem> problems)
             Ports = ports,
             IsDnsrr = spec.Map("EndpointSpec")?.Text("Mode") == "dnsrr",
             Labels = Labels(spec),
+            MemberOf = OverrideFile.ServicesIn(container?.Map("Labels")),
             HasHostNameTemplate = hasTemplate,
         };
     }
