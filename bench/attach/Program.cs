@@ -8,24 +8,28 @@ using OverlayNet.ClusterTests.Harness;
 
 var runs = args.Contains("--quick") ? 20 : 200;
 using var cluster = Cluster.Start();
-// A name that does not exist yet is asked upstream.
-using var upstream = BackgroundProcess.In(cluster.Outside, "dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts",
-    "--bind-interfaces", $"--listen-address={Cluster.OutsideAddress}", "--address=/#/").Says("started");
 var manager = cluster.Nodes[0];
 manager.Cli("network", "create", "--subnet", "10.99.0.0/16", "--subnet6", "fd00:99::/64", "net");
 var gateway = new IPEndPoint(IPAddress.Parse("10.99.0.1"), 53);
 // One asker on every node, at home in a container there: resolver and VIP are reached the way containers reach them.
 var askers = cluster.Nodes.Select(node => new Asker(cluster.Attach($"ask{node.Index}", node, "net"), gateway)).ToList();
 
-var samples = new List<Sample>();
-BackgroundProcess? deadUpstream = null;
+// The two kinds of upstream server take turns, so that whatever changes with time affects both alike.
+var (live, dead) = (new List<Sample>(), new List<Sample>());
+var block = runs / 4;
+BackgroundProcess? upstream = null;
 for (var run = 0; run < 2 * runs; run++)
 {
-    if (run == runs)
+    var isDead = run / block % 2 == 1;
+    if (run % block == 0)
     {
-        // From here on, the upstream server takes queries and answers none.
-        upstream.End("TERM");
-        deadUpstream = BackgroundProcess.In(cluster.Outside, "socat", "-u", $"UDP-RECV:53,bind={Cluster.OutsideAddress}", "/dev/null");
+        // A name that does not exist yet is asked upstream. The dead server takes queries and answers none.
+        upstream?.End("TERM");
+        upstream?.Dispose();
+        upstream = isDead
+            ? BackgroundProcess.In(cluster.Outside, "socat", "-u", $"UDP-RECV:53,bind={Cluster.OutsideAddress}", "/dev/null")
+            : BackgroundProcess.In(cluster.Outside, "dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts",
+                "--bind-interfaces", $"--listen-address={Cluster.OutsideAddress}", "--address=/#/").Says("started");
     }
     var name = string.Create(CultureInfo.InvariantCulture, $"s{run}");
     var service = manager.CliJson("service", "create", "--network", "net", "--port", "80", name);
@@ -44,7 +48,7 @@ for (var run = 0; run < 2 * runs; run++)
     var returned = Stopwatch.GetTimestamp();
     // Each asker on a thread of its own; the slowest node counts.
     var seen = askers.AsParallel().WithDegreeOfParallelism(askers.Count).Select(asker => asker.Serving(name, address, vip)).ToList();
-    samples.Add(new Sample(
+    (isDead ? dead : live).Add(new Sample(
         Stopwatch.GetElapsedTime(started, returned).TotalMilliseconds,
         Math.Max(0, seen.Max(times => Stopwatch.GetElapsedTime(returned, times.Name).TotalMilliseconds)),
         Math.Max(0, seen.Max(times => Stopwatch.GetElapsedTime(returned, times.Vip).TotalMilliseconds))));
@@ -53,6 +57,6 @@ for (var run = 0; run < 2 * runs; run++)
 }
 foreach (var asker in askers)
     asker.Dispose();
-deadUpstream?.Dispose();
-Report.Print(samples[..runs], samples[runs..], args.Contains("--json"));
+upstream?.Dispose();
+Report.Print(live, dead, args.Contains("--json"));
 return 0;
