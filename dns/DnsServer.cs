@@ -149,7 +149,7 @@ public sealed partial class DnsServer : IDisposable
                 _kernel?.Clear();
 
             if (forwardChanged)
-                _forwarder.Apply(config.Forward, [.. config.FixedAddresses, .. config.Networks.SelectMany(n => n.ListenerAddresses)]);
+                _forwarder.Apply(config.Forward, config.FixedAddresses);
             _dispatcher.NamesChanged();
         }
     }

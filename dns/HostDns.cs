@@ -6,6 +6,9 @@ namespace OverlayNet.Dns;
 /// <summary>What the host's resolv.conf says at this moment. A file that cannot be read counts as empty.</summary>
 public static class HostDns
 {
+    /// <inheritdoc cref="ResolvConf.MaxServers"/>
+    public const int MaxServers = ResolvConf.MaxServers;
+
     /// <summary>Its name servers, and those behind a local stub resolver.</summary>
     public static IEnumerable<IPAddress> NameServers(string path)
     {
@@ -16,7 +19,7 @@ public static class HostDns
     public static HostSearch Search(string path)
     {
         var text = ResolvConf.ReadFile(path) ?? "";
-        return new HostSearch(ResolvConf.SearchDomains(text), ResolvConf.Ndots(text));
+        return new HostSearch(ResolvConf.SearchDomains(text, System.Net.Dns.GetHostName()), ResolvConf.Ndots(text));
     }
 }
 

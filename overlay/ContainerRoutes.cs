@@ -23,7 +23,7 @@ internal static class ContainerRoutes
         var metric = Metric + (uint)link;
         var wanted =
             from gateway in gateways
-            from destination in config.ResolverAddresses.Concat(network.Bypassed).Select(RuleParts.Only)
+            from destination in config.ResolverAddresses.Concat(network.Bypassed.Except([gateway])).Select(RuleParts.Only)
                 .Concat(network.PeerLinks.SelectMany(peer => peer.Theirs))
             where destination.BaseAddress.AddressFamily == gateway.AddressFamily
             select new Route { Destination = destination, Gateway = gateway, Interface = link, Metric = metric };

@@ -97,7 +97,7 @@ public sealed record OverlayNetwork
     /// </summary>
     public bool HostAccess { get; init; }
 
-    /// <summary>Addresses in the subnets that this node reaches outside the network: its own name servers.</summary>
+    /// <summary>The node's name servers that are in an overlay subnet, but have to be reached outside.</summary>
     public IReadOnlyList<IPAddress> Bypassed { get; init; } = [];
 
     /// <summary>A container of this node publishes ports on the host through this network.</summary>

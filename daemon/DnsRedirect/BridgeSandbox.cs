@@ -46,6 +46,7 @@ internal sealed class BridgeSandbox(RedirectedContainer container, NetworkNamesp
         {
             OtherAddresses = addresses,
             ReachesOutside = reachesOutside,
+            StopsAtFirstError = true,
         };
     }
 

@@ -14,9 +14,6 @@ public static class ResolvConf
 {
     private const string Root = "/etc/netns", FileName = "resolv.conf";
     private const string Mark = "# written by overlaynetd", OwnersMark = "# for endpoints";
-
-    // MAXNS of glibc and musl.
-    public const int MaxServers = 3;
     private static readonly Lock Gate = new();
 
     /// <param name="local">This node's endpoints, without those that are being removed.</param>
@@ -110,8 +107,8 @@ public static class ResolvConf
         string[] lines =
         [
             Mark,
-            .. networks.SelectMany(network => new[] { network.Gateway4, network.Gateway6 }).OfType<IPAddress>().Distinct().Take(MaxServers)
-                .Select(address => $"nameserver {address}"),
+            .. networks.SelectMany(network => new[] { network.Gateway4, network.Gateway6 }).OfType<IPAddress>().Distinct()
+                .Take(HostDns.MaxServers).Select(address => $"nameserver {address}"),
             $"search {string.Join(' ', search.Domains)}",
             ResolverOptions.Line(search.Options),
             $"{OwnersMark} {string.Join(' ', owners.Select(endpoint => endpoint.Id))}",

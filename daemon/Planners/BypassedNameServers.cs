@@ -17,15 +17,19 @@ internal static class BypassedNameServers
     {
         IPAddress[] found = network.Internal ? [] :
         [
-            .. servers.Where(server => SubnetAllocation.Subnets(network).Any(subnet => subnet.Contains(server))
-                && !MayServeDns(snapshot, network).Contains(server)),
+            // An internal network has no route to the outside, so its containers need one through their other networks.
+            .. servers.Where(server => Contains(network, server)
+                ? !MayServeDns(snapshot, network).Contains(server)
+                : snapshot.Networks.Values.Any(other => other.Internal && Contains(other, server))),
         ];
         return before?.SequenceEqual(found) == true ? before : found;
     }
 
+    private static bool Contains(Network network, IPAddress address) =>
+        SubnetAllocation.Subnets(network).Any(subnet => subnet.Contains(address));
+
     private static IEnumerable<IPAddress?> MayServeDns(Snapshot snapshot, Network network) =>
     [
-        network.Gateway4, network.Gateway6,
         .. snapshot.EndpointsOf(network).Where(endpoint => endpoint.Kind == EndpointKind.Container)
             .SelectMany(endpoint => new[] { endpoint.Address4, endpoint.Address6 }),
         .. snapshot.ServicesOf(network)

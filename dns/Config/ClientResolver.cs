@@ -5,7 +5,7 @@ namespace OverlayNet.Dns;
 
 /// <summary>The resolver that a client meant to ask before its query was redirected to this server: Docker's or podman's.</summary>
 /// <param name="Socket">Not connected yet; reaches <paramref name="Servers"/>. The receiver closes it. Null: none is running.</param>
-/// <param name="Servers">Where it listens. A UDP query goes to the next if one does not answer.</param>
+/// <param name="Servers">Where it listens. A query goes to the next if one fails.</param>
 /// <param name="Upstreams">Who answers the client's external names.</param>
 /// <param name="HasOtherNetworks">The client is also on networks whose names only that resolver knows.</param>
 public sealed record ClientResolver(Socket? Socket, IReadOnlyList<IPEndPoint> Servers, ClientUpstreams Upstreams, bool HasOtherNetworks)
@@ -15,6 +15,9 @@ public sealed record ClientResolver(Socket? Socket, IReadOnlyList<IPEndPoint> Se
 
     /// <summary>The names on those networks are among the server's <see cref="DnsNeighbour"/>s.</summary>
     public bool HasListedNeighbours { get; init; }
+
+    /// <summary>It passes on the first error of the host's servers, where the host itself would ask the next server.</summary>
+    public bool StopsAtFirstError { get; init; }
 
     /// <summary>One of those networks leads outside, so external names are forwarded even if the overlay networks are internal.</summary>
     public bool ReachesOutside { get; init; }

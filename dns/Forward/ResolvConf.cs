@@ -22,6 +22,9 @@ internal sealed record HostResolvers(IReadOnlyList<IPEndPoint> Servers, IReadOnl
 /// <summary>Reads resolv.conf(5).</summary>
 internal static class ResolvConf
 {
+    /// <summary>glibc and musl ignore further <c>nameserver</c> lines (MAXNS).</summary>
+    public const int MaxServers = 3;
+
     /// <summary>Where systemd-resolved and NetworkManager list the servers behind the one they put into resolv.conf.</summary>
     private static readonly string[] BehindStubs = ["/run/systemd/resolve/resolv.conf", "/run/NetworkManager/no-stub-resolv.conf"];
 
@@ -38,7 +41,7 @@ internal static class ResolvConf
     public static HostResolvers Read(string path, IReadOnlyCollection<IPAddress> own, Func<string, string?> read)
     {
         var said = Parse(read(path) ?? "");
-        IReadOnlyList<IPEndPoint> named = said.Servers.Count > 0 ? said.Servers : [LocalServer];
+        IReadOnlyList<IPEndPoint> named = said.Servers.Count > 0 ? [.. said.Servers.Take(MaxServers)] : [LocalServer];
         List<IPEndPoint> servers = [.. named.Where(server => !own.Contains(server.Address))];
         var isIndirect = servers.TrueForAll(server => IPAddress.IsLoopback(server.Address));
         return said with
@@ -52,9 +55,11 @@ internal static class ResolvConf
     }
 
     /// <summary>The domains of the last <c>search</c> or <c>domain</c> line that are valid host names.</summary>
-    public static List<string> SearchDomains(string text) =>
+    /// <param name="hostName">Without such a line, glibc searches its domain.</param>
+    public static List<string> SearchDomains(string text, string hostName = "") =>
     [
-        .. (text.Split('\n').Select(Words).LastOrDefault(words => words is ["search" or "domain", _, ..]) ?? []).Skip(1)
+        .. (text.Split('\n').Select(Words).LastOrDefault(words => words is ["search" or "domain", _, ..])
+                ?? hostName.Split('.', 2, StringSplitOptions.RemoveEmptyEntries)).Skip(1)
             .TakeWhile(word => word[0] is not ('#' or ';')).Select(word => word.TrimEnd('.'))
             .Where(domain => domain.Split('.')
                 .All(label => label.Length > 0 && label.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_'))),

@@ -125,7 +125,7 @@ internal sealed class ServerRace
         if (runner.Dialogue.IsDoubtful && (later is null || _kind == RaceKind.Ordered))
             return later is null ? _context.Options.UpstreamTry : _context.PreferredTimeout - runner.Age;
         if (_kind != RaceKind.Ordered)
-            return later is null ? server.Wait - runner.Age : TimeSpan.Zero;
+            return later is null && !IsFailing(runner) ? server.Wait - runner.Age : TimeSpan.Zero;
         if (server.IsLooping)
             return TimeSpan.Zero;
         // A name that the fallback does not know may be an internal one.
@@ -138,8 +138,11 @@ internal sealed class ServerRace
             (false, TimeoutPattern.OtherDomains) => _context.Options.UpstreamTry,
             _ => TimeSpan.Zero,
         };
-        return Min(timeout - runner.Age, server.UntilDown);
+        return Min(timeout - runner.Age, isAbsent ? server.UntilAbandoned : server.UntilDown);
     }
+
+    private static bool IsFailing(ServerRunner runner) =>
+        runner.Server.IsDown || runner.Server.Losses.IsLossy || runner.Timeouts != TimeoutPattern.None;
 
     /// <summary>All servers have failed. False: they are not asked again.</summary>
     private bool TryAgain()

@@ -66,17 +66,12 @@ internal sealed class Upstream
     public long Failed => Interlocked.Read(ref _failed);
 
     /// <summary>How much longer it may stay silent; <see cref="TimeSpan.MaxValue"/> if it is not a suspect.</summary>
-    public TimeSpan UntilDown
-    {
-        get
-        {
-            lock (_lock)
-            {
-                var timeout = _slowAnswer * 2 > _context.SilenceTimeout ? _slowAnswer * 2 : _context.SilenceTimeout;
-                return _suspectedAt is { } since ? timeout - _context.Time.GetElapsedTime(since) : TimeSpan.MaxValue;
-            }
-        }
-    }
+    public TimeSpan UntilDown => UntilSilentFor(_context.SilenceTimeout);
+
+    /// <summary>
+    /// How much longer it may turn out to have only become slow. Until then it is still asked first, and another server's NXDOMAIN waits.
+    /// </summary>
+    public TimeSpan UntilAbandoned => UntilSilentFor(_context.PreferredTimeout);
 
     /// <summary>The time after which a query is repeated (RFC 6298 §2, in milliseconds).</summary>
     public TimeSpan Wait
@@ -150,5 +145,14 @@ internal sealed class Upstream
         // Ever more rarely: the errors may all be for one domain.
         if (Interlocked.Increment(ref _rejections) is >= RejectionsToReport and var count && int.IsPow2(count + 1))
             Probes.CheckRejection();
+    }
+
+    private TimeSpan UntilSilentFor(TimeSpan least)
+    {
+        lock (_lock)
+        {
+            var timeout = _slowAnswer * 2 > least ? _slowAnswer * 2 : least;
+            return _suspectedAt is { } since ? timeout - _context.Time.GetElapsedTime(since) : TimeSpan.MaxValue;
+        }
     }
 }

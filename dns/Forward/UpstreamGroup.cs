@@ -21,7 +21,7 @@ internal sealed class UpstreamGroup(string domain, IReadOnlyList<Upstream> upstr
         : new DnsOutage(domain, [.. all.Select(one => (one.Endpoint,
             one.IsLooping ? UpstreamFault.Loop : one.IsDown ? UpstreamFault.Down : UpstreamFault.Rejecting))]);
 
-    /// <summary>The servers to ask now, in this order. Those that are down come last.</summary>
+    /// <summary>The servers to ask now, in this order. Those that have long been down come last.</summary>
     public IReadOnlyList<Upstream> InOrder()
     {
         var first = rotate && upstreams.Count > 0 ? (int)(Interlocked.Increment(ref _turn) % (uint)upstreams.Count) : 0;
@@ -36,12 +36,12 @@ internal sealed class UpstreamGroup(string domain, IReadOnlyList<Upstream> upstr
     private static List<Upstream> Usable(IReadOnlyList<Upstream> upstreams, int first)
     {
         var usable = new List<Upstream>(upstreams.Count);
-        foreach (var down in (ReadOnlySpan<bool>)[false, true])
+        foreach (var isAbandoned in (ReadOnlySpan<bool>)[false, true])
         {
             for (var i = 0; i < upstreams.Count; i++)
             {
                 var upstream = upstreams[(first + i) % upstreams.Count];
-                if (!upstream.IsLooping && upstream.IsDown == down && !usable.Contains(upstream))
+                if (!upstream.IsLooping && (upstream.UntilAbandoned <= TimeSpan.Zero) == isAbandoned && !usable.Contains(upstream))
                     usable.Add(upstream);
             }
         }

@@ -86,7 +86,7 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
             else if (redirected is not null && await open(client.ToIPAddress(), type) is { } resolver)
             {
                 var relayed = new RelayedQuery(packet, tcp, withheld, redirected.Name, view.Neighbours);
-                var (answer, failed) = await relay.AskAsync(resolver, relayed, () => open(client.ToIPAddress(), SocketType.Dgram));
+                var (answer, failed) = await relay.AskAsync(resolver, relayed, again => open(client.ToIPAddress(), again));
                 if (answer is not null || failed)
                     return Finish(packet, tcp, client, view, null, answer);
                 fallback = resolver.ReachesOutside ? outside : fallback;
@@ -100,7 +100,7 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
         else if (view.Pending?.Find(client) is { } pending && await pending.OpenResolver(type) is { } own)
         {
             var relayed = new RelayedQuery(packet, tcp);
-            var (answer, failed) = await relay.AskAsync(own, relayed, () => pending.OpenResolver(SocketType.Dgram));
+            var (answer, failed) = await relay.AskAsync(own, relayed, pending.OpenResolver);
             if (answer is not null || failed)
                 return Finish(packet, tcp, client, view, null, answer);
         }

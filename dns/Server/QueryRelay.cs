@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Dns.Answer;
@@ -13,7 +12,6 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
 {
     // Docker answers its own names at once. Waiting longer only waits for its upstream servers.
     private static readonly TimeSpan OwnRecordTimeout = TimeSpan.FromMilliseconds(500), LabelTimeout = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan NextServerAfter = TimeSpan.FromSeconds(1.5);
 
     /// <summary>Which answers of the client's resolver are passed on.</summary>
     private enum Accepted
@@ -25,10 +23,10 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
         OwnRecords,
     }
 
-    /// <param name="openUdp">Opens the same resolver again, for a second query.</param>
+    /// <param name="reopen">Opens the same resolver again, for another server or query.</param>
     /// <returns>The answer for the client, if any. Without one, the server fails the query or else handles it like any other.</returns>
     public async Task<(byte[]? Answer, bool Failed)> AskAsync(ClientResolver resolver, RelayedQuery relayed,
-        Func<Task<ClientResolver?>> openUdp)
+        Func<SocketType, Task<ClientResolver?>> reopen)
     {
         var (query, tcp, withheld, name, neighbours) = relayed;
         using var socket = resolver.Socket;
@@ -47,21 +45,19 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
         {
             Accepted.OwnRecords => OwnRecordTimeout,
             Accepted.ExistingNames when resolver.Upstreams != ClientUpstreams.Own => LabelTimeout,
-            _ => options.ForwardTotal,
+            // Docker waits 4 s for each dead server. The client asks again meanwhile, and still takes the first answer.
+            _ => options.ForwardTotal * 2,
         }, time);
         try
         {
-            var answer = await (tcp
-                ? ExchangeStreamAsync(socket, resolver.Servers[0], query, timeout.Token)
-                : ExchangeInTurnAsync(socket, resolver.Servers, query, timeout.Token));
+            var exchange = new RelayExchange(resolver, reopen, options.ForwardTotal, time);
+            var answer = await exchange.AskAsync(query, tcp ? SocketType.Stream : SocketType.Dgram, timeout.Token);
+            if (resolver is { Upstreams: ClientUpstreams.Host, StopsAtFirstError: true } && RelayExchange.IsError(answer))
+                return (null, false);
             // For a neighbour without an IPv6 address, Docker sends an empty answer, as an upstream server may for any name.
-            var evidence = answer;
-            if (accepted == Accepted.OwnRecords && AsIPv4Query(query, answer) is { } other)
-            {
-                using var udp = tcp ? (await openUdp())?.Socket : socket;
-                evidence = udp is null ? [] : await ExchangeInTurnAsync(udp, resolver.Servers, other, timeout.Token);
-            }
-
+            var evidence = accepted == Accepted.OwnRecords && AsIPv4Query(query, answer) is { } other
+                ? await exchange.AskAsync(other, SocketType.Dgram, timeout.Token)
+                : answer;
             return evidence.Length >= Header.Size && IsAccepted(evidence, accepted, resolver)
                 ? (answer, false)
                 : (null, accepted == Accepted.All);
@@ -120,49 +116,5 @@ internal sealed class QueryRelay(DnsServerOptions options, TimeProvider time)
             ? new IPAddress(answer.AsSpan(record.DataAt, record.DataLength))
             : record.Type == RrType.PTR && DnsName.TryParseReverse(name[..(length - 1)], out var reversed, out _) ? reversed : null;
         return address is not null && resolver.OtherAddresses.Any(own => new IPNetwork(own.Address, own.PrefixLength).Contains(address));
-    }
-
-    private async Task<byte[]> ExchangeInTurnAsync(Socket socket, IReadOnlyList<IPEndPoint> servers, byte[] query,
-        CancellationToken cancellation)
-    {
-        foreach (var server in servers.SkipLast(1))
-        {
-            using var timeout = new CancellationTokenSource(NextServerAfter, time);
-            using var attempt = CancellationTokenSource.CreateLinkedTokenSource(cancellation, timeout.Token);
-            try
-            {
-                return await ExchangeAsync(socket, server, query, attempt.Token);
-            }
-            catch (Exception e) when (e is SocketException or OperationCanceledException && !cancellation.IsCancellationRequested)
-            {
-                // The next server may answer.
-            }
-        }
-
-        return await ExchangeAsync(socket, servers[^1], query, cancellation);
-    }
-
-    private static async Task<byte[]> ExchangeAsync(Socket socket, IPEndPoint server, byte[] query, CancellationToken cancellation)
-    {
-        socket.Connect(server);
-        await socket.SendAsync(query, cancellation);
-        // Learn the size first, so that a waiting query holds no buffer.
-        await socket.ReceiveAsync(new byte[1], SocketFlags.Peek, cancellation);
-        var answer = new byte[socket.Available];
-        await socket.ReceiveAsync(answer, cancellation);
-        return answer;
-    }
-
-    private static async Task<byte[]> ExchangeStreamAsync(Socket socket, IPEndPoint server, byte[] query, CancellationToken cancellation)
-    {
-        await socket.ConnectAsync(server, cancellation);
-        await using var stream = new NetworkStream(socket);
-        var length = new byte[sizeof(ushort)];
-        BinaryPrimitives.WriteUInt16BigEndian(length, (ushort)query.Length);
-        await stream.WriteAsync((byte[])[.. length, .. query], cancellation);
-        await stream.ReadExactlyAsync(length, cancellation);
-        var answer = new byte[BinaryPrimitives.ReadUInt16BigEndian(length)];
-        await stream.ReadExactlyAsync(answer, cancellation);
-        return answer;
     }
 }

@@ -42,7 +42,7 @@ internal static class SubnetAllocation
                 "choose another subnet, or leave it out to have one assigned; if that server is to run in this network, use --allow-overlap");
     }
 
-    /// <summary>The resolver listens on a gateway's address, and never forwards to it.</summary>
+    /// <summary>Containers could not reach a name server that has their gateway's address.</summary>
     public static void CheckGateway(Snapshot snapshot, IPAddress gateway)
     {
         if (FindNameServer(snapshot, new IPNetwork(gateway, Prefixes.Bits(gateway))) is var (node, _))

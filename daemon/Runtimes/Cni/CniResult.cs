@@ -5,6 +5,7 @@ using System.Text.Json.Nodes;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Dns;
 
 namespace OverlayNet.Daemon.Runtimes.Cni;
 
@@ -35,7 +36,7 @@ internal static class CniResult
         Family(endpoint.Address6, network.Subnet6, network.Gateway6);
         var servers = new[] { network.Gateway4, network.Gateway6 }.OfType<IPAddress>().Select(address => address.ToString()).ToList();
         // musl asks all servers at once, and the host's would deny the cluster's names. It does not read past the third.
-        while (IsForPodman(netns) && servers.Count is > 0 and < ResolvConf.MaxServers)
+        while (IsForPodman(netns) && servers.Count is > 0 and < HostDns.MaxServers)
             servers.Add(servers[0]);
         result["dns"] = new JsonObject
         {

@@ -128,6 +128,25 @@ public sealed class HostResolutionTests : IDisposable
         Assert.Equal(("203.0.2.1", "203.0.2.1"), (_office.Resolve("host", "second.example"), _office.Resolve("glibc", "third.example")));
     }
 
+    [Theory]
+    [InlineData("10.73.0.1")]
+    [InlineData("10.75.0.200")]
+    public void A_later_name_server_may_have_a_gateways_address_or_be_in_an_internal_subnet(string server)
+    {
+        _office.Node.Cli("network", "create", "--internal", "--subnet", "10.75.0.0/24", "private");
+        _office.Client.Attach("private");
+        Commands.Run("ip", "-n", _office.Cluster.Outside, "address", "add", server, "dev", "lo").Succeeded();
+        using var outside = _office.Serve(server, question => question.From([IPAddress.Parse("203.0.1.1")]));
+
+        File.WriteAllText(_office.ResolvConf, $"nameserver {server}\noptions timeout:1 attempts:1\n");
+
+        // Docker's resolver asks from the container.
+        Wait.Until("the container reaches the server",
+            () => _office.Client.Exec("dig", "+short", "+tries=1", "+time=1", $"@{server}", "direct.example").Text == "203.0.1.1");
+        Wait.Until("the node uses it", () => _office.Resolve("glibc", "first.example") == "203.0.1.1");
+        Assert.Equal(("203.0.1.1", Web), (_office.Resolve("host", "second.example"), _office.Resolve("musl", "web")));
+    }
+
     /// <summary>A server's records, each with a delay. It loses the first query for two of its names after each change.</summary>
     private sealed class Zone
     {

@@ -30,6 +30,17 @@ public sealed class ResolvConfTests
     [InlineData("options rotate\n", 1)]
     public void TheLastNdotsCounts(string text, int ndots) => Assert.Equal(ndots, ResolvConf.Ndots(text));
 
+    [Theory]
+    [InlineData("nameserver 192.0.2.1\n", "node4.corp.example", "corp.example")]
+    [InlineData("nameserver 192.0.2.1\n", "node4", "")]
+    [InlineData("search .\n", "node4.corp.example", "")]
+    public void WithoutASearchListTheHostNamesDomainCounts(string text, string hostName, string domains) =>
+        Assert.Equal(domains, string.Join(' ', ResolvConf.SearchDomains(text, hostName)));
+
+    [Fact]
+    public void OnlyTheFirstThreeServersCount() => Assert.Equal(["192.0.2.1:53", "192.0.2.2:53", "192.0.2.3:53"],
+        ResolvConf.Read("f", [], _ => string.Concat("1234".Select(i => $"nameserver 192.0.2.{i}\n"))).Servers.Select(s => s.ToString()));
+
     [Fact]
     public void OptionsAreFollowed()
     {

@@ -47,6 +47,63 @@ public sealed class UpstreamOrderTests : IDisposable
     }
 
     [Fact]
+    public async Task A_server_that_suddenly_needs_three_seconds_for_everything_beats_the_fallbacks_NXDOMAIN()
+    {
+        await Ask("fast.example");
+        _preferred.Script = _ => [];
+        _fallback.Script = query => [Absent(query)];
+        var first = Ask("one.example");
+        Until(() => SentToPreferred("one.example") is not null);
+        Advance(400);
+        Until(() => Preferred.IsSuspect);
+        Advance(1800);
+        var second = Ask("two.example");
+        // Each NXDOMAIN is confirmed by a second query.
+        Until(() => SentToPreferred("two.example") is not null && _fallback.Queries == 4);
+        Advance(800);
+
+        foreach (var query in new[] { SentToPreferred("one.example")!, SentToPreferred("two.example")! })
+            _preferred.AnswerLate(query, FakeUpstream.Answer(query, Inside));
+
+        Assert.All(await Task.WhenAll(first, second), result => Assert.Equal((Inside, 60u), Result(result)));
+    }
+
+    [Fact]
+    public async Task A_dead_server_delays_NXDOMAIN_only_at_first()
+    {
+        _preferred.Script = _ => [];
+        _fallback.Script = query => [Absent(query)];
+        var first = Ask("one.example");
+        PassTimeUntil(() => first.IsCompleted && Preferred.UntilAbandoned <= TimeSpan.Zero);
+
+        // No time passes.
+        Assert.All([await first, await Ask("two.example")], result => Assert.Equal(Rcode.NxDomain, result.Answer.Rcode));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Among_equal_servers_one_that_loses_queries_or_drops_a_domain_costs_no_time(bool isLossy)
+    {
+        for (var i = 0; i < 6; i++)
+        {
+            if (isLossy)
+                Preferred.Losses.Lost(Query($"n{i}.example"));
+            else
+                Preferred.Timeouts.TimedOut(Query($"n{i}.example"));
+        }
+
+        _preferred.Script = _ => [];
+        var context = new ForwardContext(new UpstreamClient(_time, new DnsServerOptions().UpstreamSocket), _time, new DnsServerOptions());
+
+        // No time passes.
+        var (_, winner) = await ServerRace.RunAsync(Query("new.example"), _forwarder.Upstreams.All, RaceKind.Equal, context,
+            TimeSpan.FromSeconds(9), CancellationToken.None).WaitAsync(TimeSpan.FromMinutes(1));
+
+        Assert.Equal(_fallback.Endpoint, winner!.Endpoint);
+    }
+
+    [Fact]
     public async Task A_slow_answer_also_wins_over_an_expired_one()
     {
         await Ask("slow.example");
