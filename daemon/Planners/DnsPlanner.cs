@@ -172,8 +172,8 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
                 EndpointState.Starting => DnsEndpointState.Starting,
                 EndpointState.Recovering => DnsEndpointState.Recovering,
                 EndpointState.Draining => DnsEndpointState.Draining,
-                // A failing backend has a share in panic mode.
-                _ => backend.IsHealthy || eighths > 0 ? DnsEndpointState.Healthy : DnsEndpointState.Unhealthy,
+                _ when backend.IsHealthy => DnsEndpointState.Healthy,
+                _ => eighths > 0 ? DnsEndpointState.Fallback : DnsEndpointState.Unhealthy,
             },
             Eighths = eighths,
             Aliases = backend.Endpoint.Aliases,

@@ -120,6 +120,9 @@ public enum DnsEndpointState
     Draining,
     Unhealthy,
     Starting,
+
+    /// <summary>Unhealthy, but given clients because its service has too few healthy backends.</summary>
+    Fallback,
 }
 
 /// <summary>A container's attachment to one network.</summary>

@@ -124,10 +124,10 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
         }
     }
 
-    /// <summary>Endpoints that take new clients. In panic mode, the configuration gives failing endpoints as healthy.</summary>
+    /// <summary>Endpoints that take new clients.</summary>
     public static IEnumerable<DnsEndpoint> Serving(DnsService service) =>
-        service.Endpoints.Where(endpoint =>
-            endpoint is { State: DnsEndpointState.Healthy or DnsEndpointState.Recovering, Weight: > 0, Eighths: > 0 });
+        service.Endpoints.Where(endpoint => endpoint is { Weight: > 0, Eighths: > 0 }
+            && endpoint.State is DnsEndpointState.Healthy or DnsEndpointState.Recovering or DnsEndpointState.Fallback);
 
     private static NameRank RankOf(in Contribution contribution) => contribution.Kind switch
     {
@@ -136,7 +136,7 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
         ContributionKind.EndpointAlias => ((DnsEndpoint)contribution.Detail!).State switch
         {
             DnsEndpointState.Starting or DnsEndpointState.Draining => NameRank.InactiveAlias,
-            DnsEndpointState.Unhealthy => NameRank.UnhealthyAlias,
+            DnsEndpointState.Unhealthy or DnsEndpointState.Fallback => NameRank.UnhealthyAlias,
             _ => NameRank.Container,
         },
         ContributionKind.Endpoint => NameRank.Container,

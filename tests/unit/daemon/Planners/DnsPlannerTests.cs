@@ -1,6 +1,7 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Dns;
+using OverlayNet.UnitTests.Dns;
 using static OverlayNet.UnitTests.Daemon.Registry.TestRegistry;
 
 namespace OverlayNet.UnitTests.Daemon.Planners;
@@ -69,6 +70,20 @@ public class DnsPlannerTests
         var service = new DnsPlanner(NodeA, new DnsForwardConfig(), []).Plan(snapshot, synced: true, Now).Networks[0].Services[0];
 
         Assert.Equal([("e1", DnsEndpointState.Starting, 0)], service.Endpoints.Select(one => (one.Name, one.State, one.Eighths)));
+    }
+
+    [Fact]
+    public void The_last_backend_gets_clients_while_it_fails_but_its_TXT_record_says_unhealthy()
+    {
+        var snapshot = With([Own(NodeA, 2), Endpoint("e1", NodeA, 11, EndpointState.Unhealthy)]);
+        var network = new DnsPlanner(NodeA, new DnsForwardConfig(), []).Plan(snapshot, synced: true, Now).Networks[0];
+        using var server = new DnsTestServer(SampleConfig.Config with
+        {
+            Networks = [SampleConfig.Front with { Services = network.Services }],
+        });
+
+        Assert.Equal([snapshot.Endpoints["e1"].Address4!.ToString()], server.Ask("tasks." + network.Services[0].Name, RrType.A).Data);
+        Assert.Contains("state=unhealthy", Assert.Single(server.Ask("e1", RrType.TXT).Data));
     }
 
     [Fact]
