@@ -49,22 +49,6 @@ public static class BpfCgroup
         }
     }
 
-    internal static string? FindMount(IEnumerable<string> mountInfo)
-    {
-        // proc_pid_mountinfo(5): id, parent, device, root, mount point, options, optional fields, "-", type, source, ...
-        string? best = null, bestRoot = null;
-        foreach (var line in mountInfo)
-        {
-            var fields = line.Split(' ');
-            var dash = Array.IndexOf(fields, "-");
-            if (dash < 5 || dash + 1 >= fields.Length || fields[dash + 1] != "cgroup2")
-                continue;
-            if (bestRoot is null || fields[3].Length < bestRoot.Length)
-                (best, bestRoot) = (Unescape(fields[4]), fields[3]);
-        }
-        return best;
-    }
-
-    private static string Unescape(string path) =>
-        path.Replace("\\040", " ").Replace("\\011", "\t").Replace("\\012", "\n").Replace("\\134", "\\");
+    internal static string? FindMount(IEnumerable<string> mountInfo) =>
+        MountEntry.Parse(mountInfo).Where(mount => mount.Type == "cgroup2").MinBy(mount => mount.Root.Length)?.MountPoint;
 }

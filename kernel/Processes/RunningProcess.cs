@@ -12,13 +12,25 @@ public static class RunningProcess
     /// <summary>Every process, with the content of one of its files in /proc, such as <c>cmdline</c>.</summary>
     public static IEnumerable<(int Pid, string Content)> All(string file)
     {
-        foreach (var directory in Directory.EnumerateDirectories("/proc"))
+        foreach (var pid in Ids())
         {
-            if (int.TryParse(Path.GetFileName(directory), NumberStyles.None, CultureInfo.InvariantCulture, out var pid)
-                && Read(Path.Combine(directory, file)) is { } content)
+            if (Read(pid, file) is { } content)
                 yield return (pid, content);
         }
     }
+
+    /// <param name="netns">Path of a network namespace.</param>
+    public static IEnumerable<int> InNamespace(string netns)
+    {
+        var wanted = $"net:[{NetworkNamespace.Status(netns).Inode}]";
+        return Ids().Where(pid => Try(() => new FileInfo(PathOf(pid, "ns/net")).LinkTarget) == wanted);
+    }
+
+    /// <returns>Null: the process is gone.</returns>
+    public static int? ParentOf(int pid) => StatFields(pid) is [_, var parent, ..] ? int.Parse(parent, CultureInfo.InvariantCulture) : null;
+
+    /// <summary>One of a process's files in /proc; null: the process is gone.</summary>
+    public static string? Read(int pid, string file) => Try(() => File.ReadAllText(PathOf(pid, file)));
 
     /// <summary>
     /// Field 22 of /proc/PID/stat (proc(5)), which tells a process from a later one with the same pid. Null: it is gone, or a zombie.
@@ -27,9 +39,8 @@ public static class RunningProcess
     public static string? StartTime(int pid)
     {
         const int State = 0, Threads = 17, Started = 19;
-        if (Read($"/proc/{pid.ToString(CultureInfo.InvariantCulture)}/stat") is not { Length: > 0 } stat)
+        if (StatFields(pid) is not { } fields)
             return null;
-        var fields = stat[(stat.LastIndexOf(')') + 2)..].Split(' ');
         return fields[State] is "Z" or "X" && fields[Threads] is "0" or "1" ? null : fields[Started];
     }
 
@@ -50,11 +61,21 @@ public static class RunningProcess
         }
     }
 
-    private static string? Read(string path)
+    private static IEnumerable<int> Ids() => Directory.EnumerateDirectories("/proc")
+        .Select(path => int.TryParse(Path.GetFileName(path), NumberStyles.None, CultureInfo.InvariantCulture, out var pid) ? pid : 0)
+        .Where(pid => pid > 0);
+
+    /// <summary>The fields of /proc/PID/stat after the command's name.</summary>
+    private static string[]? StatFields(int pid) =>
+        Read(pid, "stat") is { Length: > 0 } stat ? stat[(stat.LastIndexOf(')') + 2)..].Split(' ') : null;
+
+    private static string PathOf(int pid, string file) => string.Create(CultureInfo.InvariantCulture, $"/proc/{pid}/{file}");
+
+    private static string? Try(Func<string?> read)
     {
         try
         {
-            return File.ReadAllText(path);
+            return read();
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -132,6 +132,7 @@ internal sealed partial class NetworkDriver(
     {
         if (endpoints.Find(request.EndpointID) is not { Netns.Length: > 0 } endpoint)
             return;
+        DockerHostsFile.Restore(endpoint);
         var (left, revision) = await endpoints.UpdateAsync(endpoint, new EndpointUpdateRequest
         {
             State = EndpointState.Starting,
@@ -149,13 +150,18 @@ internal sealed partial class NetworkDriver(
         await endpoints.RemoveAsync(endpoint);
     }
 
-    public OperInfoResponse OperInfo(EndpointRequest request) => new(endpoints.Find(request.EndpointID) is { } endpoint
-        ? new Dictionary<string, string>
+    /// <summary>Docker asks this after each join, before a new container's process starts.</summary>
+    public OperInfoResponse OperInfo(EndpointRequest request)
+    {
+        if (endpoints.Find(request.EndpointID) is not { } endpoint)
+            return new(new Dictionary<string, string>());
+        DockerHostsFile.Correct(endpoint);
+        return new(new Dictionary<string, string>
         {
             ["overlaynet.endpoint"] = endpoint.Id,
             ["overlaynet.state"] = endpoint.State.ToString().ToLowerInvariant(),
-        }
-        : []);
+        });
+    }
 
     private Network Network(string dockerNetworkId) =>
         bindings.Find(dockerNetworkId) is { } id && endpoints.Snapshot.Networks.TryGetValue(id, out var network)

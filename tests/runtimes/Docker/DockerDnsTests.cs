@@ -76,6 +76,38 @@ public abstract class DockerDnsScenarios : IDisposable
     }
 
     [Fact]
+    public void A_containers_host_name_has_its_IPv4_address_from_the_first_command_on()
+    {
+        var lines = _host.Run("run", "--rm", "--read-only", "--network", _network, "--hostname", "own", Images.Busybox, "sh", "-c",
+            "awk '$2 == \"own\" { print $1 }' /etc/hosts; ip -4 -o addr show eth0 | awk -F '[ /]+' '{ print $4 }'").Lines;
+
+        Assert.Equal([lines[^1], lines[^1]], lines);
+    }
+
+    [Fact]
+    public void The_hosts_file_has_no_mapped_address_after_a_connect_and_loses_it_as_for_a_bridge()
+    {
+        Start("client", "--hostname", "own");
+        var (overlay, bridge) = ($"{_network}-more", $"{_network}-bridge");
+        _cluster.CreateNetwork(overlay);
+        _host.Run("network", "create", bridge);
+
+        Assert.Equal(Listed(bridge), Listed(overlay));
+
+        // Docker's releases differ in whether they add and remove the line.
+        (bool Connected, bool Disconnected) Listed(string network)
+        {
+            _host.Run("network", "connect", network, "client");
+            var address = _host.Address("client", network);
+            var connected = Addresses().Contains(address);
+            _host.Run("network", "disconnect", network, "client");
+            return (connected, Addresses().Any(listed => listed.EndsWith(address, StringComparison.Ordinal)));
+        }
+
+        IEnumerable<string> Addresses() => _host.Exec("client", "awk", "{ print $1 }", "/etc/hosts").Lines;
+    }
+
+    [Fact]
     public void A_containers_first_command_finds_its_reverse_name()
     {
         var found = _host.Run("run", "--rm", "--name", "member", "--network", _network, Images.Busybox, "sh", "-c",
