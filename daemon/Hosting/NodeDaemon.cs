@@ -220,6 +220,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
 
     public async ValueTask DisposeAsync()
     {
+        await (_member?.Docker?.WaitForStoppingContainersAsync() ?? Task.CompletedTask);
         foreach (var plugin in _dockerPlugins)
             await EndAsync("Docker network plugin", plugin.DisposeAsync);
         await EndAsync("metrics.listen", () => CloseAsync(_readable));

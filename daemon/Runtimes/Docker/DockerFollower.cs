@@ -60,6 +60,8 @@ internal sealed partial class DockerFollower : IAsyncDisposable
     /// <summary>What could not be done for single containers.</summary>
     public IReadOnlyList<string> Problems => [.. _repair.Problems, .. _containers.Problems];
 
+    public bool IsConnected => _connection.IsConnected;
+
     public DockerState State => !_connection.Api.Exists ? new("no Docker on this host", null)
         : !_connection.IsConnected ? new("Docker API not reachable", _connection.Error ?? "not connected yet")
         : new($"connected to Docker {_version}, {_connection.LastEvent}", _syncError);

@@ -8,6 +8,10 @@ namespace OverlayNet.Daemon.Runtimes.Docker;
 /// <summary>Everything between this node's agent and the host's Docker: what Docker asks of us, and what we follow of Docker.</summary>
 internal sealed partial class DockerRuntime : IAsyncDisposable
 {
+    // Docker kills a container 10 s after its stop signal, and the rest of the shutdown must fit in that time too.
+    private static readonly TimeSpan SignalWait = TimeSpan.FromSeconds(1), MaxStopWait = TimeSpan.FromSeconds(7);
+    private static readonly TimeSpan StopPollInterval = TimeSpan.FromMilliseconds(100);
+    private readonly TimeProvider _time;
     private readonly NodeAgent _agent;
     private readonly DockerEndpoints _endpoints;
     private readonly DockerApi _api;
@@ -18,7 +22,7 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
     private DockerRuntime(DaemonOptions options, NodeAgent agent, HttpClient nodeHttp, TimeProvider time, ILoggerFactory loggers)
     {
         var logger = loggers.CreateLogger<DockerRuntime>();
-        _agent = agent;
+        (_agent, _time) = (agent, time);
         _pluginSocket = options.DockerPluginSocket!;
         var bindings = new NetworkBindings(options.State, time);
         if (bindings.Damage is { } damage)
@@ -54,6 +58,20 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
         agent.Attachments.AddRecogniser(new AttachedContainers(runtime._api, RuntimeLabels.DockerContainer, time).LabelsAsync);
         runtime._follower.Start();
         return runtime;
+    }
+
+    /// <summary>
+    /// When dockerd shuts down, it stops a daemon that runs in a container together with all other containers. Unless the daemon reports
+    /// their stop signals first, they stay in their services; and Docker waits 15 s for each driver call that it does not answer.
+    /// </summary>
+    public async Task WaitForStoppingContainersAsync()
+    {
+        if (!File.Exists("/.dockerenv") || !_follower.IsConnected || !_endpoints.All.Any())
+            return;
+        var begun = _time.GetTimestamp();
+        await Task.Delay(SignalWait, _time);
+        while (_time.GetElapsedTime(begun) < MaxStopWait && _endpoints.All.Any(one => RuntimeStates.Of(one) == RuntimeState.Stopping))
+            await Task.Delay(StopPollInterval, _time);
     }
 
     public async ValueTask DisposeAsync()

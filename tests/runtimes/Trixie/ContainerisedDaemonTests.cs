@@ -47,7 +47,9 @@ public sealed class ContainerisedDaemonTests
         Until($"{Cli} node ls --managers | grep 'etcd): 3 of 3'");
         AssertServed();
 
-        Shell("systemctl restart docker");
+        Shell("systemctl stop docker.socket docker");
+        Assert.Empty(cluster.Nodes[0].Cli("endpoint", "ls", "--service", "web", "--format", "{{.Name}}").Text);
+        Shell("systemctl start docker");
         Until($"{Cli} node ls --managers | grep 'etcd): 3 of 3'");
         AssertServed();
 
