@@ -34,14 +34,14 @@ internal static class ImportDockerCommands
         var directory = Inputs.Text("--project-directory", "Compose project directory. Default: the directory of the first file.", "DIR");
         var profiles = Inputs.Texts("--profile", "Also import the services of this Compose profile. Default: COMPOSE_PROFILES.", "NAME");
         var envFiles = Inputs.Texts("--env-file", "File with variables for the Compose files. Default: the project's .env file.", "FILE");
-        var overrideFile = OverrideOption();
+        var (overrideFile, socket) = (OverrideOption(), SocketOption());
         var command = new CliCommand("compose",
             "Convert the networks and services of a Docker Compose project, with their ports, aliases and labels.",
             "import compose > cluster.yaml",
             "import compose compose.yaml --override compose.override.yaml > cluster.yaml",
             "import compose -p shop --profile prod compose.yaml compose.prod.yaml > cluster.yaml")
         {
-            name, directory, profiles, envFiles, overrideFile, files,
+            name, directory, profiles, envFiles, overrideFile, socket, files,
         };
         command.SetAction(async (parsed, cancellation) =>
         {
@@ -53,13 +53,15 @@ internal static class ImportDockerCommands
                 EnvFiles = parsed.GetValue(envFiles)!,
             };
             var (path, cluster) = (parsed.GetValue(overrideFile), await ReadClusterAsync(shell, parsed, cancellation));
+            var docker = HostDocker.Read(
+                await ListNetworksAsync(parsed.GetValue(socket)!, isRequired: parsed.GetResult(socket)?.Implicit == false, cancellation));
             return Write(parsed, path, cluster, (into, problems) =>
             {
                 if (ComposeProject.Load(options, into, problems) is not { } project)
                     return null;
                 if (path is not null)
                     project.CheckOverride(path, into, problems);
-                return new ComposeImport(project, into, problems).Read();
+                return new ComposeImport(project, into, problems) { Docker = docker }.Read();
             });
         });
         return command;
@@ -73,12 +75,7 @@ internal static class ImportDockerCommands
                 "host, which must be a Swarm manager.",
             Arity = ArgumentArity.ZeroOrMore
         };
-        var socket = new Option<string>("--docker")
-        {
-            Description = $"Path of the Docker API socket. Default: a unix:// DOCKER_HOST, or {DockerSocket}.",
-            HelpName = "PATH",
-            DefaultValueFactory = _ => DefaultSocket(),
-        };
+        var socket = SocketOption();
         var stackFiles = Inputs.Texts("--compose-file", "File that the stack was deployed from. --override needs it for networks that " +
             "are external or have a 'name:'. Default: none.", "FILE");
         var stack = Inputs.Text("--stack", "Import only this stack. Default: all networks and services.", "NAME");
@@ -120,6 +117,13 @@ internal static class ImportDockerCommands
     private static string DefaultSocket() =>
         Environment.GetEnvironmentVariable("DOCKER_HOST")?.Split("://", 2) is ["unix", var path] ? path : DockerSocket;
 
+    private static Option<string> SocketOption() => new("--docker")
+    {
+        Description = $"Path of the Docker API socket. Default: a unix:// DOCKER_HOST, or {DockerSocket}.",
+        HelpName = "PATH",
+        DefaultValueFactory = _ => DefaultSocket(),
+    };
+
     private static Option<string?> OverrideOption() => Inputs.Text("--override",
         "Also write a Compose override file that puts the containers into the imported networks and services. Default: none.", "FILE");
 
@@ -157,13 +161,29 @@ internal static class ImportDockerCommands
         }
     }
 
+    /// <returns>Null: Docker does not answer, as on a machine that only has the project's files.</returns>
+    private static async Task<string?> ListNetworksAsync(string socket, bool isRequired, CancellationToken cancellation)
+    {
+        using var docker = Client(socket, TimeSpan.FromSeconds(5));
+        try
+        {
+            return await docker.GetStringAsync("/networks", cancellation);
+        }
+        catch (Exception e) when (e is HttpRequestException or OperationCanceledException && !cancellation.IsCancellationRequested)
+        {
+            return isRequired
+                ? throw new CommandFailure(ExitCodes.Failed, $"Docker does not answer on {socket}: {(e.InnerException ?? e).Reason()}",
+                    "start Docker, or leave out --docker")
+                : null;
+        }
+    }
+
+    private static HttpClient Client(string socket, TimeSpan timeout) =>
+        new(UnixHttp.Handler(socket)) { BaseAddress = new Uri("http://docker"), Timeout = timeout };
+
     private static async Task<List<(string, string)>> AskAsync(string socket, CancellationToken cancellation)
     {
-        using var docker = new HttpClient(UnixHttp.Handler(socket))
-        {
-            BaseAddress = new Uri("http://docker"),
-            Timeout = TimeSpan.FromSeconds(30),
-        };
+        using var docker = Client(socket, TimeSpan.FromSeconds(30));
         var answers = new List<(string, string)>();
         foreach (var path in new[] { "/networks", "/services" })
         {

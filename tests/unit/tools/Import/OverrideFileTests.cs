@@ -1,3 +1,5 @@
+using OverlayNet.Tools.Import.Compose;
+
 namespace OverlayNet.UnitTests.Tools.Import;
 
 /// <summary><c>import compose --override</c>.</summary>
@@ -46,6 +48,49 @@ public sealed class OverrideFileTests : ImportFixture
 
             """, File.ReadAllText(Override).Split('\n', 2)[1]);
     }
+
+    [Fact]
+    public async Task A_service_of_an_inactive_profile_keeps_the_address_that_its_network_gave_its_ports()
+    {
+        await Import("compose", "--override", Override, Write("shop/compose.yaml", """
+            services:
+              db: {}
+              adminer: {profiles: [debug], ports: ["6080:80", "192.0.2.1:6081:81"]}
+              public: {profiles: [debug], ports: ["6082:80"], networks: [other]}
+            networks:
+              default: {driver_opts: {com.docker.network.bridge.host_binding_ipv4: 127.0.0.1}}
+              other: {}
+            """));
+
+        Assert.Contains("  \"adminer\":\n    ports: !override [\"127.0.0.1:6080:80\", \"192.0.2.1:6081:81\"]\nnetworks:",
+            File.ReadAllText(Override), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_bridge_of_Docker_gives_its_address_to_the_ports_and_is_named_if_it_would_hide_the_clusters_network()
+    {
+        await using var docker = await FakeDaemon.Start();
+        docker.On("GET /networks",
+            """[{"Name": "edge", "Driver": "bridge", "Options": {"com.docker.network.bridge.host_binding_ipv4": "127.0.0.1"}}]""");
+        var file = Write("shop/compose.yaml", "services: {web: {ports: ['80:80'], networks: [edge]}}\nnetworks: {edge: {external: true}}");
+
+        var (output, notes) = await Import("compose", file, "--override", Override, "--docker", docker.Socket);
+
+        Assert.DoesNotContain("80:80", output, StringComparison.Ordinal);
+        Assert.Contains("ports: !override [\"127.0.0.1:80:80\"]", File.ReadAllText(Override), StringComparison.Ordinal);
+        Assert.Contains("docker network rm edge", notes, StringComparison.Ordinal);
+        Assert.Equal(1, (await TryImport("compose", file, "--docker", PathOf("absent.sock"))).Code);
+    }
+
+    [Theory]
+    [InlineData("dockerd", "127.0.0.2")]
+    [InlineData("dockerd --config-file /absent.json", null)]
+    [InlineData("dockerd --default-network-opt bridge=com.docker.network.bridge.host_binding_ipv4=127.0.0.3", "127.0.0.3")]
+    [InlineData("dockerd --default-network-opt=bridge=com.docker.network.bridge.host_binding_ipv4=127.0.0.4", "127.0.0.4")]
+    public void The_default_address_of_dockerd_comes_from_its_arguments_or_its_file(string command, string? address) =>
+        Assert.Equal(address, HostDocker.Of(null, command.Split(' '), path => path == "/etc/docker/daemon.json"
+            ? """{"default-network-opts": {"bridge": {"com.docker.network.bridge.host_binding_ipv4": "127.0.0.2"}}}"""
+            : null).DefaultBindAddress);
 
     [Fact]
     public async Task A_second_import_does_not_read_it_and_gives_the_same_result()

@@ -44,6 +44,17 @@ public sealed class SwarmOverrideTests : ImportFixture
     }
 
     [Fact]
+    public async Task A_port_that_Swarm_has_chosen_keeps_its_number()
+    {
+        var (output, _) = await Import("swarm", Write("inspect.json", """
+            {"Spec": {"Name": "web", "TaskTemplate": {}, "EndpointSpec": {"Ports": [{"TargetPort": 80}]}},
+             "Endpoint": {"Ports": [{"TargetPort": 80, "PublishedPort": 30000, "PublishMode": "ingress"}]}}
+            """));
+
+        Assert.Contains("\"30000:80\"", output, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Notes_name_each_assumed_key_and_a_template_in_the_environment()
     {
         var (_, notes) = await Import(Arguments);

@@ -14,10 +14,12 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
 
     private sealed record Service(Place Place, string Name, MapNode Settings, IReadOnlyList<MapEntry> Networks);
 
+    public HostDocker Docker { get; init; } = HostDocker.None;
+
     public SourceApplication Read()
     {
-        var services = (project.Document.Map("services")?.Entries ?? []).Where(IsActive)
-            .Select(entry => new Service(entry.Place, entry.Key, SettingsOf(entry), NetworksOf(entry))).ToList();
+        var entries = (project.Document.Map("services")?.Entries ?? []).ToLookup(IsActive);
+        var services = entries[true].Select(entry => new Service(entry.Place, entry.Key, SettingsOf(entry), NetworksOf(entry))).ToList();
         var attachments = services.SelectMany(service => service.Networks).ToLookup(attachment => attachment.Key);
         var declared = (project.Document.Map("networks")?.Entries ?? []).ToList();
         foreach (var attachment in attachments.Where(used => !declared.Exists(entry => entry.Key == used.Key)).Select(used => used.First()))
@@ -32,7 +34,10 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
                 services.Where(service => service.Networks.Any(network => network.Key == entry.Key)).Sum(Replicas)))
             .OfType<SourceNetwork>().ToList();
         return new SourceApplication(project.Name, networks,
-            [.. services.Select(service => Convert(service, services, networks)).OfType<SourceService>()]);
+            [.. services.Select(service => Convert(service, services, networks)).OfType<SourceService>()])
+        {
+            OtherPorts = [.. entries[false].Select(entry => (entry.Key, Ports: InheritingPorts(entry))).Where(one => one.Ports.Count > 0)],
+        };
     }
 
     private static long Replicas(Service service) =>
@@ -74,6 +79,8 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
         where name is not null
         select (name, entry.Key)).DistinctBy(pair => pair.name).ToDictionary();
 
+    private string DockerName(string key, MapNode network) => GivenName(network) ?? (IsExternal(network) ? key : $"{project.Name}_{key}");
+
     private bool IsExternal(MapNode network) => network["external"] is MapNode || Boolean(network, "external") == true;
 
     private static string? GivenName(MapNode network) =>
@@ -84,7 +91,7 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
     {
         var settings = SettingsOf(entry);
         var (isExternal, given) = (IsExternal(settings), GivenName(settings));
-        var name = given ?? (isExternal ? entry.Key : $"{project.Name}_{entry.Key}");
+        var name = DockerName(entry.Key, settings);
         var reason = attachments.Count == 0 ? "no imported service uses it"
             : isExternal && name is "bridge" or "host" or "none" ? "it is one of Docker's predefined networks"
             : settings.Text("driver") is { } driver and not ("" or "bridge" or "overlay" or "overlaynet" or "default")
@@ -95,6 +102,9 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
             into.Note(entry.Place, $"the network '{name}' is not imported, because {reason}", "it stays a Docker network");
             return null;
         }
+        if (Docker.Bridges.ContainsKey(name) && DockerNames.Network(name) == name)
+            into.Note(entry.Place, $"Docker has a bridge network named '{name}', which the containers would join instead of the cluster's",
+                $"stop its containers and run 'docker network rm {name}' on each host before you start the project");
         if (isExternal)
             return new SourceNetwork(entry.Place, entry.Key, name, NetworkScope.External);
         if (Boolean(settings, "enable_ipv4") == false)
@@ -135,13 +145,9 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
         NoteLimits(service);
         if (deploy?["endpoint_mode"] is TextNode { Text: not ("vip" or "dnsrr" or "") } mode)
             problems.Add(new Problem(mode.Place, $"there is no endpoint mode '{mode.Text}'", "write vip or dnsrr"));
-        var address = DefaultBindAddress(service);
         return new SourceService(service.Place, service.Name, service.Name, project.Name, attachments)
         {
-            Ports = [.. ComposePorts.Published(settings, problems)
-                .Select(port => port.Address is null or "0.0.0.0" && address is not null
-                    ? port with { Address = address, InheritsAddress = true }
-                    : port)],
+            Ports = Ports(settings, DefaultBindAddress(service.Networks.Select(network => network.Key))),
             Exposed = ComposePorts.Exposed(settings),
             IsDnsrr = deploy?.Text("endpoint_mode") == "dnsrr",
             Labels = deploy?.Map("labels")?.Entries ?? [],
@@ -151,9 +157,29 @@ internal sealed class ComposeImport(ComposeProject project, Imported into, List<
         };
     }
 
+    private List<SourcePort> Ports(MapNode settings, string? defaultAddress) =>
+    [
+        .. ComposePorts.Published(settings, problems).Select(port => port.Address is null or "0.0.0.0" && defaultAddress is not null
+            ? port with { Address = defaultAddress, InheritsAddress = true }
+            : port),
+    ];
+
+    /// <summary>The ports of a service that is not imported, if any of them gets its address from a bridge.</summary>
+    private List<SourcePort> InheritingPorts(MapEntry service)
+    {
+        var settings = SettingsOf(service);
+        var keys = (settings.Map("networks")?.Entries ?? []).Select(network => network.Key).DefaultIfEmpty(Default);
+        return settings["network_mode"] is null && DefaultBindAddress(keys) is { } address
+            && Ports(settings, address) is var ports && ports.Exists(port => port.InheritsAddress) ? ports : [];
+    }
+
     /// <summary>A bridge can bind its containers' ports to one address, which the ports must state once it is gone.</summary>
-    private string? DefaultBindAddress(Service service) => service.Networks
-        .Select(network => project.Document.Map("networks")?.Map(network.Key)?.Map("driver_opts")?.Text(SourceNetwork.BindAddressOption))
+    private string? DefaultBindAddress(IEnumerable<string> networkKeys) => (
+        from key in networkKeys
+        let network = project.Document.Map("networks")?.Map(key) ?? new MapNode(project.Document.Place, [])
+        let isBridge = !IsExternal(network) && network.Text("driver") is null or "" or "bridge" or "default"
+        select network.Map("driver_opts")?.Text(SourceNetwork.BindAddressOption)
+            ?? Docker.Bridges.GetValueOrDefault(DockerName(key, network)) ?? (isBridge ? Docker.DefaultBindAddress : null))
         .FirstOrDefault(address => address is { Length: > 0 } and not "0.0.0.0");
 
     /// <summary>The names that other services on a network give this one with <c>links: [SERVICE:ALIAS]</c>.</summary>

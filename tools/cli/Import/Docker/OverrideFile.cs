@@ -65,7 +65,7 @@ internal static class OverrideFile
     private static string Text(Conversion conversion)
     {
         var body = new StringBuilder(conversion.Source.Project is { } project ? $"{ProjectMarker}{YamlText.Quoted(project)}\n" : "");
-        if (conversion.Services.Count > 0)
+        if (conversion.Services.Count + conversion.Source.OtherPorts.Count > 0)
             body.Append("services:\n");
         foreach (var (source, name, kept, self, searchFirst) in conversion.Services)
         {
@@ -87,6 +87,8 @@ internal static class OverrideFile
             if (source.Attachments.Where(attachment => attachment.IsAdded).ToList() is { Count: > 0 } added)
                 body.Append($"    networks: {List(added.Select(attachment => attachment.Network.Key))}\n");
         }
+        foreach (var (key, ports) in conversion.Source.OtherPorts)
+            body.Append($"  {YamlText.Quoted(key)}:\n    ports: !override {List(ports.Select(port => port.ToString()))}\n");
         body.Append("networks:\n");
         // Compose refuses an external network that still has a driver or other settings, so the definition is replaced as a whole.
         foreach (var network in conversion.Source.Networks.DistinctBy(network => network.Key))

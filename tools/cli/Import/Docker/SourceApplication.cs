@@ -9,6 +9,9 @@ internal sealed record SourceApplication(string? Project, IReadOnlyList<SourceNe
 {
     /// <summary>A service's name identifies it in the whole cluster, as in Swarm, and not only in its project.</summary>
     public bool HasGlobalServiceNames { get; init; }
+
+    /// <summary>Services that are not imported, but whose ports would lose their address when the networks are replaced.</summary>
+    public IReadOnlyList<(string Key, List<SourcePort> Ports)> OtherPorts { get; init; } = [];
 }
 
 internal enum NetworkScope

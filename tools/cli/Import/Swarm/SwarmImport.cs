@@ -83,7 +83,9 @@ internal sealed class SwarmImport(Imported into, List<Problem> problems)
     private SourceService? Service(MapNode service, List<SourceNetwork> networks)
     {
         var (spec, name) = (service.Map("Spec")!, NameOf(service));
-        var ports = (spec.Map("EndpointSpec")?.List("Ports") ?? []).OfType<MapNode>().Select(Port).OfType<SourcePort>().ToList();
+        // Unlike the specification, the endpoint also has the ports that Swarm has chosen for all nodes.
+        var ports = (service.Map("Endpoint")?.List("Ports") is { Count: > 0 } open ? open : spec.Map("EndpointSpec")?.List("Ports") ?? [])
+            .OfType<MapNode>().Select(Port).OfType<SourcePort>().ToList();
         var attachments = (
             from attachment in Attachments(service)
             join network in networks on Target(attachment)?.Text("Name") equals network.Name
