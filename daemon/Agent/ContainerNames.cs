@@ -77,6 +77,8 @@ internal sealed class ContainerNames(Snapshot snapshot, Network? network, string
         return (aliases.FindAll(alias => Owner(alias) is null || current.Contains(alias)), problem);
     }
 
+    public bool IsOfAnotherService(string name) => Owner(name) is not null;
+
     private Service? Owner(string name) =>
         network is not null && ServedNames.OwnerOf(snapshot, network, name) is { } owner && !services.Contains(owner.Id) ? owner : null;
 

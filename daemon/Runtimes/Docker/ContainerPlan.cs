@@ -27,6 +27,8 @@ internal sealed record ContainerEndpoint(Endpoint Endpoint, DockerContainerEndpo
 /// <param name="endpoints">All of the container's endpoints.</param>
 internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container, IReadOnlyList<ContainerEndpoint> endpoints)
 {
+    private string? ComposeService => container.Config?.Labels?.GetValueOrDefault("com.docker.compose.service");
+
     /// <returns>The change (null: none), and a setting that could not be applied (null: none).</returns>
     public (EndpointUpdateRequest? Change, string? Problem) For(ContainerEndpoint attached, RuntimeState state)
     {
@@ -53,7 +55,9 @@ internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container
         var names = new ContainerNames(snapshot, network, endpoint.NodeId, services);
         var own = container.Name.TrimStart('/');
         var name = attached.Docker is null && options.Name is null ? endpoint.Name : names.Rename(endpoint, options.Name ?? own);
-        var reported = attached.Docker is { } docker ? docker.Aliases ?? [] : endpoint.Aliases;
+        var reported = (attached.Docker is { } docker ? docker.Aliases ?? [] : endpoint.Aliases)
+            // Compose adds this alias itself. On a shared network it may be another project's service, so the import chose another name.
+            .Where(alias => alias != ComposeService || services.Count == 0 || !names.IsOfAnotherService(alias));
         // When an endpoint joins a service, the registry refuses aliases that other services have taken in the meantime.
         var (aliases, reserved) = names.Aliases(name,
             [
@@ -81,7 +85,7 @@ internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container
     /// </summary>
     private bool IsOneOff(ContainerEndpoint attached) => container.Config?.Labels is { } labels
         && labels.GetValueOrDefault("com.docker.compose.oneoff") == "True"
-        && !(attached.Docker?.Aliases ?? attached.Endpoint.Aliases).Contains(labels.GetValueOrDefault("com.docker.compose.service", ""));
+        && !(attached.Docker?.Aliases ?? attached.Endpoint.Aliases).Contains(ComposeService ?? "");
 
     /// <returns>Null: they are up to date.</returns>
     private Dictionary<string, string>? Labels(ContainerEndpoint attached, RuntimeState state)
@@ -100,7 +104,8 @@ internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container
     private IEnumerable<string> HostNames(DockerContainerEndpoint? docker)
     {
         var (host, domain) = (container.Config?.Hostname ?? "", container.Config?.Domainname ?? "");
-        var names = (docker?.DNSNames ?? []).Append(host).Append(host.Length > 0 && domain.Length > 0 ? $"{host}.{domain}" : "");
+        var names = (docker?.DNSNames ?? []).Except(docker?.Aliases ?? []).Append(host)
+            .Append(host.Length > 0 && domain.Length > 0 ? $"{host}.{domain}" : "");
         // With --uts host the name is the host's, and must keep resolving to the host.
         return names.Where(name => container.HostConfig?.UTSMode != "host" || name != host)
             .Select(name => ContainerNames.Spellings(name).LastOrDefault()).OfType<string>().Where(name => name != "localhost");

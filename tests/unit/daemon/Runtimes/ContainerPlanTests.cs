@@ -55,6 +55,19 @@ public class ContainerPlanTests
     }
 
     [Fact]
+    public void The_alias_from_Compose_is_no_problem_if_the_import_has_renamed_the_service()
+    {
+        var snapshot = TestRegistry.With([Fresh],
+            services: [TestRegistry.Service(), TestRegistry.Service() with { Id = "renamed", Name = "shop_web" }]);
+        var container = Container("/shop-web-1", new() { ["overlaynet.service"] = "shop_web", ["com.docker.compose.service"] = "web" });
+        var attached = new ContainerEndpoint(Fresh, new() { Aliases = ["web"], DNSNames = ["shop-web-1", "web"] });
+
+        var (change, problem) = new ContainerPlan(snapshot, container, [attached]).For(attached, RuntimeState.Running);
+
+        Assert.Equal(("renamed", null, null), (change!.Service, change.Aliases, problem));
+    }
+
+    [Fact]
     public void A_container_of_compose_run_is_a_backend_only_with_use_aliases()
     {
         Dictionary<string, string> labels =
