@@ -31,6 +31,7 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
             ("host.underlay", Underlay),
             ("host.forwarding", Forwarding),
             (UpstreamFindings.Check, () => UpstreamFindings.Of(agent.Dns.Outages, agent.Dns.DumpUpstreams().Count, agent.Follower.Current)),
+            ("dns.search-list", SearchDomains),
             ("tunnel", () => TunnelFindings.Of(agent)),
             ("peers", () => PeerFindings.Of(agent)),
             ("desired-state", DesiredState),
@@ -66,6 +67,19 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
             Checked = [.. checks.Select(check => check.Name)],
             Findings = findings,
         };
+    }
+
+    private IEnumerable<Finding> SearchDomains()
+    {
+        if (SearchList.Of([], agent.Follower.Current.ClusterDomain, agent.Attachments.ReadHostSearch()).Omitted is [_, ..] omitted)
+            yield return new Finding
+            {
+                Severity = "warning",
+                Check = "dns.search-list",
+                Object = agent.Membership.NodeName,
+                Message = $"the host's search list is too long for musl and CNI containers, which do not get {string.Join(", ", omitted)}",
+                Remedy = "shorten the 'search' line of the host's resolv.conf, or use full names in those containers",
+            };
     }
 
     private IEnumerable<Finding> Features() => agent.Features

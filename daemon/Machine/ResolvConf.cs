@@ -110,6 +110,8 @@ public static class ResolvConf
             .. networks.SelectMany(network => new[] { network.Gateway4, network.Gateway6 }).OfType<IPAddress>().Distinct()
                 .Take(HostDns.MaxServers).Select(address => $"nameserver {address}"),
             $"search {string.Join(' ', search.Domains)}",
+            // musl skips this line for its length, and other libraries use it because it is the last.
+            .. search.Omitted.Take(1).Select(_ => $"search {string.Join(' ', search.Domains.Concat(search.Omitted))}"),
             ResolverOptions.Line(search.Options),
             $"{OwnersMark} {string.Join(' ', owners.Select(endpoint => endpoint.Id))}",
         ];
@@ -124,7 +126,7 @@ public static class ResolvConf
     private static HostSearch SearchOf(string[] lines)
     {
         var words = lines.Select(line => line.Split([' ', ':'])).ToList();
-        return new HostSearch(words.Find(line => line[0] == "search")?[1..] ?? [],
+        return new HostSearch(words.FindLast(line => line[0] == "search")?[1..] ?? [],
             words.Find(line => line[0] == "options") is [_, "ndots", var value, ..] && int.TryParse(value, null, out var ndots)
                 ? ndots : 1);
     }

@@ -8,6 +8,9 @@ internal sealed record SearchList(IReadOnlyList<string> Domains, IReadOnlyList<s
     // musl ignores a longer line.
     private const int MaxLength = 254 - 7;
 
+    /// <summary>The host's domains for which the line has no room.</summary>
+    public IReadOnlyList<string> Omitted { get; init; } = [];
+
     /// <param name="networks">Names of the container's networks, in search order.</param>
     public static SearchList Of(IEnumerable<string> networks, string clusterDomain, HostSearch hostSearch)
     {
@@ -18,8 +21,11 @@ internal sealed record SearchList(IReadOnlyList<string> Domains, IReadOnlyList<s
             return new SearchList(Fitting(own), ["ndots:0"]);
         // musl then never uses the list, so it gets ndots:1: it reads the first value on the line, and other libraries the last. Where the
         // list comes before the name itself, its first domain keeps the cluster's names first.
-        return new SearchList(Fitting([$"{ClusterLabels.AllNetworks}.{clusterDomain}", .. own, .. host], keep: host),
-            hostSearch.Ndots > 1 ? [$"ndots:{hostSearch.Ndots}"] : ["ndots:1", "ndots:0"]);
+        var domains = Fitting([$"{ClusterLabels.AllNetworks}.{clusterDomain}", .. own, .. host], keep: host);
+        return new SearchList(domains, hostSearch.Ndots > 1 ? [$"ndots:{hostSearch.Ndots}"] : ["ndots:1", "ndots:0"])
+        {
+            Omitted = [.. host.Except(domains, StringComparer.OrdinalIgnoreCase)],
+        };
     }
 
     /// <summary>

@@ -13,7 +13,7 @@ namespace OverlayNet.Daemon.Planners;
 public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnlyList<IPAddress> fixedAddresses,
     Func<string, string>? namespaceOf = null)
 {
-    private const int SrvUnit = 8, MostDnsWeight = 255;
+    private const int WeightUnit = 8;
     private Dictionary<string, PlannedNetwork> _networks = [];
     private UncommittedNetworks _uncommitted = UncommittedNetworks.None;
     private PlanBasis _basis = new(Snapshot.Empty, new HashSet<string>());
@@ -166,7 +166,7 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
                 && !backend.Endpoint.Labels.ContainsKey(RuntimeLabels.DockerContainer),
             Port = backend.Port,
             Addresses = [.. backend.Addresses],
-            Weight = Math.Min(backend.Weight * SrvUnit, MostDnsWeight),
+            Weight = backend.Weight * WeightUnit,
             State = backend.Health switch
             {
                 EndpointState.Starting => DnsEndpointState.Starting,

@@ -135,7 +135,7 @@ public sealed record DnsEndpoint
 
     public IReadOnlyList<IPAddress> Addresses { get; init; } = [];
 
-    /// <summary>Relative weight, 8 by default; SRV publishes 256 × weight × <see cref="Eighths"/> / 8.</summary>
+    /// <summary>Relative weight, 8 by default; SRV publishes 256 × weight × <see cref="Eighths"/> / 8, scaled down to fit.</summary>
     public int Weight { get; init; } = 8;
 
     public DnsEndpointState State { get; init; }

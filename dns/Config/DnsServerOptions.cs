@@ -58,6 +58,9 @@ public sealed record DnsServerOptions
     /// <summary>Makes the sockets that upstreams are asked with; null: in the process's own namespace.</summary>
     public Func<AddressFamily, SocketType, Socket>? UpstreamSocket { get; init; }
 
+    /// <summary>Which upstreams get queries in random letter case, as a guard against forged answers.</summary>
+    public Func<IPAddress, bool> NeedsRandomCase { get; init; } = RandomCase.IsNeeded;
+
     /// <summary>Whether the container with an address runs <c>nslookup LABEL</c> at this moment; null: nobody can tell.</summary>
     public Func<IPAddress, string, bool>? IsNslookupRunning { get; init; }
 

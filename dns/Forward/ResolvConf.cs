@@ -83,7 +83,9 @@ internal static class ResolvConf
         }
     }
 
-    private static string[] Words(string line) => line.Split([' ', '\t', '\r'], StringSplitOptions.RemoveEmptyEntries);
+    /// <summary>glibc and musl ignore an indented line.</summary>
+    private static string[] Words(string line) =>
+        line is [' ' or '\t', ..] ? [] : line.Split([' ', '\t', '\r'], StringSplitOptions.RemoveEmptyEntries);
 
     private static HostResolvers Parse(string text)
     {

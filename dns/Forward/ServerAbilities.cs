@@ -54,6 +54,11 @@ internal sealed class ServerAbilities(TimeProvider time)
     /// </summary>
     public Inability MixedCase { get; } = new(time);
 
+    /// <summary>False: answers count without the guard of random letter case.</summary>
+    public bool NeedsMixedCase { get; init; } = true;
+
+    public bool UsesMixedCase => NeedsMixedCase && !MixedCase.Holds;
+
     /// <summary>Only TCP is answered.</summary>
     public Inability Udp { get; } = new(time);
 
@@ -68,5 +73,5 @@ internal sealed class ServerAbilities(TimeProvider time)
 
     /// <summary>How the next question is best put.</summary>
     /// <param name="dnssecOk">Signatures travel with EDNS only, so it is tried whatever was found.</param>
-    public QuestionForm BestForm(bool dnssecOk) => new(PrefersTcp || Udp.Holds, dnssecOk || !Edns.Holds, !MixedCase.Holds);
+    public QuestionForm BestForm(bool dnssecOk) => new(PrefersTcp || Udp.Holds, dnssecOk || !Edns.Holds, UsesMixedCase);
 }

@@ -152,7 +152,7 @@ internal sealed class ServerDialogue
             _absent ??= answer;
             Ask(form with { MixedCase = false });
         }
-        else if (form.Tcp || form.MixedCase || answer.Answers == 0 || _abilities.MixedCase.Holds)
+        else if (form.Tcp || form.MixedCase || answer.Answers == 0 || !_abilities.UsesMixedCase)
         {
             Conclude(form, answer, wasMixed);
         }

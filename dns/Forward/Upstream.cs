@@ -26,7 +26,7 @@ internal sealed class Upstream
     public Upstream(IPEndPoint endpoint, ForwardContext context, CancellationToken stop)
     {
         (Endpoint, _context) = (endpoint, context);
-        Abilities = new ServerAbilities(context.Time);
+        Abilities = new ServerAbilities(context.Time) { NeedsMixedCase = context.Options.NeedsRandomCase(endpoint.Address) };
         Losses = new LossHistory(context.Time);
         Timeouts = new TimeoutHistory(context.Time);
         Probes = new UpstreamProbes(this, context, stop);

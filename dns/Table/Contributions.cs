@@ -143,8 +143,16 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
         _ => NameRank.Derived,
     };
 
-    /// <summary>In units of a quarter of the configured weight, so that a recovering endpoint's share is a whole number.</summary>
-    private static int QuarterWeight(DnsEndpoint endpoint) => endpoint.Weight * endpoint.Eighths / 2;
+    /// <summary>
+    /// The serving endpoints with their SRV weights. HAProxy reads ceil(weight / 256), so 2048 and 512 are its 8 and 2. If the largest
+    /// weight does not fit in 16 bits, all are scaled down together.
+    /// </summary>
+    private static IEnumerable<(DnsEndpoint Endpoint, int Weight)> Weighted(DnsService service)
+    {
+        const long Unit = 256, MaxUnits = 255;
+        var largest = Math.Max(MaxUnits, Serving(service).Max(endpoint => (int?)endpoint.Weight) ?? 0);
+        return Serving(service).Select(one => (one, (int)Math.Max(1, one.Weight * Unit * MaxUnits * one.Eighths / 8 / largest)));
+    }
 
     private static void CollectService(DnsService service, RecordSet records)
     {
@@ -159,10 +167,10 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
 
         if (!service.AllAddresses)
             records.Draw();
-        foreach (var endpoint in Serving(service))
+        foreach (var (endpoint, weight) in Weighted(service))
         {
             foreach (var address in endpoint.Addresses)
-                records.AddAddress(address, QuarterWeight(endpoint));
+                records.AddAddress(address, weight);
         }
     }
 
@@ -180,10 +188,8 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
 
     private void CollectPort(DnsService service, DnsPort port, RecordSet records)
     {
-        foreach (var endpoint in Serving(service))
+        foreach (var (endpoint, weight) in Weighted(service))
         {
-            // HAProxy reads ceil(weight / 256): 2048 and 512 are its 8 and 2.
-            var weight = Math.Clamp(QuarterWeight(endpoint) * 64, 1, 65535);
             records.AddSrv(
                 new(weight, endpoint.Port != 0 ? endpoint.Port : port.Target, FullName(endpoint.Name, service.Name), endpoint.Addresses));
         }

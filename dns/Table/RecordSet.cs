@@ -173,10 +173,12 @@ internal sealed class RecordSet
         var additional = new ArrayBufferWriter<byte>();
         var records = 0;
         var target = 0;
+        // Backends on several ports of one machine have the same target.
+        var seen = new HashSet<IPAddress>();
         for (var i = 0; i < count; i++)
         {
             target += 18;
-            foreach (var address in _srv[i].Addresses)
+            foreach (var address in _srv[i].Addresses.Where(seen.Add))
             {
                 // Pointers reach 14 bits; what lies beyond is left out, as additional data may be.
                 if (target > 0x3E00 || additional.WrittenCount > 60000)

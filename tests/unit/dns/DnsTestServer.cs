@@ -13,11 +13,13 @@ internal sealed class DnsTestServer : IDisposable
     /// <summary>How long an answer that must come may take on a busy machine, in milliseconds.</summary>
     public const int Patience = 60_000;
 
+    /// <param name="hasPublicUpstreams">Its upstreams, which are on loopback addresses, stand for servers on the Internet.</param>
     public DnsTestServer(DnsConfig config, string? networkId = "n1", DnsServerOptions? options = null, TimeProvider? time = null,
-        IPAddress? address = null)
+        IPAddress? address = null, bool hasPublicUpstreams = true)
     {
         Address = address ?? IPAddress.Loopback;
-        Server = new DnsServer(options ?? new DnsServerOptions { ClientQueriesPerSecond = 0 }, NullLogger.Instance, time);
+        options ??= new DnsServerOptions { ClientQueriesPerSecond = 0 };
+        Server = new DnsServer(hasPublicUpstreams ? options with { NeedsRandomCase = _ => true } : options, NullLogger.Instance, time);
         Server.Apply(config);
         var (udp, tcp) = DnsSockets.Open(new IPEndPoint(Address, 0));
         Port = DnsSockets.GetPort(udp);

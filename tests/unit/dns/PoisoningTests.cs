@@ -31,6 +31,32 @@ public sealed class PoisoningTests : IDisposable
         Assert.InRange(_upstream.Seen.Select(q => new string([.. FakeUpstream.Name(q).Take(13)])).Distinct().Count(), 50, 60);
     }
 
+    [Theory]
+    [InlineData(Rcode.NoError)]
+    [InlineData(Rcode.NxDomain)]
+    public void A_local_upstream_gets_one_query_in_lower_case(Rcode rcode)
+    {
+        using var server = new DnsTestServer(SampleConfig.Config with { Forward = new() { Upstreams = [_upstream.Endpoint] } },
+            time: new ManualTime(), hasPublicUpstreams: false);
+        _upstream.Script = query =>
+            [rcode == Rcode.NoError ? FakeUpstream.Answer(query, "192.0.2.80") : FakeUpstream.Message(query, (int)rcode, [])];
+
+        Assert.Equal(rcode == Rcode.NoError ? ["192.0.2.80"] : [], server.Ask("AVeryLongName.example", RrType.A).Data);
+
+        Assert.Equal("averylongname.example", FakeUpstream.Name(Assert.Single(_upstream.Seen)).TrimEnd('.'));
+    }
+
+    [Theory]
+    [InlineData("127.0.0.53", false)]
+    [InlineData("192.168.1.1", false)]
+    [InlineData("100.100.100.100", false)]
+    [InlineData("fe80::1%1", false)]
+    [InlineData("fd00::53", false)]
+    [InlineData("172.32.0.1", true)]
+    [InlineData("2001:db8::53", true)]
+    public void Only_public_upstreams_get_random_case(string server, bool isRandom) =>
+        Assert.Equal(isRandom, new DnsServerOptions().NeedsRandomCase(IPAddress.Parse(server)));
+
     [Fact]
     public void AnswersThatDoNotMatchAreIgnored()
     {

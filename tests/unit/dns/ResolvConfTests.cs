@@ -9,7 +9,7 @@ public sealed class ResolvConfTests
     [Fact]
     public void ServersAreReadAsTheHostHasThem()
     {
-        const string text = "# comment\nsearch example\nnameserver 192.0.2.1\n nameserver\t2001:db8::1 # two\nnameserver 127.0.0.53\n" +
+        const string text = "# comment\nsearch example\nnameserver 192.0.2.1\nnameserver\t2001:db8::1 # two\nnameserver 127.0.0.53\n" +
             "nameserver 10.1.0.1\nnameserver nonsense\nnameserverx 192.0.2.9\nnameserver 192.0.2.1\n";
         var resolvers = ResolvConf.Read("f", [IPAddress.Parse("10.1.0.1")], _ => text);
         Assert.Equal(["192.0.2.1:53", "[2001:db8::1]:53", "127.0.0.53:53"], resolvers.Servers.Select(s => s.ToString()));
@@ -40,6 +40,11 @@ public sealed class ResolvConfTests
     [Fact]
     public void OnlyTheFirstThreeServersCount() => Assert.Equal(["192.0.2.1:53", "192.0.2.2:53", "192.0.2.3:53"],
         ResolvConf.Read("f", [], _ => string.Concat("1234".Select(i => $"nameserver 192.0.2.{i}\n"))).Servers.Select(s => s.ToString()));
+
+    [Fact]
+    public void IndentedLinesDoNotCount() => Assert.Equal("192.0.2.3:53",
+        Assert.Single(ResolvConf.Read("f", [], _ => " nameserver 192.0.2.1\n\tnameserver 192.0.2.2\nnameserver 192.0.2.3\n").Servers)
+            .ToString());
 
     [Fact]
     public void OptionsAreFollowed()

@@ -21,7 +21,8 @@ public sealed class UpstreamOrderTests : IDisposable
     {
         _preferred.Script = query => [FakeUpstream.Answer(query, Inside)];
         _fallback.Script = query => [FakeUpstream.Answer(query, Outside)];
-        _forwarder = new Forwarder(new DnsServerOptions(), NullLogger.Instance, _time);
+        // The servers stand for public ones.
+        _forwarder = new Forwarder(new DnsServerOptions { NeedsRandomCase = _ => true }, NullLogger.Instance, _time);
         _forwarder.Apply(new DnsForwardConfig { Upstreams = [_preferred.Endpoint, _fallback.Endpoint] }, []);
     }
 

@@ -93,6 +93,20 @@ public sealed class ResolvConfTests : IDisposable
         Assert.Equal(["any-net.overlay.internal", "net0.overlay.internal", "corp.example"], [domains[0], domains[1], domains[^1]]);
     }
 
+    [Fact]
+    public void Host_domains_that_do_not_fit_are_on_a_second_line_that_musl_skips()
+    {
+        List<string> domains = [.. Enumerable.Range(1, 7).Select(i => $"department-number-{i}.emea.example"), "corp.example"];
+        var endpoint = Endpoint("e1", NodeA, 11, netns: "/run/netns/web");
+
+        ResolvConf.Write(endpoint.Netns, [endpoint], With([endpoint]), new(domains), _directory.Path);
+
+        var lines = System.IO.File.ReadLines(File).Where(line => line.StartsWith("search ", StringComparison.Ordinal)).ToList();
+        Assert.Equal([true, false], lines.Select(line => line.Length < 255));
+        Assert.Equal(["search", "any-net.overlay.internal", .. domains], lines[1].Split(' '));
+        Assert.Equal(domains[^2..], SearchList.Of([], "overlay.internal", new(domains)).Omitted);
+    }
+
     [Theory]
     [InlineData(2)]
     [InlineData(3)]

@@ -76,14 +76,34 @@ public class DnsPlannerTests
     public void The_last_backend_gets_clients_while_it_fails_but_its_TXT_record_says_unhealthy()
     {
         var snapshot = With([Own(NodeA, 2), Endpoint("e1", NodeA, 11, EndpointState.Unhealthy)]);
-        var network = new DnsPlanner(NodeA, new DnsForwardConfig(), []).Plan(snapshot, synced: true, Now).Networks[0];
-        using var server = new DnsTestServer(SampleConfig.Config with
-        {
-            Networks = [SampleConfig.Front with { Services = network.Services }],
-        });
+        using var server = Serve(snapshot);
 
-        Assert.Equal([snapshot.Endpoints["e1"].Address4!.ToString()], server.Ask("tasks." + network.Services[0].Name, RrType.A).Data);
+        Assert.Equal([snapshot.Endpoints["e1"].Address4!.ToString()], server.Ask("tasks.web", RrType.A).Data);
         Assert.Contains("state=unhealthy", Assert.Single(server.Ask("e1", RrType.TXT).Data));
+    }
+
+    [Theory]
+    [InlineData(1, 31, "2048 63488")]
+    [InlineData(5, 95, "3435 65280")]
+    [InlineData(1, 65535, "1 65280")]
+    public void SRV_weights_keep_their_ratio(int first, int second, string expected)
+    {
+        using var server = Serve(Service(EndpointMode.Vip), first, second);
+
+        Assert.Equal(expected.Split(' '), server.Ask("_http._tcp.web", RrType.SRV).Data.Select(data => data.Split(' ')[1])
+            .OrderBy(weight => weight.Length));
+    }
+
+    [Fact]
+    public void A_dnsrr_canary_gets_its_share_beside_a_large_weight()
+    {
+        using var server = Serve(Service(EndpointMode.Dnsrr), 50, 950);
+
+        var answers = Enumerable.Range(0, 2000).Select(_ => server.Ask("web", RrType.A).Data.ToList())
+            .Where(data => data.Count == 1).ToList();
+
+        // 5 % is 100 answers, with a standard deviation of 10.
+        Assert.InRange(answers.Count(data => data[0].EndsWith(".11", StringComparison.Ordinal)), 35, 170);
     }
 
     [Fact]
@@ -115,5 +135,15 @@ public class DnsPlannerTests
                 Now.AddSeconds(seconds)).Networks[0].Services[0].RealServers.Single(server => server.EndpointId == "e1").Weight;
             Assert.Equal(balanced, fresh.Weight * At(seconds).Eighths);
         }
+    }
+
+    private static DnsTestServer Serve(Service service, int firstWeight, int secondWeight) => Serve(With(
+        [Own(NodeA, 2), Endpoint("e1", NodeA, 11) with { Weight = firstWeight }, Endpoint("e2", NodeA, 12) with { Weight = secondWeight }],
+        services: [service]));
+
+    private static DnsTestServer Serve(OverlayNet.Daemon.Registry.Snapshot snapshot)
+    {
+        var network = new DnsPlanner(NodeA, new DnsForwardConfig(), []).Plan(snapshot, synced: true, Now).Networks[0];
+        return new DnsTestServer(SampleConfig.Config with { Networks = [SampleConfig.Front with { Services = network.Services }] });
     }
 }
