@@ -73,8 +73,8 @@ internal sealed class NetworkConversion(ExistingCluster cluster, Imported into, 
                 return true;
             if (cluster.IsKnown)
                 into.Note(network.Place, $"the external network '{name}' does not exist in the cluster, so this file creates it",
-                    $"remove any Docker network named '{name}' from the hosts; for other settings, run 'overlaynet network create {name}' " +
-                        "with them and repeat the import");
+                    $"remove any Docker network named '{name}' from the hosts; for other settings, run " +
+                        $"'overlaynet network create {name}' with them and repeat the import");
             else
                 into.Note(network.Place, $"the network '{name}' is external and is not imported",
                     $"if 'overlaynet network ls' does not list it, run 'overlaynet network create {name}' before 'apply'");
