@@ -35,9 +35,11 @@ internal sealed class ServerRunner(
 
     public TimeSpan Age => context.Time.GetElapsedTime(_begun);
 
-    /// <summary>How long to listen for an answer to the first datagram after the race has ended.</summary>
+    /// <summary>
+    /// How long to listen for an answer to the first datagram after the race has ended. A repeat may have overtaken it, which is no loss.
+    /// </summary>
     public TimeSpan Linger => isProbe || _first is null || _firstAnswered || Dialogue.IsUseless || server.IsDown ? TimeSpan.Zero
-        : _heard ? server.Wait
+        : _heard ? TimeSpan.FromTicks(Math.Max(server.Wait.Ticks, (context.SilenceTimeout - Age).Ticks))
         : (Timeouts == TimeoutPattern.None ? context.SilenceTimeout : context.PreferredTimeout) - Age;
 
     /// <summary>Puts the questions that are due.</summary>

@@ -164,6 +164,29 @@ public sealed class UpstreamOrderTests : IDisposable
         Assert.Equal((Inside, 60u), Result(await Ask("later.example")));
     }
 
+    [Fact]
+    public async Task A_query_that_its_repeat_overtakes_is_not_lost()
+    {
+        var first = new ConcurrentDictionary<string, byte[]>(StringComparer.OrdinalIgnoreCase) { ["."] = [] };
+        _preferred.Script = query => first.TryAdd(FakeUpstream.Name(query), query) ? [] : [FakeUpstream.Answer(query, Inside)];
+        for (var i = 0; i < 8; i++)
+        {
+            var (name, wait) = ($"n{i}.example.", Preferred.Wait);
+            var asking = Ask(name);
+            Until(() => first.ContainsKey(name));
+            _time.Advance(wait + TimeSpan.FromMilliseconds(1));
+            Assert.Equal(Inside, Result(await asking).Address);
+            _time.Advance(TimeSpan.FromMilliseconds(1500) - wait);
+
+            var heardAt = Preferred.HeardAt;
+            _preferred.AnswerLate(first[name], FakeUpstream.Answer(first[name], Inside));
+            Until(() => Preferred.HeardAt > heardAt);
+            Advance(200);
+        }
+
+        Assert.Null(Preferred.Losses.LastLost);
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
