@@ -58,7 +58,7 @@ internal static class Pages
         new("docs/networks.md") { Untyped = [("systemd-nspawn", "takes a machine within the machine: NspawnTests")] },
         new("docs/services.md"),
         new("docs/health.md"),
-        new("docs/dns.md"),
+        new("docs/dns.md") { Untyped = [("server-template", "takes HAProxy: ProxyTests"), ("proxy_pass", "takes nginx: ProxyTests")] },
         new("docs/doctor.md") { Before = Served },
         new("docs/capture.md")
         {
