@@ -138,7 +138,8 @@ internal sealed class ServerRace
             (false, TimeoutPattern.OtherDomains) => _context.Options.UpstreamTry,
             _ => TimeSpan.Zero,
         };
-        return Min(timeout - runner.Age, isAbsent ? server.UntilAbandoned : server.UntilDown);
+        var left = Min(timeout - runner.Age, isAbsent ? server.UntilAbandoned : server.UntilDown);
+        return isAbsent && server.AnswersSomeNames && server.Wait - runner.Age is var least && least > left ? least : left;
     }
 
     private static bool IsFailing(ServerRunner runner) =>

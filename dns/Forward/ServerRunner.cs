@@ -38,7 +38,8 @@ internal sealed class ServerRunner(
     /// <summary>
     /// How long to listen for an answer to the first datagram after the race has ended. A repeat may have overtaken it, which is no loss.
     /// </summary>
-    public TimeSpan Linger => isProbe || _first is null || _firstAnswered || Dialogue.IsUseless || server.IsDown ? TimeSpan.Zero
+    public TimeSpan Linger => isProbe || _first is null || _firstAnswered || Dialogue.IsUseless ? TimeSpan.Zero
+        : server.IsDown ? server.Wait - Age
         : _heard ? TimeSpan.FromTicks(Math.Max(server.Wait.Ticks, (context.SilenceTimeout - Age).Ticks))
         : (Timeouts == TimeoutPattern.None ? context.SilenceTimeout : context.PreferredTimeout) - Age;
 
@@ -192,7 +193,7 @@ internal sealed class ServerRunner(
     private void Hear(TimeSpan? after)
     {
         _heard = true;
-        server.Heard(after);
+        server.Heard(after, isProbe);
         if (!isProbe)
             server.Timeouts.Answered(query);
     }

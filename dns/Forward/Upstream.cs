@@ -10,11 +10,13 @@ internal sealed class Upstream
 {
     private const int RejectionsToReport = 3;
     private static readonly TimeSpan MinWait = TimeSpan.FromMilliseconds(100), InitialWait = TimeSpan.FromMilliseconds(400);
+    private static readonly TimeSpan PartialMemory = TimeSpan.FromMinutes(10);
 
     private readonly ForwardContext _context;
     private readonly Lock _lock = new();
     private long? _heardAt;
     private long? _suspectedAt;
+    private long? _answeredWhileDownAt;
     private TimeSpan _slowAnswer;
     private double? _smoothed;
     private double _deviation;
@@ -69,9 +71,21 @@ internal sealed class Upstream
     public TimeSpan UntilDown => UntilSilentFor(_context.SilenceTimeout);
 
     /// <summary>
-    /// How much longer it may turn out to have only become slow. Until then it is still asked first, and another server's NXDOMAIN waits.
+    /// How much longer it may turn out to have only become slow. Until then, another server's NXDOMAIN waits.
     /// </summary>
     public TimeSpan UntilAbandoned => UntilSilentFor(_context.PreferredTimeout);
+
+    /// <summary>
+    /// It has recently answered a client's query while it counted as down. A server without its uplink answers only for its own zones.
+    /// </summary>
+    public bool AnswersSomeNames
+    {
+        get
+        {
+            lock (_lock)
+                return _answeredWhileDownAt is { } at && _context.Time.GetElapsedTime(at) < PartialMemory;
+        }
+    }
 
     /// <summary>The time after which a query is repeated (RFC 6298 §2, in milliseconds).</summary>
     public TimeSpan Wait
@@ -102,12 +116,16 @@ internal sealed class Upstream
 
     /// <summary>Records a reply of any kind.</summary>
     /// <param name="roundTrip">Null if the datagram was sent more than once, or the reply came over TCP.</param>
-    public void Heard(TimeSpan? roundTrip)
+    public void Heard(TimeSpan? roundTrip, bool isProbe)
     {
         lock (_lock)
         {
             if (IsDown)
+            {
                 Losses.Clear();
+                _answeredWhileDownAt = isProbe ? _answeredWhileDownAt : _context.Time.GetTimestamp();
+            }
+
             // The first reply of all, or after a timeout, shows how long even a simple query may take.
             if (roundTrip is { } slow && slow < _context.PreferredTimeout && (_heardAt is null || _suspectedAt is not null))
                 _slowAnswer = slow;

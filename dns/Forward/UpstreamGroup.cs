@@ -21,7 +21,7 @@ internal sealed class UpstreamGroup(string domain, IReadOnlyList<Upstream> upstr
         : new DnsOutage(domain, [.. all.Select(one => (one.Endpoint,
             one.IsLooping ? UpstreamFault.Loop : one.IsDown ? UpstreamFault.Down : UpstreamFault.Rejecting))]);
 
-    /// <summary>The servers to ask now, in this order. Those that have long been down come last.</summary>
+    /// <summary>The servers to ask now, in this order. One that is down keeps its place, and the next is asked with it.</summary>
     public IReadOnlyList<Upstream> InOrder()
     {
         var first = rotate && upstreams.Count > 0 ? (int)(Interlocked.Increment(ref _turn) % (uint)upstreams.Count) : 0;
@@ -36,14 +36,11 @@ internal sealed class UpstreamGroup(string domain, IReadOnlyList<Upstream> upstr
     private static List<Upstream> Usable(IReadOnlyList<Upstream> upstreams, int first)
     {
         var usable = new List<Upstream>(upstreams.Count);
-        foreach (var isAbandoned in (ReadOnlySpan<bool>)[false, true])
+        for (var i = 0; i < upstreams.Count; i++)
         {
-            for (var i = 0; i < upstreams.Count; i++)
-            {
-                var upstream = upstreams[(first + i) % upstreams.Count];
-                if (!upstream.IsLooping && (upstream.UntilAbandoned <= TimeSpan.Zero) == isAbandoned && !usable.Contains(upstream))
-                    usable.Add(upstream);
-            }
+            var upstream = upstreams[(first + i) % upstreams.Count];
+            if (!upstream.IsLooping && !usable.Contains(upstream))
+                usable.Add(upstream);
         }
 
         return usable;

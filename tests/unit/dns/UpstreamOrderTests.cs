@@ -81,6 +81,41 @@ public sealed class UpstreamOrderTests : IDisposable
         Assert.All([await first, await Ask("two.example")], result => Assert.Equal(Rcode.NxDomain, result.Answer.Rcode));
     }
 
+    [Fact]
+    public async Task A_server_without_its_uplink_still_answers_for_its_own_zone()
+    {
+        _preferred.Script = _ => [];
+        _fallback.Script = query => [FakeUpstream.Name(query).Contains("corp", StringComparison.OrdinalIgnoreCase)
+            ? Absent(query)
+            : FakeUpstream.Answer(query, Outside)];
+
+        // The first answer is too late for its client, and shows that the server is worth waiting for.
+        Abandon("one.example");
+        await Ask("a.corp");
+        AnswerLate("a.corp");
+        Until(() => Preferred.IsUp);
+        Abandon("two.example");
+        var queries = _fallback.Queries;
+        var asking = Ask("b.corp");
+        Until(() => _fallback.Queries == queries + 2);
+        Advance(50);
+        AnswerLate("b.corp");
+
+        Assert.Equal((Inside, 60u), Result(await asking));
+
+        void Abandon(string name)
+        {
+            var outside = Ask(name);
+            PassTimeUntil(() => outside.IsCompleted && Preferred.UntilAbandoned <= TimeSpan.Zero);
+        }
+
+        void AnswerLate(string name)
+        {
+            Until(() => SentToPreferred(name) is not null);
+            _preferred.AnswerLate(SentToPreferred(name)!, FakeUpstream.Answer(SentToPreferred(name)!, Inside));
+        }
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
