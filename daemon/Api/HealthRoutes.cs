@@ -82,6 +82,10 @@ internal static class HealthRoutes
     private static long? Counted(IEnumerable<long?>? connections) =>
         connections?.OfType<long>().ToList() is { Count: > 0 } counted ? counted.Sum() : null;
 
+    /// <summary>How long a request asks to wait for a drain.</summary>
+    public static TimeSpan WaitOf(ApiCall call) =>
+        TimeSpan.FromSeconds(Math.Clamp(call.Duration("wait")?.TotalSeconds ?? 0, 0, MaxWait.TotalSeconds));
+
     private static async Task ReportAsync(ApiCall call)
     {
         var report = await call.BodyAsync(Default.HealthReport, strict: false);
@@ -114,7 +118,7 @@ internal static class HealthRoutes
     private static async Task DrainAsync(ApiCall call)
     {
         var until = call.Services.Time.GetTimestamp() +
-            (long)(Math.Clamp(call.Duration("wait")?.TotalSeconds ?? 0, 0, MaxWait.TotalSeconds) * call.Services.Time.TimestampFrequency);
+            (long)(WaitOf(call).TotalSeconds * call.Services.Time.TimestampFrequency);
         var desk = call.Desk;
         while (true)
         {

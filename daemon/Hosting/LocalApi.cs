@@ -56,7 +56,7 @@ internal static class LocalApi
     private static Task ElsewhereAsync(ApiCall call, ApiRoute route, Member member)
     {
         if (route.Access != Access.Manage)
-            return PassOnAsync(call.Context, member);
+            return PassOnAsync(call.Context, member, HealthRoutes.WaitOf(call));
         // As in Swarm. A manager would refuse it as well; said here it also holds while none answers.
         var managers = member.Services.Current.Nodes.Values.Where(node => node.Role == NodeRole.Manager)
             .Select(node => $"{node.Name} ({node.Address})");
@@ -71,7 +71,7 @@ internal static class LocalApi
         return context.Response.WriteAsync(text, context.RequestAborted);
     }
 
-    private static async Task PassOnAsync(HttpContext context, Member member)
+    private static async Task PassOnAsync(HttpContext context, Member member, TimeSpan wait)
     {
         var body = await RequestBody.BytesAsync(context.Request, context.RequestAborted);
         using var response = await member.Agent.Registry.ForwardAsync(
@@ -83,7 +83,7 @@ internal static class LocalApi
                     request.Headers.Add(Protocol.DcHeader, dc);
                 return request;
             },
-            context.RequestAborted);
+            context.RequestAborted, wait);
         context.Response.StatusCode = (int)response.StatusCode;
         context.Response.ContentType = response.Content.Headers.ContentType?.ToString();
         foreach (var name in (string[])[Protocol.RevisionHeader, Protocol.ReadHeader])

@@ -282,8 +282,10 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
     }
 
     /// <summary>Passes a request of this node's API on to a manager and gives its answer as it is.</summary>
+    /// <param name="wait">How long the request itself asks the manager to wait.</param>
     /// <inheritdoc cref="CreateEndpointAsync"/>
-    public async Task<HttpResponseMessage> ForwardAsync(Func<HttpRequestMessage> request, CancellationToken cancellation)
+    public async Task<HttpResponseMessage> ForwardAsync(Func<HttpRequestMessage> request, CancellationToken cancellation,
+        TimeSpan wait = default)
     {
         using (var first = request())
         {
@@ -297,7 +299,7 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
                 forwarded.Headers.Add(Protocol.ForwardedHeader, "1");
                 return forwarded;
             },
-            HttpCompletionOption.ResponseHeadersRead, cancellation);
+            HttpCompletionOption.ResponseHeadersRead, cancellation, AttemptTimeout + wait);
     }
 
     private Task AdmitAsync(CancellationToken cancellation) => session?.AdmitAsync(cancellation) ?? Task.CompletedTask;

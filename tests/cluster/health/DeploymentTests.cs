@@ -119,6 +119,22 @@ public sealed class DeploymentTests(HealthCluster health)
     }
 
     [Fact]
+    public void Rollout_on_a_worker_waits_for_a_connection_for_the_whole_drain_time()
+    {
+        // Longer than a worker waits for a manager's answer to other requests.
+        using var service = health.Empty("tcp", "--health-interval", "200ms", "--drain", "10");
+        service.AwaitState(service.Add($"{service.Name}-own", Worker).Name, "healthy");
+        using var held = health.Clients[2].Start("python3", "-c",
+            $"import socket,time\ns=socket.create_connection(('{service.Name}',80))\nprint('open',flush=True)\ntime.sleep(120)").Says("open");
+        service.AwaitState(service.Add($"{service.Name}-other", health.Manager).Name, "healthy");
+
+        var result = Worker.Cli("service", "rollout", service.Name, "--", "echo", "ran");
+
+        Assert.Equal("ran", result.Lines[0]);
+        Assert.Contains("the drain timeout expired with 1 connections still open", result.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void Rollout_runs_the_program_while_this_nodes_backends_get_no_traffic()
     {
         using var service = health.Service("http:/", "--health-interval", "200ms");
