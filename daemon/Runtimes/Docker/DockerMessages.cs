@@ -118,6 +118,8 @@ internal sealed record DockerContainerState
     public bool Running { get; init; }
     public bool Paused { get; init; }
     public DateTimeOffset StartedAt { get; init; }
+    public DateTimeOffset FinishedAt { get; init; }
+    public int ExitCode { get; init; }
     public DockerHealth? Health { get; init; }
 }
 

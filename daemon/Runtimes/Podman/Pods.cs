@@ -36,8 +36,17 @@ internal sealed class Pods(DockerApi api)
                 && Counts(member))
                 members.Add(member);
         }
-        return container with { PodMembers = members, Config = (container.Config ?? new()) with { Labels = Labels(container, members) } };
+        return container with
+        {
+            PodMembers = members.FindAll(member => !WasInitContainer(member, container, members)),
+            Config = (container.Config ?? new()) with { Labels = Labels(container, members) },
+        };
     }
+
+    /// <summary>podman does not say which those are. They succeed after the pod's start, and before its other containers start.</summary>
+    private static bool WasInitContainer(DockerContainer member, DockerContainer infra, List<DockerContainer> members) =>
+        member.State is { Running: false, ExitCode: 0 } ended && ended.FinishedAt >= infra.State?.StartedAt
+        && members.Where(other => other.State?.Running == true).Min(other => other.State?.StartedAt) >= ended.FinishedAt;
 
     /// <summary>The pod is in the services, and has the aliases, of all its containers. Of other labels the first by name counts.</summary>
     private static Dictionary<string, string> Labels(DockerContainer infra, List<DockerContainer> members) =>

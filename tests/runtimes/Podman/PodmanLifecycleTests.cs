@@ -75,6 +75,7 @@ public abstract class PodmanLifecycleScenario(CniCluster world)
 
         CheckReload();
         CheckPod();
+        CheckInitContainer();
         CheckOwnNameServers();
         CheckAttachedByProcess();
 
@@ -132,6 +133,19 @@ public abstract class PodmanLifecycleScenario(CniCluster world)
             Podman("start", "member");
             Podman("healthcheck", "run", "member");
             pool.Await("shop", "healthy");
+        }
+
+        void CheckInitContainer()
+        {
+            // 'podman kube play' gives an init container the pod's labels too.
+            var label = $"overlaynet.service={CniCluster.Service}";
+            Podman("pod", "create", "--name", "kube", "--network", "app", "--infra-image", PodmanCluster.Image, "--infra-command",
+                "/bin/sleep 600");
+            Podman("create", "--pod", "kube", "--init-ctr", "always", "--label", label, PodmanCluster.Image, "sh", "-c", "true");
+            Podman("create", "--pod", "kube", "--label", label, PodmanCluster.Image, "sh", "-c", ServicePool.Server("kube"));
+            Podman("pod", "start", "kube");
+            pool.Await("kube", "healthy");
+            Podman("pod", "rm", "--force", "--time", "0", "kube");
         }
 
         void CheckOwnNameServers()
