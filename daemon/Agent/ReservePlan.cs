@@ -10,7 +10,7 @@ internal sealed class ReservePlan
     private readonly Network _network;
     private readonly List<Reservation> _reservations;
     private readonly List<RestartClaim> _claims;
-    private readonly List<Endpoint> _running;
+    private readonly List<Endpoint> _running, _committed;
     private readonly HashSet<IPAddress> _inUse, _claimed;
     private readonly bool _isEnabled, _hasNodeEndpoint, _hasNodeAddresses;
 
@@ -26,13 +26,13 @@ internal sealed class ReservePlan
         _isEnabled = Reserves.IsEnabled(committed, node.Id);
         _reservations = Reserves.Of(committed, node.Id, network.Id).FindAll(one => !released.Contains(one.Address));
         _claims = [.. record.Claims.Where(claim => claim.NetworkId == network.Id)];
-        _running = [.. Containers(current)];
+        (_running, _committed) = ([.. Containers(current)], [.. Containers(committed)]);
         _inUse = [.. _running.SelectMany(Reserves.AddressesOf)];
         _claimed = [.. _claims.SelectMany(claim => new[] { claim.Address4, claim.Address6 }).OfType<IPAddress>()];
         _free =
         [
             .. _reservations.Where(one => !one.ForNode).Select(one => one.Address)
-                .Concat(Containers(committed).Where(Reserves.IsRestartable).SelectMany(Reserves.AddressesOf))
+                .Concat(_committed.Where(Reserves.IsRestartable).SelectMany(Reserves.AddressesOf))
                 .Where(address => !_inUse.Contains(address) && !released.Contains(address)),
         ];
         _hasNodeEndpoint = committed.NodeEndpoint(node.Id, network.Id) is not null;
@@ -52,6 +52,10 @@ internal sealed class ReservePlan
     {
         claim ??= _claims.Find(other => other.IsDocker && wanted4 is not null && wanted4.Equals(other.Address4));
         var (address4, address6) = (Choose(32, wanted4, claim), Choose(128, wanted6, claim));
+        // Other nodes still send both addresses of an endpoint to one MAC address, which follows from the IPv4 address.
+        if (wanted6 is null && claim?.Address6 is null && address4 is not null
+            && _committed.Find(old => address4.Equals(old.Address4))?.Address6 is { } paired && IsFree(paired) && IsUnclaimed(paired, 128))
+            address6 = paired;
         // Docker asks for the IPv4 address first, and replaces the IPv6 address that comes with it if the container has only --ip6.
         if (claim is null && wanted6 is null)
             address6 ??= _claims.Find(other => other is { IsDocker: true, Address4: null } && IsFree(other.Address6))?.Address6;

@@ -71,6 +71,39 @@ public sealed class AddressReserveTests
         Assert.Equal(ip, (await node.StartDockerAsync("second-fixed", "fixed", ip)).Address4);
     }
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    [InlineData(2)]
+    public async Task Docker_containers_that_return_in_any_order_keep_each_pair_of_addresses_together(int shift)
+    {
+        await using var cluster = await SimulatedCluster.StartAsync();
+        var node = cluster.Nodes[1];
+        (string Name, IPAddress? Ip)[] containers = [("a", null), ("fixed", IPAddress.Parse("10.5.0.77")), ("b", null)];
+        node.Parts.Reserve.SetDockerClaims(containers.Select(one => new RestartClaim(cluster.Network.Id, one.Name, one.Ip)
+        {
+            IsDocker = true,
+        }));
+        var before = await StartAsync("first", 0);
+        await node.SettleAsync();
+        node.Link = ManagerLink.Down;
+        foreach (var endpoint in before)
+            await node.Parts.Writer.RemoveAsync(endpoint);
+
+        Assert.Equal(Pairs(before), Pairs(await StartAsync("second", shift)));
+
+        async Task<List<Endpoint>> StartAsync(string run, int first)
+        {
+            var started = new List<Endpoint>();
+            foreach (var (name, ip) in containers[first..].Concat(containers[..first]))
+                started.Add(await node.StartDockerAsync($"{run}-{name}", name, ip));
+            return started;
+        }
+
+        static IEnumerable<string> Pairs(List<Endpoint> endpoints) =>
+            endpoints.Select(one => $"{one.Address4} {one.Address6}").Order(StringComparer.Ordinal);
+    }
+
     [Fact]
     public async Task Containers_that_start_at_once_share_the_nodes_reserved_address()
     {
