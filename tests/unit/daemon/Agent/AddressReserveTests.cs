@@ -80,11 +80,11 @@ public sealed class AddressReserveTests
         await using var cluster = await SimulatedCluster.StartAsync();
         var node = cluster.Nodes[1];
         (string Name, IPAddress? Ip)[] containers = [("a", null), ("fixed", IPAddress.Parse("10.5.0.77")), ("b", null)];
+        var before = await StartAsync("first", 0);
         node.Parts.Reserve.SetDockerClaims(containers.Select(one => new RestartClaim(cluster.Network.Id, one.Name, one.Ip)
         {
             IsDocker = true,
         }));
-        var before = await StartAsync("first", 0);
         await node.SettleAsync();
         node.Link = ManagerLink.Down;
         foreach (var endpoint in before)
