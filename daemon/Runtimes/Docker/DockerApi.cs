@@ -92,10 +92,18 @@ internal sealed class DockerApi : IDisposable
         }
     }
 
-    /// <summary>Only for podman: whether a container holds the namespaces of a pod.</summary>
-    public async Task<bool> IsInfraAsync(string id, CancellationToken cancellation) =>
-        (await GetAsync($"v4.0.0/libpod/containers/{Uri.EscapeDataString(id)}/json", DockerJson.Default.PodmanContainer, cancellation))
-            .IsInfra;
+    /// <summary>Only for podman: the id of the pod whose namespaces a container holds; null: it is no infra container.</summary>
+    public async Task<string?> PodOfInfraAsync(string id, CancellationToken cancellation) =>
+        await GetAsync($"v4.0.0/libpod/containers/{Uri.EscapeDataString(id)}/json", DockerJson.Default.PodmanContainer, cancellation)
+            is { IsInfra: true } infra ? infra.Pod : null;
+
+    /// <summary>Only for podman: a pod as Kubernetes YAML. It may wait while the pod starts.</summary>
+    public async Task<string> PodManifestAsync(string pod, CancellationToken cancellation)
+    {
+        using var request = new HttpRequestMessage(HttpMethod.Get, $"v4.0.0/libpod/generate/kube?names={Uri.EscapeDataString(pod)}");
+        using var response = await SendAsync(request, HttpCompletionOption.ResponseContentRead, cancellation);
+        return await response.Content.ReadAsStringAsync(cancellation);
+    }
 
     public Task CreateNetworkAsync(DockerNetworkCreate network, CancellationToken cancellation) =>
         PostAsync("networks/create", network, DockerJson.Default.DockerNetworkCreate, cancellation);

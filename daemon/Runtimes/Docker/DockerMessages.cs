@@ -63,6 +63,7 @@ internal sealed record DockerContainerEntry
 internal sealed record PodmanContainer
 {
     public bool IsInfra { get; init; }
+    public string? Pod { get; init; }
 }
 
 internal sealed record DockerHealthcheck
@@ -118,8 +119,6 @@ internal sealed record DockerContainerState
     public bool Running { get; init; }
     public bool Paused { get; init; }
     public DateTimeOffset StartedAt { get; init; }
-    public DateTimeOffset FinishedAt { get; init; }
-    public int ExitCode { get; init; }
     public DockerHealth? Health { get; init; }
 }
 

@@ -11,6 +11,7 @@ internal sealed class Pods(DockerApi api)
 
     // A cache, by container id: the container whose network namespace it uses; null: its own.
     private readonly ConcurrentDictionary<string, string?> _owners = new();
+    private readonly InitContainers _init = new(api);
 
     /// <summary>The container whose network namespace a container uses; null: its own, or it is gone.</summary>
     public async Task<string?> OwnerAsync(string id, CancellationToken cancellation)
@@ -27,26 +28,21 @@ internal sealed class Pods(DockerApi api)
     public async Task<DockerContainer?> InspectAsync(string id, CancellationToken cancellation)
     {
         var container = await api.ContainerAsync(id, cancellation);
-        if (container is null || !await api.IsInfraAsync(id, cancellation))
+        if (container is null || await api.PodOfInfraAsync(id, cancellation) is not { } pod)
             return container;
         var members = new List<DockerContainer>();
         foreach (var entry in await api.AllContainersAsync(cancellation))
         {
-            if (await OwnerAsync(entry.Id, cancellation) == id && await api.ContainerAsync(entry.Id, cancellation) is { } member
-                && Counts(member))
+            if (await OwnerAsync(entry.Id, cancellation) == id && await api.ContainerAsync(entry.Id, cancellation) is { } member)
                 members.Add(member);
         }
+        var labels = Labels(container, members.FindAll(Counts));
         return container with
         {
-            PodMembers = members.FindAll(member => !WasInitContainer(member, container, members)),
-            Config = (container.Config ?? new()) with { Labels = Labels(container, members) },
+            PodMembers = (await _init.ExcludeAsync(pod, members, cancellation)).FindAll(Counts),
+            Config = (container.Config ?? new()) with { Labels = labels },
         };
     }
-
-    /// <summary>podman does not say which those are. They succeed after the pod's start, and before its other containers start.</summary>
-    private static bool WasInitContainer(DockerContainer member, DockerContainer infra, List<DockerContainer> members) =>
-        member.State is { Running: false, ExitCode: 0 } ended && ended.FinishedAt >= infra.State?.StartedAt
-        && members.Where(other => other.State?.Running == true).Min(other => other.State?.StartedAt) >= ended.FinishedAt;
 
     /// <summary>The pod is in the services, and has the aliases, of all its containers. Of other labels the first by name counts.</summary>
     private static Dictionary<string, string> Labels(DockerContainer infra, List<DockerContainer> members) =>

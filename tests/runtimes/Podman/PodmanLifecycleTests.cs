@@ -137,13 +137,21 @@ public abstract class PodmanLifecycleScenario(CniCluster world)
 
         void CheckInitContainer()
         {
-            // 'podman kube play' gives an init container the pod's labels too.
-            var label = $"overlaynet.service={CniCluster.Service}";
             Podman("pod", "create", "--name", "kube", "--network", "app", "--infra-image", PodmanCluster.Image, "--infra-command",
                 "/bin/sleep 600");
-            Podman("create", "--pod", "kube", "--init-ctr", "always", "--label", label, PodmanCluster.Image, "sh", "-c", "true");
-            Podman("create", "--pod", "kube", "--label", label, PodmanCluster.Image, "sh", "-c", ServicePool.Server("kube"));
-            Podman("pod", "start", "kube");
+            // 'podman kube play' gives an init container the pod's labels, and the pod's name as a prefix.
+            Podman("create", "--pod", "kube", "--name", "kube-set_up", "--init-ctr", "always", "--label",
+                $"overlaynet.service={CniCluster.Service}", "--label", "overlaynet.alias=set-up", PodmanCluster.Image, "sh", "-c",
+                "until [ -e /done ]; do sleep 0.1; done");
+            Podman("create", "--pod", "kube", "--stop-timeout", "0", PodmanCluster.Image, "sh", "-c", ServicePool.Server("kube"));
+            var start = Task.Run(() => podman(["pod", "start", "kube"]));
+            Wait.Until("the daemon has seen the init container", () => pool.Resolve("set-up").Any());
+            pool.Await("kube", "starting");
+            Wait.Until("the init container is told to end", () => podman(["exec", "kube-set_up", "busybox", "touch", "/done"]).Code == 0
+                || start.IsCompleted);
+            pool.Await("kube", "healthy");
+            // This does not run init containers again.
+            Podman("pod", "restart", "kube");
             pool.Await("kube", "healthy");
             Podman("pod", "rm", "--force", "--time", "0", "kube");
         }
