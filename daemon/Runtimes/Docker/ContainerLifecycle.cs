@@ -14,13 +14,16 @@ internal static class ContainerLifecycle
     /// <param name="signals">When the container was last sent each signal, by number.</param>
     /// <param name="previous">The state derived before, for this run of the container; null: there is none.</param>
     public static RuntimeState StateOf(DockerContainer container, IReadOnlyDictionary<int, DateTimeOffset> signals, RuntimeState? previous,
-        DateTimeOffset now) => container.State switch
+        DateTimeOffset now, bool isInPod = false) => container.State switch
         {
             { Status: "stopping" } => RuntimeState.Stopping,
             null or { Running: false } => previous is null or RuntimeState.Starting ? RuntimeState.Starting : RuntimeState.Stopping,
             { Paused: true } => RuntimeState.Paused,
             _ when IsStopping(container, signals, now) => RuntimeState.Stopping,
             _ when container.PodMembers is { } members => StateOfPod(members, previous, now),
+            // When dockerd 28 restarts with live-restore, it forgets the results of all checks.
+            { Health: { Status: "starting", FailingStreak: 0, Log: null or [] } } when previous == RuntimeState.Running && !isInPod =>
+                RuntimeState.Running,
             var state => HealthOf(state, previous),
         };
 
@@ -28,7 +31,8 @@ internal static class ContainerLifecycle
     {
         if (members.Count == 0)
             return previous is null or RuntimeState.Starting ? RuntimeState.Starting : RuntimeState.Stopping;
-        var states = members.Select(member => StateOf(member, new Dictionary<int, DateTimeOffset>(), previous, now)).ToList();
+        var states = members.Select(member => StateOf(member, new Dictionary<int, DateTimeOffset>(), previous, now, isInPod: true))
+            .ToList();
         return ((RuntimeState[])[RuntimeState.Stopping, RuntimeState.Paused, RuntimeState.Starting, RuntimeState.Unhealthy])
             .FirstOrDefault(states.Contains, RuntimeState.Running);
     }

@@ -54,6 +54,8 @@ public class ContainerLifecycleTests
     // After an unpause, and after a restart of dockerd with live-restore.
     [InlineData("unhealthy", 0, 1, RuntimeState.Paused, RuntimeState.Running)]
     [InlineData("starting", 0, 1, RuntimeState.Running, RuntimeState.Running)]
+    [InlineData("starting", 0, null, RuntimeState.Running, RuntimeState.Running)]
+    [InlineData("starting", 0, null, RuntimeState.Unhealthy, RuntimeState.Starting)]
     public void Health_counts_once_the_container_has_passed(string status, int failures, int? passedAt, RuntimeState? previous,
         RuntimeState state)
     {
@@ -65,6 +67,11 @@ public class ContainerLifecycleTests
         };
         Assert.Equal(state, StateOf(Running with { Health = health }, previous));
     }
+
+    [Fact]
+    public void A_new_container_of_a_running_pod_must_pass_its_check() => Assert.Equal(RuntimeState.Starting, ContainerLifecycle.StateOf(
+        new() { State = Running, PodMembers = [new() { State = Running with { Health = new() { Status = "starting" } } }] },
+        new Dictionary<int, DateTimeOffset>(), RuntimeState.Running, Start));
 
     [Fact]
     public void Paused_and_podmans_stopping_go_before_health()
