@@ -72,6 +72,8 @@ internal sealed partial class DockerRuntime : IAsyncDisposable
         await Task.Delay(SignalWait, _time);
         while (_time.GetElapsedTime(begun) < MaxStopWait && _endpoints.All.Any(one => RuntimeStates.Of(one) == RuntimeState.Stopping))
             await Task.Delay(StopPollInterval, _time);
+        // Docker releases an address after it has deleted the endpoint.
+        await Task.Delay(StopPollInterval * 5, _time);
     }
 
     public async ValueTask DisposeAsync()
