@@ -20,8 +20,12 @@ public sealed record DnsListenAddress(string? NetworkId, string? Netns, IPAddres
 /// </summary>
 internal sealed partial class DnsListeners(DnsServer server, KeeperClient keeper, DnsRedirects redirects, ILogger logger)
 {
+    private const string HostServerError = "another DNS server has port 53 on all of the host's addresses; limit it to its own " +
+        "(dnsmasq: bind-interfaces and listen-address) or set dns.addresses to [], then restart overlaynetd";
+
     private readonly Dictionary<string, (SafeFileHandle Udp, SafeFileHandle Tcp)> _open = [];
     private readonly Dictionary<string, string> _identities = [];
+    private bool _hostHasServer;
 
     /// <summary>These names may stand for other namespaces by now.</summary>
     public void Doubt(IEnumerable<string> namespaces)
@@ -53,13 +57,20 @@ internal sealed partial class DnsListeners(DnsServer server, KeeperClient keeper
         {
             if (_open.ContainsKey(key))
                 continue;
+            // The host's server would not start again if this daemon took the port while that one is stopped.
+            if (listen.Netns is null && _hostHasServer)
+            {
+                errors[listen.Address.ToString()] = HostServerError;
+                continue;
+            }
             try
             {
                 Open(key, listen);
             }
             catch (Exception e) when (e is SocketException or KernelException)
             {
-                errors[listen.Address.ToString()] = e.Message;
+                _hostHasServer |= listen.Netns is null && IsPortTakenOnAllAddresses();
+                errors[listen.Address.ToString()] = listen.Netns is null && _hostHasServer ? HostServerError : e.Message;
             }
         }
         DropStrangers();
@@ -128,6 +139,21 @@ internal sealed partial class DnsListeners(DnsServer server, KeeperClient keeper
             return DnsSockets.Open(endPoint, freeBind: true);
         using var netns = NamedNamespaces.OpenPinned(listen.Netns);
         return netns.Run(() => DnsSockets.Open(endPoint, freeBind: true));
+    }
+
+    private static bool IsPortTakenOnAllAddresses()
+    {
+        using var probe = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
+        try
+        {
+            // A loopback address that no server uses by itself.
+            probe.Bind(new IPEndPoint(IPAddress.Parse("127.53.53.53"), DnsPorts.Standard));
+            return false;
+        }
+        catch (SocketException e)
+        {
+            return e.SocketErrorCode == SocketError.AddressAlreadyInUse;
+        }
     }
 
     private void Close(string key)
