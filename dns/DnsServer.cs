@@ -77,7 +77,7 @@ public sealed partial class DnsServer : IDisposable
         _nslookups = options.IsNslookupRunning is { } isRunning ? new NslookupQueries(isRunning, _time) : null;
         _workers = new WorkerPool(_cookies, _taps);
         _forwarder = new Forwarder(options, logger, _time);
-        _dispatcher = new ForwardDispatcher(_forwarder, new QueryRelay(options, _time), _workers, options);
+        _dispatcher = new ForwardDispatcher(_forwarder, new QueryRelay(options, _time), _workers, options, _time);
         _zone = MakeZone(_config);
         _nodes = MakeView("", NodesNetwork, _config, reverse: false);
         _tcp = new TcpServer(options, _workers, _dispatcher, _time);

@@ -222,7 +222,30 @@ internal sealed unsafe partial class QueryProcessor
         if (view.Delegations is { } delegations && delegations.Covers(query.Name))
             return scope.InternalOnly && StaysInside(Rcode.NxDomain, zone, domainAt);
         Trace?.Because("name in the cluster domain, but not found in any of the client's networks");
-        return Negative(Rcode.NxDomain, zone, domainAt);
+        return NotInZone(view, scope, domainAt);
+    }
+
+    private bool NotInZone(ListenerView view, Scope scope, int domainAt) => view.Relay is not null && HasProvisionalName(scope)
+        ? Withhold(WithheldAnswer.OwnName)
+        : Negative(Rcode.NxDomain, view.Zone, domainAt);
+
+    /// <summary>Docker tells a container's name only after its process has started.</summary>
+    private bool HasProvisionalName(Scope scope)
+    {
+        var name = stackalloc byte[Limits.NameLength];
+        var length = 0;
+        DnsName.AppendReverse(_client.ToIPAddress(), new Span<byte>(name, Limits.NameLength), ref length);
+        foreach (var network in scope.Views)
+        {
+            var table = network.Table;
+            var entry = table.Find(name, length, NameHash.Compute(name, length));
+            var isProvisional = entry != null && Entry.IsProvisional(entry);
+            GC.KeepAlive(table);
+            if (isProvisional)
+                return true;
+        }
+
+        return false;
     }
 
     /// <summary>
@@ -238,7 +261,7 @@ internal sealed unsafe partial class QueryProcessor
         var found = domainLabel > 0 && LabelIs(ref query, name, domainLabel, length, zone.Domain.AsSpan(..^1))
             ? TryFullName(ref query, name, domainLabel, length, domainAt, scope)
             : Search(ref query, name, labels, length, domainAt, view, scope) is not null;
-        return found || Negative(Rcode.NxDomain, zone, domainAt);
+        return found || NotInZone(view, scope, domainAt);
     }
 
     /// <summary>The first <paramref name="length"/> octets, in which the cluster domain starts at <paramref name="domainLabel"/>.</summary>

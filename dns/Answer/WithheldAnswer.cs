@@ -17,4 +17,7 @@ internal enum WithheldAnswer
 
     /// <summary>The outside MX records of a container's alias. Docker's resolver says that its own names have none.</summary>
     MailOfAlias,
+
+    /// <summary>NXDOMAIN in the cluster's domain, for a client that does not have its own name yet. That may be the name.</summary>
+    OwnName,
 }

@@ -366,7 +366,11 @@ internal sealed class AnswerSanitizer
                 return false;
             // A server builds this alias from the first labels of our query, which were in random case.
             if (_hasDname && record.Type == RrType.CNAME)
+            {
                 Lower(name[..length]);
+                _hasDname = false;
+            }
+
             // Not a pointer into the question, which has each client's letter case.
             _writer.Name(name[..length], compress, exactFrom: _bodyAt);
         }

@@ -10,12 +10,14 @@ namespace OverlayNet.Dns.Server;
 /// Between the servers and the <see cref="Forwarder"/>: takes queries off the UDP threads, holds the caps on what is in
 /// flight, and turns what comes back into the client's answer.
 /// </summary>
-internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, WorkerPool workers, DnsServerOptions options)
-    : IForwardSink, IStreamForwarder
+internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, WorkerPool workers, DnsServerOptions options,
+    TimeProvider time) : IForwardSink, IStreamForwarder
 {
     /// <summary>Queries may wait, for each question that upstreams may be asked: libraries repeat theirs every second, and bursts take
     /// turns.</summary>
     private const int WaitingPerQuestion = 4;
+
+    private static readonly TimeSpan OwnNameTimeout = TimeSpan.FromSeconds(2);
 
     private readonly ClientQuota _waiting = new(options.ForwardsInFlight * WaitingPerQuestion,
         options.ForwardsPerClient * WaitingPerQuestion);
@@ -78,6 +80,12 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
         if (view.Relay is var (open, fallback, outside))
         {
             var redirected = Parse(packet, tcp, client, view, out var withheld);
+            if (withheld == WithheldAnswer.OwnName)
+            {
+                await WaitForOwnNameAsync(packet, tcp, client, view);
+                return Finish(packet, tcp, client, fallback, null);
+            }
+
             if (withheld == WithheldAnswer.Container)
             {
                 if (await QueryRelay.FindNeighbourAsync(open, view.Neighbours!, redirected!.Name, client) is { } neighbour)
@@ -115,6 +123,20 @@ internal sealed class ForwardDispatcher(Forwarder forwarder, QueryRelay relay, W
         }
 
         return Finish(packet, tcp, client, view, null);
+    }
+
+    private async Task WaitForOwnNameAsync(byte[] packet, bool tcp, ClientAddress client, ListenerView view)
+    {
+        var timeout = Task.Delay(OwnNameTimeout, time);
+        Task changed;
+        do
+        {
+            changed = Volatile.Read(ref _namesChanged).Task;
+            Parse(packet, tcp, client, view, out var withheld);
+            if (withheld != WithheldAnswer.OwnName)
+                return;
+        }
+        while (await Task.WhenAny(timeout, changed) != timeout);
     }
 
     /// <summary>Whether a name is <c>tasks.NAME</c> or <c>NAME.NETWORK</c>.</summary>

@@ -108,6 +108,14 @@ public abstract class DockerDnsScenarios : IDisposable
     }
 
     [Fact]
+    public void A_containers_first_command_finds_its_full_name()
+    {
+        foreach (var (name, domain) in ((string, string)[])[("one", _network), ("two", $"{_network}.dc1"), ("three", "any-net")])
+            Assert.Single(_host.Run("run", "--rm", "--name", name, "--network", _network, Images.Busybox, "resolve",
+                $"{name}.{domain}.overlay.internal").Lines);
+    }
+
+    [Fact]
     public void A_containers_first_command_finds_its_reverse_name()
     {
         var found = _host.Run("run", "--rm", "--name", "member", "--network", _network, Images.Busybox, "sh", "-c",

@@ -131,6 +131,20 @@ public sealed class CacheConsistencyTests : IDisposable
         Assert.Contains("averylongfirstlabel.new.example.", _server.Ask("averylongfirstlabel.old.example", RrType.A).Data);
     }
 
+    [Fact]
+    public void An_alias_after_the_one_from_a_DNAME_keeps_its_case()
+    {
+        _upstream.Script = query => [FakeUpstream.Message(query, 0,
+        [
+            ("old.example.", RrType.DNAME, 60, TestQuery.Wire("new.example")),
+            (FakeUpstream.Name(query), RrType.CNAME, 60, TestQuery.Wire("www.new.example")),
+            ("www.new.example.", RrType.CNAME, 60, TestQuery.Wire("WebFarm.test")),
+            ("WebFarm.test.", RrType.A, 60, [192, 0, 2, 1]),
+        ])];
+
+        Assert.Contains("WebFarm.test.", _server.Ask("www.old.example", RrType.A).Data);
+    }
+
     /// <param name="address">Of the name that all others are aliases of; null: it does not exist.</param>
     private void Serve(string? address) => _upstream.Script = query =>
     [
