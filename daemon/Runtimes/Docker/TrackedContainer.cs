@@ -48,7 +48,8 @@ internal sealed class TrackedContainer
         var existing = _endpoints.All.Select(Identity).ToHashSet();
         var container = await inspect();
         // Docker's state does not show a stop in progress, so after a restart of the daemon the label may be the only record of it.
-        if (container is not null && _inspection is null
+        // A pod's state follows from its members alone.
+        if (container is { PodMembers: null } && _inspection is null
             && _endpoints.Of(container).Any(one => RuntimeStates.Of(one.Endpoint) == RuntimeState.Stopping))
             RecordSignal(StopSignals.Term, _time.GetUtcNow());
         _inspection = container is null ? null : new Inspection(container, existing);

@@ -130,6 +130,11 @@ public abstract class PodmanLifecycleScenario(CniCluster world)
             Run("later", "--network", "app", "--label", "overlaynet.alias=seen");
             Wait.Until("the daemon has caught up", () => pool.Resolve("seen").Any());
             pool.IsServedBy("by-label");
+            // The next daemon must not take the endpoint's state for a stop signal to the pod.
+            Worker.Stop();
+            Worker.Start();
+            Wait.Until("the daemon follows podman",
+                () => Worker.Cli("status").Output.Contains("connected to podman", StringComparison.Ordinal));
             Podman("start", "member");
             Podman("healthcheck", "run", "member");
             pool.Await("shop", "healthy");
