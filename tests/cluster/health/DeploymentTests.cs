@@ -125,7 +125,8 @@ public sealed class DeploymentTests(HealthCluster health)
         using var service = health.Empty("tcp", "--health-interval", "200ms", "--drain", "10");
         service.AwaitState(service.Add($"{service.Name}-own", Worker).Name, "healthy");
         using var held = health.Clients[2].Start("python3", "-c",
-            $"import socket,time\ns=socket.create_connection(('{service.Name}',80))\nprint('open',flush=True)\ntime.sleep(120)").Says("open");
+            $"import socket,time\ns=socket.create_connection(('{service.Name}',80))\nprint('open',flush=True)\ntime.sleep(120)")
+            .Says("open");
         service.AwaitState(service.Add($"{service.Name}-other", health.Manager).Name, "healthy");
 
         var result = Worker.Cli("service", "rollout", service.Name, "--", "echo", "ran");
