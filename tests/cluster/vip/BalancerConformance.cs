@@ -242,9 +242,11 @@ public abstract class BalancerConformance : IDisposable
     }
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void A_udp_client_moves_on_when_its_server_is_removed(bool v6)
+    [InlineData(false, false)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    [InlineData(true, true)]
+    public void A_udp_client_moves_on_when_its_server_is_removed(bool v6, bool stopsFirst)
     {
         var (client, servers) = Start(2, v6, tcp: false);
         foreach (var server in servers)
@@ -253,7 +255,11 @@ public abstract class BalancerConformance : IDisposable
         Apply(_net.Service(servers, port));
         using var socket = VipTraffic.Socket(client.Namespace, Vip(v6).AddressFamily, SocketType.Dgram);
         var (first, _, _) = VipTraffic.Ask(client.Namespace, Vip(v6), 53, connected: true, socket: socket);
-        Apply(_net.Service(servers.Where(server => server.Name != first), port));
+        var rest = _net.Service(servers.Where(server => server.Name != first), port);
+        var stopping = _net.Service(servers.Where(server => server.Name == first), port).RealServers[0] with { Weight = 0 };
+        if (stopsFirst)
+            Apply(rest with { RealServers = [.. rest.RealServers, stopping] });
+        Apply(rest);
         string second;
         try
         {

@@ -15,6 +15,9 @@ internal sealed class FlowKeeper(TimeProvider time)
 
     private readonly Dictionary<(string Network, Pair Pair), DateTimeOffset> _deadlines = [];
 
+    // Pairs with a deadline whose server is still listed, such as a stopping container, and may have UDP flows.
+    private readonly HashSet<(string Network, Pair Pair)> _watched = [];
+
     /// <summary>The next deadline.</summary>
     internal DateTimeOffset? Next => _deadlines.Count == 0 ? null : _deadlines.Values.Min();
 
@@ -22,6 +25,17 @@ internal sealed class FlowKeeper(TimeProvider time)
         _deadlines.TryAdd((network, new Pair(vip, server)), time.GetUtcNow() + TimeSpan.FromSeconds(drainSeconds));
 
     internal void Cancel(string network, IPAddress vip, IPAddress server) => _deadlines.Remove((network, new Pair(vip, server)));
+
+    internal void WatchForRemoval(string network, Pair pair) => _watched.Add((network, pair));
+
+    /// <summary>The watched pairs of a network whose server has been removed; they are not watched after this call.</summary>
+    internal HashSet<Pair> TakeRemoved(VipNetwork network)
+    {
+        var removed = _watched.Where(key => key.Network == network.Id && _deadlines.ContainsKey(key) && !IsListed(key.Pair, network))
+            .Select(key => key.Pair).ToHashSet();
+        _watched.RemoveWhere(key => !_deadlines.ContainsKey(key) || (key.Network == network.Id && removed.Contains(key.Pair)));
+        return removed;
+    }
 
     /// <summary>The pairs of a network whose time is over; they are forgotten with this call.</summary>
     internal HashSet<Pair> TakeDue(string network)
@@ -59,4 +73,7 @@ internal sealed class FlowKeeper(TimeProvider time)
             ? null
             : new Pair(NftSchema.Of(asked.DestinationPort, family), flow.Reply.Source);
     }
+
+    private static bool IsListed(Pair pair, VipNetwork network) => network.Services.Any(service => service.Addresses.Contains(pair.Vip)
+        && service.RealServers.Any(server => pair.Server.Equals(server.Address4) || pair.Server.Equals(server.Address6)));
 }

@@ -248,7 +248,7 @@ public sealed class NftBalancer : IBalancer
         foreach (var network in config.Networks)
         {
             var due = _flows.TakeDue(network.Id);
-            var removed = new HashSet<FlowKeeper.Pair>();
+            var removed = _flows.TakeRemoved(network);
             foreach (var family in Families)
             {
                 var image = _images[(network.Id, family)];
@@ -259,8 +259,11 @@ public sealed class NftBalancer : IBalancer
                 {
                     var stillThere = image.Services.TryGetValue(service.Id, out var now) && now.Vip.Equals(vip)
                         && service.RealServers.Any(real => server.Equals(real.Address4) || server.Equals(real.Address6));
-                    if (!stillThere
-                        && (service.BalancedPorts.Count == 0 || service.BalancedPorts.Any(port => port.Protocol == VipPort.Udp)))
+                    if (service.BalancedPorts.Count > 0 && service.BalancedPorts.All(port => port.Protocol != VipPort.Udp))
+                        continue;
+                    if (stillThere)
+                        _flows.WatchForRemoval(network.Id, new FlowKeeper.Pair(vip, server));
+                    else
                         removed.Add(new FlowKeeper.Pair(vip, server));
                 }
             }
