@@ -21,9 +21,8 @@ internal static class ContainerLifecycle
             { Paused: true } => RuntimeState.Paused,
             _ when IsStopping(container, signals, now) => RuntimeState.Stopping,
             _ when container.PodMembers is { } members => StateOfPod(members, previous, now),
-            // When dockerd 28 restarts with live-restore, it forgets the results of all checks.
-            { Health: { Status: "starting", FailingStreak: 0, Log: null or [] } } when previous == RuntimeState.Running && !isInPod =>
-                RuntimeState.Running,
+            var state when !isInPod && previous is RuntimeState.Running or RuntimeState.Unhealthy && HasChecksReset(state) =>
+                previous.Value,
             var state => HealthOf(state, previous),
         };
 
@@ -44,15 +43,23 @@ internal static class ContainerLifecycle
             && (timeout < 0 || (now - sent.Value).TotalSeconds - StopMarginSeconds < timeout));
     }
 
+    /// <summary>
+    /// When dockerd restarts with live-restore, it reports 'starting' until it has a new verdict, and Docker 28 forgets earlier results. A
+    /// container that has itself restarted still has the results of its previous run.
+    /// </summary>
+    private static bool HasChecksReset(DockerContainerState state) =>
+        state.Health is { Status: "starting" } health && (health.Log ?? []).TrueForAll(result => IsOfThisRun(result.End, state));
+
+    private static bool IsOfThisRun(string? time, DockerContainerState state) =>
+        DateTimeOffset.TryParse(time, CultureInfo.InvariantCulture, out var at) && at >= state.StartedAt;
+
     private static RuntimeState HealthOf(DockerContainerState state, RuntimeState? previous)
     {
         if (state.Health is not { Status: "starting" or "unhealthy" } health)
             return RuntimeState.Running;
-        var passes = (health.Log ?? []).Any(result => result.ExitCode == 0
-            && DateTimeOffset.TryParse(result.End, CultureInfo.InvariantCulture, out var end) && end >= state.StartedAt);
-        // Docker also reports these two without a failed check: 'unhealthy' from a pause until the next check, and 'starting' after
-        // dockerd has restarted with live-restore.
-        if (passes && health.FailingStreak == 0 && (health.Status == "unhealthy" || previous == RuntimeState.Running))
+        var passes = (health.Log ?? []).Any(result => result.ExitCode == 0 && IsOfThisRun(result.End, state));
+        // Docker also reports 'unhealthy' without a failed check, from a pause until the next check.
+        if (passes && health is { Status: "unhealthy", FailingStreak: 0 })
             return RuntimeState.Running;
         // A container that has never passed stays starting, so that panic mode does not use it.
         return health.Status == "unhealthy" && (passes || previous is RuntimeState.Running or RuntimeState.Unhealthy)

@@ -55,7 +55,8 @@ public class ContainerLifecycleTests
     [InlineData("unhealthy", 0, 1, RuntimeState.Paused, RuntimeState.Running)]
     [InlineData("starting", 0, 1, RuntimeState.Running, RuntimeState.Running)]
     [InlineData("starting", 0, null, RuntimeState.Running, RuntimeState.Running)]
-    [InlineData("starting", 0, null, RuntimeState.Unhealthy, RuntimeState.Starting)]
+    [InlineData("starting", 1, null, RuntimeState.Running, RuntimeState.Running)]
+    [InlineData("starting", 1, null, RuntimeState.Unhealthy, RuntimeState.Unhealthy)]
     public void Health_counts_once_the_container_has_passed(string status, int failures, int? passedAt, RuntimeState? previous,
         RuntimeState state)
     {
