@@ -36,7 +36,7 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
         using var route = NetlinkSocket.Open(NetlinkProtocol.Route);
         using var nft = NfTables.Open();
         var (links, legacy, own) = (ReadLinks(route), ReadLegacy(host), config.NodeShortId);
-        var egress = config.Networks.Where(network => !network.Internal).ToList();
+        var egress = config.Networks.Where(network => network.HasTransit).ToList();
         var active = config.Cluster is not null || config.Networks.Count > 0;
         if (!account.DryRun)
         {
@@ -51,10 +51,15 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
             NeedOf(HostForwarding.All6, egress.Exists(network => network.Subnet6 is not null)));
         Write(account, forwarding.Disable);
         var dockerBridges = ReadIptables(nft).Tables.Concat(legacy).SelectMany(filter => filter.Table.DockerBridges());
+        // Several daemons on one host share the routes, which the last one removes.
+        var replies = new ReplyRoutes(route, isWanted: egress.Count > 0 || links.Owners.Any(owner => owner != own));
+        Write(account, replies.Sysctls());
+        if (!account.DryRun)
+            account.Send(Scope, route, replies.Difference(route));
         if (!active)
             account.Remove(Scope, nft, HostTable.Name(own));
         // Without the table, forwarding would be on for everybody.
-        else if (ApplyTable(account, nft, new HostTable(config, links, forwarding, dockerBridges).Build()))
+        else if (ApplyTable(account, nft, replies.AddTo(new HostTable(config, links, forwarding, dockerBridges).Build())))
             Write(account, forwarding.Enable);
         RemoveStaleTables(account, nft, owner => owner != own && !IsPresent(owner, links));
         var transit = TransitReconciler.OutsidePrefix + own;

@@ -27,7 +27,7 @@ internal sealed class HostTable(OverlayConfig config, HostLinks links, HostForwa
     private const ushort Ethernet = 1;
     private static readonly IPNetwork Loopback4 = IPNetwork.Parse("127.0.0.0/8"), Loopback6 = IPNetwork.Parse("::1/128");
     private readonly string _transit = TransitReconciler.OutsidePrefix + config.NodeShortId;
-    private readonly bool _ipv6 = config.UnderlayAddress.IsIPv6(), _egress = config.Networks.Any(network => !network.Internal);
+    private readonly bool _ipv6 = config.UnderlayAddress.IsIPv6(), _egress = config.Networks.Any(network => network.HasTransit);
     private readonly IPNetwork _self = Only(config.UnderlayAddress);
 
     // The UDP port is ours only while a network uses it.

@@ -14,7 +14,7 @@ internal static class NetworkFirewall
     internal static void Apply(Reconciliation account, OverlayNetwork network, NetworkNamespace netns)
     {
         using var kernel = NfTables.Open(netns);
-        if (network.Internal)
+        if (!network.HasTransit && network.Ingress is null)
         {
             account.Remove(network.Name, kernel, Table);
             return;
@@ -22,6 +22,9 @@ internal static class NetworkFirewall
         account.Ensure(network.Name, kernel, new OwnedTable(Table)
             .With(NfChain.Base("forward", "filter", NfHook.Forward, NfPriority.Filter),
             [
+                .. network.Internal
+                    ? new[] { Rule("an internal network only replies", e => e.MatchOutputInterface(Uplink).NotEstablished().Drop()) }
+                    : [],
                 // Replies to the host's own connections still go there.
                 Rule("transit addresses are not for containers", e => e.To(TransitAddresses.Range4).NotEstablished().Drop()),
                 Rule("transit addresses are not for containers", e => e.To(TransitAddresses.Range6).NotEstablished().Drop()),

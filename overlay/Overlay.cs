@@ -19,6 +19,9 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
     /// <summary>The switches that turn forwarding on for all links.</summary>
     public static readonly IReadOnlyList<string> ForwardingSysctls = [HostForwarding.All4, HostForwarding.All6];
 
+    /// <summary>The addresses of the links between the networks and their host.</summary>
+    public static readonly IReadOnlyList<System.Net.IPNetwork> TransitRanges = [TransitAddresses.Range4, TransitAddresses.Range6];
+
     private readonly HostFirewall _firewall = new(sysctls ?? new HostSysctls());
     private readonly BackgroundCloser _closer = new();
     private readonly Dictionary<string, LingeringSocket> _nftSockets = [];
@@ -31,6 +34,7 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
     // The tunnel as it was applied last, and its namespace among the held ones; null: there is none that can be used.
     private TunnelConfig? _tunnel;
     private NetworkNamespace? _tunnelNetns;
+    private bool _hasApplied;
 
     /// <inheritdoc/>
     public ApplyReport Apply(OverlayConfig config) => Run(config, dryRun: false);
@@ -89,6 +93,8 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
         using var host = OpenHost();
         MendTunnel(config, host, account);
         var desired = Accepted(config, account);
+        if (!dryRun && !_hasApplied)
+            ReleaseDetached(config, account);
         RemoveStale(config, desired, account);
         ApplyHost(config, desired, host, account);
         Announce(desired, account);
@@ -97,6 +103,17 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
         if (!dryRun)
             ReleaseContainers(desired);
         return account.Report;
+    }
+
+    private void ReleaseDetached(OverlayConfig config, Reconciliation account)
+    {
+        _hasApplied = true;
+        var attached = config.Networks.SelectMany(network => network.Endpoints).ToList();
+        foreach (var name in NamedNamespaces.List().Where(name => name.StartsWith(NamePrefix(config), StringComparison.Ordinal)))
+        {
+            if (MarkOf(name) is { } mark && mark.Cluster == config.ClusterId && mark.Node == config.NodeId)
+                account.Try(mark.Network, "clean detached containers", () => DetachedContainers.Release(name, attached));
+        }
     }
 
     private void Announce(List<OverlayNetwork> networks, Reconciliation account)

@@ -92,10 +92,13 @@ public sealed record OverlayNetwork
     public bool Internal { get; init; }
 
     /// <summary>
-    /// Processes of the host itself reach the network's addresses: by a route through the transit, arriving from the node's
-    /// own address. Not for internal networks, nor for one of several with the same subnet.
+    /// Processes of the host itself reach the network's addresses: by a route through the transit. At most one of several
+    /// networks with the same subnet has this.
     /// </summary>
     public bool HostAccess { get; init; }
+
+    /// <summary>It has a link to the host. In an internal network, only replies leave by it.</summary>
+    internal bool HasTransit => !Internal || HostAccess;
 
     /// <summary>The node's name servers that are in an overlay subnet, but have to be reached outside.</summary>
     public IReadOnlyList<IPAddress> Bypassed { get; init; } = [];

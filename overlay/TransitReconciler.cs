@@ -27,7 +27,7 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
     internal Transit? Run(NetlinkSocket socket, RouteLinks links)
     {
         var inside = links.Get(InsideName);
-        if (network.Internal)
+        if (!network.HasTransit)
         {
             if (inside is not null)
                 account.Mend(network.Name, $"delete link {InsideName}, because an --internal network has no link to the host",

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.Vip;
@@ -35,8 +36,11 @@ public sealed record VipNetwork
     public IPNetwork? Subnet4 { get; init; }
     public IPNetwork? Subnet6 { get; init; }
 
-    /// <summary>The node has no container there and serves no VIP: it only leads in what comes to published ports.</summary>
+    /// <summary>The node has no container there, so all traffic comes in by the uplink.</summary>
     public bool IngressOnly { get; init; }
+
+    /// <summary>The host's own processes reach the service VIPs.</summary>
+    public bool HostAccess { get; init; }
 
     /// <summary>The node's own addresses in the subnet: what a node's own traffic and translated ingress come from.</summary>
     public IPAddress? NodeAddress4 { get; init; }
@@ -46,13 +50,20 @@ public sealed record VipNetwork
     /// published.</summary>
     public string Uplink { get; init; } = "up0";
 
-    /// <summary>Set for one balancer's eyes: services are reached by a port of the uplink instead of an address. IPPROTO_TCP or
-    /// IPPROTO_UDP.</summary>
-    internal byte? PublishedProtocol { get; init; }
+    /// <summary>Set in the ingress balancer's view of the network: its services are for traffic that comes in by the uplink.</summary>
+    internal Entrance? Entrance { get; init; }
 
     /// <summary>The endpoints on this node: whatever must be in place where traffic starts or ends.</summary>
     public IReadOnlyList<VipTask> Tasks { get; init; } = [];
     public IReadOnlyList<VipService> Services { get; init; } = [];
+
+    /// <summary>In one balancer's view of the network: the services that it does not serve. It may still carry their connections.</summary>
+    internal IReadOnlyList<VipService> OtherServices { get; init; } = [];
+
+    /// <summary>The services whose VIPs the ingress balancer serves to the host, because the nft balancer does not.</summary>
+    internal IReadOnlyList<VipService> HostServices { get; init; } = [];
+
+    internal bool IsInSubnet(IPAddress address) => Subnet4?.Contains(address) == true || Subnet6?.Contains(address) == true;
 }
 
 /// <summary>An endpoint on this node. Its namespace belongs to a container: open it only for the length of one operation.</summary>
@@ -74,6 +85,8 @@ public sealed record VipTask
 
     /// <summary>The ports that it publishes on this host.</summary>
     public IReadOnlyList<ContainerPort> Ports { get; init; } = [];
+
+    internal bool Has(IPAddress address) => address.Equals(Address4) || address.Equals(Address6);
 }
 
 /// <summary>A service's virtual addresses and the real servers behind them.</summary>
@@ -113,16 +126,33 @@ public sealed record VipService
     /// <summary>Floating addresses whose ports this service answers, on the node that holds them.</summary>
     public IReadOnlyList<VipFront> Fronts { get; init; } = [];
 
+    /// <summary>The clients that its published ports and floating VIP ports accept; empty: all.</summary>
+    public IReadOnlyList<IPNetwork> AllowFrom { get; init; } = [];
+
+    /// <summary>Backends on this node are preferred, and must see the address of a published port's client.</summary>
+    public bool PrefersLocal { get; init; }
+
     /// <summary>For the nft writer: <see cref="Balancers.Nft.ServiceClass.OwnTurns"/>.</summary>
     internal ushort OwnTurns { get; init; }
+
+    /// <summary>The port of a backend that a port of the VIP leads to; null: the VIP does not have that port.</summary>
+    internal int? TargetOf(byte protocol, int port, RealServer server)
+    {
+        foreach (var one in BalancedPorts)
+        {
+            if (one.Protocol == protocol && port >= one.Port && port < one.Port + one.Count)
+                return server.Port != 0 ? server.Port : one.Target + port - one.Port;
+        }
+        return BalancedPorts.Count == 0 ? port : null;
+    }
 }
 
 /// <summary>A port of a floating VIP that a service answers.</summary>
 /// <param name="Protocol">IPPROTO_TCP or IPPROTO_UDP.</param>
 /// <param name="Port">At the floating VIP.</param>
 /// <param name="Target">At the real server.</param>
-/// <param name="Inside">By which port it comes into the network's namespace: no published port of the network has this number.</param>
-public readonly record struct VipFront(IPAddress Address, byte Protocol, ushort Port, ushort Target, ushort Inside);
+/// <param name="Count">How many consecutive ports.</param>
+public readonly record struct VipFront(IPAddress Address, byte Protocol, ushort Port, ushort Target, int Count = 1);
 
 /// <summary>One port of a VIP.</summary>
 /// <param name="Protocol">IPPROTO_TCP or IPPROTO_UDP.</param>
@@ -135,6 +165,12 @@ public readonly record struct VipPort(byte Protocol, ushort Port, ushort Target,
     bool PublishLocalOnly = false)
 {
     public const byte Tcp = 6, Udp = 17;
+
+    /// <summary>How many consecutive ports. A VIP with a range has <see cref="VipService.AllPorts"/>.</summary>
+    public int Count { get; init; } = 1;
+
+    /// <summary>It is published only on the host's addresses in this prefix; null: on all.</summary>
+    public IPNetwork? On { get; init; }
 }
 
 /// <summary>An endpoint behind a service.</summary>
@@ -151,6 +187,12 @@ public sealed record RealServer
     /// <summary>At weight 0 its flows have no deadline.</summary>
     public bool Standby { get; init; }
 
+    /// <summary>At weight 0 because it fails its health check.</summary>
+    public bool Failed { get; init; }
+
+    /// <summary>The address family in which it gets no new flows, whatever its weight; null: it serves both.</summary>
+    public AddressFamily? Skips { get; init; }
+
     /// <summary>Its flows end at the service's deadline.</summary>
     public bool Drains => Weight <= 0 && !Standby;
 
@@ -163,4 +205,11 @@ public sealed record RealServer
 
     /// <summary>Where it listens whatever port of the VIP is asked, host byte order; 0: at that port's target.</summary>
     public ushort Port { get; init; }
+
+    public IPAddress? AddressIn(AddressFamily family) => family == AddressFamily.InterNetwork ? Address4 : Address6;
+
+    public int WeightIn(AddressFamily family) => family == Skips ? 0 : Weight;
+
+    /// <summary>Whether UDP and ICMP flows may stay with it. While it drains they may, until the deadline.</summary>
+    internal bool KeepsDatagrams(AddressFamily family) => family != Skips && (Weight > 0 || !(Standby || Failed));
 }

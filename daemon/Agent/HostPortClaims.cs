@@ -65,20 +65,22 @@ internal sealed class HostPortClaims(Func<IEnumerable<Endpoint>> endpoints, Even
     private static void RefuseClusterPorts(Snapshot snapshot, HostPorts ports)
     {
         foreach (var service in snapshot.Services.Values)
-            RefuseOverlap(ports, service.Ports.Where(port => port.Published != 0)
-                .Select(port => new HostPorts(null, port.Protocol, port.Published, port.Target)), $"service '{service.Name}'");
+            RefuseOverlap(ports, service.Ports, $"service '{service.Name}'");
         // A port on all addresses leaves a floating VIP's own ports alone.
         foreach (var vip in snapshot.Vips.Values.Where(_ => !ports.IsOnAllAddresses))
             RefuseOverlap(ports,
                 from address in vip.AllAddresses
                 from port in vip.Ports
-                select new HostPorts(Vip.Vrrp.VirtualAddress.Parse(address).Address, port.Protocol, port.Port, port.Target),
+                select port.AsServicePort() with { On = PortText.ScopeOf(Vip.Vrrp.VirtualAddress.Parse(address).Address) },
                 $"floating VIP '{vip.Name}'");
     }
 
-    private static void RefuseOverlap(HostPorts ports, IEnumerable<HostPorts> others, string owner)
+    private static void RefuseOverlap(HostPorts ports, IEnumerable<HostPorts> others, string owner) =>
+        RefuseOverlap(ports, others.Select(other => other.AsServicePort()), owner);
+
+    private static void RefuseOverlap(HostPorts ports, IEnumerable<ServicePort> others, string owner)
     {
-        if (others.FirstOrDefault(ports.Overlaps) is { } other)
+        if (others.FirstOrDefault(ports.AsServicePort().Overlaps) is { } other)
             throw Refuse.Conflict("port-taken", "publish", $"{ports}",
                 $"port {Names.Text(Math.Max(ports.Published, other.Published))} is published by {owner}", "publish another host port");
     }
@@ -99,12 +101,19 @@ internal sealed class HostPortClaims(Func<IEnumerable<Endpoint>> endpoints, Even
             }
             catch (SocketException e) when (e.SocketErrorCode == SocketError.AddressAlreadyInUse)
             {
-                var holder = PortHolder.Find(tcp ? VipPort.Tcp : VipPort.Udp, (ushort)port, at: ports.Address);
+                var holder = ports.AsServicePort().On switch
+                {
+                    null => HolderOf(null) ?? HolderOf(IPNetwork.Parse("127.0.0.0/8")) ?? HolderOf(IPNetwork.Parse("::1/128")),
+                    var on => HolderOf(on),
+                };
                 // podman binds all ports of a container itself, and has then made this check. Without a listener, nobody loses traffic.
                 if (holder is null || IsRuntime(holder, containerId))
                     return;
                 throw Refuse.Conflict("port-held", "publish", $"{ports}", $"on this host, {holder}",
                     "publish another host port, or stop the process that uses the port");
+
+                PortHolder? HolderOf(IPNetwork? on) =>
+                    HostSockets.HolderOnThisHost(new PortRange(tcp ? VipPort.Tcp : VipPort.Udp, on, (ushort)port, 1), []);
             }
             catch (SocketException e)
             {

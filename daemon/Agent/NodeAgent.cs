@@ -307,6 +307,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
             AppliedRevision = Reconciler.AppliedRevision,
             Tunnel = TunnelKeys?.Published(),
             HostRoutes = _host.Routes,
+            HostNetworks = _options.HostNetworks,
             NameServers = _host.NameServers,
             UnderlayMtu = _host.Mtu,
             Features = [.. Features.Where(feature => feature.Present).Select(feature => feature.Name)],

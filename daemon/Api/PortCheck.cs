@@ -2,12 +2,13 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Vip;
+using OverlayNet.Vip.Ingress;
 
 namespace OverlayNet.Daemon.Api;
 
 /// <summary>
 /// Refuses to publish a port that a process of this host holds, and names it. The registry knows only what services hold; other nodes
-/// find out when they apply (<see cref="Vip.Ingress.PublishedPorts"/>), leave the port to its owner and say so in their status.
+/// find out when they apply (<see cref="PublishedPorts"/>), leave the port to its owner and say so in their status.
 /// </summary>
 internal static class PortCheck
 {
@@ -19,12 +20,13 @@ internal static class PortCheck
         {
             // In mode host only nodes with a task answer, and this may not be one.
             if (port.Published == 0 || port.Mode == PublishMode.Host
-                || before.Any(own => own.Published == port.Published && own.Protocol == port.Protocol))
+                || before.Any(own =>
+                    (own.Protocol, own.Published, own.Count, own.On) == (port.Protocol, port.Published, port.Count, port.On)))
                 continue;
             var protocol = port.Protocol == PortProtocol.Tcp ? VipPort.Tcp : VipPort.Udp;
-            if (call.Manager.PortHolder?.Invoke(protocol, (ushort)port.Published) is { } holder)
-                throw Refuse.Conflict("port-held", "ports", $"{port.Published}:{port.Target}", $"on this manager, {holder}",
-                    "publish another port, or stop the process that uses the port");
+            if (call.Manager.PortHolder?.Invoke(new PortRange(protocol, port.On, (ushort)port.Published, port.Count)) is { } holder)
+                throw Refuse.Conflict("port-held", "ports", port.Spec(), $"on this manager, {holder}",
+                    "publish another port or only one address (--port ADDRESS:PUB:TARGET), or stop the process that uses the port");
         }
     }
 }

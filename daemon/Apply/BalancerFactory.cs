@@ -16,9 +16,16 @@ internal static class BalancerFactory
         [
             new EbpfBalancer(ObjectNames.ShortId(membership.NodeId), time),
             new IpvsBalancer(time),
-            new NftBalancer(time),
+            new NftBalancer(),
         ],
         loggers.CreateLogger<BalancerSet>(),
         options.Balancer.ToString().ToLowerInvariant(),
-        new PublishedPorts(ObjectNames.ShortId(membership.NodeId)));
+        new PublishedPorts(
+            new IngressHost(ObjectNames.ShortId(membership.NodeId))
+            {
+                Reserved = NodeResolver.Reserved(options.ResolverAddresses),
+                TransitPrefix = ObjectNames.TransitPrefix + ObjectNames.ShortId(membership.NodeId),
+                TransitRanges = Overlay.Overlay.TransitRanges,
+            }, time),
+        new FlowReconciler(BalancerNames.Nft, time));
 }

@@ -319,7 +319,8 @@ internal sealed partial class DataPlane(
     {
         var node = facts();
         var endpoints = overlayConfig?.Networks.ToDictionary(network => network.Netns, network => network.Endpoints);
-        return config.Networks.Select(network =>
+        // Where only the host is a client, its own resolver addresses answer.
+        return config.Networks.Where(network => snapshot.NodeEndpoint(node.NodeId, network.Id) is not null).Select(network =>
         {
             var netns = ObjectNames.Netns(node.NodeId, snapshot.Networks[network.Id]);
             return new AnsweredNetwork(network.Id, netns, [.. network.ListenerAddresses, .. config.FixedAddresses],

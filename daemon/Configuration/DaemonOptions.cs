@@ -79,6 +79,8 @@ public sealed class DaemonOptions
     /// for all. Outside every routed range; not 127/8, which a container's packets cannot go to.
     /// </summary>
     public IReadOnlyList<IPAddress> ResolverAddresses { get; set; } = NodeResolver.DefaultAddresses;
+
+    public IReadOnlyList<string> HostNetworks { get; set; } = [HostAccess.All];
     public TimeSpan HeartbeatInterval { get; set; } = TimeSpan.FromSeconds(1);
     public TimeSpan UnmanagedAfter { get; set; } = TimeSpan.FromSeconds(30);
 

@@ -42,6 +42,10 @@ public static class OptionKeys
             (o, v) => o.Upstreams = [.. List(v).Select(EndPoint)]),
         new("dns.resolvConf", "resolv.conf(5) file that lists the upstream DNS servers if dns.upstreams is not set; " +
             "default: /etc/resolv.conf", (o, v) => o.ResolvConf = Absolute(v)),
+        new("host.networks", "networks that this host's own processes reach even if the node has no container there: names, all, or " +
+            "both; internal and overlapping networks only by name; may be empty; default: all",
+            (o, v) => o.HostNetworks = [.. List(v).Select(name => DnsLabel.From(name) == name ? name
+                : throw new FormatException("expected network names or 'all', such as [shop, db]"))]),
         new("dns.addresses", "addresses on which the DNS resolver listens on the host and in every network, in addition to the network " +
             "gateways; may be empty; default: 169.254.53.53, fd6f:7665:726c:53::53",
             (o, v) => o.ResolverAddresses = [.. List(v).Select(Address)]),

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 
 namespace OverlayNet.Contracts;
 
@@ -24,6 +25,9 @@ public enum BackendOrigin
 /// <param name="further">Selects a further service of the container; null: its first service.</param>
 public sealed class Backend(Endpoint endpoint, Node? node = null, FurtherService? further = null)
 {
+    /// <summary>Among <see cref="Node.Features"/>: the node keeps <see cref="Endpoint.MissingIpVersions"/> up to date.</summary>
+    public const string FamiliesFeature = "address-families";
+
     /// <summary>The stored container, or a stand-in for other origins. Its id is what load balancers know the backend by.</summary>
     public Endpoint Endpoint => endpoint;
 
@@ -48,7 +52,12 @@ public sealed class Backend(Endpoint endpoint, Node? node = null, FurtherService
     public IEnumerable<IPAddress> Addresses => new[] { Address4, Address6 }.OfType<IPAddress>();
 
     /// <summary>The address for users that take only one, such as health checks. IPv4 is preferred.</summary>
-    public IPAddress? Address => Address4 ?? Address6;
+    public IPAddress? Address => MissingIpVersion == 4 ? Address6 : Address4 ?? Address6;
+
+    /// <summary>4 or 6 if the container has an address of that version and listens only in the other; otherwise 0.</summary>
+    public int MissingIpVersion => endpoint.MissingIpVersions is { } missing && node?.Features.Contains(FamiliesFeature) != false
+        ? missing.GetValueOrDefault(ServiceId ?? "")
+        : 0;
 
     /// <summary>The backend's own port; 0: it listens on the service's target ports.</summary>
     public int Port => endpoint.Port;
@@ -109,6 +118,11 @@ public sealed class Backend(Endpoint endpoint, Node? node = null, FurtherService
 
     /// <summary>Whether a label belongs to the registration of one service, not to the whole container.</summary>
     public static bool IsRegistrationLabel(string key) => key.StartsWith("consul.", StringComparison.Ordinal);
+
+    /// <summary>Whether it has an address of the family and listens there.</summary>
+    public bool Serves(AddressFamily family) => family == AddressFamily.InterNetwork
+        ? Address4 is not null && MissingIpVersion != 4
+        : Address6 is not null && MissingIpVersion != 6;
 
     /// <summary>The port that receives the traffic for one of the service's target ports.</summary>
     public int PortFor(int target) => Port != 0 ? Port : target;

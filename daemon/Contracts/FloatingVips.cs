@@ -101,9 +101,18 @@ public sealed record FloatingVipPort
     /// <summary>Of the service.</summary>
     public required int Target { get; init; }
 
-    /// <summary>As <c>--port</c> takes it.</summary>
-    public string Spec() =>
-        new ServicePort { Protocol = Protocol, Port = Target, Target = Target, Published = Port == Target ? 0 : Port }.Spec();
+    /// <inheritdoc cref="ServicePort.Further"/>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public int Further { get; init; }
+
+    /// <summary>Null: the floating VIP's service.</summary>
+    public string? ServiceId { get; init; }
+
+    public ServicePort AsServicePort() =>
+        new() { Protocol = Protocol, Port = Target, Target = Target, Published = Port, Further = Further };
+
+    /// <summary>As <c>--port</c> takes it, without the service.</summary>
+    public string Spec() => (AsServicePort() with { Published = Port == Target ? 0 : Port }).Spec();
 }
 
 /// <summary>An address that moves between nodes: a VRRP virtual router, with or without the fence.</summary>
@@ -206,6 +215,9 @@ public sealed record FloatingVip
     /// <inheritdoc cref="UnreadFields"/>
     [JsonExtensionData]
     public UnreadFields? Unread { get; set; }
+
+    /// <summary>The ids of the services that its ports lead to.</summary>
+    public IEnumerable<string> ServiceIds() => Ports.Select(port => port.ServiceId ?? ServiceId).OfType<string>().Distinct();
 }
 
 /// <summary>

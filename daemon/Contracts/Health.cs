@@ -166,6 +166,9 @@ public sealed record HealthReport
     /// <summary>Live flows from this node to endpoints that are being drained, by endpoint.</summary>
     public IReadOnlyDictionary<string, long> Flows { get; set; } = new Dictionary<string, long>();
 
+    /// <summary>By backend id, a <see cref="Backend.MissingIpVersion"/> that differs from the stored one; null: none does.</summary>
+    public IReadOnlyDictionary<string, int>? MissingIpVersions { get; init; }
+
     /// <summary>The revision by which <see cref="Flows"/> were counted.</summary>
     public long FlowsRevision { get; init; }
 }

@@ -121,6 +121,9 @@ public sealed record Node
     /// <summary>The DNS servers that the node and its host use: subnets must not contain them.</summary>
     public IReadOnlyList<IPAddress> NameServers { get; set; } = [];
 
+    /// <summary>The node's setting host.networks; read it by <see cref="HostAccess"/>.</summary>
+    public IReadOnlyList<string>? HostNetworks { get; init; }
+
     /// <summary>What its kernel and its daemon can do, by name, as found at its start.</summary>
     public IReadOnlyList<string> Features { get; set; } = [];
     public string Version { get; set; } = "";
@@ -224,6 +227,9 @@ public sealed record Endpoint
     /// <summary>Its own check, where it differs from its service's; null: the service's.</summary>
     public HealthCheck? Health { get; init; }
     public IReadOnlyList<string> Aliases { get; set; } = [];
+
+    /// <summary>By service id, the IP version (4 or 6) in which the container does not listen on that service's ports.</summary>
+    public IReadOnlyDictionary<string, int>? MissingIpVersions { get; init; }
 
     /// <summary>
     /// Path of the network namespace on the endpoint's node; empty for a node's own endpoint, and while an address is only

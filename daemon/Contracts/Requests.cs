@@ -173,6 +173,7 @@ public sealed record HeartbeatRequest
     public long UnixMs { get; init; }
     public IReadOnlyList<IPNetwork>? HostRoutes { get; init; }
     public IReadOnlyList<IPAddress>? NameServers { get; init; }
+    public IReadOnlyList<string>? HostNetworks { get; init; }
     public int UnderlayMtu { get; init; }
     public IReadOnlyList<string>? Features { get; init; }
     public string Version { get; set; } = "";

@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using OverlayNet.Vip.Health;
 
 namespace OverlayNet.Contracts;
@@ -9,6 +10,7 @@ namespace OverlayNet.Contracts;
 public sealed class ServiceBackends
 {
     private const int FullEighths = 8, MinEighths = 2, MaxWeight = 65535;
+    private static readonly AddressFamily[] Families = [AddressFamily.InterNetwork, AddressFamily.InterNetworkV6];
 
     private ServiceBackends(Service service, List<Backend> all)
     {
@@ -35,11 +37,17 @@ public sealed class ServiceBackends
 
     /// <summary>The view without peers, for clients that bypass the service VIP (DNS, Consul) and for exports.</summary>
     public ServiceBackends Own => All is [.., { Remote: not null }]
-        ? new(Service, [.. All.Where(one => one.Remote is null)]) { OnlyNodeId = OnlyNodeId }
+        ? new(Service, [.. All.Where(one => one.Remote is null)]) { OnlyNodeId = OnlyNodeId, LocalGap = LocalGap }
         : this;
 
     /// <summary>The only node whose containers get new connections; null: any.</summary>
     private string? OnlyNodeId { get; init; }
+
+    /// <summary>The family in which none of that node's containers listens, so that other backends are needed for it.</summary>
+    private AddressFamily? LocalGap { get; init; }
+
+    /// <summary>The families in which some eligible backend listens.</summary>
+    public IReadOnlyList<AddressFamily> ServedFamilies => field ??= [.. Families.Where(family => Eligible.Any(one => one.Serves(family)))];
 
     public IEnumerable<Backend> Eligible => All.Where(IsEligible);
 
@@ -67,12 +75,29 @@ public sealed class ServiceBackends
         return snapshot.Services.Select(service => Of(service, containers[service.Id].Concat(ExternalServers.Of(service)), snapshot.Peers));
     }
 
-    /// <summary>The view in which other nodes' containers get no new connections, provided that this node has a usable one.</summary>
-    public ServiceBackends PreferringNode(string nodeId) =>
-        Eligible.Any(backend => backend is { Origin: BackendOrigin.Container, IsPassing: true, Weight: > 0 }
-            && backend.Endpoint.NodeId == nodeId)
-            ? new(Service, [.. All]) { OnlyNodeId = nodeId }
-            : this;
+    /// <summary>The view in which only this node's containers get new connections, provided that this node has a usable one.</summary>
+    public ServiceBackends PreferringNode(string nodeId)
+    {
+        var local = Eligible.Where(backend => backend is { Origin: BackendOrigin.Container, IsPassing: true, Weight: > 0 }
+            && backend.Endpoint.NodeId == nodeId).ToList();
+        return local.Count == 0 ? this : new(Service, [.. All])
+        {
+            OnlyNodeId = nodeId,
+            LocalGap = ServedFamilies.Where(family => !local.Exists(one => one.Serves(family))).Cast<AddressFamily?>().FirstOrDefault(),
+        };
+    }
+
+    /// <summary>
+    /// The family in which a backend gets no connections, whatever its weight: it does not listen there and others do, or it is only
+    /// needed for the other family.
+    /// </summary>
+    public AddressFamily? SkippedBy(Backend backend) =>
+        LocalGap is { } gap && backend.Endpoint.NodeId != OnlyNodeId && backend.Serves(gap) ? Families.First(family => family != gap)
+        : backend.MissingIpVersion == 0 ? null
+        : ServedFamilies.Where(family => !backend.Serves(family)).Cast<AddressFamily?>().FirstOrDefault();
+
+    /// <summary>The view of one node's clients.</summary>
+    public ServiceBackends SeenFrom(string nodeId) => Service.PreferLocal ? PreferringNode(nodeId) : this;
 
     /// <summary>Whether the backend gets new connections.</summary>
     public bool IsEligible(Backend backend) => IsUsable(backend) && !IsOnOtherNode(backend);
@@ -118,7 +143,8 @@ public sealed class ServiceBackends
         backend.IsCandidate && ReferenceEquals(backend.Remote, ActiveRemote) && (backend.IsPassing || InPanic);
 
     private bool IsOnOtherNode(Backend backend) =>
-        OnlyNodeId is not null && backend.Origin == BackendOrigin.Container && backend.Endpoint.NodeId != OnlyNodeId;
+        OnlyNodeId is not null && (backend.Origin == BackendOrigin.Container || Service.PreferLocal)
+        && backend.Endpoint.NodeId != OnlyNodeId && !(LocalGap is { } gap && backend.Serves(gap));
 
     private int Count(Func<Backend, bool> which) => All.Count(backend => backend.Origin != BackendOrigin.Failover && which(backend));
 }

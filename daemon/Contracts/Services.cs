@@ -20,13 +20,31 @@ public sealed record ServicePort
     public int Published { get; init; }
     public PublishMode Mode { get; init; }
 
+    /// <summary>How many more ports follow the first, in a range.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public int Further { get; init; }
+
+    /// <summary>It is published only on the nodes' addresses in this prefix; null: on all.</summary>
+    public IPNetwork? On { get; init; }
+
+    [JsonIgnore]
+    public int Count => Further + 1;
+
     /// <inheritdoc cref="UnreadFields"/>
     [JsonExtensionData]
     public UnreadFields? Unread { get; set; }
 
     /// <summary>As <c>--port</c> takes it.</summary>
-    public string Spec() =>
-        $"{Name}{(Name is null ? "" : "=")}{(Published == 0 ? "" : $"{Published}:")}{Target}{(Protocol == PortProtocol.Udp ? "/udp" : "")}";
+    public string Spec() => $"{Name}{(Name is null ? "" : "=")}{(Published == 0 ? "" : $"{PublishedSpec()}:")}"
+        + $"{PortText.Range(Target, Count)}{(Protocol == PortProtocol.Udp ? "/udp" : "")}";
+
+    /// <summary>The address, if there is one, and the published ports.</summary>
+    public string PublishedSpec() => (On is { } on ? $"{PortText.Scope(on)}:" : "") + PortText.Range(Published, Count);
+
+    /// <summary>Whether both publish the same port on some address.</summary>
+    public bool Overlaps(ServicePort other) => Protocol == other.Protocol && Published != 0 && other.Published != 0
+        && Published < other.Published + other.Count && other.Published < Published + Count
+        && (On is not { } a || other.On is not { } b || a.Contains(b.BaseAddress) || b.Contains(a.BaseAddress));
 }
 
 /// <summary>What becomes of a lost endpoint (see <see cref="DisconnectPolicy"/>), as in Nomad's disconnect block.</summary>
@@ -100,6 +118,13 @@ public sealed record Service
     /// <summary>Which endpoints connections from outside may go to.</summary>
     public PublishPolicy PublishPolicy { get; init; }
 
+    /// <summary>The clients that its published ports and floating VIP ports accept; null: all.</summary>
+    public IReadOnlyList<IPNetwork>? AllowFrom { get; init; }
+
+    /// <summary>Clients use the healthy backends on their own node, and the others only when there is none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool PreferLocal { get; init; }
+
     /// <summary>What is asked of endpoints before they get traffic; null: nothing, being attached is enough.</summary>
     public HealthCheck? Health { get; init; }
 
@@ -122,7 +147,7 @@ public sealed record Service
     [JsonExtensionData]
     public UnreadFields? Unread { get; set; }
 
-    public bool ForwardsEveryPort() => AllPorts || Ports.Count == 0;
+    public bool ForwardsEveryPort() => AllPorts || Ports.Count == 0 || Ports.Any(port => port.Further > 0);
 }
 
 /// <summary>
@@ -147,6 +172,8 @@ public abstract record ServiceSpec
     public BalancerKind? Balancer { get; set; }
     public PublishMode? PublishMode { get; set; }
     public PublishPolicy? PublishPolicy { get; set; }
+    public List<string>? AllowFrom { get; set; }
+    public bool? PreferLocal { get; set; }
     public int? DrainSeconds { get; set; }
     public int? SlowStartSeconds { get; set; }
 

@@ -163,9 +163,12 @@ internal sealed class FloatingVipInstance : IDisposable
     {
         ServicePorts =
         [
-            .. plan.Vips.Where(vip => vip.ServiceId is not null)
-                .SelectMany(vip => vip.Ports.Where(port => port.Protocol == PortProtocol.Tcp)
-                    .SelectMany(port => vip.AllAddresses.Select(text => new IPEndPoint(VirtualAddress.Parse(text).Address, port.Port)))),
+            .. from vip in plan.Vips
+               from ports in vip.Ports
+               where ports.Protocol == PortProtocol.Tcp
+               from text in vip.AllAddresses
+               from port in Enumerable.Range(ports.Port, ports.Further + 1)
+               select new IPEndPoint(VirtualAddress.Parse(text).Address, port),
         ],
     };
 

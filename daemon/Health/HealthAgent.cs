@@ -36,6 +36,7 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
     private readonly Lock _gate = new();
     private ProbeTasks _tasks = new() { Version = -1 };
     private IReadOnlyList<PassiveSign> _signs = [];
+    private Dictionary<string, int>? _ipVersions;
     private string? _trouble;
     private bool _distrusted;
 
@@ -66,6 +67,7 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
             Supervisor.LoopAsync("probes asked for", FollowTasksAsync, cancellation, _time),
             Supervisor.LoopAsync("draining flows", CountFlowsAsync, cancellation, _time),
             Supervisor.LoopAsync("passive signs", ReadSignsAsync, cancellation, _time),
+            Supervisor.LoopAsync("listening address families", ReadFamiliesAsync, cancellation, _time),
             Supervisor.LoopAsync("held endpoints", MindHeldAsync, cancellation, _time),
         ];
     }
@@ -181,11 +183,12 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
                 Distrusted = distrusted,
                 Standings = _prober.Standings(full),
                 Signs = Volatile.Read(ref _signs),
+                MissingIpVersions = Interlocked.Exchange(ref _ipVersions, null),
                 Flows = flows,
                 FlowsRevision = revision,
             };
             // Nothing to say and nobody to say it for: a node without checks is silent here.
-            if (!full && report.Standings.Count == 0 && flows.Count == 0 && report.Signs.Count == 0)
+            if (!full && report.Standings.Count == 0 && flows.Count == 0 && report.Signs.Count == 0 && report.MissingIpVersions is null)
                 continue;
             try
             {
@@ -259,6 +262,24 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
             Volatile.Write(ref _signs, signs);
             if (before.Count + signs.Count > 0)
                 Wake();
+        }
+    }
+
+    private async Task ReadFamiliesAsync(CancellationToken cancellation)
+    {
+        var families = new ListeningFamilies(_nodeId, _time);
+        while (!cancellation.IsCancellationRequested)
+        {
+            var changed = _follower.Changed;
+            await Task.Delay(ListeningFamilies.Often, _time, cancellation);
+            if (await Task.Run(() => families.Read(_follower.Current), cancellation) is { Count: > 0 } differences)
+            {
+                Volatile.Write(ref _ipVersions, differences);
+                Wake();
+            }
+            if (!families.HasNewBackends)
+                await changed.WaitAsync(ListeningFamilies.Seldom, _time, cancellation)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

@@ -55,6 +55,8 @@ internal sealed partial class HealthDesk : IHealthViews, IAsyncDisposable
             foreach (var standing in report.Standings)
                 node.Standings[standing.EndpointId] = new Heard(standing, now);
         }
+        if (direct && report.MissingIpVersions is { } versions)
+            Supervisor.Begin(Name, report.NodeId, () => StoreIpVersionsAsync(report.NodeId, versions));
         // Any other report can wait for the next look: thousands of nodes say that they have nothing to say.
         if (report.Standings.Count + report.Signs.Count > 0)
             Wake();
@@ -64,6 +66,18 @@ internal sealed partial class HealthDesk : IHealthViews, IAsyncDisposable
     /// <summary>Waits until something else is asked of a node than in version <paramref name="after"/>.</summary>
     public Task<ProbeTasks> TasksAsync(string nodeId, long after, TimeSpan patience, CancellationToken cancellation) =>
         Board(nodeId).AfterAsync(after, patience, _time, cancellation);
+
+    private async Task StoreIpVersionsAsync(string nodeId, IReadOnlyDictionary<string, int> versions)
+    {
+        try
+        {
+            await _registry.Health.SetMissingIpVersionsAsync(nodeId, versions, _stop.Token);
+        }
+        catch (Exception e) when (e is RegistryException or OperationCanceledException)
+        {
+            // The node reports them again for as long as they differ.
+        }
+    }
 
     public IReadOnlyList<ProberView> Probers(string endpointId)
     {

@@ -17,8 +17,8 @@ public sealed record ManagerApiServices(ClusterRegistry? Registry, ClusterSecret
     /// ask.</summary>
     public Func<string, IReadOnlyList<RealServerStatistics>>? Flows { get; init; }
 
-    /// <summary>Who holds a port of this host beyond its loopback interface; null: not looked at.</summary>
-    public Func<byte, ushort, PortHolder?>? PortHolder { get; init; }
+    /// <summary>Who holds one of some ports of this host; null: not looked at.</summary>
+    public Func<PortRange, PortHolder?>? PortHolder { get; init; }
 
     /// <summary>Null on a worker.</summary>
     internal HealthDesk? Desk { get; init; }

@@ -274,7 +274,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
                 HealthViews = desk,
                 PeerRoutes = () => _agent.PeerProber.Ways,
                 Flows = _agent.Plane.ReadFlows,
-                PortHolder = (protocol, port) => PortHolder.Find(protocol, port, beyondLoopback: true),
+                PortHolder = ports => HostSockets.HolderOnThisHost(ports, NodeResolver.Reserved(_options.ResolverAddresses)),
                 Time = _time,
                 Logger = logger,
             });

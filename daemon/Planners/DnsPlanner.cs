@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Dns;
@@ -114,6 +115,8 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
             return before;
         // Backends in peer clusters are reachable only through the service VIP.
         var backends = _uncommitted.Restrict(basis.Snapshot.BackendsOf(service, suppressed: basis.Suppressed).Own);
+        if (service.EndpointMode == EndpointMode.Dnsrr)
+            backends = backends.SeenFrom(nodeId);
         var members = PlanEndpoints(backends.All, backends, before?.Members, now);
         if (ReferenceEquals(before?.Source, service) && before.Members.SequenceEqual(members, ReferenceEqualityComparer.Instance))
             return before;
@@ -125,11 +128,11 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
                 : service.Aliases,
             Mode = service.EndpointMode == EndpointMode.Vip ? DnsServiceMode.Vip : DnsServiceMode.RoundRobin,
             AllAddresses = service.AllAddresses,
-            VipV4 = service.Vip4,
-            VipV6 = service.Vip6,
+            VipV4 = IfServed(service.Vip4),
+            VipV6 = IfServed(service.Vip6),
             Ports =
             [
-                .. service.Ports.Select(port => new DnsPort(
+                .. service.Ports.Where(port => port.Count == 1).Select(port => new DnsPort(
                     port.Name ?? WellKnownPorts.NameOf(port),
                     port.Protocol == PortProtocol.Tcp ? "tcp" : "udp",
                     port.Target,
@@ -138,6 +141,10 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
             Endpoints = members.ConvertAll(member => member.Planned),
             PublishNotReady = service.PublishNotReady,
         });
+
+        // Many clients try only a name's first address, so the name leaves out a VIP that every backend would refuse.
+        IPAddress? IfServed(IPAddress? vip) =>
+            vip is null || backends.ServedFamilies is not [var only] || only == vip.AddressFamily ? vip : null;
     }
 
     /// <param name="service">Null: they are containers without a service.</param>
@@ -166,6 +173,7 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
                 && !backend.Endpoint.Labels.ContainsKey(RuntimeLabels.DockerContainer),
             Port = backend.Port,
             Addresses = [.. backend.Addresses],
+            Skips = backend.MissingIpVersion switch { 4 => AddressFamily.InterNetwork, 6 => AddressFamily.InterNetworkV6, _ => null },
             Weight = backend.Weight * WeightUnit,
             State = backend.Health switch
             {

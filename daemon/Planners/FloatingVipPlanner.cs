@@ -139,12 +139,14 @@ public static class FloatingVipPlanner
     {
         if (node.Availability == NodeAvailability.Drain)
             return "the node is drained";
-        foreach (var vip in vips.Where(vip => vip.ServiceId is not null))
+        foreach (var vip in vips.Where(vip => vip.Ports.Count > 0))
         {
-            if (!snapshot.Services.TryGetValue(vip.ServiceId!, out var service))
+            // The services that are left keep the address.
+            var services = vip.ServiceIds().Select(snapshot.Services.GetValueOrDefault).OfType<Service>().ToList();
+            if (services.Count == 0)
                 return $"the service behind floating VIP {vip.Name} no longer exists";
-            if (!snapshot.Networks.TryGetValue(service.NetworkId, out var network) || !LocalNetworks.IsOn(snapshot, node.Id, network))
-                return $"network {snapshot.Networks.GetValueOrDefault(service.NetworkId)?.Name} of service {service.Name} is not on this " +
+            if (services.Find(one => !LocalNetworks.IsOn(snapshot, node.Id, snapshot.Networks[one.NetworkId])) is { } service)
+                return $"network {snapshot.Networks[service.NetworkId].Name} of service {service.Name} is not on this " +
                     $"node; attach a container to that network on this node";
         }
         return null;

@@ -1,3 +1,4 @@
+using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 
@@ -6,16 +7,37 @@ namespace OverlayNet.Daemon.Planners;
 /// <summary>Which networks a node builds.</summary>
 public static class LocalNetworks
 {
-    /// <summary>Those with an endpoint on it: there it answers names, serves VIPs and checks health.</summary>
+    /// <summary>Those whose names it answers: where it has containers, or its host is a client.</summary>
     public static IEnumerable<Network> Of(Snapshot snapshot, string nodeId) =>
-        snapshot.Networks.Values.Where(network => snapshot.NodeEndpoint(nodeId, network.Id) is not null);
+        snapshot.Networks.Values.Where(network => snapshot.NodeEndpoint(nodeId, network.Id) is not null
+            || IsHostClient(snapshot, nodeId, network));
 
-    /// <summary>Also those into which it only leads connections from outside: every node answers published ports, whatever runs
-    /// there.</summary>
+    /// <summary>All that it builds: every node also answers published ports, whatever runs there.</summary>
     public static IEnumerable<Network> WithIngress(Snapshot snapshot, string nodeId) =>
-        snapshot.Networks.Values.Where(network => IsOn(snapshot, nodeId, network));
+        snapshot.Networks.Values.Where(network => IsOn(snapshot, nodeId, network) || IsHostClient(snapshot, nodeId, network));
 
-    /// <inheritdoc cref="WithIngress"/>
+    /// <summary>Whether the host's processes reach the network's addresses. The host tells networks apart by address only.</summary>
+    public static bool HasHostAccess(Snapshot snapshot, string nodeId, Network network)
+    {
+        var node = snapshot.Nodes.GetValueOrDefault(nodeId);
+        var rivals = snapshot.Networks.Values.Where(other => other.Id != network.Id
+            && ((other.Subnet4 is { } four && Overlaps(network, four)) || (other.Subnet6 is { } six && Overlaps(network, six))));
+        if (node is not null && HostAccess.Lists(node, network))
+        {
+            var earlier = HostAccess.SettingOf(node)!.TakeWhile(name => name != network.Name);
+            return !rivals.Any(other => earlier.Contains(other.Name));
+        }
+        // Without a container here, nobody has asked for a subnet that would hide one of the host's own.
+        return !network.Internal && (snapshot.NodeEndpoint(nodeId, network.Id) is not null
+            || (node is not null && HostAccess.Covers(node, network) && !node.HostRoutes.Any(route => Overlaps(network, route))))
+            && !rivals.Any();
+    }
+
+    /// <summary>Whether some node's host may be a client, so that the nodes with containers have to forward its traffic.</summary>
+    public static bool HasHostClients(Snapshot snapshot, Network network) =>
+        snapshot.Nodes.Values.Any(node => HostAccess.Covers(node, network));
+
+    /// <summary>Whether the node has containers in the network, or answers its published ports.</summary>
     public static bool IsOn(Snapshot snapshot, string nodeId, Network network) =>
         snapshot.NodeEndpoint(nodeId, network.Id) is not null
         || (!network.Internal && IngressNodes.IsOne(snapshot, nodeId)
@@ -30,6 +52,15 @@ public static class LocalNetworks
     public static bool IsPublished(Snapshot snapshot, Service service) =>
         service.Ports.Any(port => port.Published != 0) || IsBehindFloatingVip(snapshot, service);
 
+    /// <summary>An empty network has nothing to reach, and is not built.</summary>
+    private static bool IsHostClient(Snapshot snapshot, string nodeId, Network network) =>
+        snapshot.Nodes.TryGetValue(nodeId, out var node) && HostAccess.Covers(node, network)
+        && (!network.Encrypted || NodeTunnel.Of(node) is not null)
+        && (snapshot.ServicesOf(network).Any() || snapshot.EndpointsOf(network).Any()) && HasHostAccess(snapshot, nodeId, network);
+
+    private static bool Overlaps(Network network, IPNetwork prefix) =>
+        (network.Subnet4 is { } four && Prefixes.Overlap(four, prefix)) || (network.Subnet6 is { } six && Prefixes.Overlap(six, prefix));
+
     /// <summary>Those that only nodes with a real server answer need nothing on the others, whose host refuses by itself.</summary>
     private static bool IsOnEveryNode(Snapshot snapshot, Service service) => service.EndpointMode == EndpointMode.Vip
         && (IsBehindFloatingVip(snapshot, service)
@@ -37,5 +68,5 @@ public static class LocalNetworks
                 && service.Ports.Any(port => port.Published != 0 && port.Mode == PublishMode.Ingress)));
 
     private static bool IsBehindFloatingVip(Snapshot snapshot, Service service) =>
-        !snapshot.Vips.IsEmpty && snapshot.Vips.Values.Any(vip => vip.ServiceId == service.Id);
+        !snapshot.Vips.IsEmpty && snapshot.Vips.Values.Any(vip => vip.ServiceIds().Contains(service.Id));
 }

@@ -121,13 +121,6 @@ public static class OverlayPlanner
             .Select(address => new ExtraNeighbour(address, VipMac)),
     ];
 
-    /// <summary>The host can tell networks apart by their addresses only.</summary>
-    private static bool SharesSubnet(Snapshot snapshot, Network network) => snapshot.Networks.Values.Any(other =>
-        other.Id != network.Id && (Overlap(other.Subnet4, network.Subnet4) || Overlap(other.Subnet6, network.Subnet6)));
-
-    private static bool Overlap(IPNetwork? one, IPNetwork? two) =>
-        one is { } a && two is { } b && Registry.Prefixes.Overlap(a, b);
-
     /// <summary>Whether <paramref name="next"/> has a network, an endpoint or a way to one that <paramref name="previous"/> has
     /// not.</summary>
     public static bool Adds(OverlayConfig previous, OverlayConfig next)
@@ -148,7 +141,9 @@ public static class OverlayPlanner
     {
         // Null where it only leads connections into the network.
         var own = snapshot.NodeEndpoint(node.NodeId, network.Id);
-        var ingress = IngressNodes.IsOne(snapshot, node.NodeId) && LocalNetworks.Publishes(snapshot, network)
+        var hasHostClients = ForwardsHosts(node.NodeId) && LocalNetworks.HasHostClients(snapshot, network);
+        var hostAccess = LocalNetworks.HasHostAccess(snapshot, node.NodeId, network);
+        var ingress = IngressNodes.IsOne(snapshot, node.NodeId) && (hasHostClients || LocalNetworks.Publishes(snapshot, network))
             ? ingressNodes.Value
             : NoIngress;
         var published = ingress.Count == 0
@@ -182,7 +177,7 @@ public static class OverlayPlanner
             Internal = network.Internal,
             Encrypted = network.Encrypted,
             PeerLinks = PeerPlanner.Links(snapshot, node, network),
-            HostAccess = own is not null && !network.Internal && !SharesSubnet(snapshot, network),
+            HostAccess = hostAccess,
             Bypassed = BypassedNameServers.Of(snapshot, network, node.NameServers, sameServices?.Bypassed),
             PublishesContainerPorts = containers.Any(endpoint => HostPortPlanner.Publishes(network, endpoint)),
             Blocked = node.Reused.ByNetwork.GetValueOrDefault(network.Id),
@@ -232,7 +227,13 @@ public static class OverlayPlanner
         IPAddress Vtep(string nodeId) => vteps.GetValueOrDefault(nodeId)
             ?? (vteps[nodeId] = TunnelAddresses.Vtep(snapshot.ClusterId, network, snapshot.Nodes[nodeId]));
 
+        // The host's connections take the same route as published ports, so they outlive the node's own address in the subnet.
         IngressNode? By(Endpoint endpoint) =>
-            published.Count > 0 && endpoint.Served().Any(published.Contains) ? ingress.GetValueOrDefault(endpoint.NodeId) : null;
+            (hasHostClients && hostAccess && endpoint.Kind == EndpointKind.Container && ForwardsHosts(endpoint.NodeId))
+            || (published.Count > 0 && endpoint.Served().Any(published.Contains))
+                ? ingress.GetValueOrDefault(endpoint.NodeId)
+                : null;
+
+        bool ForwardsHosts(string nodeId) => snapshot.Nodes.TryGetValue(nodeId, out var other) && HostAccess.SettingOf(other) is not null;
     }
 }

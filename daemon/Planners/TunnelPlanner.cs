@@ -26,12 +26,14 @@ public static class TunnelPlanner
     /// <returns>Null: no network of the node needs a tunnel, or it cannot have one.</returns>
     public static TunnelConfig? Plan(Snapshot snapshot, NodeFacts node)
     {
-        var networks = snapshot.Networks.Values.Where(network => network.Encrypted && LocalNetworks.IsOn(snapshot, node.NodeId, network))
-            .ToList();
+        var networks = snapshot.Networks.Values.Any(network => network.Encrypted)
+            ? LocalNetworks.WithIngress(snapshot, node.NodeId).Where(network => network.Encrypted).ToList()
+            : [];
         var clusters = PeerWays.PeersOf(snapshot, node.NodeId).ConvertAll(peer => (Peer: peer, Ways: PeerWays.ByGateways(snapshot, peer)));
         if (node.Tunnel is not { } own || networks.Count + clusters.Count == 0)
             return null;
-        var withAll = networks.Any(network => LocalNetworks.Publishes(snapshot, network));
+        var withAll = networks.Any(
+            network => LocalNetworks.Publishes(snapshot, network) || LocalNetworks.HasHostClients(snapshot, network));
         var others = snapshot.Nodes.Values.Where(other => other.Id != node.NodeId && NodeTunnel.Of(other) is not null)
             .OrderBy(other => other.Id, StringComparer.Ordinal)
             .Select(other => new Far(snapshot.ClusterId, other.Id, other.Address, other.Tunnel!)).ToList();

@@ -27,12 +27,13 @@ public static class VipPlanner
         };
 
         ServiceBackends BackendsOf(Service service) =>
-            (uncommitted ?? UncommittedNetworks.None).Restrict(snapshot.BackendsOf(service, ways, suppressed));
+            (uncommitted ?? UncommittedNetworks.None).Restrict(snapshot.BackendsOf(service, ways, suppressed)).SeenFrom(nodeId);
 
         VipNetwork Of(Network network)
         {
             if (last?.Basis is not { } before || planned!.GetValueOrDefault(network.Id) is not { } old
-                || old.IngressOnly != (snapshot.NodeEndpoint(nodeId, network.Id) is null))
+                || old.IngressOnly != (snapshot.NodeEndpoint(nodeId, network.Id) is null)
+                || (!basis.IsSame(before, network) && old.HostAccess != LocalNetworks.HasHostAccess(snapshot, nodeId, network)))
                 return PlanNetwork(snapshot, nodeId, network, containers[network.Id],
                     PlanServices(snapshot, nodeId, network, snapshot.OrderedServicesOf(network), now, BackendsOf, _ => []));
             if (basis.IsSame(before, network) && !basis.DependsOnTime(network))
@@ -78,13 +79,19 @@ public static class VipPlanner
                         Services =
                         [
                             .. network.Services,
-                            .. old.Services.ExceptBy(network.Services.Select(service => service.Id), service => service.Id),
+                            .. Lingering(old, network),
                         ],
                     }
                     : network),
             ],
         };
     }
+
+    /// <summary>Removed services keep their VIPs for the moment, unless a successor has them. No name points at a published port.</summary>
+    private static IEnumerable<VipService> Lingering(VipNetwork old, VipNetwork next) =>
+        old.Services.ExceptBy(next.Services.Select(service => service.Id), service => service.Id)
+            .Where(service => !next.Services.Any(other => other.Addresses.Any(service.Addresses.Contains)))
+            .Select(service => service with { Ports = [.. service.Ports.Select(port => port with { Published = 0 })], Fronts = [] });
 
     /// <summary>Whether <paramref name="next"/> sends traffic anywhere that <paramref name="previous"/> does not: then paths must be there
     /// first.</summary>
@@ -126,6 +133,7 @@ public static class VipPlanner
             Subnet4 = network.Subnet4,
             Subnet6 = network.Subnet6,
             IngressOnly = own is null,
+            HostAccess = LocalNetworks.HasHostAccess(snapshot, nodeId, network),
             NodeAddress4 = own?.Address4,
             NodeAddress6 = own?.Address6,
             Tasks =
@@ -153,12 +161,9 @@ public static class VipPlanner
     {
         var own = snapshot.NodeEndpoint(nodeId, network.Id);
         var fronts = Fronts(snapshot, nodeId, network);
-        return [.. services.Where(IsBalancedHere).SelectMany(Of)];
-
-        // Without a VIP a service has published ports all the same, on the nodes with a real server.
-        bool IsBalancedHere(Service service) => own is null
-            ? LocalNetworks.IsPublished(snapshot, service)
-            : service.EndpointMode == EndpointMode.Vip || service.Ports.Any(port => port.Published != 0) || service.Peering is not null;
+        // A service without a VIP is listed too: it may publish ports, or have connections from when it had a VIP.
+        var hasClients = own is not null || LocalNetworks.HasHostAccess(snapshot, nodeId, network);
+        return [.. services.Where(service => hasClients || LocalNetworks.IsPublished(snapshot, service)).SelectMany(Of)];
 
         IEnumerable<VipService> Of(Service service)
         {
@@ -182,33 +187,20 @@ public static class VipPlanner
     /// </summary>
     private static ILookup<string, VipFront> Fronts(Snapshot snapshot, string nodeId, Network network)
     {
-        var fronts = new List<(string ServiceId, VipFront Front)>();
-        var taken = snapshot.Vips.IsEmpty
-            ? []
-            : snapshot.ServicesOf(network).SelectMany(service => service.Ports).Select(port => port.Published).ToHashSet();
-        var inside = (int)ushort.MaxValue;
-        foreach (var vip in snapshot.Vips.Values.OrderBy(vip => vip.Id, StringComparer.Ordinal))
-        {
-            if (vip.ServiceId is null || !snapshot.Services.TryGetValue(vip.ServiceId, out var service) || service.NetworkId != network.Id
-                || !snapshot.Nodes.TryGetValue(nodeId, out var node) || FloatingVipRules.PriorityOf(vip, node) == 0)
-                continue;
-            foreach (var port in vip.Ports)
-            {
-                while (taken.Contains(inside))
-                    inside--;
-                // Where the service maps the port itself, its mapping counts.
-                var target = service.Ports.FirstOrDefault(p => p.Port == port.Target && p.Protocol == port.Protocol)?.Target ?? port.Target;
-                foreach (var address in vip.AllAddresses)
-                    fronts.Add(
-                        (service.Id,
-                            new VipFront(Vip.Vrrp.VirtualAddress.Parse(address).Address,
-                                port.Protocol == PortProtocol.Tcp
-                                    ? VipPort.Tcp
-                                    : VipPort.Udp, (ushort)port.Port, (ushort)target, (ushort)inside)));
-                inside--;
-            }
-        }
-        return fronts.ToLookup(entry => entry.ServiceId, entry => entry.Front);
+        var node = snapshot.Nodes.GetValueOrDefault(nodeId);
+        return (
+            from vip in snapshot.Vips.Values.OrderBy(vip => vip.Id, StringComparer.Ordinal)
+            where node is not null && FloatingVipRules.PriorityOf(vip, node) > 0
+            from port in vip.Ports
+            let service = snapshot.Services.GetValueOrDefault(port.ServiceId ?? vip.ServiceId ?? "")
+            where service?.NetworkId == network.Id
+            // Where the service maps the port itself, its mapping counts.
+            let target = service!.Ports.FirstOrDefault(
+                p => port.Further == 0 && p.Port == port.Target && p.Protocol == port.Protocol)?.Target
+            from address in vip.AllAddresses
+            select (service!.Id, Front: new VipFront(Vip.Vrrp.VirtualAddress.Parse(address).Address,
+                port.Protocol == PortProtocol.Tcp ? VipPort.Tcp : VipPort.Udp, (ushort)port.Port, (ushort)(target ?? port.Target),
+                port.Further + 1))).ToLookup(entry => entry.Id, entry => entry.Front);
     }
 
     /// <summary>Nodes of earlier releases take connections only from nodes that have an address in the subnet.</summary>
@@ -225,7 +217,7 @@ public static class VipPlanner
         {
             Id = service.Id,
             Name = service.Name,
-            Addresses = [.. new[] { service.Vip4, service.Vip6 }.OfType<IPAddress>()],
+            Addresses = service.EndpointMode == EndpointMode.Dnsrr ? [] : [.. new[] { service.Vip4, service.Vip6 }.OfType<IPAddress>()],
             Ports =
             [
                 .. service.Ports.Select(port => new VipPort(
@@ -234,9 +226,11 @@ public static class VipPlanner
                     (ushort)port.Target,
                     (ushort)port.Published,
                     port.Mode == PublishMode.Host,
-                    service.PublishPolicy == PublishPolicy.Local)),
+                    service.PublishPolicy == PublishPolicy.Local) { Count = port.Count, On = port.On }),
             ],
-            AllPorts = service.AllPorts,
+            AllPorts = service.Ports.Count > 0 && service.ForwardsEveryPort(),
+            AllowFrom = service.AllowFrom ?? [],
+            PrefersLocal = service.PreferLocal,
             Scheduler = service.Scheduler,
             AffinitySeconds = service.AffinitySeconds,
             Balancer = service.Balancer.ToString().ToLowerInvariant(),
@@ -255,6 +249,8 @@ public static class VipPlanner
                         Weight = backends.WeightOf(backend, now),
                         Local = backend.Endpoint.NodeId == nodeId,
                         External = backend.Origin != BackendOrigin.Container,
+                        Skips = backends.SkippedBy(backend),
+                        Failed = backend.IsFailing,
                         // Connections made during a failover outlive it.
                         Standby = backends.IsStandby(backend),
                         // What every port of the service leads to anyway needs no translation of its own.

@@ -128,6 +128,13 @@ public enum DnsEndpointState
 /// <summary>A container's attachment to one network.</summary>
 public sealed record DnsEndpoint
 {
+    /// <summary>The family in which it does not listen. Only its own name has that address.</summary>
+    public System.Net.Sockets.AddressFamily? Skips { get; init; }
+
+    /// <summary>The addresses that its service's names give out.</summary>
+    internal IReadOnlyList<IPAddress> ServingAddresses =>
+        Skips is null ? Addresses : [.. Addresses.Where(address => address.AddressFamily != Skips)];
+
     public required string Id { get; init; }
 
     /// <summary>Resolvable alone, as <c>name.service</c> and as <c>name.network</c>.</summary>

@@ -169,7 +169,7 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
             records.Draw();
         foreach (var (endpoint, weight) in Weighted(service))
         {
-            foreach (var address in endpoint.Addresses)
+            foreach (var address in endpoint.ServingAddresses)
                 records.AddAddress(address, weight);
         }
     }
@@ -181,7 +181,7 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
             : Serving(service);
         foreach (var endpoint in endpoints)
         {
-            foreach (var address in endpoint.Addresses)
+            foreach (var address in endpoint.ServingAddresses)
                 records.AddAddress(address);
         }
     }

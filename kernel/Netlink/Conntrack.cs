@@ -6,7 +6,19 @@ namespace OverlayNet.Kernel.Netlink;
 /// <param name="Protocol">IPPROTO_*.</param>
 /// <param name="SourcePort">Host byte order; for ICMP the echo id.</param>
 /// <param name="DestinationPort">Host byte order; 0 for ICMP.</param>
-public readonly record struct FlowTuple(IPAddress Source, IPAddress Destination, byte Protocol, ushort SourcePort, ushort DestinationPort);
+public readonly record struct FlowTuple(IPAddress Source, IPAddress Destination, byte Protocol, ushort SourcePort, ushort DestinationPort)
+{
+    internal const byte Udp = 17, Icmp = 1, Icmp6 = 58;
+
+    /// <summary>With <see cref="IcmpCode"/>, what identifies an ICMP flow in place of a destination port.</summary>
+    public byte IcmpType { get; init; }
+    public byte IcmpCode { get; init; }
+
+    public bool IsIcmp => Protocol is Icmp or Icmp6;
+
+    /// <summary>The flow has no end of its own: it lasts as long as its client sends.</summary>
+    public bool IsConnectionless => Protocol == Udp || IsIcmp;
+}
 
 /// <summary>A flow that connection tracking knows.</summary>
 /// <param name="Original">As its first packet was sent.</param>
@@ -16,12 +28,14 @@ public readonly record struct FlowTuple(IPAddress Source, IPAddress Destination,
 /// <param name="Id">CTA_ID: tells this flow from a later one with the same tuples.</param>
 public sealed record TrackedFlow(FlowTuple Original, FlowTuple Reply, uint Status, byte TcpState, uint Mark, uint Id)
 {
-    private const uint DestinationTranslated = 1 << 5;
+    private const uint SourceTranslated = 1 << 4, DestinationTranslated = 1 << 5;
 
     /// <summary>TCP_CONNTRACK_FIN_WAIT: from here on one side has closed.</summary>
     private const byte FinWait = 4, Listen = 9;
 
     public bool HasDestinationNat => (Status & DestinationTranslated) != 0;
+
+    public bool HasSourceNat => (Status & SourceTranslated) != 0;
 
     /// <summary>Not a TCP connection that is closing or closed: what draining waits for.</summary>
     public bool IsLive => TcpState is < FinWait or Listen;
@@ -35,25 +49,35 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
     private const ushort Subsystem = 1 << 8;
     private const byte GetFlow = 1, DeleteFlow = 2, GetStatistics = 5;
     private const ushort StatisticsEntries = 1;
-    private const ushort TupleOriginal = 1, TupleReply = 2, Status = 3, ProtocolInfo = 4, Mark = 8, FlowId = 12;
+    private const ushort TupleOriginal = 1, TupleReply = 2, Status = 3, ProtocolInfo = 4, Mark = 8, FlowId = 12, Filter = 25;
+    private const ushort FilterOriginal = 1;
+    private const uint FilterByProtocol = 1 << 3;
+
+    // Below this, reading all entries is cheaper than the four walks of the kernel's table that filtering takes.
+    private const uint MinFilteredEntries = 2048;
     private const ushort TupleIp = 1, TupleProtocol = 2;
     private const ushort SourceIPv4 = 1, DestinationIPv4 = 2, SourceIPv6 = 3, DestinationIPv6 = 4;
-    private const ushort ProtocolNumber = 1, PortSource = 2, PortDestination = 3, IcmpId = 4, Icmp6Id = 7;
+    private const ushort ProtocolNumber = 1, PortSource = 2, PortDestination = 3, IcmpId = 4, IcmpType = 5, IcmpCode = 6,
+        Icmp6Id = 7, Icmp6Type = 8, Icmp6Code = 9;
     private const ushort InfoTcp = 1, InfoTcpState = 1;
 
     /// <summary>Opens the connection tracking of a namespace (null: the calling thread's).</summary>
     public static Conntrack Open(NetworkNamespace? netns = null) => new(NetlinkSocket.Open(NetlinkProtocol.Netfilter, netns));
 
     /// <summary>All flows of the namespace. The kernel walks one table for all namespaces: some milliseconds on a big machine.</summary>
-    public List<TrackedFlow> List(NfFamily family = NfFamily.Unspecified)
+    public List<TrackedFlow> List(NfFamily family = NfFamily.Unspecified) => Count() == 0 ? [] : Dump(family, protocol: null);
+
+    /// <summary>The UDP and ICMP flows. In a busy namespace the kernel leaves out the others (Linux 5.8).</summary>
+    public List<TrackedFlow> ListConnectionless() => Count() switch
     {
-        if (IsEmpty())
-            return [];
-        var writer = new NetlinkMessageWriter(stackalloc byte[32]);
-        writer.Begin(Subsystem | GetFlow, NetlinkFlags.Request);
-        writer.Struct(new NfHeader(family, 0, 0));
-        return socket.Dump(ref writer, Parse, "list conntrack entries");
-    }
+        0 => [],
+        < MinFilteredEntries => Dump(NfFamily.Unspecified, protocol: null).FindAll(flow => flow.Original.IsConnectionless),
+        _ =>
+        [
+            .. Dump(NfFamily.IPv4, FlowTuple.Udp), .. Dump(NfFamily.IPv4, FlowTuple.Icmp),
+            .. Dump(NfFamily.IPv6, FlowTuple.Udp), .. Dump(NfFamily.IPv6, FlowTuple.Icmp6),
+        ],
+    };
 
     /// <summary>Forgets a flow: its next packet begins a new one. A flow that is gone already is fine.</summary>
     /// <returns>True when it was there.</returns>
@@ -126,8 +150,29 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
         return new TrackedFlow(original, reply, status, tcpState, mark, id);
     }
 
+    private List<TrackedFlow> Dump(NfFamily family, byte? protocol)
+    {
+        var writer = new NetlinkMessageWriter(stackalloc byte[96]);
+        writer.Begin(Subsystem | GetFlow, NetlinkFlags.Request);
+        writer.Struct(new NfHeader(family, 0, 0));
+        if (protocol is { } number)
+        {
+            var tuple = writer.BeginNest(TupleOriginal);
+            var inner = writer.BeginNest(TupleProtocol);
+            writer.U8(ProtocolNumber, number);
+            writer.EndNest(inner);
+            writer.EndNest(tuple);
+            var filter = writer.BeginNest(Filter);
+            writer.U32(FilterOriginal, FilterByProtocol);
+            writer.EndNest(filter);
+        }
+        var flows = socket.Dump(ref writer, Parse, "list conntrack entries");
+        // An older kernel ignores the filter.
+        return protocol is null ? flows : flows.FindAll(flow => flow.Original.Protocol == protocol);
+    }
+
     /// <summary>By the namespace's own counter, which needs no walk.</summary>
-    private bool IsEmpty()
+    private uint Count()
     {
         var writer = new NetlinkMessageWriter(stackalloc byte[32]);
         writer.Begin(Subsystem | GetStatistics, NetlinkFlags.Request);
@@ -137,9 +182,9 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
             foreach (var attribute in message.Attributes<NfHeader>())
             {
                 if (attribute.Type == StatisticsEntries)
-                    return attribute.U32BigEndian == 0;
+                    return attribute.U32BigEndian;
             }
-            return false;
+            return 1u;
         }, "count conntrack entries");
     }
 
@@ -156,8 +201,17 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
         writer.EndNest(ip);
         var protocol = writer.BeginNest(TupleProtocol);
         writer.U8(ProtocolNumber, original.Protocol);
-        writer.U16BigEndian(PortSource, original.SourcePort);
-        writer.U16BigEndian(PortDestination, original.DestinationPort);
+        if (original.IsIcmp)
+        {
+            writer.U16BigEndian(v6 ? Icmp6Id : IcmpId, original.SourcePort);
+            writer.U8(v6 ? Icmp6Type : IcmpType, original.IcmpType);
+            writer.U8(v6 ? Icmp6Code : IcmpCode, original.IcmpCode);
+        }
+        else
+        {
+            writer.U16BigEndian(PortSource, original.SourcePort);
+            writer.U16BigEndian(PortDestination, original.DestinationPort);
+        }
         writer.EndNest(protocol);
         writer.EndNest(tuple);
         // With the id the kernel refuses to delete another flow that took the tuple since we looked.
@@ -167,7 +221,7 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
     private static FlowTuple ParseTuple(NetlinkAttributes attributes)
     {
         IPAddress source = IPAddress.Any, destination = IPAddress.Any;
-        byte protocol = 0;
+        byte protocol = 0, icmpType = 0, icmpCode = 0;
         ushort sourcePort = 0, destinationPort = 0;
         foreach (var part in attributes)
         {
@@ -192,10 +246,16 @@ public sealed class Conntrack(NetlinkSocket socket) : IDisposable
                     case (TupleProtocol, PortDestination):
                         destinationPort = field.U16BigEndian;
                         break;
+                    case (TupleProtocol, IcmpType or Icmp6Type):
+                        icmpType = field.U8;
+                        break;
+                    case (TupleProtocol, IcmpCode or Icmp6Code):
+                        icmpCode = field.U8;
+                        break;
                 }
             }
         }
-        return new FlowTuple(source, destination, protocol, sourcePort, destinationPort);
+        return new FlowTuple(source, destination, protocol, sourcePort, destinationPort) { IcmpType = icmpType, IcmpCode = icmpCode };
     }
 
     private static byte ParseTcpState(NetlinkAttributes attributes)

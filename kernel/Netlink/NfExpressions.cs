@@ -262,6 +262,16 @@ public sealed class NfExpressions
     public NfExpressions MatchDestinationPort(ushort port) =>
         Payload(NfPayloadBase.Transport, 2, 2, 0).Compare(NfCompare.Equal, 0, [(byte)(port >> 8), (byte)port]);
 
+    /// <summary>Goes on for consecutive destination ports. Uses register 0.</summary>
+    public NfExpressions MatchDestinationPorts(ushort first, int count) => count == 1
+        ? MatchDestinationPort(first)
+        : Payload(NfPayloadBase.Transport, 2, 2, 0).Compare(NfCompare.GreaterOrEqual, 0, [(byte)(first >> 8), (byte)first])
+            .Compare(NfCompare.LessOrEqual, 0, [(byte)((first + count - 1) >> 8), (byte)(first + count - 1)]);
+
+    /// <summary>Goes on for packets to one of the namespace's own addresses. Uses register 0.</summary>
+    public NfExpressions MatchLocalDestination() =>
+        Fib(NfFibFlags.Destination, NfFibResult.AddressType, 0).Compare(NfCompare.Equal, 0, BitConverter.GetBytes((uint)RouteType.Local));
+
     /// <inheritdoc cref="MatchDestinationPort"/>
     public NfExpressions MatchSourcePort(ushort port) =>
         Payload(NfPayloadBase.Transport, 0, 2, 0).Compare(NfCompare.Equal, 0, [(byte)(port >> 8), (byte)port]);

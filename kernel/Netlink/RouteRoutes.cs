@@ -58,7 +58,7 @@ public sealed record Route
 public sealed class RouteRoutes(NetlinkSocket socket)
 {
     private const ushort AttrDestination = 1, AttrInterface = 4,
-        AttrGateway = 5, AttrPriority = 6, AttrPreferredSource = 7, AttrMetrics = 8, AttrTable = 15;
+        AttrGateway = 5, AttrPriority = 6, AttrPreferredSource = 7, AttrMetrics = 8, AttrMultipath = 9, AttrTable = 15;
     private const ushort MetricMtu = 2;
     private const uint OnLinkFlag = 4, ClonedFlag = 0x200;
 
@@ -75,6 +75,17 @@ public sealed class RouteRoutes(NetlinkSocket socket)
         routes.AddRange(Dump(Libc.AF_INET6, @interface));
         return routes;
     }
+
+    /// <summary>The default routes of all tables. One with several next hops is listed once for each.</summary>
+    /// <exception cref="NetlinkException">The kernel refused.</exception>
+    public List<Route> Defaults() => [.. new[] { Libc.AF_INET, Libc.AF_INET6 }.SelectMany(family =>
+    {
+        var writer = new NetlinkMessageWriter(stackalloc byte[64]);
+        writer.Begin(RouteMessageType.GetRoute, NetlinkFlags.Request);
+        writer.Struct(new RouteHeader { Family = (byte)family });
+        return socket.Dump(ref writer, static (in NetlinkMessage message) =>
+            message.Header<RouteHeader>().DestinationLength == 0 ? NextHops(message) : [], "list default routes").SelectMany(hops => hops);
+    })];
 
     /// <exception cref="NetlinkException">The kernel refused; EEXIST when there is one.</exception>
     public void Add(Route route) => Adding(route).Send(socket);
@@ -145,6 +156,29 @@ public sealed class RouteRoutes(NetlinkSocket socket)
             ScopeLink,
         _ => ScopeUniverse,
     };
+
+    private static List<Route> NextHops(in NetlinkMessage message)
+    {
+        const int hopLength = 8;
+        var (route, hops) = (Parse(message), new List<Route>());
+        foreach (var attribute in message.Attributes<RouteHeader>())
+        {
+            // struct rtnexthop: length, flags, weight and interface. Its attributes follow, the gateway first.
+            for (var rest = attribute.Type == AttrMultipath ? attribute.Payload : []; rest.Length >= hopLength;)
+            {
+                var hop = rest[..Math.Clamp(BitConverter.ToUInt16(rest), hopLength, rest.Length)];
+                var hasGateway = hop.Length > hopLength + 4 && BitConverter.ToUInt16(hop[(hopLength + 2)..]) == AttrGateway;
+                hops.Add(route with
+                {
+                    Interface = BitConverter.ToInt32(hop[4..]),
+                    OnLink = (hop[2] & OnLinkFlag) != 0,
+                    Gateway = hasGateway ? new IPAddress(hop.Slice(hopLength + 4, BitConverter.ToUInt16(hop[hopLength..]) - 4)) : null,
+                });
+                rest = rest[hop.Length..];
+            }
+        }
+        return hops.Count > 0 ? hops : [route];
+    }
 
     internal static Route Parse(in NetlinkMessage message)
     {

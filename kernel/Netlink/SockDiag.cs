@@ -15,6 +15,9 @@ public sealed record DiagSocket(byte Family, byte Protocol, byte State, IPEndPoi
     /// <summary>Time-outs in a row that its unanswered data, or SYN, has had; 0 while all is acknowledged.</summary>
     public int Retransmits { get; init; }
 
+    /// <summary>An IPv6 socket that takes no IPv4; known for listening and unconnected sockets.</summary>
+    public bool IsIPv6Only { get; init; }
+
     /// <summary>struct inet_diag_sockid: addresses, ports, interface and cookie, to name the socket to the kernel again.</summary>
     internal InetDiagSocketId Id { get; init; }
 }
@@ -38,8 +41,8 @@ public static class SockDiag
 {
     private const ushort ByFamily = 20, DestroySocket = 21;
     private const ushort RequestStorages = 2, RequestMapFd = 1;
-    private const ushort Storages = 20, Storage = 1, StorageMapValue = 3;
-    private const int Listen = 10, RetransmitTimer = 1;
+    private const ushort V6Only = 11, Storages = 20, Storage = 1, StorageMapValue = 3;
+    private const int Unconnected = 7, Listen = 10, RetransmitTimer = 1;
     private const byte ProtocolTcp = 6;
     private static readonly byte[] Families = [Libc.AF_INET, Libc.AF_INET6];
 
@@ -70,17 +73,22 @@ public static class SockDiag
     /// <summary>TCP sockets of either family that listen on a port, whatever the address.</summary>
     /// <exception cref="NetlinkException">The kernel refused: ENOENT without a family's diagnosis.</exception>
     public static IEnumerable<DiagSocket> Listeners(NetlinkSocket socket, int port) =>
-        Families.SelectMany(family => Listeners(socket, family, port));
+        Families.SelectMany(family => Listeners(socket, family, ProtocolTcp, port));
 
-    private static List<DiagSocket> Listeners(NetlinkSocket socket, byte family, int port)
+    /// <summary>All listening TCP sockets, or all UDP sockets without a peer.</summary>
+    /// <inheritdoc cref="Listeners(NetlinkSocket, int)"/>
+    public static IEnumerable<DiagSocket> Servers(NetlinkSocket socket, byte protocol) =>
+        Families.SelectMany(family => Listeners(socket, family, protocol, port: 0));
+
+    private static List<DiagSocket> Listeners(NetlinkSocket socket, byte family, byte protocol, int port)
     {
         var writer = new NetlinkMessageWriter(stackalloc byte[128]);
         writer.Begin(ByFamily, NetlinkFlags.Request);
         // Compared by the kernel itself when it is not 0 (inet_diag_dump_icsk).
         var id = new InetDiagSocketId { SourcePort = (ushort)IPAddress.HostToNetworkOrder((short)port) };
-        writer.Struct(new InetDiagRequest { Family = family, Protocol = ProtocolTcp, States = 1u << Listen, Id = id });
-        return socket.Dump(ref writer, static (in NetlinkMessage message) => Parse(message, ProtocolTcp),
-            $"list the sockets listening on TCP port {port}");
+        var states = 1u << (protocol == ProtocolTcp ? Listen : Unconnected);
+        writer.Struct(new InetDiagRequest { Family = family, Protocol = protocol, States = states, Id = id });
+        return socket.Dump(ref writer, (in NetlinkMessage message) => Parse(message, protocol), "list listening sockets");
     }
 
     /// <summary>Ends a socket as if its peer had reset it: its owner's next call fails with ECONNABORTED (Linux 4.5,
@@ -103,8 +111,10 @@ public static class SockDiag
     {
         var header = message.Header<InetDiagMessage>();
         byte[]? storage = null;
+        var isIPv6Only = false;
         foreach (var attribute in message.Attributes<InetDiagMessage>())
         {
+            isIPv6Only |= attribute.Type == V6Only && attribute.U8 != 0;
             if (attribute.Type != Storages)
                 continue;
             foreach (var entry in attribute.Nested)
@@ -126,7 +136,7 @@ public static class SockDiag
             new IPEndPoint(new IPAddress(new ReadOnlySpan<byte>(id.Destination, length)),
                 (ushort)IPAddress.NetworkToHostOrder((short)id.DestinationPort)),
             id.Cookie[0] | (ulong)id.Cookie[1] << 32, header.Inode, storage)
-        { Id = id, Retransmits = header.Timer == RetransmitTimer ? header.Retransmits : 0 };
+        { Id = id, IsIPv6Only = isIPv6Only, Retransmits = header.Timer == RetransmitTimer ? header.Retransmits : 0 };
     }
 
     /// <summary>struct inet_diag_req_v2.</summary>

@@ -5,8 +5,9 @@ namespace OverlayNet.Vip.Balancers;
 /// <summary>All the writers of a node behind one Apply: chooses the path of each service and gives each writer its share. Safe to call from
 /// several threads: they take turns.</summary>
 /// <param name="ingress">Publishes ports once the VIPs are in place; null: none are published.</param>
+/// <param name="flows">Deletes stale conntrack entries once all rules are in place; null: they stay.</param>
 public sealed partial class BalancerSet(IReadOnlyList<IBalancer> writers, ILogger logger, string defaultBalancer = BalancerNames.Auto,
-    IIngress? ingress = null) : IDisposable
+    IIngress? ingress = null, FlowReconciler? flows = null) : IDisposable
 {
     private readonly Dictionary<string, string?> _said = [];
     private readonly Lock _turn = new();
@@ -31,7 +32,7 @@ public sealed partial class BalancerSet(IReadOnlyList<IBalancer> writers, ILogge
         // An exception must leave nothing settled.
         _applied = [];
         _paths = Paths(config).ToDictionary(paths => paths.Network.Id);
-        var report = ForEachWriter(config, (writer, share) => writer.Apply(share), share => ingress?.Apply(share));
+        var report = ForEachWriter(config, write: true);
         var failed = report.Errors.Select(error => error.Network).ToHashSet();
         if (!failed.Contains("all"))
             _applied = config.Networks.Where(network => !failed.Contains(network.Name)).ToDictionary(network => network.Id);
@@ -56,7 +57,7 @@ public sealed partial class BalancerSet(IReadOnlyList<IBalancer> writers, ILogge
     public VipReport Observe(VipConfig config)
     {
         using var mine = _turn.EnterScope();
-        return ForEachWriter(config, (writer, share) => writer.Observe(share), share => ingress?.Observe(share));
+        return ForEachWriter(config, write: false);
     }
 
     /// <summary>Counters of every usable writer; the flows of a real server are the sum over the writers.</summary>
@@ -79,47 +80,37 @@ public sealed partial class BalancerSet(IReadOnlyList<IBalancer> writers, ILogge
         ingress?.Dispose();
     }
 
-    private VipReport ForEachWriter(VipConfig config, Func<IBalancer, VipConfig, BalancerReport> act,
-        Func<VipConfig, BalancerReport?> publish)
+    private VipReport ForEachWriter(VipConfig config, bool write)
     {
         var paths = Paths(config);
-        var changes = new List<VipChange>();
-        var errors = new List<VipError>();
-        DateTimeOffset? due = null;
-        foreach (var writer in writers.OrderBy(writer => writer.Name == BalancerNames.Ebpf))
+        var report = BalancerReport.Nothing;
+        foreach (var writer in writers.Where(writer => writer.Availability.Usable).OrderBy(writer => writer.Name == BalancerNames.Ebpf))
         {
-            if (!writer.Availability.Usable)
-                continue;
-            BalancerReport report;
             try
             {
-                report = act(writer, Share(config, paths, writer.Name));
+                var share = Share(config, paths, writer.Name);
+                report = report.Then(write ? writer.Apply(share) : writer.Observe(share));
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
-                errors.Add(new VipError(writer.Name, "all", null, "this node", e.Message));
-                continue;
+                report = report.Then(new() { Errors = [new VipError(writer.Name, "all", null, "this node", e.Message)] });
             }
-            changes.AddRange(report.Changes);
-            errors.AddRange(report.Errors);
-            if (report.NextDue is { } next && (due is null || next < due))
-                due = next;
         }
-        if (publish(config) is { } published)
+        if (ingress is not null)
         {
-            changes.AddRange(published.Changes);
-            errors.AddRange(published.Errors);
-            if (published.NextDue is { } next && (due is null || next < due))
-                due = next;
+            var share = config with { Networks = paths.ConvertAll(network => network.IngressShare) };
+            report = report.Then(write ? ingress.Apply(share) : ingress.Observe(share));
         }
+        if (write && flows is not null)
+            report = report.Then(flows.Apply(Share(config, paths, BalancerNames.Nft), report));
         return new VipReport
         {
             Revision = config.Revision,
-            Changes = changes,
-            Errors = errors,
+            Changes = report.Changes,
+            Errors = report.Errors,
             Paths = [.. paths.SelectMany(network => network.Paths)],
             Balancers = writers.ToDictionary(writer => writer.Name, writer => writer.Availability),
-            NextDue = due,
+            NextDue = report.NextDue,
         };
     }
 

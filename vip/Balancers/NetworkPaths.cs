@@ -23,8 +23,13 @@ internal sealed class NetworkPaths
 
     internal IEnumerable<ServicePath> Paths => _paths.OfType<ServicePath>();
 
+    /// <summary>IPVS replies directly to its client, which the host is not. So the host's connections always need nftables.</summary>
+    internal VipNetwork IngressShare =>
+        field ??= Network with { HostServices = Network.HostAccess ? ShareOf(BalancerNames.Nft).OtherServices : [] };
+
     internal VipNetwork ShareOf(string writer) => _shares.TryGetValue(writer, out var share) ? share : _shares[writer] = Network with
     {
         Services = [.. Network.Services.Where((_, place) => _paths[place]?.Balancers.Contains(writer) == true)],
+        OtherServices = [.. Network.Services.Where((_, place) => _paths[place]?.Balancers.Contains(writer) != true)],
     };
 }

@@ -1,3 +1,6 @@
+using OverlayNet.Kernel;
+using OverlayNet.Kernel.Netlink;
+
 namespace OverlayNet.Vip.Balancers;
 
 /// <summary>What one writer did, or would do.</summary>
@@ -10,6 +13,14 @@ public sealed record BalancerReport
 
     /// <summary>When something is due by time (a drain deadline): Apply again by then. Null: nothing is.</summary>
     public DateTimeOffset? NextDue { get; init; }
+
+    /// <summary>This report followed by another.</summary>
+    public BalancerReport Then(BalancerReport next) => new()
+    {
+        Changes = [.. Changes, .. next.Changes],
+        Errors = [.. Errors, .. next.Errors],
+        NextDue = NextDue is null || next.NextDue < NextDue ? next.NextDue : NextDue,
+    };
 }
 
 /// <summary>One change to the kernel.</summary>
@@ -29,6 +40,11 @@ public sealed record VipChange(string Balancer, string Network, string Where, st
 /// told.</param>
 public sealed record VipError(string Balancer, string Network, string? Service, string Where, string Message, bool NamespaceGone = false)
 {
+    private const int ENOENT = 2, ESRCH = 3, EINVAL = 22;
+
+    /// <summary>Whether opening a namespace failed because it no longer exists.</summary>
+    internal static bool IsGone(KernelException e) => e.Errno is ENOENT or ESRCH or EINVAL && e is not NetlinkException;
+
     public override string ToString() =>
         $"{Balancer}: network {Network}, {(Service is null ? "" : $"service {Service}, ")}{Where}: {Message}";
 }

@@ -30,8 +30,7 @@ internal sealed record NetworkForwards(VipNetwork Network, IPAddress Inside, IRe
 /// </remarks>
 internal sealed class ContainerPortTables(NfFamily family, string owner)
 {
-    private const string Comment = "overlaynet", Addresses = "addresses", Ports = "ports", FloatingVips = "floating-vips";
-    private const uint RtnLocal = 2;
+    private const string Comment = "overlaynet", Addresses = "addresses", Ports = "ports";
     private const int PortKeyLength = 8;
     private static readonly bool[] Both = [true, false];
     private readonly int _length = family == NfFamily.IPv4 ? 4 : 16;
@@ -52,7 +51,8 @@ internal sealed class ContainerPortTables(NfFamily family, string owner)
     /// <param name="present">The elements of the host's table.</param>
     internal static List<PortForward> Number(VipNetwork network, IEnumerable<PortForward> forwards, IEnumerable<NfElement> present)
     {
-        var taken = network.Services.SelectMany(WaysIn.PortsOf).Select(port => (port.Protocol, port.Published)).ToHashSet();
+        var taken = Publications.Of(network)
+            .SelectMany(one => Enumerable.Range(one.Inside, one.Port.Count), (one, port) => (one.Port.Protocol, (ushort)port)).ToHashSet();
         var known = present.Where(element => element.Data.Length > 0 && element.Set.EndsWith(Suffix(network), StringComparison.Ordinal))
             .ToLookup(element => element.Key, element => BinaryPrimitives.ReadUInt16BigEndian(Convert.FromHexString(element.Data)));
         var numbered = forwards.DistinctBy(HostKey).ToList();
@@ -78,15 +78,13 @@ internal sealed class ContainerPortTables(NfFamily family, string owner)
         }
     }
 
-    /// <param name="fronts">The ports of floating VIPs. A port on all addresses leaves them to their services.</param>
-    /// <param name="contested">Ports that a service publishes too. The container had them first, and keeps them.</param>
-    internal OwnedTable Host(IReadOnlyList<NetworkForwards> networks, IEnumerable<VipFront> fronts,
-        IReadOnlySet<IngressTables.Port> contested)
+    /// <param name="isContested">Whether a service publishes the port too. The container had it first, and keeps it.</param>
+    internal OwnedTable Host(IReadOnlyList<NetworkForwards> networks, Func<ContainerPort, bool> isContested)
     {
         var maps = (
             from network in networks
             from forward in network.Forwards
-            let early = forward.IsDefaultRoute || contested.Contains(new(forward.Port.Protocol, forward.Port.Published))
+            let early = forward.IsDefaultRoute || isContested(forward.Port)
             group forward by (network, Early: early, Bound: forward.Port.Bound is not null) into map
             select (Name: $"{(map.Key.Early ? "early" : "late")}-{(map.Key.Bound ? "bound" : "any")}{Suffix(map.Key.network.Network)}",
                 map.Key.network.Inside, map.Key.Early, map.Key.Bound, Forwards: map.ToList())).ToList();
@@ -94,13 +92,11 @@ internal sealed class ContainerPortTables(NfFamily family, string owner)
         {
             Sets =
             [
-                KeySet(FloatingVips, bound: true),
                 .. networks.Select(network => KeySet(Masqueraded(network), bound: false)),
                 .. maps.Select(map => KeyMap(map.Name, map.Bound, NfType.InetService, 2)),
             ],
             Elements =
             [
-                .. fronts.Select(front => NfElement.Of(FloatingVips, Key(front.Address, front.Protocol, front.Port))).Distinct(),
                 .. networks.SelectMany(network => network.Forwards.Where(forward => !forward.IsDefaultRoute)
                     .Select(forward => NfElement.Of(Masqueraded(network), InsideKey(forward)))),
                 .. maps.SelectMany(map => map.Forwards.Select(
@@ -112,16 +108,15 @@ internal sealed class ContainerPortTables(NfFamily family, string owner)
             foreach (var (name, hook) in new[] { ("prerouting", NfHook.PreRouting), ("output", NfHook.Output) })
             {
                 table = table.With(
-                    NfChain.Base($"{name}-{(early ? "early" : "late")}", "nat", hook, NfPriority.DestinationNat + (early ? -1 : 1)),
+                    NfChain.Base($"{name}-{(early ? "early" : "late")}", "nat", hook,
+                        early ? IngressTables.ContainerPriority : NfPriority.DestinationNat + 1),
                 [
                     // NAT comes before the kernel drops packets for 127.0.0.1 that a neighbour has sent.
                     .. hook == NfHook.PreRouting ? new[] { ("loopback is local", Skip(Match().MatchDestination(_loopback))) } : [],
-                    ("ports of floating VIPs", Skip(LoadKey(Match(), bound: true).Lookup(FloatingVips, 0))),
                     // nft reads a port translation back only after a match of the protocol.
                     .. from map in maps.Where(map => map.Early == early)
                        from protocol in Protocols(map.Forwards)
-                       select ("to the network", LoadKey(Match().MatchL4Protocol(protocol).Fib(NfFibFlags.Destination,
-                               NfFibResult.AddressType, 0).Compare(NfCompare.Equal, 0, BitConverter.GetBytes(RtnLocal)), map.Bound)
+                       select ("to the network", LoadKey(Match().MatchL4Protocol(protocol).MatchLocalDestination(), map.Bound)
                            .Map(map.Name, 0, 8).Immediate(12, map.Inside.GetAddressBytes()).DestinationNat(family, 12, 8)),
                 ]);
             }

@@ -52,9 +52,7 @@ internal sealed class ContainerPorts(string owner)
         foreach (var tables in _families)
         {
             var networks = published.FindAll(network => IngressTables.FamilyOf(network.Inside) == tables.Family);
-            var table = networks.Count == 0 ? null : tables.Host(networks,
-                config.Networks.SelectMany(network => IngressTables.FrontsOf(network, tables.Family)),
-                Contested(config, networks, tables.Family, errors));
+            var table = networks.Count == 0 ? null : tables.Host(networks, Contested(config, networks, errors).Contains);
             if (Update(host, nft, tables.HostName, table, write))
                 changes.Add(new VipChange(Name, "all", "host", $"{tables.HostName} updated"));
         }
@@ -79,20 +77,26 @@ internal sealed class ContainerPorts(string owner)
                 : null;
     }
 
-    /// <summary>Returns the services' published ports, and reports those that a container had taken before.</summary>
-    private static HashSet<IngressTables.Port> Contested(VipConfig config, List<NetworkForwards> networks, NfFamily family,
-        List<VipError> errors)
+    /// <summary>Reports and returns the containers' ports that a service publishes on all addresses too.</summary>
+    private static HashSet<ContainerPort> Contested(VipConfig config, List<NetworkForwards> networks, List<VipError> errors)
     {
-        var services = config.Networks.SelectMany(network => IngressTables.PortsOf(network, family)).ToHashSet();
+        var services = config.Networks.SelectMany(Publications.Of).SelectMany(one => HostForward.Of(one, networks[0].Inside))
+            .Where(forward => !forward.IsScoped).Select(forward => forward.Ports).ToList();
+        var contested = new HashSet<ContainerPort>();
         foreach (var network in networks)
         {
-            foreach (var (port, container, _) in network.Forwards.Where(forward => services.Contains(new(forward.Port.Protocol,
-                forward.Port.Published)) && !(forward.Port.Bound is { } bound && IPAddress.IsLoopback(bound))))
+            foreach (var (port, container, _) in network.Forwards.Where(forward =>
+                services.Exists(ports => ports.Protocol == forward.Port.Protocol && ports.Covers(forward.Port.Published))))
+            {
+                contested.Add(port);
+                if (port.Bound is { } bound && IPAddress.IsLoopback(bound))
+                    continue;
                 errors.Add(new VipError(Name, network.Network.Name, null, "host",
                     $"{(port.Protocol == VipPort.Tcp ? "tcp" : "udp")} port {port.Published} is published by the container {container}, " +
                     "so a service's port with this number does not answer here; stop that container or publish another port"));
+            }
         }
-        return services;
+        return contested;
     }
 
     /// <param name="wanted">Null: there must be no such table.</param>
@@ -109,9 +113,8 @@ internal sealed class ContainerPorts(string owner)
             OwnedTable.Remove(nft, name);
         else
             wanted.Replace(nft);
-        // A UDP flow keeps its first translation while its client sends. No reply comes from the unspecified address, so all are deleted.
-        StaleFlows.Forget(netns, name.Family == NfFamily.IPv4 ? IPAddress.Any : IPAddress.IPv6Any,
-            ContainerPortTables.UdpPorts(changed), []);
+        // A UDP flow keeps its first translation while its client sends.
+        HostFlows.Forget(netns, name.Family, ContainerPortTables.UdpPorts(changed));
         return true;
     }
 

@@ -32,16 +32,15 @@ internal static class DefaultRoutes
     /// their clients. A UDP server that listens on all addresses usually answers from the address of its default route, which no source
     /// rule can correct. Backends of a service that promises the client's address stay as they are.
     /// </summary>
-    internal static List<VipTask> UdpTasks(VipNetwork network)
+    internal static List<VipTask> UdpTasks(VipNetwork network, IEnumerable<Publication> publications)
     {
         var backends = (
-            from service in network.Services
-            from port in WaysIn.PortsOf(service)
-            where port.Protocol == VipPort.Udp
-            from server in service.RealServers
-            group port by server.EndpointId into ports
-            where !ports.Any(port => port.PublishLocalOnly)
-            select ports.Key).ToHashSet();
+            from publication in publications
+            where publication.Port.Protocol == VipPort.Udp
+            from server in publication.Service.RealServers
+            group publication by server.EndpointId into served
+            where !served.Any(one => one.Port.PublishLocalOnly || one.Service.PrefersLocal)
+            select served.Key).ToHashSet();
         return
         [
             .. network.Tasks.Select(task => !backends.Contains(task.EndpointId) ? task : task with

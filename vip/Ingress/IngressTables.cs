@@ -3,105 +3,150 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Kernel.Netlink;
+using NamedRule = (string Comment, OverlayNet.Kernel.Netlink.NfExpressions Expressions);
 
 namespace OverlayNet.Vip.Ingress;
 
 /// <summary>
-/// The host's table for the published ports of one network and family: whatever comes to one of the host's own addresses at such a port
-/// goes to the network's end of the uplink, where the balancer takes it. Pure.
+/// The host's table for the published ports of one network and family. It sends them to the network's end of the uplink, where the
+/// balancer takes them. Single ports on all addresses are in sets; anything else is one rule, however many ports it has. Pure.
 /// </summary>
-internal static class IngressTables
+/// <param name="inside">The address at the network's end of the uplink.</param>
+internal sealed class IngressTables(IngressHost host, IPAddress inside)
 {
     internal const string TablePrefix = "overlaynet-publish-";
-    internal const string Ports = "ports", LoopbackPorts = "loopback";
-    private const string Fronts = "fronts";
-    private const uint RtnLocal = 2;
 
-    /// <summary>A published port.</summary>
-    internal readonly record struct Port(byte Protocol, ushort Published);
+    /// <summary>The order among the host's NAT chains. Docker's come after these, at the standard priority.</summary>
+    internal const int ScopedPriority = NfPriority.DestinationNat - 3, ContainerPriority = NfPriority.DestinationNat - 2,
+        UnscopedPriority = NfPriority.DestinationNat - 1;
+
+    private const string Ports = "ports", LoopbackPorts = "loopback";
+    private readonly NfFamily _family = FamilyOf(inside);
+    private readonly IPNetwork _loopback = HostForward.LoopbackOf(inside.AddressFamily);
 
     internal static string HostPrefix(string owner) => $"{TablePrefix}{owner}-";
 
     internal static NfTable HostTable(NfFamily family, string owner, int vni) =>
         new(family, string.Create(CultureInfo.InvariantCulture, $"{HostPrefix(owner)}{vni}"));
 
-    /// <summary>The ports that this node answers.</summary>
-    internal static List<Port> PortsOf(VipNetwork network, NfFamily family) =>
-    [
-        .. network.Services.SelectMany(service => service.Ports.Where(port => port.Published > 0
-                && (!port.PublishHostOnly || service.RealServers.Any(
-                    server => server.Local && (family == NfFamily.IPv4 ? server.Address4 : server.Address6) is not null))))
-            .Select(port => new Port(port.Protocol, port.Published)),
-    ];
-
-    /// <summary>The floating addresses' ports that this network's services answer.</summary>
-    internal static List<VipFront> FrontsOf(VipNetwork network, NfFamily family) =>
-        [.. network.Services.SelectMany(service => service.Fronts).Where(front => FamilyOf(front.Address) == family)];
-
-    /// <param name="loopback">Those of the ports that the host's own clients reach at its loopback addresses too.</param>
-    /// <param name="inside">The network's end of the uplink.</param>
-    internal static OwnedTable Host(NfTable name, IReadOnlyList<Port> ports, IReadOnlyList<Port> loopback, IPAddress inside,
-        IReadOnlyList<VipFront> fronts)
-    {
-        const string prerouting = "prerouting", output = "output";
-        var family = name.Family;
-        var length = family == NfFamily.IPv4 ? 4 : 16;
-        var words = length / 4;
-        var loopbackAddresses = family == NfFamily.IPv4 ? IPNetwork.Parse("127.0.0.0/8") : IPNetwork.Parse("::1/128");
-        // The floating addresses first: while this node holds one it is an address of its own as well.
-        NfExpressions[] rules =
-            [.. fronts.Select(front => front.Protocol).Distinct().Order().Select(FrontRule), Rule(Ports, atLoopback: false)];
-        return new OwnedTable(name, "overlaynet")
-        {
-            Sets = [PortSet(Ports), PortSet(LoopbackPorts), .. fronts.Count > 0 ? [FrontMap()] : Array.Empty<NfSet>()],
-            Chains = [NfChain.Base(prerouting, "nat", NfHook.PreRouting, NfPriority.DestinationNat),
-                NfChain.Base(output, "nat", NfHook.Output, NfPriority.DestinationNat)],
-            Rules =
-            [
-                .. rules.Select(rule => OwnedRule.ByContent(prerouting, rule)),
-                .. rules.Append(Rule(LoopbackPorts, atLoopback: true)).Select(rule => OwnedRule.ByContent(output, rule)),
-            ],
-            Elements = new[]
-            {
-                ports.Select(port => NfElement.Of(Ports, [port.Protocol, 0, 0, 0, .. Octets(port.Published), 0, 0])),
-                loopback.Select(port => NfElement.Of(LoopbackPorts, [port.Protocol, 0, 0, 0, .. Octets(port.Published), 0, 0])),
-                fronts.Select(
-                    front => NfElement.Of(Fronts,
-                        [.. front.Address.GetAddressBytes(), front.Protocol, 0, 0, 0, .. Octets(front.Port), 0, 0], Octets(front.Inside))),
-            }.SelectMany(elements => elements).DistinctBy(element => (element.Set, element.Key)).ToList(),
-        };
-
-        static NfSet PortSet(string set) =>
-            new(set) { KeyType = NfType.Concatenate(NfType.InetProtocol, NfType.InetService), KeyLength = 8 };
-
-        NfSet FrontMap() => NfSet.Map(
-            Fronts, NfType.Concatenate(family == NfFamily.IPv4 ? NfType.IPv4Address : NfType.IPv6Address, NfType.InetProtocol,
-                NfType.InetService), length + 8, NfType.InetService, 2);
-
-        // Only where the address is the node's own: its clients elsewhere go to the holder. One rule for each protocol, because nft
-        // does not read back a translation of ports without a match of the protocol.
-        NfExpressions FrontRule(byte protocol) => new NfExpressions().MatchL4Protocol(protocol)
-            .Fib(NfFibFlags.Destination, NfFibResult.AddressType, 0).Compare(NfCompare.Equal, 0, BitConverter.GetBytes(RtnLocal))
-            .Payload(NfPayloadBase.Network, family == NfFamily.IPv4 ? 16 : 24, length, 0).Meta(NfMeta.L4Protocol, words)
-            .Payload(NfPayloadBase.Transport, 2, 2, words + 1)
-            .Map(Fronts, 0, 8).Immediate(12, inside.GetAddressBytes()).DestinationNat(family, 12, 8);
-
-        NfExpressions Rule(string set, bool atLoopback) => new NfExpressions()
-            .Fib(NfFibFlags.Destination, NfFibResult.AddressType, 0).Compare(NfCompare.Equal, 0, BitConverter.GetBytes(RtnLocal))
-            .MatchDestination(loopbackAddresses, inverted: !atLoopback)
-            .Meta(NfMeta.L4Protocol, 0).Payload(NfPayloadBase.Transport, 2, 2, 1).Lookup(set, 0)
-            .Immediate(0, inside.GetAddressBytes()).DestinationNat(family, 0);
-    }
-
-    private static byte[] Octets(int port) => [(byte)(port >> 8), (byte)port];
-
-    /// <summary>What a host's table has in one of its sets of ports.</summary>
-    internal static IEnumerable<Port> In(NfTables kernel, NfTable table, string set) =>
-        kernel.Sets(table).Any(there => there.Set.Name == set)
-            ? kernel.Elements(table, set).Select(
-                element => new Port(element.Key[0], BinaryPrimitives.ReadUInt16BigEndian(element.Key.AsSpan(4))))
-            : [];
-
     internal static NfFamily FamilyOf(IPAddress address) =>
         address.AddressFamily == AddressFamily.InterNetwork ? NfFamily.IPv4 : NfFamily.IPv6;
+
+    /// <summary>The ports that a table in the kernel publishes.</summary>
+    internal static List<PortRange> Read(NfTables kernel, NfTable table)
+    {
+        var loopback = HostForward.LoopbackOf(table.Family == NfFamily.IPv4 ? AddressFamily.InterNetwork : AddressFamily.InterNetworkV6);
+        return
+        [
+            .. from set in kernel.Sets(table)
+               where set.Set.Name is Ports or LoopbackPorts
+               from element in kernel.Elements(table, set.Set.Name)
+               select new PortRange(element.Key[0], set.Set.Name == Ports ? null : loopback,
+                   BinaryPrimitives.ReadUInt16BigEndian(element.Key.AsSpan(4)), 1),
+            .. kernel.Rules(table).Select(rule => PortRange.Parse(rule.Comment)).OfType<PortRange>(),
+        ];
+    }
+
+    internal OwnedTable Build(int vni, IReadOnlyList<HostForward> forwards)
+    {
+        var shifted = forwards.Where(forward => forward.Ports.Count > 1 && forward.Inside.Port != forward.Ports.First).ToList();
+        var table = new OwnedTable(HostTable(_family, host.Owner, vni), "overlaynet")
+        {
+            Sets =
+            [
+                PortSet(Ports), PortSet(LoopbackPorts),
+                .. shifted.Select(MapName).Distinct().Select(name => NfSet.Map(name, NfType.InetService, 2, NfType.InetService, 2)),
+            ],
+            Elements =
+            [
+                .. forwards.Where(IsInSet).Select(forward => NfElement.Of(forward.IsLoopbackPart ? LoopbackPorts : Ports,
+                    [forward.Ports.Protocol, 0, 0, 0, .. Octets(forward.Ports.First), 0, 0])).Distinct(),
+                .. shifted.DistinctBy(MapName).SelectMany(forward => Enumerable.Range(forward.Ports.First, forward.Ports.Count),
+                    (forward, port) => NfElement.Of(MapName(forward), Octets(port), Octets(forward.Target(port).Port))),
+            ],
+        };
+        foreach (var service in forwards.Select(forward => forward.Publication.Service).DistinctBy(service => service.Id)
+            .Where(service => service.AllowFrom.Count > 0))
+            table = table.With(new NfChain(AllowChain(service)), Allowlist(service));
+        foreach (var (name, hook) in new[] { ("prerouting", NfHook.PreRouting), ("output", NfHook.Output) })
+        {
+            table = table.With(NfChain.Base(name, "nat", hook, UnscopedPriority),
+                Rules([.. forwards.Where(forward => !forward.IsScoped)], hook));
+            // The most specific first: a floating VIP's port before the same port on a subnet.
+            if (forwards.Where(forward => forward.IsScoped).OrderByDescending(forward => forward.Ports.On!.Value.PrefixLength).ToList()
+                is { Count: > 0 } scoped)
+                table = table.With(NfChain.Base($"{name}-scoped", "nat", hook, ScopedPriority), Rules(scoped, hook));
+        }
+        return table;
+    }
+
+    private IEnumerable<NamedRule> Rules(List<HostForward> forwards, NfHook hook)
+    {
+        var isLocal = hook == NfHook.Output;
+        // NAT comes before the kernel drops packets for 127.0.0.1 that a neighbour has sent.
+        if (!isLocal)
+            yield return ("loopback is local", new NfExpressions().MatchDestination(_loopback).Verdict(NfVerdict.Accept));
+        foreach (var resolver in host.Reserved.Where(resolver => resolver.AddressFamily == inside.AddressFamily
+            && forwards.Exists(forward => forward.Ports.Covers(resolver.Port))))
+            yield return ("the host's resolver", new NfExpressions().MatchDestination(Only(resolver.Address))
+                .MatchDestinationPort((ushort)resolver.Port).Verdict(NfVerdict.Accept));
+        if (forwards.Exists(forward => IsInSet(forward) && !forward.IsLoopbackPart))
+            yield return ("single ports", FromSet(Ports, atLoopback: false));
+        if (isLocal && forwards.Exists(forward => IsInSet(forward) && forward.IsLoopbackPart))
+            yield return ("single ports", FromSet(LoopbackPorts, atLoopback: true));
+        foreach (var forward in forwards.Where(forward => !IsInSet(forward) && (isLocal || !forward.IsLoopbackPart)))
+        {
+            if (!isLocal && forward.Publication.Service is { AllowFrom.Count: > 0 } service)
+                yield return ("allowed clients", Match(forward.Ports).Verdict(NfVerdict.Jump(AllowChain(service))));
+            yield return (forward.Ports.ToString(), Translate(forward));
+        }
+    }
+
+    private IEnumerable<NamedRule> Allowlist(VipService service)
+    {
+        foreach (var clients in service.AllowFrom.Where(clients => clients.BaseAddress.AddressFamily == inside.AddressFamily))
+        {
+            yield return ("allowed", new NfExpressions().MatchSource(clients).Verdict(NfVerdict.Return));
+            // On another node they would arrive from their host's address. Here they have none yet.
+            yield return ("containers of this node",
+                new NfExpressions().MatchInputPrefix(host.TransitPrefix).MatchDestination(clients).Verdict(NfVerdict.Return));
+        }
+        yield return ("not allowed", new NfExpressions().Counter().Verdict(NfVerdict.Drop));
+    }
+
+    // nft reads a port translation back only after a match of the protocol.
+    private NfExpressions Match(PortRange ports) => new NfExpressions().MatchL4Protocol(ports.Protocol)
+        .MatchDestinationPorts(ports.First, ports.Count).MatchDestination(ports.On ?? _loopback, inverted: ports.On is null)
+        .MatchLocalDestination();
+
+    private NfExpressions Translate(HostForward forward)
+    {
+        var rule = Match(forward.Ports).Immediate(8, inside.GetAddressBytes());
+        if (forward.Inside.Port == forward.Ports.First)
+            return rule.DestinationNat(_family, 8);
+        return (forward.Ports.Count == 1
+            ? rule.Immediate(12, Octets(forward.Inside.Port))
+            : rule.Payload(NfPayloadBase.Transport, 2, 2, 0).Map(MapName(forward), 0, 12)).DestinationNat(_family, 8, 12);
+    }
+
+    private NfExpressions FromSet(string set, bool atLoopback) => new NfExpressions().MatchLocalDestination()
+        .MatchDestination(_loopback, inverted: !atLoopback)
+        .Meta(NfMeta.L4Protocol, 0).Payload(NfPayloadBase.Transport, 2, 2, 1).Lookup(set, 0)
+        .Immediate(0, inside.GetAddressBytes()).DestinationNat(_family, 0);
+
+    private static bool IsInSet(HostForward forward) =>
+        forward is { IsScoped: false, Ports.Count: 1, Publication.Service.AllowFrom.Count: 0 }
+            && forward.Inside.Port == forward.Ports.First;
+
+    private static NfSet PortSet(string name) =>
+        new(name) { KeyType = NfType.Concatenate(NfType.InetProtocol, NfType.InetService), KeyLength = 8 };
+
+    private static string MapName(HostForward forward) =>
+        string.Create(CultureInfo.InvariantCulture, $"shift-{forward.Ports.First}-{forward.Inside.Port}-{forward.Ports.Count}");
+
+    private static string AllowChain(VipService service) => $"allow-{service.Id}";
+
+    private static IPNetwork Only(IPAddress address) => new(address, address.GetAddressBytes().Length * 8);
+
+    private static byte[] Octets(int port) => [(byte)(port >> 8), (byte)port];
 }

@@ -7,28 +7,21 @@ using OverlayNet.Vip.Balancers.Nft;
 namespace OverlayNet.Vip.Ingress;
 
 /// <summary>
-/// Published ports: the host leads what comes to its own addresses into the network, and there the balancer of VIPs chooses the server,
-/// whichever writer serves the VIP itself. Not thread-safe.
+/// Serves what comes into the networks by their uplinks: published ports, which the host forwards there, and the host's own connections
+/// to service VIPs. An nft balancer of its own chooses the backend, whichever balancer serves the containers. Not thread-safe.
 /// </summary>
-/// <param name="owner">Tells this node's tables from those of another daemon on the same host.</param>
-/// <param name="hostNamespace">Path of the host's namespace; null: that of the process.</param>
-public sealed class PublishedPorts(string owner, string? hostNamespace = null, TimeProvider? time = null) : IIngress
+public sealed class PublishedPorts(IngressHost host, TimeProvider time) : IIngress
 {
-    private const string Name = "ingress";
-    private static readonly NfFamily[] Families = [NfFamily.IPv4, NfFamily.IPv6];
-    private readonly NftBalancer _balancer = new(time ?? TimeProvider.System, Name, NftSchema.PublishedPrefix);
-    private readonly HashSet<int> _publishNothing = [];
-    private readonly ContainerPorts _containers = new(owner);
+    internal const string Name = "ingress";
+    private readonly NftBalancer _balancer = new(Name, NftSchema.PublishedPrefix);
+    private readonly FlowReconciler _flows = new(Name, time);
+    private readonly HostTables _host = new(host);
+
+    // VNIs of networks whose namespace is known to have no tables of this kind. Most are opened only once.
+    private readonly HashSet<int> _unused = [];
 
     // By VNI, as of the last application: networks that have not changed are not planned or read again.
-    private Dictionary<int, List<VipNetwork>> _ways = [];
-    private ILookup<int, HostTable>? _tables;
-
-    // The generation of the host's ruleset at the start of the last complete application; null: there was none.
-    private uint? _generation;
-
-    /// <summary>Ports that are ours on the host by now, by table and set: whoever comes later does not get them.</summary>
-    private readonly Dictionary<(NfTable Table, string Set), HashSet<IngressTables.Port>> _granted = [];
+    private Dictionary<int, Plan> _plans = [];
 
     /// <summary>Makes the kernel publish exactly this; adopts what is there.</summary>
     public BalancerReport Apply(VipConfig config) => OnThread(config, write: true);
@@ -36,12 +29,27 @@ public sealed class PublishedPorts(string owner, string? hostNamespace = null, T
     /// <summary>What <see cref="Apply"/> would change; reads only.</summary>
     public BalancerReport Observe(VipConfig config) => OnThread(config, write: false);
 
-    /// <summary>Flows from outside to each real server.</summary>
-    public IReadOnlyList<RealServerStatistics> ReadStatistics(VipConfig config) =>
-        [.. _balancer.ReadStatistics(config with { Networks = [.. config.Networks.Where(WaysIn.Any).SelectMany(WaysIn.Of)] })
-            .Select(WaysIn.Owned)];
+    /// <summary>Flows from outside and from the host to each backend.</summary>
+    public IReadOnlyList<RealServerStatistics> ReadStatistics(VipConfig config)
+    {
+        var views =
+            from network in config.Networks
+            let wanted = network.Services.Select(service => service.Id).ToHashSet()
+            from view in _plans.GetValueOrDefault(network.Vni)?.Views ?? []
+            select view with { Services = [.. view.Services.Where(service => wanted.Contains(IngressViews.OwnerOf(service.Id)))] };
+        return [.. _balancer.ReadStatistics(config with { Networks = [.. views.Where(view => view.Services.Count > 0)] })
+            .Select(IngressViews.Owned)];
+    }
 
     public void Dispose() => _balancer.Dispose();
+
+    internal static List<IPAddress> UplinkAddresses(NetworkNamespace netns, string uplink)
+    {
+        using var route = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
+        var link = new RouteLinks(route).Get(uplink);
+        return link is null ? [] : [.. new RouteAddresses(route).Dump()
+            .Where(address => address.Interface == link.Index && !address.Address.IsIPv6LinkLocal).Select(address => address.Address)];
+    }
 
     /// <summary>One thread that may move between namespaces for the whole pass, instead of one for each look.</summary>
     private BalancerReport OnThread(VipConfig config, bool write)
@@ -53,154 +61,73 @@ public sealed class PublishedPorts(string owner, string? hostNamespace = null, T
 
     private BalancerReport Run(VipConfig config, bool write)
     {
-        // Most networks publish nothing and never did: they cost no look into their namespace after the first.
-        var concerned = config.Networks
-            .Where(network => !_publishNothing.Contains(network.Vni) || (!config.Settled.Contains(network.Vni) && WaysIn.Any(network)))
-            .ToList();
-        var waysByVni = concerned.ToDictionary(network => network.Vni, network =>
-            config.Settled.Contains(network.Vni) && _ways.TryGetValue(network.Vni, out var known)
-                ? known
-                : [.. WaysIn.Of(network).Select(
-                    way => way.PublishedProtocol == VipPort.Udp ? way with { Tasks = DefaultRoutes.UdpTasks(network) } : way)]);
-        var ways = config with { Networks = [.. waysByVni.Values.SelectMany(networks => networks)] };
-        var inside = write ? _balancer.Apply(ways) : _balancer.Observe(ways);
-        var changes = inside.Changes.ToList();
-        var errors = inside.Errors.ToList();
-        var tables = new List<HostTable>();
-        foreach (var network in concerned)
-        {
-            if (!WaysIn.Any(network))
-            {
-                if (write && !errors.Any(error => error.Network == network.Name))
-                    _publishNothing.Add(network.Vni);
-                continue;
-            }
-            _publishNothing.Remove(network.Vni);
-            try
-            {
-                tables.AddRange(config.Settled.Contains(network.Vni) && _tables is not null ? _tables[network.Vni] : HostTables(network));
-            }
-            catch (KernelException e)
-            {
-                if (!errors.Any(error => error.Where == network.Netns))
-                    errors.Add(new VipError(Name, network.Name, null, network.Netns, e.Message, e is not NetlinkException && e.Errno == 2));
-            }
-        }
-        if (write)
-            (_ways, _tables) = (waysByVni, tables.ToLookup(table => table.Network.Vni));
+        var (changes, errors) = (new List<VipChange>(), new List<VipError>());
+        var plans = config.Networks
+            .Where(network => !_unused.Contains(network.Vni) || (!config.Settled.Contains(network.Vni) && IsUsed(network)))
+            .ToDictionary(network => network.Vni, network =>
+                config.Settled.Contains(network.Vni) && _plans.TryGetValue(network.Vni, out var known) ? known : PlanOf(network, errors));
+        var views = config with { Networks = [.. plans.Values.SelectMany(plan => plan.Views)] };
+        var report = write ? _balancer.Apply(views) : _balancer.Observe(views);
+        errors.RemoveAll(error => error.Service is null && report.Errors.Any(other => other.Where == error.Where));
         try
         {
-            Host(config, tables, write, changes, errors);
+            _host.Reconcile(config, [.. plans.Values.SelectMany(plan => plan.Tables)], write, changes, errors);
         }
         catch (KernelException e)
         {
             errors.Add(new VipError(Name, "all", null, "host", e.Message));
         }
-        return new BalancerReport { Changes = changes, Errors = errors, NextDue = inside.NextDue };
+        report = report.Then(new BalancerReport { Changes = changes, Errors = errors });
+        if (!write)
+            return report;
+        // Last: until the host's entries are gone, they keep making new ones here. Flows to VIPs are checked with the containers'.
+        report = report.Then(
+            _flows.Apply(views with { Networks = [.. views.Networks.Where(view => view.Entrance != Entrance.Host)] }, report));
+        _plans = plans;
+        foreach (var (vni, plan) in plans)
+        {
+            _ = !plan.IsUsed && report.NextDue is null && report.Errors.All(error => error.Network != plan.Views[0].Name)
+                ? _unused.Add(vni)
+                : _unused.Remove(vni);
+        }
+        return report;
     }
 
-    /// <summary>What a network wants of the host for one family.</summary>
-    private sealed record HostTable(VipNetwork Network, NfTable Table, IReadOnlyList<IngressTables.Port> Ports,
-        IReadOnlyList<VipFront> Fronts, IPAddress Inside);
+    private static bool IsUsed(VipNetwork network) => network.HostServices.Count > 0 || Publications.Any(network);
 
-    private IEnumerable<HostTable> HostTables(VipNetwork network)
+    private static Plan PlanOf(VipNetwork network, List<VipError> errors)
     {
-        using var netns = NamedNamespaces.OpenPinned(network.Netns);
-        var uplink = UplinkAddresses(netns, network.Uplink);
-        foreach (var family in Families)
+        var publications = Publications.Of(network);
+        errors.AddRange(publications.Where(one => one.Inside == 0).Select(one => new VipError(Name, network.Name, one.Service.Name, "host",
+            $"{new PortRange(one.Port.Protocol, one.Port.On, one.Port.Published, one.Port.Count)} is not published, because the " +
+            "network's published ranges add up to more than 65535 ports; make a range smaller")));
+        var uplink = ReadUplink(network, errors);
+        var udpTasks = DefaultRoutes.UdpTasks(network, publications);
+        return new Plan(IsUsed(network),
+        [
+            .. IngressViews.Of(network, publications, uplink)
+                .Select(view => view.Entrance!.Protocol == VipPort.Udp ? view with { Tasks = udpTasks } : view),
+        ],
+        [
+            .. uplink.DistinctBy(inside => inside.AddressFamily)
+                .Select(inside => new WantedTable(network, inside, [.. publications.SelectMany(one => HostForward.Of(one, inside))]))
+                .Where(table => table.Forwards.Count > 0),
+        ]);
+    }
+
+    private static List<IPAddress> ReadUplink(VipNetwork network, List<VipError> errors)
+    {
+        try
         {
-            var (ports, fronts) = (IngressTables.PortsOf(network, family), IngressTables.FrontsOf(network, family));
-            if (ports.Count + fronts.Count > 0 && uplink.FirstOrDefault(address => IngressTables.FamilyOf(address) == family) is { } inside)
-                yield return new HostTable(network, IngressTables.HostTable(family, owner, network.Vni), ports, fronts, inside);
+            using var netns = NamedNamespaces.OpenPinned(network.Netns);
+            return UplinkAddresses(netns, network.Uplink);
+        }
+        catch (KernelException e)
+        {
+            errors.Add(new VipError(Name, network.Name, null, network.Netns, e.Message, VipError.IsGone(e)));
+            return [];
         }
     }
 
-    private void Host(VipConfig config, List<HostTable> tables, bool write, List<VipChange> changes, List<VipError> errors)
-    {
-        using var netns = NetworkNamespace.Open(hostNamespace ?? "/proc/self/ns/net");
-        using var nft = NfTables.Open(netns);
-        // A table of the right name may be a saved copy, so after any transaction all of them are compared.
-        var generation = nft.Generation();
-        var there = nft.Tables().Select(info => info.Table).ToHashSet();
-        foreach (var wanted in tables.Where(table => !config.Settled.Contains(table.Network.Vni) || generation != _generation))
-        {
-            var ours = Granted(nft, there, wanted.Table, IngressTables.Ports);
-            var ports = Free(netns, wanted, ours, beyondLoopback: true, errors);
-            // A process that listens on a loopback address only keeps that, and the port is published all the same.
-            var loopback = Free(netns, wanted with { Ports = ports }, Granted(nft, there, wanted.Table, IngressTables.LoopbackPorts),
-                beyondLoopback: false, errors: null);
-            var table = IngressTables.Host(wanted.Table, ports, loopback, wanted.Inside, wanted.Fronts);
-            var differed = Mend(nft, table, wanted.Network.Name, write, changes);
-            if (!write)
-                continue;
-            _granted[(wanted.Table, IngressTables.Ports)] = [.. ports];
-            _granted[(wanted.Table, IngressTables.LoopbackPorts)] = [.. loopback];
-            // While the table was missing or stale, flows to any of its ports may have begun untranslated.
-            if (differed)
-                StaleFlows.Forget(netns, wanted.Inside,
-                    [.. ports.Where(port => port.Protocol == VipPort.Udp).Select(port => port.Published)],
-                    [.. wanted.Fronts.Where(front => front.Protocol == VipPort.Udp).Select(front => (front.Address, front.Port))]);
-        }
-        var prefix = IngressTables.HostPrefix(owner);
-        there.ExceptWith(tables.Select(wanted => wanted.Table));
-        foreach (var table in there.Where(table => table.Name.StartsWith(prefix, StringComparison.Ordinal)))
-        {
-            var network = config.Networks.FirstOrDefault(network => IngressTables.HostTable(table.Family, owner, network.Vni) == table);
-            changes.Add(new VipChange(Name, network?.Name ?? "removed", "host", $"{table} removed"));
-            if (!write)
-                continue;
-            OwnedTable.Remove(nft, table);
-            _granted.Remove((table, IngressTables.Ports));
-            _granted.Remove((table, IngressTables.LoopbackPorts));
-        }
-        _containers.Reconcile(config, netns, nft, write, changes, errors);
-        if (write)
-            _generation = generation;
-    }
-
-    private HashSet<IngressTables.Port> Granted(NfTables nft, HashSet<NfTable> there, NfTable table, string set) =>
-        _granted.GetValueOrDefault((table, set)) ?? (there.Contains(table) ? [.. IngressTables.In(nft, table, set)] : []);
-
-    /// <summary>
-    /// The ports that are ours already and those nobody holds. A port that a process of this host listens on stays that process's: taking
-    /// its connections away would be worse than not publishing, and is said. It is looked at again with every pass.
-    /// </summary>
-    private static List<IngressTables.Port> Free(NetworkNamespace netns, HostTable wanted, HashSet<IngressTables.Port> ours,
-        bool beyondLoopback, List<VipError>? errors)
-    {
-        var free = new List<IngressTables.Port>();
-        foreach (var port in wanted.Ports)
-        {
-            if (!ours.Contains(port) && netns.Run(() => PortHolder.Find(port.Protocol, port.Published, beyondLoopback)) is { } holder)
-            {
-                var service = wanted.Network.Services.FirstOrDefault(
-                    service => service.Ports.Any(own => own.Protocol == port.Protocol && own.Published == port.Published));
-                var text = $"{holder}, so the port is not published on this node; stop that process or publish another port";
-                if (errors?.Any(error => error.Message == text) == false)
-                    errors.Add(new VipError(Name, wanted.Network.Name, service?.Name, "host", text));
-                continue;
-            }
-            free.Add(port);
-        }
-        return free;
-    }
-
-    /// <returns>Whether the kernel's table differed.</returns>
-    private static bool Mend(NfTables nft, OwnedTable table, string network, bool write, List<VipChange> changes)
-    {
-        if (table.IsIn(nft))
-            return false;
-        changes.Add(new VipChange(Name, network, "host", $"{table.Table} written"));
-        if (write)
-            table.Replace(nft);
-        return true;
-    }
-
-    internal static List<IPAddress> UplinkAddresses(NetworkNamespace netns, string uplink)
-    {
-        using var route = NetlinkSocket.Open(NetlinkProtocol.Route, netns);
-        var link = new RouteLinks(route).Get(uplink);
-        return link is null ? [] : [.. new RouteAddresses(route).Dump()
-            .Where(address => address.Interface == link.Index && !address.Address.IsIPv6LinkLocal).Select(address => address.Address)];
-    }
+    private sealed record Plan(bool IsUsed, List<VipNetwork> Views, List<WantedTable> Tables);
 }

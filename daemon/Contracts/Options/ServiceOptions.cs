@@ -14,7 +14,8 @@ public static class ServiceOptions
         { Use = OptionUse.CreateOnly, Required = true },
         new SpecOption("--port", nameof(ServiceSpec.Ports), Ports,
             "Port to load-balance. TARGET is the port on the service VIP and on the backends. PUB also publishes the port on the nodes: " +
-            "8080:80 opens port 8080 on every node, while the service VIP stays on port 80. PROTO is tcp (if omitted) or udp. NAME names " +
+            "8080:80 opens port 8080 on every node, while the service VIP stays on port 80. 127.0.0.1:8080:80 or 10.0.0.0/8:8080:80 " +
+            "publishes only on that address or subnet, and 5000-5099:5000-5099 is a range. PROTO is tcp (if omitted) or udp. NAME names " +
             "the DNS SRV record.")
         { Default = "all ports, none published" }.Stored((Service service) => service.Ports.Select(port => port.Spec()).ToList()),
         new SpecOption("--all-ports", nameof(ServiceSpec.AllPorts), Switch,
@@ -70,6 +71,14 @@ public static class ServiceOptions
             "Whether a published port forwards to backends on all nodes (cluster) or only on the receiving node (local, which preserves " +
             "the client address).")
             .Stored((Service service) => service.PublishPolicy, (service, value) => service with { PublishPolicy = value }),
+        new SpecOption("--allow-from", nameof(ServiceSpec.AllowFrom), List,
+            "Accept only clients from this address or subnet on the service's published ports and floating VIP ports.")
+        { Key = "allow-from", ValueName = "CIDR", Default = "all clients" }
+            .Stored((Service service) => (service.AllowFrom ?? []).Select(clients => clients.ToString()).ToList()),
+        new SpecOption("--prefer-local", nameof(ServiceSpec.PreferLocal), Switch,
+            "Send clients to the healthy backends on their own node, and to other nodes only when there is none; --prefer-local=false " +
+            "turns this off.")
+            .Stored((Service service) => service.PreferLocal, (service, value) => service with { PreferLocal = value }),
         new SpecOption("--drain", nameof(ServiceSpec.DrainSeconds), Seconds,
             "Drain timeout: how long to wait for a drained backend's open connections to end.")
         { Range = (0, 86400) }

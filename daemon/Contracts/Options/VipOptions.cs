@@ -70,7 +70,7 @@ public static class VipOptions
         { Default = "search all networks", UpdateHelp = $"{NetworkHelp} Default: search all networks." },
         new SpecOption("--port", nameof(VipSpec.Ports), Ports,
             "Port on the floating VIP to forward to --service: 80 forwards port 80, and 8080:80 forwards port 8080 to the service's port " +
-            "80. PROTO is tcp (if omitted) or udp.")
+            "80. Either may be a range. 443@api or 443@api.NETWORK forwards to another service. PROTO is tcp (if omitted) or udp.")
             .Stored((FloatingVip vip) => vip.Ports.Select(port => port.Spec()).ToList()),
         new SpecOption("--route", nameof(VipSpec.Routes), List,
             "Route to install on the node that holds the floating VIP. Append any of ,via=ADDRESS ,interface=NAME ,source=ADDRESS " +

@@ -43,8 +43,8 @@ public sealed record HostPorts(IPAddress? Address, PortProtocol Protocol, int Pu
     public static HostPorts? Parse(string text, out string problem)
     {
         var (mapping, protocol) = text.Split('/', 2) is [var left, var right] ? (left, right) : (text, null);
-        if (mapping.Split(':') is [.. var address, var host, var container] && Range(host) is { } published
-            && Range(container) is { } target && published.Count == target.Count)
+        if (mapping.Split(':') is [.. var address, var host, var container] && PortSyntax.ParseRange(host) is { } published
+            && PortSyntax.ParseRange(container) is { } target && published.Count == target.Count)
             return Create(string.Join(':', address).Trim('[', ']'), protocol, published.First, target.First, target.Count, out problem);
         problem = "expected a host port and a container port, or two ranges of the same length";
         return null;
@@ -101,17 +101,20 @@ public sealed record HostPorts(IPAddress? Address, PortProtocol Protocol, int Pu
     public override string ToString()
     {
         var address = Address is null ? "" : Address.AddressFamily == AddressFamily.InterNetworkV6 ? $"[{Address}]:" : $"{Address}:";
-        return $"{address}{Text(Published)}:{Text(Target)}{(Protocol == PortProtocol.Udp ? "/udp" : "")}";
+        return $"{address}{PortText.Range(Published, Count)}:{PortText.Range(Target, Count)}"
+            + (Protocol == PortProtocol.Udp ? "/udp" : "");
     }
 
-    private string Text(int first) => Count == 1
-        ? first.ToString(CultureInfo.InvariantCulture)
-        : string.Create(CultureInfo.InvariantCulture, $"{first}-{first + Count - 1}");
-
-    private static (int First, int Count)? Range(string text) =>
-        text.Split('-', 2) is var ends && PortSyntax.Number(ends[0]) is { } first && PortSyntax.Number(ends[^1]) is { } last
-            ? (first, last - first + 1)
-            : null;
+    /// <summary>For comparing it with a service's ports.</summary>
+    public ServicePort AsServicePort() => new()
+    {
+        Protocol = Protocol,
+        Port = Target,
+        Target = Target,
+        Published = Published,
+        Further = Count - 1,
+        On = Address is null ? null : PortText.ScopeOf(Address),
+    };
 
     private static string LabelName(int index) => index == 0 ? Label : string.Create(CultureInfo.InvariantCulture, $"{Label}.{index}");
 }

@@ -26,7 +26,7 @@ internal static class ClusterFileApplier
         var steps = new ObjectSteps(request, by, checkPorts);
         var removals = steps.Remove(trial.Current);
         var (plan, unchanged, problems) = await TryAsync(trial, [.. steps.Make(), .. request.Prune ? removals : []], request.Revision,
-            cancel);
+            by, cancel);
         var report = new ApplyReport
         {
             Revision = revision,
@@ -43,7 +43,7 @@ internal static class ClusterFileApplier
     /// place, and after everything else.
     /// </summary>
     private static async Task<(List<Planned> Plan, int Unchanged, List<ApplyProblem> Problems)> TryAsync(
-        ClusterRegistry trial, List<ObjectStep> steps, long? asOf, CancellationToken cancel)
+        ClusterRegistry trial, List<ObjectStep> steps, long? asOf, string by, CancellationToken cancel)
     {
         var (plan, unchanged) = (new List<Planned>(), 0);
         var changed = new List<(ObjectStep Step, ErrorBody Error)>();
@@ -71,21 +71,51 @@ internal static class ClusterFileApplier
                         $"the object was changed by someone else after cluster state revision {Names.Text(asOf.Value)}",
                         "review the changes again with --dry-run").Error));
                 else
-                    plan.Add(
-                        new Planned(step, new ObjectChange
-                        {
-                            Kind = step.Kind,
-                            Name = step.Name,
-                            Network = step.Network,
-                            Before = before?.Object,
-                            After = after?.Object,
-                        }));
+                    plan.Add(new Planned(step, ChangeOf(step, before?.Object, after?.Object)));
+            }
+            if (refused.Count == steps.Count && await TrySwapAsync(trial, refused, asOf, by, cancel) is { Count: > 0 } swapped)
+            {
+                plan.AddRange(swapped);
+                steps = [.. steps.Where(step => !swapped.Exists(planned => planned.Step.Object == step.Object))];
+                continue;
             }
             if (refused.Count == 0 || refused.Count == steps.Count)
                 return (plan, unchanged, Problems([.. changed, .. refused]));
             steps = [.. refused.Select(refusal => refusal.Step)];
         }
     }
+
+    /// <summary>Services that each want a port of another are updated in one transaction, which the first one's step makes.</summary>
+    /// <returns>Empty: that does not help.</returns>
+    private static async Task<List<Planned>> TrySwapAsync(
+        ClusterRegistry trial, List<(ObjectStep Step, ErrorBody Error)> refused, long? asOf, string by, CancellationToken cancel)
+    {
+        var before = trial.Current;
+        var steps = refused.Where(one => one.Error.Code == ServiceRegistry.PortTaken && one.Step.Update?.Invoke(before) is not null)
+            .Select(one => one.Step).ToList();
+        var updates = steps.ConvertAll(step => step.Update!(before)!.Value);
+        try
+        {
+            if (steps.Count < 2)
+                return [];
+            await trial.Services.UpdateTogetherAsync(updates, by, cancel, asOf);
+        }
+        catch (RegistryException)
+        {
+            return [];
+        }
+        return steps.ConvertAll(step => new Planned(
+            step with
+            {
+                Change = (registry, revision, token) => ReferenceEquals(step, steps[0])
+                    ? registry.Services.UpdateTogetherAsync(updates, by, token, revision)
+                    : Task.FromResult(registry.Current.Revision),
+            },
+            ChangeOf(step, step.Find(before)?.Object, step.Find(trial.Current)?.Object)));
+    }
+
+    private static ObjectChange ChangeOf(ObjectStep step, WantedObject? before, WantedObject? after) =>
+        new() { Kind = step.Kind, Name = step.Name, Network = step.Network, Before = before, After = after };
 
     /// <summary>Without those that only follow from another: a service on a network that is refused itself.</summary>
     private static List<ApplyProblem> Problems(List<(ObjectStep Step, ErrorBody Error)> refused) =>

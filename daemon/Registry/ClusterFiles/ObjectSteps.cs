@@ -13,6 +13,9 @@ internal sealed record ObjectStep(
 {
     /// <summary>VIPs that move together change together.</summary>
     public string? Group { get; init; }
+
+    /// <summary>For a service: its id and its update, if a registry has it.</summary>
+    public Func<Snapshot, (string Id, ServiceSpec Spec)?>? Update { get; init; }
 }
 
 /// <summary>The steps of a request, in the order in which nothing is used before it is there or gone while it is in use.</summary>
@@ -87,10 +90,17 @@ internal sealed class ObjectSteps(ApplyRequest request, string by,
             CheckSet(Kinds.Service, service.Name, service.Labels);
             // Settings alone would change the check that the service has: the request would mean something else each time.
             HealthSpecs.Parse(wanted.Health, null);
-            var update = WantedObjects.WithDefaults(ServiceOptions.Set,
-                wanted with { Labels = WantedObjects.WithSet(wanted.Labels, null) });
-            return (await registry.Services.UpdateAsync(service.Id, null, update, by, cancel, asOf)).Revision;
-        });
+            return (await registry.Services.UpdateAsync(service.Id, null, AsUpdate(wanted), by, cancel, asOf)).Revision;
+        })
+    {
+        Update = snapshot => Network(snapshot, wanted.Network) is { } network
+            && snapshot.ServicesOf(network).FirstOrDefault(service => service.Name == wanted.Name) is { } service
+                ? (service.Id, AsUpdate(wanted))
+                : null,
+    };
+
+    private static ServiceCreateRequest AsUpdate(ServiceCreateRequest wanted) =>
+        WantedObjects.WithDefaults(ServiceOptions.Set, wanted with { Labels = WantedObjects.WithSet(wanted.Labels, null) });
 
     private ObjectStep Make(VipCreateRequest wanted, int place) =>
         new(Kinds.Vip, wanted.Name, null, place, snapshot => FindVip(snapshot, wanted.Name), async (registry, asOf, cancel) =>

@@ -52,7 +52,13 @@ internal static class WantedObjects
             NotifyStates = Labels(vip.NotifyStates),
             Service = service?.Name,
             Network = service is null ? null : snapshot.Networks[service.NetworkId].Name,
-        });
+        }) with
+        {
+            Ports = vip.Ports.Count == 0 ? null : [.. vip.Ports.Select(port => port.Spec()
+                + (snapshot.Services.GetValueOrDefault(port.ServiceId ?? "") is { } own
+                    ? $"@{own.Name}.{snapshot.Networks[own.NetworkId].Name}"
+                    : ""))],
+        };
     }
 
     /// <summary>A request as an update of an existing object: it resets every setting that the request omits.</summary>

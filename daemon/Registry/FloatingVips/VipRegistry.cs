@@ -45,16 +45,21 @@ public sealed class VipRegistry(RegistryCore core)
     {
         var snapshot = draft.Snapshot;
         var isNew = !snapshot.Vips.ContainsKey(start.Id);
-        var vip = VipSettings.Apply(start, spec, isNew);
+        var vip = VipSettings.Apply(start, spec, isNew, reference => reference.Split('.', 2) is [var name, var network]
+            ? Resolve.Service(snapshot, name, network).Id
+            : Resolve.Service(snapshot, reference, spec.Network is "" ? null : spec.Network).Id);
+        if (NewCapabilities.HasNewPorts(vip))
+            NewCapabilities.RequireFeature(snapshot, NewCapabilities.PublishingFeature, "ports", "use single ports of one --service");
         NewCapabilities.Require(snapshot, vip);
         if (isNew || spec.Priorities is not null || spec.NodeLabels is not null)
             vip = WithPriorities(snapshot, vip, spec.Priorities ?? [.. FloatingVipRules.PrioritySpecs(snapshot, start)]);
         if ((spec.Service ?? vip.ServiceId) is { Length: > 0 } service && (spec.Service ?? (object?)spec.Ports) is not null)
+            vip = vip with { ServiceId = Resolve.Service(snapshot, service, spec.Network is "" ? null : spec.Network).Id };
+        foreach (var id in (spec.Service ?? (object?)spec.Ports) is null ? [] : vip.ServiceIds())
         {
-            var front = Resolve.Service(snapshot, service, spec.Network is "" ? null : spec.Network);
-            vip = vip with { ServiceId = front.Id };
+            var front = Resolve.Service(snapshot, id, null);
             CheckService(snapshot.Networks[front.NetworkId], front, vip);
-            draft.GuardAlive(Kinds.Service.Key(front.Id));
+            draft.GuardAlive(Kinds.Service.Key(id));
         }
         if (isNew)
             ClaimNew(draft, vip);
@@ -139,9 +144,10 @@ public sealed class VipRegistry(RegistryCore core)
             throw Refuse.Invalid("service-on-internal", "service", service.Name,
                 $"the service's network '{network.Name}' is internal and accepts no traffic from outside",
                 "use a service on a network that is not internal");
-        foreach (var port in vip.Ports)
+        foreach (var port in vip.Ports.Where(port => (port.ServiceId ?? vip.ServiceId) == service.Id))
         {
-            if (!service.ForwardsEveryPort() && !service.Ports.Any(p => p.Port == port.Target && p.Protocol == port.Protocol))
+            if (!service.ForwardsEveryPort() && !Enumerable.Range(port.Target, port.Further + 1)
+                .All(target => service.Ports.Any(p => p.Port == target && p.Protocol == port.Protocol)))
                 throw Refuse.Invalid("no-such-port", "ports", $"{port.Target}/{port.Protocol.ToString().ToLowerInvariant()}",
                     $"service '{service.Name}' does not have this port",
                     $"use one of {string.Join(", ", service.Ports.Select(p => $"{p.Port}/{p.Protocol.ToString().ToLowerInvariant()}"))}");

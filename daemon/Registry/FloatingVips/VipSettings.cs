@@ -14,8 +14,9 @@ internal static class VipSettings
     private static readonly DurationRange TrackInterval = new("100ms", "1h") { BareUnit = Durations.Millisecond },
         TrackTimeout = new("10ms", "1h") { BareUnit = Durations.Millisecond };
 
+    /// <param name="serviceIdOf">Finds the service that a port names.</param>
     /// <exception cref="RegistryException">Names the field, its value and the remedy.</exception>
-    public static FloatingVip Apply(FloatingVip before, VipSpec spec, bool isNew)
+    public static FloatingVip Apply(FloatingVip before, VipSpec spec, bool isNew, Func<string, string> serviceIdOf)
     {
         var vip = VipOptions.Set.Store(before, spec, isNew);
         var addresses = (spec.Addresses ?? before.Addresses).Select(text => Address("addresses", text)).ToList();
@@ -62,7 +63,7 @@ internal static class VipSettings
             NotifyStates = spec.NotifyStates is null ? before.NotifyStates : States(vip.Mode, spec.NotifyStates),
             ScriptUser = User(vip.ScriptUser),
             ServiceId = spec.Service is "" ? null : before.ServiceId,
-            Ports = spec.Ports?.ConvertAll(Port) ?? (spec.Service is "" ? [] : before.Ports),
+            Ports = spec.Ports?.ConvertAll(text => Port(text, serviceIdOf)) ?? (spec.Service is "" ? [] : before.Ports),
         };
         CheckPlain(vip);
         CheckWire(vip, addresses);
@@ -181,24 +182,31 @@ internal static class VipSettings
 
     private static void CheckPorts(FloatingVip vip, bool hasService)
     {
-        if (!hasService && vip.Ports.Count > 0)
+        if (!hasService && vip.Ports.Any(port => port.ServiceId is null))
             throw Refuse.Invalid("missing-field", "service", null, "ports of a floating VIP require a service to forward to",
                 "name the service with --service, or leave --port out");
         if (hasService && vip.Ports.Count == 0)
             throw Refuse.Invalid("missing-field", "ports", null, "a floating VIP with a service requires at least one port",
                 "give the ports with --port, such as --port 80");
-        if (vip.Ports.GroupBy(port => (port.Protocol, port.Port)).FirstOrDefault(group => group.Count() > 1) is { } twice)
-            throw Refuse.Invalid("duplicate-port", "ports", Names.Text(twice.Key.Port), "the port is listed twice", "list it once");
+        if (vip.Ports.Select(port => port.AsServicePort()).ToList() is var ports
+            && ports.Where((port, place) => ports.FindIndex(port.Overlaps) < place).FirstOrDefault() is { } twice)
+            throw Refuse.Invalid("duplicate-port", "ports", Names.Text(twice.Published), "the port is listed twice", "list it once");
     }
 
-    private static FloatingVipPort Port(string spec)
+    private static FloatingVipPort Port(string spec, Func<string, string> serviceIdOf)
     {
-        var parsed = PortSpecs.Parse(spec, PublishMode.Ingress);
+        var (mapping, service) = PortSyntax.SplitService(spec);
+        var parsed = PortSpecs.Parse(mapping, PublishMode.Ingress);
+        if (parsed.On is not null)
+            throw Refuse.Invalid("invalid-port", "ports", spec, "a floating VIP's port is open on all of the floating VIP's addresses",
+                "leave the address out, or create another floating VIP in the same --sync-group");
         return new FloatingVipPort
         {
             Protocol = parsed.Protocol,
             Port = parsed.Published == 0 ? parsed.Target : parsed.Published,
             Target = parsed.Target,
+            Further = parsed.Further,
+            ServiceId = service is null ? null : serviceIdOf(service),
         };
     }
 

@@ -60,6 +60,28 @@ public sealed class HealthRegistry(RegistryCore core)
         return done;
     }
 
+    /// <summary>Stores in which IP version a node's backends do not listen. The node repeats what is left over or lost.</summary>
+    /// <param name="found">See <see cref="HealthReport.MissingIpVersions"/>.</param>
+    public Task SetMissingIpVersionsAsync(string nodeId, IReadOnlyDictionary<string, int> found, CancellationToken cancel) =>
+        core.WriteAsync(draft =>
+        {
+            var changed = new Dictionary<string, Endpoint>();
+            foreach (var (id, version) in found.Where(entry => entry.Value is 0 or 4 or 6).Take(MaxHealthChunk))
+            {
+                if (draft.Snapshot.FindBackend(id) is not { ServiceId: { } service, Address4: not null, Address6: not null } backend
+                    || backend.Endpoint.NodeId != nodeId || backend.MissingIpVersion == version)
+                    continue;
+                var endpoint = changed.GetValueOrDefault(backend.Endpoint.Id, backend.Endpoint);
+                var versions = (endpoint.MissingIpVersions?.AsEnumerable() ?? [])
+                    .Where(old => old.Key != service && endpoint.Serves(old.Key))
+                    .Append(new(service, version)).Where(entry => entry.Value != 0).ToDictionary();
+                changed[endpoint.Id] = endpoint with { MissingIpVersions = versions.Count == 0 ? null : versions };
+            }
+            foreach (var endpoint in changed.Values)
+                draft.Put(endpoint);
+            return changed.Count;
+        }, cancel);
+
     /// <summary>An endpoint after a change of one of its backends.</summary>
     internal static Endpoint After(Endpoint endpoint, Backend server, HealthChange change) => server.Id == endpoint.Id
         ? endpoint with { State = change.To, RampEighths = change.RampEighths, StateSinceUnixMs = change.SinceUnixMs }

@@ -154,6 +154,7 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
             || isNext
             || (heartbeat.Features is not null && heartbeat.Tunnel != node.Tunnel)
             || (heartbeat.HostRoutes is not null && !heartbeat.HostRoutes.SequenceEqual(node.HostRoutes))
+            || (heartbeat.HostNetworks is { } networks && node.HostNetworks?.SequenceEqual(networks) != true)
             || (heartbeat.NameServers is not null && !heartbeat.NameServers.SequenceEqual(node.NameServers))
             || (heartbeat.Features is not null && !heartbeat.Features.SequenceEqual(node.Features))
             || (heartbeat.UnderlayMtu != 0 && heartbeat.UnderlayMtu != node.UnderlayMtu)
@@ -165,6 +166,7 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
         {
             State = NodeState.Ready,
             HostRoutes = heartbeat.HostRoutes ?? node.HostRoutes,
+            HostNetworks = heartbeat.HostNetworks ?? node.HostNetworks,
             NameServers = heartbeat.NameServers ?? node.NameServers,
             Features = heartbeat.Features ?? node.Features,
             Tunnel = heartbeat.Features is null ? node.Tunnel : heartbeat.Tunnel,

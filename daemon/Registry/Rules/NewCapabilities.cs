@@ -47,6 +47,20 @@ internal static class NewCapabilities
     /// <summary>Among <see cref="Node.Features"/>: the node's daemon knows <see cref="Service.AllAddresses"/>.</summary>
     public const string AllAddressesFeature = "all-addresses";
 
+    /// <summary>Among <see cref="Node.Features"/>: the node's daemon knows <see cref="NewServiceSettings"/>.</summary>
+    public const string PublishingFeature = "publishing";
+
+    /// <summary>Each with its field in requests, and the option that ends its use.</summary>
+    private static readonly (string Name, string Field, string Remedy, Func<Service, bool> Uses, string[] Stores)[] NewServiceSettings =
+    [
+        ("Port ranges, and ports published on one address or subnet", "ports", "--port PUB:TARGET",
+            service => service.Ports.Any(port => port.Further > 0 || port.On is not null), ["ServicePort.further", "ServicePort.on"]),
+        ("Client allowlists (--allow-from)", "allowFrom", "--allow-from ''", service => service.AllowFrom is not null,
+            ["Service.allowFrom"]),
+        ("Services that prefer local backends (--prefer-local)", "preferLocal", "--prefer-local=false", service => service.PreferLocal,
+            ["Service.preferLocal"]),
+    ];
+
     public static IReadOnlyList<NewVipSetting> NewVipSettings { get; } =
     [
         new("VRRP routers outside the cluster", "--partner", "partners", vip => vip.Partners.Count > 0,
@@ -73,6 +87,17 @@ internal static class NewCapabilities
     public static IReadOnlyList<NewCapability> All { get; } =
     [
         .. NewVipSettings.Select(setting => setting.Capability),
+        .. NewServiceSettings.Select(setting => new NewCapability(setting.Name, $"overlaynet service update {setting.Remedy} SERVICE")
+        {
+            UsedBy = snapshot => snapshot.Services.Values.Where(setting.Uses).Select(service => $"service {service.Name}")
+                .Order(StringComparer.Ordinal),
+            Stores = setting.Stores,
+        }),
+        new("Port ranges and several services on a floating VIP", "overlaynet vip update --service SERVICE --port PORT NAME")
+        {
+            UsedBy = snapshot => snapshot.Vips.Values.Where(HasNewPorts).Select(vip => $"vip {vip.Name}").Order(StringComparer.Ordinal),
+            Stores = ["FloatingVipPort.further", "FloatingVipPort.serviceId"],
+        },
         new("Several services for one container", "detach the container, and attach it with one --service")
         {
             UsedBy = snapshot => snapshot.Endpoints.Values.Where(endpoint => endpoint.FurtherServices.Count > 0)
@@ -118,7 +143,7 @@ internal static class NewCapabilities
 
     /// <summary>Stored fields in the form of <see cref="NewCapability.Stores"/>.</summary>
     public static IReadOnlyList<string> Harmless { get; } =
-        ["Endpoint.restartName", "Node.nameServers",
+        ["Endpoint.missingIpVersions", "Endpoint.restartName", "Node.hostNetworks", "Node.nameServers",
             "FloatingVip.announceMs", "FloatingVip.givenUp", "FloatingVip.startupDelayMs", "Node.retiredKey", "Node.session", "Node.tunnel",
             "Network.vniGiven", "Service.publishMode", "VipTrack.timeoutMs"];
 
@@ -144,6 +169,15 @@ internal static class NewCapabilities
                 $"node '{older.Name}' runs an earlier release, which would ignore this setting",
                 $"upgrade that node first, or leave {setting.Option} out");
     }
+
+    /// <exception cref="RegistryException">The service begins to use a setting that a node would ignore.</exception>
+    public static void Require(Snapshot snapshot, Service before, Service after)
+    {
+        foreach (var setting in NewServiceSettings.Where(setting => setting.Uses(after) && !setting.Uses(before)))
+            RequireFeature(snapshot, PublishingFeature, setting.Field, $"use {setting.Remedy}");
+    }
+
+    public static bool HasNewPorts(FloatingVip vip) => vip.Ports.Any(port => port.Further > 0 || port.ServiceId is not null);
 
     /// <param name="field">A switch that is being turned on.</param>
     /// <param name="alternative">What to do instead of upgrading.</param>

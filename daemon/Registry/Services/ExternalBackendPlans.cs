@@ -125,7 +125,7 @@ internal static class ExternalBackendPlans
             throw Refuse.Invalid("backend-port", "backends", ported.Place(),
                 "the backend has a port, but the service defines no port to forward to it",
                 $"add a service port, such as --port {Names.Text(ported.Port)}, or leave the backend's port out");
-        if (service.AllPorts || service.Ports.DistinctBy(port => port.Target).Count() > 1)
+        if (service.ForwardsEveryPort() || service.Ports.DistinctBy(port => port.Target).Count() > 1)
             throw Refuse.Invalid("backend-port", "backends", ported.Place(),
                 "the service has several ports, which cannot all be forwarded to a single backend port",
                 "leave the backend's port out, so that traffic goes to the service's target ports");

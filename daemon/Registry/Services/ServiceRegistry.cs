@@ -5,6 +5,8 @@ namespace OverlayNet.Daemon.Registry;
 /// <summary>Creates, updates and removes services.</summary>
 public sealed class ServiceRegistry(RegistryCore core)
 {
+    internal const string PortTaken = "port-taken";
+
     public async Task<Written<Service>> CreateAsync(
         ServiceCreateRequest request, string by = "local", CancellationToken cancel = default)
     {
@@ -31,6 +33,18 @@ public sealed class ServiceRegistry(RegistryCore core)
         return written;
     }
 
+    /// <summary>Updates services in one transaction, so that they can exchange published ports.</summary>
+    /// <returns>The revision of the change.</returns>
+    public async Task<long> UpdateTogetherAsync(
+        IReadOnlyList<(string Id, ServiceSpec Spec)> updates, string by, CancellationToken cancel, long? asOf)
+    {
+        var written = await core.WriteAsync(
+            draft => Plan(draft, [.. updates.Select(one => (draft.Require(Kinds.Service, one.Id, one.Id, asOf), one.Spec))]), cancel);
+        foreach (var service in written.Value)
+            core.Record(Kinds.Service, "update", service.Name, by, written.Revision, Vips(service));
+        return written.Revision;
+    }
+
     /// <summary>Removes a service without endpoints.</summary>
     /// <param name="force">Also one with endpoints: they stay attached, as members of no service.</param>
     public async Task<Written<Service>> RemoveAsync(
@@ -52,14 +66,42 @@ public sealed class ServiceRegistry(RegistryCore core)
     public Service CheckRemoval(string reference, string? network, bool force) =>
         core.DryRun(draft => PlanServiceRemoval(draft, Resolve.Service(draft.Snapshot, reference, network), force).Service);
 
+    private static Service Plan(Draft draft, Service start, ServiceSpec spec) => Plan(draft, [(start, spec)])[0];
+
+    private static List<Service> Plan(Draft draft, List<(Service Start, ServiceSpec Spec)> changes)
+    {
+        var after = changes.ConvertAll(change => PlanOne(draft, change.Start, change.Spec));
+        var before = after.Select(service => draft.Snapshot.Services.GetValueOrDefault(service.Id)).OfType<Service>().ToList();
+        foreach (var service in after.Where(service => service.Ports.Any(port => port.Published != 0)
+            && before.Find(old => old.Id == service.Id)?.Ports.SequenceEqual(service.Ports) != true))
+        {
+            CheckPublished(draft.Snapshot, service, [.. draft.Snapshot.Services.Values.Except(before), .. after]);
+            draft.GuardUnchanged(Keys.AllPublished);
+            draft.Mark(Keys.AllPublished, service.Id);
+        }
+        var had = Owners(before);
+        foreach (var (key, owner) in Owners(after))
+        {
+            if (!had.Remove(key, out var earlier))
+                draft.Claim(key, owner);
+            else if (earlier != owner)
+                draft.Mark(key, owner);
+        }
+        foreach (var key in had.Keys)
+            draft.Release(key);
+        return after;
+
+        static Dictionary<string, string> Owners(List<Service> services) =>
+            services.SelectMany(IndexKeys, (service, key) => (key, service.Id)).DistinctBy(entry => entry.key).ToDictionary();
+    }
+
     /// <param name="start">The stored service, or a new one with default settings: creating is updating the defaults.</param>
-    private static Service Plan(Draft draft, Service start, ServiceSpec spec)
+    private static Service PlanOne(Draft draft, Service start, ServiceSpec spec)
     {
         var (before, network) = (draft.Snapshot.Services.GetValueOrDefault(start.Id), draft.Snapshot.Networks[start.NetworkId]);
         var after = ServiceSettings.Apply(draft.Snapshot, network, start, spec, isNew: before is null);
         CheckNames(draft.Snapshot, network, after);
         ServedNames.Check(draft, network, after, before);
-        CheckPublished(draft.Snapshot, after);
         after = ExternalBackendPlans.WithBackends(draft, network, after, before, mayAddPort: spec is ServiceCreateRequest);
         after = WithVips(draft, network, after, spec);
         if (before is null)
@@ -68,11 +110,6 @@ public sealed class ServiceRegistry(RegistryCore core)
             draft.TouchNetwork(network);
         }
         draft.Put(after);
-        HashSet<string> had = before is null ? [] : [.. IndexKeys(before)], has = [.. IndexKeys(after)];
-        foreach (var key in had.Except(has))
-            draft.Release(key);
-        foreach (var key in has.Except(had))
-            draft.Claim(key, after.Id);
         return after;
     }
 
@@ -128,7 +165,7 @@ public sealed class ServiceRegistry(RegistryCore core)
         yield return Keys.ServiceName(service.NetworkId, service.Name);
         foreach (var alias in service.Aliases)
             yield return Keys.ServiceName(service.NetworkId, alias);
-        foreach (var port in service.Ports.Where(p => p.Published != 0))
+        foreach (var port in service.Ports.Where(p => p is { Published: not 0, Further: 0, On: null }))
             yield return Keys.Published(port.Protocol, port.Published);
     }
 
@@ -148,21 +185,19 @@ public sealed class ServiceRegistry(RegistryCore core)
         }
     }
 
-    private static void CheckPublished(Snapshot snapshot, Service service)
+    /// <param name="all">Every service as it will be.</param>
+    private static void CheckPublished(Snapshot snapshot, Service service, List<Service> all)
     {
-        var published = service.Ports.Where(p => p.Published != 0).ToList();
-        if (published.Count == 0)
-            return;
-        foreach (var other in snapshot.Services.Values)
+        Limits.Check("ports", all.Where(one => one.NetworkId == service.NetworkId).SelectMany(one => one.Ports)
+            .Count(port => port is { Published: not 0, Further: > 0 }), Limits.PublishedRanges, "published ranges in a network");
+        foreach (var other in all.Where(other => other.Id != service.Id))
         {
-            if (other.Id == service.Id)
-                continue;
-            foreach (var port in published)
+            foreach (var theirs in other.Ports.Where(port => port.Published != 0))
             {
-                if (other.Ports.Any(p => p.Published == port.Published && p.Protocol == port.Protocol))
-                    throw Refuse.Conflict("port-taken", "ports", $"{port.Published}:{port.Target}",
-                        $"port {port.Published}/{(port.Protocol == PortProtocol.Tcp ? "tcp" : "udp")} is published by service "
-                        + $"'{other.Name}' of network '{snapshot.Networks.GetValueOrDefault(other.NetworkId)?.Name}'",
+                if (service.Ports.FirstOrDefault(theirs.Overlaps) is { } port)
+                    throw Refuse.Conflict(PortTaken, "ports", $"{port.PublishedSpec()}:{PortText.Range(port.Target, port.Count)}",
+                        $"port {Math.Max(port.Published, theirs.Published)}/{(port.Protocol == PortProtocol.Tcp ? "tcp" : "udp")} is "
+                        + $"published by service '{other.Name}' of network '{snapshot.Networks.GetValueOrDefault(other.NetworkId)?.Name}'",
                         "publish another port, or remove the port from the other service first");
             }
         }

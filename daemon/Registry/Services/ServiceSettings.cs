@@ -1,3 +1,4 @@
+using System.Net;
 using OverlayNet.Contracts;
 
 namespace OverlayNet.Daemon.Registry;
@@ -15,6 +16,7 @@ internal static class ServiceSettings
             PublishMode = after.PublishMode,
             Aliases = spec.Aliases is null ? before.Aliases : Aliases(before, spec.Aliases),
             Scheduler = spec.Scheduler is null ? before.Scheduler : Scheduler(spec.Scheduler),
+            AllowFrom = spec.AllowFrom is null ? before.AllowFrom : AllowFrom(spec.AllowFrom),
             Health = HealthSpecs.Parse(spec.Health, before.Health),
             Disconnect = Disconnection.Policy(before.Disconnect, spec.LostAfter, spec.OnReturn, spec.StopOnClientAfter),
             Backends = ExternalBackendPlans.PlanBackends(before, spec),
@@ -28,6 +30,7 @@ internal static class ServiceSettings
         if (after.AllAddresses && !before.AllAddresses)
             NewCapabilities.RequireFeature(snapshot, NewCapabilities.AllAddressesFeature, "allAddresses",
                 "leave --all-addresses out and let proxies use the name tasks.SERVICE");
+        NewCapabilities.Require(snapshot, before, after);
         HealthTargets.RequirePort(after);
         if (spec.Ports is not null)
             CheckIngress(network, after);
@@ -40,6 +43,19 @@ internal static class ServiceSettings
             .Select(alias => service.Aliases.Contains(alias) ? alias : Names.NewService("aliases", alias)),
     ];
 
+    private static List<IPNetwork>? AllowFrom(List<string> texts)
+    {
+        Limits.Check("allowFrom", texts.Count, Limits.AllowedSubnets, "allowed subnets");
+        return texts.Count == 0 ? null : [.. texts.Select(Clients).Distinct()];
+
+        static IPNetwork Clients(string text) =>
+            (Prefixes.ParseAddress(text) is { } one ? (one, Prefixes.Bits(one)) : Prefixes.Parse(text)) is var (address, length)
+            && !Prefixes.HasHostBits(address, length) && !address.IsIPv4MappedToIPv6
+                ? new IPNetwork(address, length)
+                : throw Refuse.Invalid("invalid-prefix", "allowFrom", text, "expected an IP address, or a subnet without host bits",
+                    "write it as 192.0.2.7, 192.0.2.0/24 or 2001:db8::/32");
+    }
+
     private static string Scheduler(string name)
     {
         var known = ServiceOptions.Set.All.Single(option => option.Flag == "--scheduler").Words.Select(word => word.Word).ToList();
@@ -49,12 +65,15 @@ internal static class ServiceSettings
 
     private static void CheckMode(Service service)
     {
+        if (service.Ports.FirstOrDefault(p => p.Further > 0) is { } range && service.Peering is not null)
+            throw Refuse.Invalid("range-with-peers", "ports", range.Spec(), "port ranges cannot be exported, imported or failed over",
+                "list the ports one by one, or move the range to a service of its own");
         if (service is { AllAddresses: true, EndpointMode: not EndpointMode.Dnsrr })
             throw Refuse.Invalid("needs-dnsrr", "allAddresses", "true", "the name of a service in endpoint mode vip has only one address",
                 "use --endpoint-mode dnsrr, or --all-addresses=false");
         if (service.EndpointMode == EndpointMode.Dnsrr
             && service.Ports.FirstOrDefault(p => p.Published != 0 && p.Mode == PublishMode.Ingress) is { } port)
-            throw Refuse.Invalid("publish-needs-vip", "ports", $"{port.Published}:{port.Target}",
+            throw Refuse.Invalid("publish-needs-vip", "ports", port.Spec(),
                 "a service in endpoint mode dnsrr cannot publish a port on every node",
                 "use --endpoint-mode vip, or --publish-mode host");
     }
@@ -62,7 +81,7 @@ internal static class ServiceSettings
     private static void CheckIngress(Network network, Service service)
     {
         if (network.Internal && service.Ports.FirstOrDefault(p => p.Published != 0) is { } port)
-            throw Refuse.Invalid("publish-on-internal", "ports", $"{port.Published}:{port.Target}",
+            throw Refuse.Invalid("publish-on-internal", "ports", port.Spec(),
                 $"network '{network.Name}' is internal, so its services cannot publish ports",
                 $"leave the published port out (--port {port.Target}), or put the service on a network that is not internal");
     }

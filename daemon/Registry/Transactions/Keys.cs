@@ -55,6 +55,9 @@ internal static class Keys
 
     public static string Mac(string networkId, string mac) => $"idx/mac/{networkId}/{mac}";
 
+    /// <summary>Put by every change of published ports: two ranges cannot both have missed each other.</summary>
+    public const string AllPublished = "idx/published-ports";
+
     public static string Published(PortProtocol protocol, int port) =>
         $"idx/published/{(protocol == PortProtocol.Tcp ? "tcp" : "udp")}/{port}";
 

@@ -15,16 +15,21 @@ public static class PortSpecs
         Limits.Check("ports", specs?.Count ?? 0, Limits.Ports, "ports");
         var ports = new List<ServicePort>();
         var first = new Dictionary<(PortProtocol, int Target), ServicePort>();
-        var (published, names) = (new HashSet<(PortProtocol, int)>(), new HashSet<(PortProtocol, string)>());
+        var names = new HashSet<(PortProtocol, string)>();
         foreach (var spec in specs ?? [])
         {
             var port = Parse(spec, mode);
             var target = (port.Protocol, port.Target);
-            if (!first.TryAdd(target, port) && (first[target].Published == 0 || port.Published == 0))
+            if (port.Count == 1 && !first.TryAdd(target, port) && (first[target].Published == 0 || port.Published == 0))
                 throw Refuse.Invalid("duplicate-port", "ports", spec, "the service already has this port", "list each port once");
-            if (port.Published != 0 && !published.Add((port.Protocol, port.Published)))
-                throw Refuse.Invalid("duplicate-port", "ports", spec, $"port {port.Published} is published twice",
+            if (ports.Find(port.Overlaps) is { } other)
+                throw Refuse.Invalid("duplicate-port", "ports", spec,
+                    $"port {Math.Max(port.Published, other.Published)} is published twice",
                     "publish each port once");
+            if (port.On is { } on && NodeResolver.Reserved([]).Any(resolver => PortText.ScopeOf(resolver.Address) == on
+                && resolver.Port >= port.Published && resolver.Port < port.Published + port.Count))
+                throw Refuse.Invalid("invalid-port", "ports", spec, "this address and port belong to the host's DNS resolver",
+                    "publish the port on another address, or leave the address out");
             if (port.Name is not null && !names.Add((port.Protocol, port.Name)))
                 throw Refuse.Invalid("duplicate-port", "ports", spec, "the service already has a port with this name",
                     "give each port a different name");
@@ -40,7 +45,7 @@ public static class PortSpecs
         var seen = new HashSet<(PortProtocol, int)>();
         return ports.ConvertAll(port =>
         {
-            if (seen.Add((port.Protocol, port.Port)))
+            if (port.Count > 1 || seen.Add((port.Protocol, port.Port)))
                 return port;
             var free = port.Published;
             while (!taken.Add((port.Protocol, free)))

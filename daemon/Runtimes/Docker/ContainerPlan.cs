@@ -139,8 +139,8 @@ internal sealed class ContainerPlan(Snapshot snapshot, DockerContainer container
         from binding in mapping.Value ?? []
         from service in snapshot.Services.Values
         from port in service.Ports
-        where port.Mode != PublishMode.Host && binding.HostPort == Names.Text(port.Published)
-            && mapping.Key.EndsWith(port.Protocol == PortProtocol.Tcp ? "/tcp" : "/udp", StringComparison.Ordinal)
+        let own = HostPorts.Parse($"{binding.HostIp}:{binding.HostPort}:{mapping.Key}", out _)
+        where port.Mode != PublishMode.Host && own?.AsServicePort().Overlaps(port) == true
         orderby service.Name
         select $"its port {binding.HostPort} is also published by service '{service.Name}', and only one of them gets the port's " +
             "traffic on this host: publish another port").FirstOrDefault();

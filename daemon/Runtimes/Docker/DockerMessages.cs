@@ -148,6 +148,7 @@ internal sealed record DockerContainerNetworks
 
 internal sealed record DockerPortBinding
 {
+    public string? HostIp { get; init; }
     public string? HostPort { get; init; }
 }
 

@@ -13,6 +13,7 @@ public abstract class BalancerConformance : IDisposable
     private const int Port = 80;
     private readonly List<IDisposable> _things = [];
     private readonly IBalancer _balancer;
+    private readonly FlowReconciler _flows = new(BalancerNames.Nft, TimeProvider.System);
     private readonly VipTopology _net;
 
     protected BalancerConformance(IBalancer balancer)
@@ -449,6 +450,8 @@ public abstract class BalancerConformance : IDisposable
     protected BalancerReport Report(VipConfig config)
     {
         var report = _balancer.Apply(config);
+        if (_balancer.Name != BalancerNames.Ipvs)
+            report = report.Then(_flows.Apply(config, report));
         Assert.Empty(report.Errors);
         return report;
     }

@@ -1,6 +1,8 @@
+using Microsoft.Extensions.Logging.Abstractions;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
 using OverlayNet.Vip;
+using OverlayNet.Vip.Balancers;
 using OverlayNet.Vip.Balancers.Nft;
 
 namespace OverlayNet.ClusterTests.Vip;
@@ -74,7 +76,7 @@ public sealed class NftConformanceTests() : BalancerConformance(new NftBalancer(
     public void Connections_to_a_removed_server_end_at_the_deadline()
     {
         var clock = new ManualTime();
-        using var balancer = new NftBalancer(clock);
+        using var balancer = new BalancerSet([new NftBalancer()], NullLogger.Instance, flows: new FlowReconciler("nft", clock));
         var (client, servers) = Start(2, v6: false);
         var service = Net.Service(servers, TcpPort()) with { DrainSeconds = 30 };
         balancer.Apply(Net.Config(service));

@@ -28,7 +28,7 @@ public sealed class PublishedPortsTests : IDisposable
         Address(_world, "eth0", "192.0.2.2/24", "2001:db8::2/64");
         _net.Network.Run("ip", "route", "add", "default", "via", "169.254.64.0");
         _net.Network.Run("ip", "-6", "route", "add", "default", "via", "fd6f::");
-        _ingress = new PublishedPorts("test", _host.Path);
+        _ingress = NewIngress();
     }
 
     public void Dispose()
@@ -110,7 +110,7 @@ public sealed class PublishedPortsTests : IDisposable
         var service = Service(only.AsServer(8));
         Apply(service);
         Assert.Empty(Apply(service).Changes);
-        Assert.Empty(new PublishedPorts("test", _host.Path).Apply(_net.Config(service)).Changes);
+        Assert.Empty(NewIngress().Apply(_net.Config(service)).Changes);
         Assert.Contains("dnat to", _host.Run("nft", "list", "ruleset"), StringComparison.Ordinal);
         Assert.Contains("dnat to", _net.Network.Run("nft", "list", "ruleset"), StringComparison.Ordinal);
         _host.Run("nft", "flush", "ruleset");
@@ -172,7 +172,7 @@ public sealed class PublishedPortsTests : IDisposable
         using (Listen(Outside(false)))
         {
             Apply(service);
-            Assert.Empty(new PublishedPorts("test", _host.Path).Apply(_net.Config(service)).Errors);
+            Assert.Empty(NewIngress().Apply(_net.Config(service)).Errors);
             using var connection = VipTraffic.Connect(_world, Outside(false), 8080);
             Assert.Equal("only", connection.Server);
         }
@@ -197,12 +197,14 @@ public sealed class PublishedPortsTests : IDisposable
         listener.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         listener.Listen();
         var port = (ushort)((IPEndPoint)listener.LocalEndPoint!).Port;
-        var holder = PortHolder.Find(VipPort.Tcp, port);
+        var holder = HostSockets.HolderOnThisHost(new PortRange(VipPort.Tcp, IPNetwork.Parse("127.0.0.1/32"), port, 1), []);
         Assert.Equal(Environment.ProcessId, holder?.Process);
         Assert.Contains($"tcp port {port} is held by ", holder!.ToString(), StringComparison.Ordinal);
         listener.Dispose();
-        Assert.Null(PortHolder.Find(VipPort.Tcp, port));
+        Assert.Null(HostSockets.HolderOnThisHost(new PortRange(VipPort.Tcp, IPNetwork.Parse("127.0.0.1/32"), port, 1), []));
     }
+
+    private PublishedPorts NewIngress() => new(new IngressHost("test") { Netns = _host.Path }, TimeProvider.System);
 
     private Socket Listen(IPAddress address)
     {

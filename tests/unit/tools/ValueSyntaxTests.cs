@@ -113,7 +113,7 @@ public sealed partial class ValueSyntaxTests
     {
         var vip = VipOptions.Set.Defaults with { Addresses = ["192.0.2.100/24"], Vrid = 1, Interface = "eth0" };
         var request = new VipUpdateRequest { Tracks = [$"script:/bin/check,{setting}={text}"] };
-        var track = Refused(() => VipSettings.Apply(vip, request, isNew: false)).Tracks[0];
+        var track = Refused(() => VipSettings.Apply(vip, request, isNew: false, id => id)).Tracks[0];
         return TimeSpan.FromMilliseconds(setting == "interval" ? track.IntervalMs : track.TimeoutMs);
     });
 

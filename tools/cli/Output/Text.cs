@@ -34,8 +34,8 @@ internal static class Text
     /// <summary><c>8080:80/tcp</c>: the port at the VIP, and the target where it differs.</summary>
     public static string Port(ServicePort port)
     {
-        var mapping = port.Port == port.Target ? Number(port.Port) : $"{Number(port.Port)}:{Number(port.Target)}";
-        var published = port.Published > 0 ? $"*:{Number(port.Published)}->" : "";
+        var mapping = port.Port == port.Target ? PortText.Range(port.Port, port.Count) : $"{Number(port.Port)}:{Number(port.Target)}";
+        var published = port.Published > 0 ? $"{(port.On is null ? "*:" : "")}{port.PublishedSpec()}->" : "";
         return $"{published}{mapping}/{Word(port.Protocol)}";
     }
 

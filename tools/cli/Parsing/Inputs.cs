@@ -116,7 +116,8 @@ internal static class Inputs
         var option = Texts("--port", description, "[NAME=][PUB:]TARGET[/PROTO]", "-p");
         option.Validators.Add(result => Each(result, value =>
         {
-            if (PortSyntax.Mapping(value, out var problem) is null && !(removable && value.Length == 0 && result.Tokens.Count == 1))
+            if (PortSyntax.Mapping(PortSyntax.SplitService(value).Mapping, out var problem) is null
+                && !(removable && value.Length == 0 && result.Tokens.Count == 1))
                 result.AddError(Complaint($"--port '{value}': {problem}", PortSyntax.MappingRemedy));
         }));
         return option;

@@ -16,18 +16,15 @@ public sealed class EbpfBalancer : IBalancer
     public const string PinRoot = BpfFileSystem.Root + "/overlaynet";
 
     private static readonly TimeSpan ProbeAgainAfter = TimeSpan.FromSeconds(60),
-        AuditAfter = TimeSpan.FromSeconds(5), MoveAgainAfter = TimeSpan.FromSeconds(1),
-        OrphanedAfter = TimeSpan.FromMinutes(10);
+        AuditAfter = TimeSpan.FromSeconds(5), OrphanedAfter = TimeSpan.FromMinutes(10);
 
     private readonly string _directory;
     private readonly string? _wantedCgroup;
     private readonly TimeProvider _time;
     private readonly ContainerCookies _cookies = new();
     private readonly Dictionary<ulong, NetnsNetworks> _netns = [];
-    private readonly HashSet<(uint Backend, uint Generation)> _moved = [];
-    private readonly HashSet<(uint Backend, uint Generation)> _waiting = [];
     private BalancerAvailability? _availability;
-    private long _probedAt, _auditedAt, _movedAt;
+    private long _probedAt, _auditedAt;
     private string _cgroup = "";
     private SocketServices? _tables;
     private SocketHooks _hooks = new();
@@ -99,10 +96,11 @@ public sealed class EbpfBalancer : IBalancer
                         network => network.Services.Select(service => Change(network.Name, $"service {service.Name} added"))));
                 return new BalancerReport { Changes = changes };
             }
-            new SocketServices(pinned, _time, _ => { }).Apply(networks, write: false, changes);
+            var adopted = new SocketServices(pinned, _time, _ => { });
+            adopted.Apply(Served(adopted, config.Networks), write: false, changes);
             return new BalancerReport { Changes = changes };
         }
-        _tables.Apply(networks, write: false, changes);
+        _tables.Apply(Served(_tables, config.Networks), write: false, changes);
         var errors = new List<VipError>();
         var wanted = ReadCookies(networks, errors);
         if (Gone(wanted).Length + Changed(wanted).Length is var containers and > 0)
@@ -117,8 +115,10 @@ public sealed class EbpfBalancer : IBalancer
     /// <summary>Closes what this process holds. The pins, and with them the VIPs, stay.</summary>
     public void Dispose() => Close();
 
-    private DateTimeOffset? NextDue => _tables?.NextDue is not { } wait ? null
-        : _time.GetUtcNow() + (_waiting.Count > 0 && wait > MoveAgainAfter ? MoveAgainAfter : wait);
+    private DateTimeOffset? NextDue => _time.GetUtcNow() + _tables?.NextDue;
+
+    private static VipNetwork[] Served(SocketServices tables, IReadOnlyList<VipNetwork> all) =>
+        [.. all.Select(tables.WithHandedOver).Where(network => network.Services.Count > 0)];
 
     /// <param name="networks">Those with services.</param>
     /// <param name="all">Containers of the others may still have sockets to what was removed.</param>
@@ -131,7 +131,7 @@ public sealed class EbpfBalancer : IBalancer
         // A container learns of a network after the network's services are there, and forgets it before they go.
         var wanted = ReadCookies(networks, errors);
         ForgetNetns(wanted, changes);
-        _tables!.Apply(networks, write: true, changes);
+        _tables!.Apply(Served(_tables, all), write: true, changes);
         if (!_attached)
         {
             Install(_tables.Maps);
@@ -285,33 +285,30 @@ public sealed class EbpfBalancer : IBalancer
         [.. wanted.Where(entry => !_netns.TryGetValue(entry.Key, out var have) || !have.Equals(entry.Value))];
 
     /// <summary>
-    /// Departed real servers: connected datagram sockets move on at once (nothing would tell their owners that nobody
-    /// listens), streams end at the deadline. At weight 0 both end then.
+    /// Connected datagram sockets move as soon as their VIP and port no longer lead to their peer, because nothing would tell their owners
+    /// that nobody listens. Streams end at the drain deadline.
     /// </summary>
     private void Reap(IReadOnlyList<VipNetwork> networks, List<VipChange> changes, List<VipError> errors)
     {
-        if (_tables!.Overdue() is { Count: > 0 } overdue)
+        var overdue = _tables!.Overdue();
+        List<Departed> suspects = [.. _tables.TakeSuspects(), .. overdue];
+        if (suspects.Count > 0)
+        {
+            var reaper = Reaper([.. suspects]);
+            var (moved, destroyed) = reaper.MoveDatagrams(_tables.Agrees);
+            Say(moved, "moved to other backends");
+            Say(destroyed, "closed because they could not be moved to other backends");
+            Fail(reaper);
+            if (reaper.Errors.Count > 0)
+                _tables.Suspect(suspects);
+        }
+        if (overdue.Count > 0)
         {
             var reaper = Reaper([.. overdue]);
-            var (some, destroyed, _) = reaper.MoveDatagrams();
-            Say(some, "moved to other backends");
-            Say(destroyed + reaper.Destroy(), "closed because their backends finished draining");
+            Say(reaper.Destroy(), "closed because their backends finished draining");
             Fail(reaper);
             if (reaper.Errors.Count == 0)
                 overdue.ForEach(_tables.Cut);
-        }
-        if (_tables.Departed.Count == 0)
-            return;
-        var bound = _tables.Departed.Where(real => _tables.Live(real.Backend) > 0 && !_moved.Contains(Binding(real))).ToArray();
-        if (bound.Length > 0 && (_time.GetElapsedTime(_movedAt) >= MoveAgainAfter || bound.Any(real => !_waiting.Contains(Binding(real)))))
-        {
-            _movedAt = _time.GetTimestamp();
-            var reaper = Reaper(bound);
-            var (some, destroyed, left) = reaper.MoveDatagrams();
-            (left > 0 ? _waiting : _moved).UnionWith(bound.Select(Binding));
-            Say(some, "moved to other backends");
-            Say(destroyed, "closed because their backends were removed");
-            Fail(reaper);
         }
         var due = _tables.Due();
         var doomed = due.Where(real => _tables.Live(real.Backend) > 0).ToArray();
@@ -321,12 +318,7 @@ public sealed class EbpfBalancer : IBalancer
             Say(reaper.Destroy(), "closed because their backends were removed");
             Fail(reaper);
         }
-        foreach (var real in due)
-        {
-            _moved.Remove(Binding(real));
-            _waiting.Remove(Binding(real));
-            _tables.Forget(real);
-        }
+        due.ForEach(_tables.Forget);
 
         (uint, uint) Binding(Departed real) => (real.Backend, _tables.Generation(real.Backend));
 
@@ -367,8 +359,6 @@ public sealed class EbpfBalancer : IBalancer
         _hooks = new SocketHooks();
         _attached = false;
         _netns.Clear();
-        _moved.Clear();
-        _waiting.Clear();
     }
 
     private static VipChange Change(string network, string what, bool mended = false) =>

@@ -103,11 +103,12 @@ internal sealed partial class SocketProgram
 
     /// <summary>Goes on when the remembered choice is still good, and then makes it the frame's and, unless it is only looked at, dates it
     /// now.</summary>
-    /// <param name="keep">Only looks.</param>
+    /// <param name="portAt">Where the binding has the backend's port, to be checked against the frontend at r8. Null: only looks.</param>
     /// <param name="flagsAt">Where the binding says whether it is a connected socket's, for which there is no idle time.</param>
-    private void CheckBinding(BpfRegister binding, int backendAt, int generationAt, int lastAt, BpfLabel invalid, bool keep = false,
+    private void CheckBinding(BpfRegister binding, int backendAt, int generationAt, int lastAt, BpfLabel invalid, int? portAt,
         int? flagsAt = null)
     {
+        var keep = portAt is null;
         var recent = new BpfLabel("recent");
         if (flagsAt is { } flags)
         {
@@ -129,9 +130,16 @@ internal sealed partial class SocketProgram
         _b.Load(BpfSize.Word, R2, binding, generationAt);
         _b.JumpIf(BpfCondition.NotEqual, R1, R2, invalid);
         _b.Load(BpfSize.Word, R2, R0, BackendRecord.FlagsAt);
-        _b.JumpIf(BpfCondition.AnyBit, R2, (int)BackendFlags.Removed, invalid);
-        if (keep)
+        _b.JumpIf(BpfCondition.AnyBit, R2, (int)(BackendFlags.Removed | BackendFlags.NoDatagrams), invalid);
+        if (portAt is not { } port)
             return;
+        JumpIfSkipsFamily(invalid);
+        _b.Load(BpfSize.Word, R2, R0, BackendRecord.ServiceAt);
+        _b.Load(BpfSize.Word, R3, R8, Frontend.ServiceAt);
+        _b.JumpIf(BpfCondition.NotEqual, R2, R3, invalid);
+        LoadPort(R2, R0);
+        _b.Load(BpfSize.Half, R3, binding, port);
+        _b.JumpIf(BpfCondition.NotEqual, R2, R3, invalid);
         _b.Store(BpfSize.Word, Frame, Generation, R1);
         _b.Load(BpfSize.Double, R1, Frame, Now);
         _b.Store(BpfSize.Double, binding, lastAt, R1);

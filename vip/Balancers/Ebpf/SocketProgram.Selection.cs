@@ -50,6 +50,34 @@ internal sealed partial class SocketProgram
         _b.Move(R8, R0);
     }
 
+    /// <summary>
+    /// A datagram socket is connected to the VIP itself while the frontend at r8 has no backend. The balancer behind refuses its
+    /// datagrams, and serves them as soon as there is one.
+    /// </summary>
+    private void LeaveDatagramsWithoutBackend(BpfLabel untranslated)
+    {
+        var served = new BpfLabel("served");
+        _b.Load(BpfSize.Word, R1, R8, Frontend.SlotCountAt);
+        _b.JumpIf(BpfCondition.NotEqual, R1, 0, served);
+        _b.Load(BpfSize.Word, R1, R6, Protocol);
+        _b.JumpIf(BpfCondition.Equal, R1, VipPort.Udp, untranslated);
+        _b.Mark(served);
+    }
+
+    /// <summary>For the backend at r0 and the family of the frontend at r8. Uses r2 and r3.</summary>
+    private void JumpIfSkipsFamily(BpfLabel skips)
+    {
+        BpfLabel ofSix = new("skipsSix"), serves = new("serves");
+        _b.Load(BpfSize.Word, R2, R0, BackendRecord.FlagsAt);
+        _b.Load(BpfSize.Byte, R3, R8, Frontend.FlagsAt);
+        _b.JumpIf(BpfCondition.AnyBit, R3, (int)FrontendFlags.Six, ofSix);
+        _b.JumpIf(BpfCondition.AnyBit, R2, (int)BackendFlags.SkipsFour, skips);
+        _b.Jump(serves);
+        _b.Mark(ofSix);
+        _b.JumpIf(BpfCondition.AnyBit, R2, (int)BackendFlags.SkipsSix, skips);
+        _b.Mark(serves);
+    }
+
     /// <summary>r7 = a real server for the frontend at r8; its index and generation in the frame.</summary>
     private void Select(BpfLabel none)
     {
@@ -92,6 +120,7 @@ internal sealed partial class SocketProgram
         _b.Load(BpfSize.Word, R1, R0, BackendRecord.FlagsAt);
         _b.Alu(BpfArithmetic.And, R1, (int)BackendFlags.Accepts);
         _b.JumpIf(BpfCondition.Equal, R1, 0, fresh);
+        JumpIfSkipsFamily(fresh);
         _b.Load(BpfSize.Double, R1, Frame, Now);
         _b.Store(BpfSize.Double, R7, Affinity.LastAt, R1);
         _b.Move(R7, R0);
@@ -177,7 +206,7 @@ internal sealed partial class SocketProgram
     /// <summary>Address and port of the real server at r7, for the frontend at r8, into the frame.</summary>
     private void ReadReal()
     {
-        BpfLabel four = new("four"), port = new("port"), same = new("same");
+        BpfLabel four = new("four"), port = new("port");
         _b.Load(BpfSize.Byte, R1, R8, Frontend.FlagsAt);
         _b.Alu(BpfArithmetic.And, R1, (int)FrontendFlags.Six);
         _b.JumpIf(BpfCondition.Equal, R1, 0, four);
@@ -189,12 +218,19 @@ internal sealed partial class SocketProgram
         _b.Load(BpfSize.Word, R1, R7, BackendRecord.Address4At);
         _b.Store(BpfSize.Word, Frame, Real + 12, R1);
         _b.Mark(port);
-        _b.Load(BpfSize.Half, R1, R7, BackendRecord.PortAt);
-        _b.JumpIf(BpfCondition.NotEqual, R1, 0, same);
-        _b.Load(BpfSize.Half, R1, R8, Frontend.TargetAt);
-        _b.JumpIf(BpfCondition.NotEqual, R1, 0, same);
-        _b.Move(R1, R9);
-        _b.Mark(same);
+        LoadPort(R1, R7);
         _b.Store(BpfSize.Half, Frame, RealPort, R1);
+    }
+
+    /// <summary>The backend's port for the frontend at r8 and the port asked for.</summary>
+    private void LoadPort(BpfRegister into, BpfRegister backend)
+    {
+        var known = new BpfLabel("port known");
+        _b.Load(BpfSize.Half, into, backend, BackendRecord.PortAt);
+        _b.JumpIf(BpfCondition.NotEqual, into, 0, known);
+        _b.Load(BpfSize.Half, into, R8, Frontend.TargetAt);
+        _b.JumpIf(BpfCondition.NotEqual, into, 0, known);
+        _b.Move(into, R9);
+        _b.Mark(known);
     }
 }

@@ -39,6 +39,7 @@ internal sealed partial class SocketProgram(SocketMapFds maps, bool six)
         p.FindNetns(p._pass);
         p.ReadDestination();
         p.FindFrontend(elsewhere, null);
+        p.LeaveDatagramsWithoutBackend(elsewhere);
         p.ReadClock();
         p.Select(elsewhere);
         p.ReadReal();
@@ -67,32 +68,32 @@ internal sealed partial class SocketProgram(SocketMapFds maps, bool six)
         BpfLabel slow = new("slow"), chosen = new("chosen"),
             remembered = new("remembered"), rewrite = new("rewrite"), fill = new("fill"), stale = new("stale");
         p.Begin();
+        p.FindNetns(p._pass);
         p.ReadDestination();
+        p.FindFrontend(p._pass, VipPort.Udp);
+        p.ReadClock();
 
-        // Most sockets speak to one VIP: what is remembered with the socket answers without any look-up by key.
+        // Most sockets send to one VIP, and their backend is remembered with the socket.
         p.GetStorage(create: false);
         b.JumpIf(BpfCondition.Equal, R0, 0, slow);
         b.Move(R7, R0);
         p.JumpUnlessAddress(R7, SocketBinding.VipAt, Key, slow);
         b.Load(BpfSize.Half, R1, R7, SocketBinding.VipPortAt);
         b.JumpIf(BpfCondition.NotEqual, R1, R9, slow);
-        p.ReadClock();
-        p.CheckBinding(R7, SocketBinding.BackendAt, SocketBinding.GenerationAt, SocketBinding.LastAt, slow, flagsAt: SocketBinding.FlagsAt);
+        p.CheckBinding(R7, SocketBinding.BackendAt, SocketBinding.GenerationAt, SocketBinding.LastAt, slow, SocketBinding.RealPortAt,
+            SocketBinding.FlagsAt);
         p.CopyAddress(R7, SocketBinding.RealAt);
         b.Load(BpfSize.Half, R1, R7, SocketBinding.RealPortAt);
         b.Store(BpfSize.Half, Frame, RealPort, R1);
         b.Jump(rewrite);
 
         b.Mark(slow);
-        p.FindNetns(p._pass);
-        p.FindFrontend(p._pass, 17);
-        p.ReadClock();
         p.ReadSocketCookie();
         p.WriteFlowKey(Key, R9, FlowKey.ToReal);
         p.Lookup(maps.Flows, FlowKeyAt);
         b.JumpIf(BpfCondition.Equal, R0, 0, stale);
         b.Move(R7, R0);
-        p.CheckBinding(R7, Flow.BackendAt, Flow.GenerationAt, Flow.LastAt, stale);
+        p.CheckBinding(R7, Flow.BackendAt, Flow.GenerationAt, Flow.LastAt, stale, Flow.PortAt);
         p.CopyAddress(R7, Flow.AddressAt);
         b.Load(BpfSize.Half, R1, R7, Flow.PortAt);
         b.Store(BpfSize.Half, Frame, RealPort, R1);
@@ -115,7 +116,7 @@ internal sealed partial class SocketProgram(SocketMapFds maps, bool six)
         b.JumpIf(BpfCondition.AnyBit, R1, (int)SocketBinding.Connected, rewrite);
         b.Load(BpfSize.Word, R1, R8, SocketBinding.GenerationAt);
         b.JumpIf(BpfCondition.Equal, R1, 0, fill);
-        p.CheckBinding(R8, SocketBinding.BackendAt, SocketBinding.GenerationAt, SocketBinding.LastAt, fill, keep: true);
+        p.CheckBinding(R8, SocketBinding.BackendAt, SocketBinding.GenerationAt, SocketBinding.LastAt, fill, portAt: null);
         b.Jump(rewrite);
         b.Mark(fill);
         p.FillBinding(flags: 0);

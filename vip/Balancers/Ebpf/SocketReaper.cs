@@ -5,7 +5,7 @@ using OverlayNet.Kernel.Netlink;
 namespace OverlayNet.Vip.Balancers.Ebpf;
 
 /// <summary>
-/// Sockets that connect(2) bound to real servers that are no more: nothing in the kernel moves them. Namespaces are
+/// Sockets that connect(2) bound to backends that they have to leave: nothing in the kernel moves them. Namespaces are
 /// opened only for as long as a look takes.
 /// </summary>
 /// <param name="maps">Where programs keep the bindings.</param>
@@ -13,8 +13,6 @@ namespace OverlayNet.Vip.Balancers.Ebpf;
 /// <param name="doomed">Whether a binding's real server and generation are among those.</param>
 internal sealed class SocketReaper(SocketMaps maps, IReadOnlyCollection<string> netnsPaths, Func<uint, uint, bool> doomed)
 {
-    private const int ConnectionRefused = 111;
-
     /// <summary>Namespaces that could not be looked into.</summary>
     internal List<(string Path, KernelException Error)> Errors { get; } = [];
 
@@ -26,15 +24,17 @@ internal sealed class SocketReaper(SocketMaps maps, IReadOnlyCollection<string> 
     /// Connects datagram sockets to their VIP anew, and so to another real server, without their owners' knowing. Those
     /// whose owner cannot be seen are destroyed.
     /// </summary>
-    /// <returns>How many were moved and destroyed, and how many must stay because the VIP has no real server now.</returns>
-    internal (int Moved, int Destroyed, int Waiting) MoveDatagrams()
+    /// <param name="agrees">Whether a socket may keep its peer.</param>
+    /// <returns>How many were moved and destroyed.</returns>
+    internal (int Moved, int Destroyed) MoveDatagrams(Func<SocketOrigin, IPEndPoint, bool> agrees)
     {
         var bound = new Dictionary<uint, IPEndPoint>();
-        Visit([VipPort.Udp], (_, found, vip) => found.Inode != 0 && bound.TryAdd(found.Inode, vip));
+        Visit([VipPort.Udp],
+            (_, found, origin) => found.Inode != 0 && !agrees(origin, found.Remote) && bound.TryAdd(found.Inode, origin.Vip));
         if (bound.Count == 0)
             return default;
         var holders = ForeignSockets.Find(bound.Keys.ToHashSet());
-        int moved = 0, waiting = 0;
+        var moved = 0;
         var lost = new HashSet<uint>(bound.Keys.Where(inode => !holders.ContainsKey(inode)));
         foreach (var (inode, holder) in holders)
         {
@@ -42,10 +42,6 @@ internal sealed class SocketReaper(SocketMaps maps, IReadOnlyCollection<string> 
             {
                 ForeignSockets.Connect(holder, inode, bound[inode]);
                 moved++;
-            }
-            catch (KernelException e) when (e.Errno == ConnectionRefused)
-            {
-                waiting++;
             }
             catch (KernelException)
             {
@@ -55,10 +51,10 @@ internal sealed class SocketReaper(SocketMaps maps, IReadOnlyCollection<string> 
         var destroyed = lost.Count == 0
             ? 0
             : Visit([VipPort.Udp], (netlink, found, _) => lost.Contains(found.Inode) && SockDiag.Destroy(netlink, found));
-        return (moved, destroyed, waiting);
+        return (moved, destroyed);
     }
 
-    private int Visit(ReadOnlySpan<byte> protocols, Func<NetlinkSocket, DiagSocket, IPEndPoint, bool> act)
+    private int Visit(ReadOnlySpan<byte> protocols, Func<NetlinkSocket, DiagSocket, SocketOrigin, bool> act)
     {
         var acted = 0;
         foreach (var path in netnsPaths)
@@ -72,7 +68,7 @@ internal sealed class SocketReaper(SocketMaps maps, IReadOnlyCollection<string> 
                     foreach (var found in SockDiag.DumpFamilies(netlink, protocol, maps.Sockets.Fd))
                     {
                         if (SocketOrigin.Of(maps, found) is { } origin
-                            && doomed(origin.Backend, origin.Generation) && act(netlink, found, origin.Vip))
+                            && doomed(origin.Backend, origin.Generation) && act(netlink, found, origin))
                             acted++;
                     }
                 }

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using OverlayNet.Kernel.Bpf;
@@ -34,6 +35,9 @@ internal sealed class SocketServices
     private readonly HashSet<uint> _unclaimedServices = [];
     private readonly HashSet<uint> _unclaimedBackends = [];
     private readonly HashSet<(int Start, int Length)> _unclaimedSlots = [];
+
+    // Backends whose connected datagram sockets may no longer agree with the tables, each with the id of its network.
+    private readonly Dictionary<uint, string?> _suspects = [];
     private bool _adopting = true;
     private int _pass;
 
@@ -56,6 +60,44 @@ internal sealed class SocketServices
     internal IReadOnlyCollection<Departed> Departed => _departed.Values;
 
     internal bool Empty => _services.Count == 0 && _departed.Count == 0 && !_adopting;
+
+    /// <summary>
+    /// The network with those services that have moved to another balancer and still have connected sockets. They keep their backends
+    /// and lose their VIPs.
+    /// </summary>
+    internal VipNetwork WithHandedOver(VipNetwork network)
+    {
+        var busy = network.OtherServices.Where(service => _serviceByIdentity.ContainsKey(Identity(network.Id, service.Id, ""))
+            && service.RealServers.Any(real =>
+                _backendByIdentity.TryGetValue(Identity(network.Id, service.Id, real.EndpointId), out var backend) && Live(backend) > 0));
+        return busy.Select(service => service with { Addresses = [] }).ToList() is { Count: > 0 } kept
+            ? network with { Services = [.. network.Services, .. kept] }
+            : network;
+    }
+
+    /// <summary>The backends whose datagram sockets have to be checked with <see cref="Agrees"/> since the last call.</summary>
+    internal List<Departed> TakeSuspects()
+    {
+        List<Departed> suspects =
+            [.. _suspects.Where(entry => Live(entry.Key) > 0).Select(entry => new Departed(entry.Key, entry.Value, null, null))];
+        _suspects.Clear();
+        return suspects;
+    }
+
+    /// <summary>Their sockets could not all be checked, and are due again.</summary>
+    internal void Suspect(List<Departed> reals) => reals.ForEach(real => _suspects[real.Backend] = real.NetworkId);
+
+    /// <summary>Whether a connected datagram socket's VIP and port still lead to its peer.</summary>
+    internal bool Agrees(SocketOrigin origin, IPEndPoint peer)
+    {
+        var record = Maps.Backends[(int)origin.Backend];
+        var vip = origin.Vip.Address.IsIPv4MappedToIPv6 ? origin.Vip.Address.MapToIPv4() : origin.Vip.Address;
+        return (record.Flags & (BackendFlags.Removed | BackendFlags.NoDatagrams)) == 0
+            && _services.Values.FirstOrDefault(served => served.Index == record.Service) is { Service: var service } owner
+            && service.Addresses.Contains(vip)
+            && service.RealServers.Any(real => owner.Backends.GetValueOrDefault(real.EndpointId) == origin.Backend
+                && real.KeepsDatagrams(vip.AddressFamily) && service.TargetOf(VipPort.Udp, origin.Vip.Port, real) == peer.Port);
+    }
 
     /// <summary>Makes the tables hold exactly the services of these networks.</summary>
     /// <param name="write">False: only says what would change.</param>
@@ -110,8 +152,12 @@ internal sealed class SocketServices
     internal List<Departed> Overdue()
     {
         var over = _draining.Values.Where(real => Maps.Backends[(int)real.Backend].Deadline <= Now).ToList();
-        foreach (var real in over.Where(real => Live(real.Backend) <= 0))
-            _draining.Remove(real.Backend);
+        foreach (var real in over)
+        {
+            Maps.Backends[(int)real.Backend].Flags |= BackendFlags.NoDatagrams;
+            if (Live(real.Backend) <= 0)
+                _draining.Remove(real.Backend);
+        }
         return [.. over.Where(real => _draining.ContainsKey(real.Backend))];
     }
 
@@ -226,8 +272,15 @@ internal sealed class SocketServices
                 Depart(new Departed(backend, network.Id, service.Id, endpoint), service.DrainSeconds);
         }
         ReconcileFrontends(network, service, served, next, write, changed: known && changes.Count == said ? changes : null);
-        if (write)
-            _services[(network.Id, service.Id)] = next;
+        if (!write)
+            return;
+        _services[(network.Id, service.Id)] = next;
+        if (served?.Service is not { } old || !old.Addresses.SequenceEqual(service.Addresses)
+            || !old.BalancedPorts.SequenceEqual(service.BalancedPorts))
+        {
+            foreach (var backend in next.Backends.Values)
+                _suspects[backend] = network.Id;
+        }
     }
 
     private uint? ReconcileBackend(VipNetwork network, VipService service, RealServer real, uint index, bool write, List<VipChange>? said)
@@ -236,7 +289,7 @@ internal sealed class SocketServices
         var wanted = new BackendRecord
         {
             Identity = identity,
-            Flags = (real.Weight > 0 ? BackendFlags.Accepts : BackendFlags.None) | (BackendFlags)((uint)NetworkOrder.Port(real.Port) << 16),
+            Flags = FlagsOf(real),
             Address4 = NetworkOrder.Address4(real.Address4),
             Address6 = real.Address6 is null ? default : Address16.From(real.Address6),
             Service = index,
@@ -248,6 +301,8 @@ internal sealed class SocketServices
             if (record.Address4 == wanted.Address4 && record.Address6 == wanted.Address6)
             {
                 _unclaimedBackends.Remove(backend);
+                if (real.Drains && record.Deadline != 0)
+                    wanted.Flags |= record.Flags & BackendFlags.NoDatagrams;
                 // After a restart its drain goes on where it was: the deadline is in the tables.
                 if (write && real.Drains && record.Deadline != 0 && record.Flags == wanted.Flags)
                     _draining.TryAdd(backend, new Departed(backend, network.Id, service.Id, real.EndpointId));
@@ -260,6 +315,7 @@ internal sealed class SocketServices
                     record.Service = index;
                     record.Flags = wanted.Flags;
                     _departed.Remove(backend);
+                    _suspects[backend] = network.Id;
                     Drain(ref record, new Departed(backend, network.Id, service.Id, real.EndpointId), real.Drains, service.DrainSeconds);
                 }
                 return backend;
@@ -281,6 +337,15 @@ internal sealed class SocketServices
         _backendByIdentity[identity] = backend;
         return backend;
     }
+
+    private static BackendFlags FlagsOf(RealServer real) => (BackendFlags)((uint)NetworkOrder.Port(real.Port) << 16)
+        | (real.Weight > 0 ? BackendFlags.Accepts : real.Failed || real.Standby ? BackendFlags.NoDatagrams : BackendFlags.None)
+        | real.Skips switch
+        {
+            AddressFamily.InterNetwork => BackendFlags.SkipsFour,
+            AddressFamily.InterNetworkV6 => BackendFlags.SkipsSix,
+            _ => BackendFlags.None,
+        };
 
     /// <summary>At weight 0 its connections have until the deadline; one that drained already keeps it.</summary>
     private void Drain(ref BackendRecord record, Departed real, bool drains, int seconds)
@@ -307,8 +372,9 @@ internal sealed class SocketServices
             var (slots, even) = AliasTable.Build(
             [
                 .. service.RealServers
-                    .Where(real => next.Backends.ContainsKey(real.EndpointId) && (six ? real.Address6 : real.Address4) is not null)
-                    .Select(real => (next.Backends[real.EndpointId], real.Weight)),
+                    .Where(real => next.Backends.ContainsKey(real.EndpointId) && real.AddressIn(address.AddressFamily) is not null)
+                    .Select(real => (next.Backends[real.EndpointId],
+                        Math.Min(real.WeightIn(address.AddressFamily), service.Scheduler == "rr" ? 1 : int.MaxValue))),
             ]);
             var anywhere = new FrontendKey(Address16.From(address), (uint)network.Vni, 0, 0);
             var range = PlaceSlots(anywhere, slots, write);
@@ -412,6 +478,7 @@ internal sealed class SocketServices
         record.Flags = BackendFlags.Removed;
         _draining.Remove(real.Backend);
         _departed[real.Backend] = real;
+        _suspects[real.Backend] = real.NetworkId;
     }
 
     private void Commit()

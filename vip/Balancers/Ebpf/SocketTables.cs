@@ -103,6 +103,15 @@ internal enum BackendFlags : uint
     /// <summary>No longer in the configuration: datagrams move on at once, connections may end by themselves until the deadline.</summary>
     Removed = 2,
 
+    /// <summary>Datagram flows leave it: it has failed, is on standby, or has finished draining.</summary>
+    NoDatagrams = 4,
+
+    /// <summary>It takes no new flows in IPv4, and datagram flows of that family leave it.</summary>
+    SkipsFour = 8,
+
+    /// <summary>The same in IPv6.</summary>
+    SkipsSix = 16,
+
     /// <summary>The upper half is the port at which the real server listens whatever port of the VIP is asked, in network order; 0: at that
     /// port's target.</summary>
     Port = 0xffff0000,
@@ -112,7 +121,7 @@ internal enum BackendFlags : uint
 [StructLayout(LayoutKind.Sequential)]
 internal struct BackendRecord
 {
-    internal const int Size = 48, GenerationAt = 8, FlagsAt = 12, PortAt = 14, Address4At = 16, Address6At = 24;
+    internal const int Size = 48, GenerationAt = 8, FlagsAt = 12, PortAt = 14, Address4At = 16, ServiceAt = 20, Address6At = 24;
 
     /// <summary>Of network, service and endpoint, so that a restarted daemon finds its own again; 0: free.</summary>
     internal ulong Identity;

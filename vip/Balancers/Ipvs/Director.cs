@@ -12,8 +12,9 @@ internal sealed class Director
 
     // The last application came to its end without an error, so the kernel has _applied.
     private bool _inStep;
+    private bool _hasRetired;
 
-    internal bool Drains => _drains.Services.Any();
+    internal bool Drains => _drains.Services.Any() || _hasRetired;
 
     /// <param name="compare">Read the whole table back, not only the services that change or drain.</param>
     internal void Reconcile(VipNetwork network, Findings findings, bool compare)
@@ -22,6 +23,11 @@ internal sealed class Director
         using var netns = NamedNamespaces.OpenPinned(network.Netns);
         using var table = IpvsTable.TryOpen(netns) ?? throw new IOException("this kernel has no IPVS");
         var known = _inStep && !compare && findings.Write ? _applied : null;
+        var planned = plan.Services;
+        plan = plan.WithRetired(network,
+            (known?.Services.Values.Select(old => old.Service) ?? table.Services().Select(there => there.Service))
+            .Where(service => !planned.ContainsKey(service.Key))
+            .Select(service => new DirectorService(service, table.Destinations(service.Key))));
         var errors = findings.ErrorCount;
         _inStep &= !findings.Write;
         if (known is not null && known.Addresses.SetEquals(plan.Addresses))
@@ -35,7 +41,7 @@ internal sealed class Director
             WithAddresses(network, plan, known, netns, table, findings);
         }
         if (findings.Write)
-            (_applied, _inStep) = (plan, findings.ErrorCount == errors);
+            (_applied, _inStep, _hasRetired) = (plan, findings.ErrorCount == errors, plan.Services.Count > planned.Count);
     }
 
     private void WithAddresses(VipNetwork network, IpvsPlan plan, IpvsPlan? known, NetworkNamespace netns, IpvsTable table,

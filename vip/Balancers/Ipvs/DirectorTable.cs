@@ -40,7 +40,9 @@ internal static class DirectorTable
         }
         foreach (var (key, planned) in plan.Services)
         {
-            if (key.Address is not null && key.Protocol == VipPort.Tcp && Refuses(planned))
+            // A retired port of a VIP that now forwards every port is open.
+            if (key.Address is not null && key.Protocol == VipPort.Tcp && Refuses(planned)
+                && !plan.Marks.ContainsKey((key.Address, VipPort.Tcp)))
                 elements.Add(NfElement.Of("closedports" + Suffix(key.Family),
                     [.. key.Address.GetAddressBytes(), (byte)(key.Port >> 8), (byte)key.Port, 0, 0]));
         }

@@ -46,10 +46,10 @@ internal sealed record IpvsDifference(IReadOnlyList<(IpvsChange Change, string? 
             var key = planned.Service.Key;
             var length = TimeSpan.FromSeconds(planned.Owner.DrainSeconds);
             var states = there.Destinations.ToDictionary(state => (state.Destination.Address, state.Destination.Port));
-            foreach (var (destination, _) in planned.Destinations)
+            foreach (var (destination, server) in planned.Destinations)
             {
                 states.Remove((destination.Address, destination.Port), out var state);
-                if (destination.Weight == 0)
+                if (server.Drains)
                 {
                     // Its flows may go on until the deadline; those that are left then end, and it stays out while its weight is 0.
                     var deadline = drains.Deadline(key, destination.Address, length, now);

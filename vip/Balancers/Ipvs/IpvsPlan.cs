@@ -1,5 +1,4 @@
 using System.Net;
-using System.Net.Sockets;
 using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Vip.Balancers.Ipvs;
@@ -8,7 +7,11 @@ namespace OverlayNet.Vip.Balancers.Ipvs;
 /// <param name="Protocol">IPPROTO_TCP or IPPROTO_UDP, also for services by mark.</param>
 /// <param name="Destinations">By real server, in the configuration's order.</param>
 internal sealed record PlannedService(IpvsService Service, byte Protocol, VipService Owner,
-    IReadOnlyList<(IpvsDestination Destination, RealServer Server)> Destinations);
+    IReadOnlyList<(IpvsDestination Destination, RealServer Server)> Destinations)
+{
+    /// <summary>The configuration no longer has it. It takes no new connections, and stays until its open ones end.</summary>
+    internal bool IsRetired { get; init; }
+}
 
 /// <summary>The director of one network as the configuration wants it. Pure.</summary>
 /// <param name="Services">By the kernel's key.</param>
@@ -54,6 +57,38 @@ internal sealed record IpvsPlan(
             services.TryAdd(key, new PlannedService(Wanted(key, service), protocol, service, Destinations(key, protocol, port, service)));
     }
 
+    /// <summary>
+    /// This plan plus the virtual services that still have TCP connections to a VIP of the network. A service leaves one behind when its
+    /// ports change, and when it moves to another balancer. Deleting it would reset them.
+    /// </summary>
+    /// <param name="unplanned">Virtual services in the kernel that this plan does not have.</param>
+    internal IpvsPlan WithRetired(VipNetwork network, IEnumerable<DirectorService> unplanned)
+    {
+        var busy = unplanned.Where(there => there.Destinations.Any(state => state.ActiveConnections > 0)).ToList();
+        if (busy.Count == 0)
+            return this;
+        var (services, addresses) = (Services.ToDictionary(), Addresses.ToHashSet());
+        foreach (var (service, states) in busy)
+        {
+            var key = service.Key;
+            if (network.Services.Concat(network.OtherServices).FirstOrDefault(owner => VipOf(key, owner) is not null) is not { } owner)
+                continue;
+            addresses.Add(VipOf(key, owner)!);
+            services[key] = new PlannedService(service, VipPort.Tcp, owner,
+            [
+                .. Destinations(key, VipPort.Tcp, key.Port, owner)
+                    .Where(one => states.Any(state => state.Destination.Address.Equals(one.Destination.Address)))
+                    .Select(one => (one.Destination with { Weight = 0 }, one.Server)),
+            ])
+            { IsRetired = true };
+        }
+        return this with { Services = services, Addresses = addresses };
+
+        static IPAddress? VipOf(IpvsServiceKey key, VipService owner) => owner.Addresses.FirstOrDefault(vip => key.Address is null
+            ? vip.AddressFamily == key.Family && key.Mark == Mark(owner.Id, [])
+            : vip.Equals(key.Address));
+    }
+
     private static IpvsService Wanted(IpvsServiceKey key, VipService service) => new()
     {
         Key = key,
@@ -64,20 +99,21 @@ internal sealed record IpvsPlan(
         PersistenceSeconds = service.AffinitySeconds,
     };
 
-    private static List<(IpvsDestination, RealServer)> Destinations(IpvsServiceKey key, byte protocol, ushort port, VipService service)
+    private static List<(IpvsDestination Destination, RealServer Server)> Destinations(IpvsServiceKey key, byte protocol, ushort port,
+        VipService service)
     {
         var destinations = new List<(IpvsDestination, RealServer)>();
         var seen = new HashSet<IPAddress>();
         foreach (var server in service.RealServers)
         {
-            var address = key.Family == AddressFamily.InterNetworkV6 ? server.Address6 : server.Address4;
+            var (address, weight) = (server.AddressIn(key.Family), server.WeightIn(key.Family));
             if (address is null || !seen.Add(address))
                 continue;
             // A UDP flow has no end: it would go to a server with weight 0 for as long as its client talks.
-            if (server.Weight == 0 && protocol == VipPort.Udp)
+            if (weight == 0 && protocol == VipPort.Udp)
                 continue;
             // Direct routing leaves the port alone, so the task translates it; saying the service's own keeps ipvsadm's listings honest.
-            destinations.Add((new IpvsDestination { Address = address, Port = port, Weight = server.Weight }, server));
+            destinations.Add((new IpvsDestination { Address = address, Port = port, Weight = weight }, server));
         }
         return destinations;
     }

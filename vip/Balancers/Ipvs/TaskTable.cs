@@ -11,14 +11,18 @@ namespace OverlayNet.Vip.Balancers.Ipvs;
 /// </summary>
 internal static class TaskTable
 {
-    private const string Outgoing = "outgoing", Incoming = "incoming", Translate = "translate";
+    private const string Outgoing = "outgoing", Incoming = "incoming", Translate = "translate", Older = "older";
 
     internal static NfTable Table(int vni) => new(NfFamily.Inet, $"overlaynet-ipvs-{vni}");
 
     /// <param name="task">Its addresses are part of the rules.</param>
     internal static OwnedTable Layout(int vni, VipTask task)
     {
-        List<OwnedRule> rules = [];
+        List<OwnedRule> rules =
+        [
+            new(Outgoing, new NfExpressions().MatchL4Protocol(VipPort.Tcp).Payload(NfPayloadBase.Transport, 0, 2, 0).Lookup(Older, 0)
+                .Verdict(NfVerdict.Accept)),
+        ];
         foreach (var (protocol, own) in Families(task))
         {
             // A task may be chosen for its own connection. The packet that comes back must not be taken for the one that left, whose
@@ -37,9 +41,13 @@ internal static class TaskTable
                 .Immediate(9, own.GetAddressBytes())
                 .DestinationNat(protocol.Family, 9)));
         }
-        return new OwnedTable(Table(vni), $"overlaynet ipvs task 1 {task.Address4} {task.Address6}")
+        return new OwnedTable(Table(vni), $"overlaynet ipvs task 2 {task.Address4} {task.Address6}")
         {
-            Sets = [.. Families(task).SelectMany(family => Sets(family.Protocol))],
+            Sets =
+            [
+                .. Families(task).SelectMany(family => Sets(family.Protocol)),
+                new NfSet(Older) { KeyType = NfType.InetService, KeyLength = 2 },
+            ],
             Chains =
             [
                 NfChain.Base(Outgoing, "filter", NfHook.Output, NfPriority.Raw),
@@ -75,10 +83,25 @@ internal static class TaskTable
         return [.. elements];
     }
 
+    /// <summary>
+    /// The source ports of the task's own connections to its service that the nft balancer translated before the service moved to IPVS.
+    /// They have to stay tracked.
+    /// </summary>
+    internal static IEnumerable<NfElement> OlderConnections(IEnumerable<TrackedFlow> flows, VipTask task, List<NfElement> wanted) =>
+        from flow in flows
+        where flow is { HasDestinationNat: true, IsLive: true, Original.Protocol: VipPort.Tcp } && task.Has(flow.Original.Source)
+        let vip = flow.Original.Destination.GetAddressBytes()
+        where wanted.Contains(NfElement.Of(Vips(vip.Length == 4 ? NfProtocol.IPv4 : NfProtocol.IPv6), vip))
+        select NfElement.Of(Older, Port(flow.Original.SourcePort));
+
+    internal static bool IsOlderConnection(NfElement element) => element.Set == Older;
+
     /// <summary>An element for a person: what is translated, and to which port.</summary>
     internal static string Describe(NfElement element)
     {
         var key = Convert.FromHexString(element.Key);
+        if (IsOlderConnection(element))
+            return $"the open connection from port {BinaryPrimitives.ReadUInt16BigEndian(key)}";
         var length = element.Set[^1] == '4' ? 4 : 16;
         var address = new IPAddress(key.AsSpan(0, length));
         if (!element.Set.StartsWith("ports", StringComparison.Ordinal))

@@ -13,6 +13,7 @@ internal sealed class TaskTranslation
     private HashSet<NfElement> _applied = [];
     private TimeSpan _linger = TimeSpan.FromSeconds(30);
     private uint _generation;
+    private bool _hasOlderConnections;
 
     /// <summary>Nothing of ours is in the namespace, and nothing is wanted there.</summary>
     internal bool Idle { get; private set; }
@@ -32,25 +33,26 @@ internal sealed class TaskTranslation
         var layout = TaskTable.Layout(network.Vni, task);
         // The rule set is as we left it, and we want what we wanted then.
         if (_generation != 0 && _applied.SetEquals(wanted)
-            && _lingering.Count == 0 && nft.Generation() == _generation && OwnedTable.Exists(nft, layout.Table))
+            && _lingering.Count == 0 && !_hasOlderConnections && nft.Generation() == _generation && OwnedTable.Exists(nft, layout.Table))
             return;
         if (wanted.Count == 0 && !OwnedTable.Exists(nft, layout.Table))
         {
             Idle = findings.Write;
             return;
         }
-        var keep = new HashSet<NfElement>();
+        HashSet<NfElement> keep = [], older = [];
         var (added, deleted, made) = layout.Reconcile(nft, there =>
         {
             keep = [.. wanted];
-            foreach (var element in (there ?? _applied).Except(wanted))
+            older = OlderConnections(netns, task, wanted, there);
+            foreach (var element in (there ?? _applied).Except(wanted).Where(element => !TaskTable.IsOlderConnection(element)))
             {
                 // The same port of the VIP with another target, or after its time: out.
                 if (!wanted.Any(other => other.Set == element.Set && other.Key == element.Key)
                     && findings.Now < Deadline(element, findings))
                     keep.Add(element);
             }
-            return keep;
+            return [.. keep, .. older];
         }, findings.Write);
         foreach (var element in keep.Except(wanted))
             findings.Due(Deadline(element, findings));
@@ -60,6 +62,7 @@ internal sealed class TaskTranslation
             findings.Changed(network, task.NetnsPath, $"NAT entry for {TaskTable.Describe(element)} removed");
         if (!findings.Write)
             return;
+        _hasOlderConnections = older.Count > 0;
         foreach (var element in _lingering.Keys.Where(element => !keep.Contains(element) || wanted.Contains(element)).ToList())
             _lingering.Remove(element);
         if (keep.Count == 0)
@@ -84,6 +87,17 @@ internal sealed class TaskTranslation
         using var netns = NetworkNamespace.Open(task.NetnsPath);
         using var nft = NfTables.Open(netns);
         OwnedTable.Remove(nft, TaskTable.Table(network.Vni));
+    }
+
+    /// <summary>They can appear only when a VIP does. Afterwards, those that have ended are dropped.</summary>
+    private static HashSet<NfElement> OlderConnections(NetworkNamespace netns, VipTask task, List<NfElement> wanted,
+        HashSet<NfElement>? there)
+    {
+        var isNew = wanted.Exists(element => there?.Contains(element) != true);
+        if (!isNew && there?.Any(TaskTable.IsOlderConnection) != true)
+            return [];
+        using var conntrack = Conntrack.Open(netns);
+        return [.. TaskTable.OlderConnections(conntrack.List(), task, wanted).Where(element => isNew || there!.Contains(element))];
     }
 
     private DateTimeOffset Deadline(NfElement element, Findings findings)

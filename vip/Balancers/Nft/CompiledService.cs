@@ -38,10 +38,6 @@ internal sealed class CompiledService
     /// <summary>Addresses of those that get new connections.</summary>
     internal IPAddress[] Servers { get; }
 
-    /// <summary>Addresses of those whose flows have no deadline.</summary>
-    internal IEnumerable<IPAddress> Kept => Source.RealServers.Where(server => !server.Drains)
-        .Select(server => Vip.AddressFamily == AddressFamily.InterNetwork ? server.Address4 : server.Address6).OfType<IPAddress>();
-
     /// <returns>Null when the service has no address of that family.</returns>
     internal static CompiledService? Compile(VipService service, NfFamily family)
     {
@@ -52,8 +48,7 @@ internal sealed class CompiledService
         var servers = new List<(Server Server, int Weight, ulong Key)>(service.RealServers.Count);
         foreach (var server in service.RealServers)
         {
-            var address = family == NfFamily.IPv4 ? server.Address4 : server.Address6;
-            if (address is not null && server.Weight > 0)
+            if (server.AddressIn(wanted) is { } address && server.WeightIn(wanted) > 0)
                 servers.Add((new Server(address, server.Port), service.Scheduler == "rr" ? 1 : server.Weight, KeyOf(server.EndpointId)));
         }
         Span<int> weights = [.. servers.Select(server => server.Weight)];
@@ -74,7 +69,11 @@ internal sealed class CompiledService
     {
         yield return new(NftKey.Address(NftMap.Services, Vip), NftData.Number(Class.Id));
         foreach (var port in Source.BalancedPorts)
-            yield return new(NftKey.Port(Vip, port.Protocol, port.Port), NftData.Port(port.Target));
+        {
+            for (var offset = 0; offset < port.Count; offset++)
+                yield return new(NftKey.Port(Vip, port.Protocol, (ushort)(port.Port + offset)),
+                    NftData.Port((ushort)(port.Target + offset)));
+        }
         for (var bucket = 0; bucket < BucketServers.Length; bucket++)
         {
             foreach (var element in At((uint)bucket, BucketServers[bucket]))

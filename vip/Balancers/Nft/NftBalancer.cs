@@ -12,29 +12,20 @@ namespace OverlayNet.Vip.Balancers.Nft;
 /// </summary>
 public sealed class NftBalancer : IBalancer
 {
-    private const int ENOENT = 2, ESRCH = 3, EINVAL = 22;
     private readonly Dictionary<(string Network, NfFamily Family), NftImage> _images = [];
     private readonly Dictionary<string, NftNamespace> _namespaces = [];
-    private readonly FlowKeeper _flows;
     private readonly BackgroundCloser _closer = new();
-    private readonly TimeProvider _time;
     private readonly string _prefix;
     private bool _disposed;
     private BalancerAvailability? _availability;
 
     public NftBalancer()
-        : this(TimeProvider.System)
-    {
-    }
-
-    public NftBalancer(TimeProvider time)
-        : this(time, BalancerNames.Nft, NftSchema.Prefix)
+        : this(BalancerNames.Nft, NftSchema.Prefix)
     {
     }
 
     /// <param name="prefix">Tables whose names begin so are this writer's.</param>
-    internal NftBalancer(TimeProvider time, string name, string prefix) =>
-        (_time, Name, _prefix, _flows) = (time, name, prefix, new FlowKeeper(time));
+    internal NftBalancer(string name, string prefix) => (Name, _prefix) = (name, prefix);
 
     public string Name { get; }
 
@@ -50,7 +41,7 @@ public sealed class NftBalancer : IBalancer
     public BalancerReport Observe(VipConfig config)
     {
         // A writer of its own, so that looking leaves this one's idea of the kernel as it is.
-        using var observer = new NftBalancer(_time, Name, _prefix);
+        using var observer = new NftBalancer(Name, _prefix);
         foreach (var path in _namespaces.Values)
             observer._namespaces[path.Path] = new NftNamespace(path.Path, path.IsNetwork, observer._closer, _prefix);
         return OnThread(() => observer.Run(config, observe: true));
@@ -71,7 +62,7 @@ public sealed class NftBalancer : IBalancer
         var statistics = new List<RealServerStatistics>();
         foreach (var network in config.Networks)
         {
-            var live = new Dictionary<FlowKeeper.Pair, long>();
+            var live = new Dictionary<(IPAddress Vip, IPAddress Server), long>();
             foreach (var (path, isNetwork) in PathsOf(network))
                 CountFlows(new NftNamespace(path, isNetwork, _closer), network, live);
             foreach (var service in network.Services)
@@ -79,10 +70,7 @@ public sealed class NftBalancer : IBalancer
                 foreach (var server in service.RealServers)
                 {
                     var count = service.Addresses.Sum(vip =>
-                        (vip.AddressFamily == System.Net.Sockets.AddressFamily.InterNetwork
-                            ? server.Address4
-                            : server.Address6) is { } address
-                            ? live.GetValueOrDefault(new FlowKeeper.Pair(vip, address)) : 0);
+                        server.AddressIn(vip.AddressFamily) is { } address ? live.GetValueOrDefault((vip, address)) : 0);
                     statistics.Add(new RealServerStatistics(Name, network.Id, service.Id, server.EndpointId, count));
                 }
             }
@@ -99,7 +87,7 @@ public sealed class NftBalancer : IBalancer
     }
 
     private static IEnumerable<(string Path, bool IsNetwork)> PathsOf(VipNetwork network) =>
-        (network.PublishedProtocol is null ? network.Tasks : []).Select(task => (task.NetnsPath, false)).Append((network.Netns, true))
+        (network.Entrance is null ? network.Tasks : []).Select(task => (task.NetnsPath, false)).Append((network.Netns, true))
             .Distinct();
 
     private BalancerReport Run(VipConfig config, bool observe)
@@ -123,7 +111,7 @@ public sealed class NftBalancer : IBalancer
                     wanted[path] = list = [];
                 foreach (var family in Families)
                 {
-                    if (_images.TryGetValue((network.Id, family), out var image) && !image.IsEmpty)
+                    if (_images.TryGetValue((network.Id, family), out var image) && (!image.IsEmpty || IsHandedOver(network)))
                         list.Add(image);
                 }
             }
@@ -141,12 +129,10 @@ public sealed class NftBalancer : IBalancer
                     updated[image] = updated.GetValueOrDefault(image) + 1;
                 changes.AddRange(result.Changes.Select(change =>
                     new VipChange(Name, NameOf(change.Image), path, change.What, change.Mended)));
-                if (result.Adopted && !observe)
-                    AdoptFlows(netns, config);
             }
             catch (KernelException e)
             {
-                var gone = IsGone(e);
+                var gone = VipError.IsGone(e);
                 if (isWanted)
                     errors.Add(new VipError(Name, NameOf(list!.FirstOrDefault()), null, path, e.Message, gone));
                 if (gone)
@@ -160,15 +146,11 @@ public sealed class NftBalancer : IBalancer
             changes.Add(new VipChange(Name, NameOf(image), $"{updated[image]} namespaces", text));
         if (!observe)
         {
-            EndFlows(config, changes, errors);
             var networks = config.Networks.Select(network => network.Id).ToHashSet();
             foreach (var key in _images.Keys.Where(key => !networks.Contains(key.Network)).ToList())
-            {
                 _images.Remove(key);
-                _flows.Forget(key.Network);
-            }
         }
-        return new BalancerReport { Changes = changes, Errors = errors, NextDue = _flows.Next };
+        return new BalancerReport { Changes = changes, Errors = errors };
 
         string NameOf(NftImage? image) => _images.FirstOrDefault(entry => entry.Value == image).Key.Network is { } id
             ? config.Networks.FirstOrDefault(network => network.Id == id)?.Name ?? id
@@ -196,6 +178,9 @@ public sealed class NftBalancer : IBalancer
         return aliases;
     }
 
+    /// <summary>Services may have moved to another balancer and left connections here.</summary>
+    private static bool IsHandedOver(VipNetwork network) => network is { Entrance: null, IngressOnly: false, OtherServices.Count: > 0 };
+
     private static readonly NfFamily[] Families = [NfFamily.IPv4, NfFamily.IPv6];
 
     private List<(NftImage Image, string What)> UpdateImages(VipConfig config)
@@ -206,87 +191,17 @@ public sealed class NftBalancer : IBalancer
             foreach (var family in Families)
             {
                 if (!_images.TryGetValue((network.Id, family), out var image) || image.Vni != network.Vni)
-                    _images[(network.Id, family)] = image = new NftImage(family, network.Vni, network.PublishedProtocol);
+                    _images[(network.Id, family)] = image = new NftImage(family, network.Vni, network.Entrance);
                 else if (config.Settled.Contains(network.Vni))
                     continue;
-                var version = image.Version;
                 said.AddRange(image.Update(network).Select(what => (image, what)));
-                if (image.Version == version)
-                    continue;
-                if (image.Delta is null)
-                    continue;
-                foreach (var (vip, server) in image.Delta.Back)
-                    _flows.Cancel(network.Id, vip, server);
-                foreach (var (vip, server, service) in image.Delta.Gone)
-                    _flows.Begin(network.Id, vip, server, service.DrainSeconds);
             }
         }
         return said;
     }
 
-    /// <summary>After a restart: flows on servers that no longer count get their time from now.</summary>
-    private void AdoptFlows(NftNamespace netns, VipConfig config)
-    {
-        using var open = netns.Open();
-        using var conntrack = Conntrack.Open(open);
-        foreach (var flow in conntrack.List().Where(flow => flow.HasDestinationNat))
-        {
-            foreach (var network in config.Networks)
-            {
-                if (FlowKeeper.PairOf(flow, network) is not { } pair)
-                    continue;
-                var service = network.Services.FirstOrDefault(service => service.Addresses.Contains(pair.Vip));
-                if (service is not null && !service.RealServers.Any(
-                    server => !server.Drains && (pair.Server.Equals(server.Address4) || pair.Server.Equals(server.Address6))))
-                    _flows.Begin(network.Id, pair.Vip, pair.Server, service.DrainSeconds);
-            }
-        }
-    }
-
-    private void EndFlows(VipConfig config, List<VipChange> changes, List<VipError> errors)
-    {
-        foreach (var network in config.Networks)
-        {
-            var due = _flows.TakeDue(network.Id);
-            var removed = _flows.TakeRemoved(network);
-            foreach (var family in Families)
-            {
-                var image = _images[(network.Id, family)];
-                if (image.Version == image.FlowsEndedAt)
-                    continue;
-                image.FlowsEndedAt = image.Version;
-                foreach (var (vip, server, service) in image.Delta?.Gone ?? [])
-                {
-                    var stillThere = image.Services.TryGetValue(service.Id, out var now) && now.Vip.Equals(vip)
-                        && service.RealServers.Any(real => server.Equals(real.Address4) || server.Equals(real.Address6));
-                    if (service.BalancedPorts.Count > 0 && service.BalancedPorts.All(port => port.Protocol != VipPort.Udp))
-                        continue;
-                    if (stillThere)
-                        _flows.WatchForRemoval(network.Id, new FlowKeeper.Pair(vip, server));
-                    else
-                        removed.Add(new FlowKeeper.Pair(vip, server));
-                }
-            }
-            if (due.Count == 0 && removed.Count == 0)
-                continue;
-            foreach (var (path, isNetwork) in PathsOf(network))
-            {
-                try
-                {
-                    using var netns = new NftNamespace(path, isNetwork, _closer).Open();
-                    var cut = FlowKeeper.Cut(netns, network, due, removed);
-                    if (cut > 0)
-                        changes.Add(new VipChange(Name, network.Name, path, $"{cut} conntrack entries of removed backends deleted"));
-                }
-                catch (KernelException e)
-                {
-                    errors.Add(new VipError(Name, network.Name, null, path, e.Message, IsGone(e)));
-                }
-            }
-        }
-    }
-
-    private static void CountFlows(NftNamespace netns, VipNetwork network, Dictionary<FlowKeeper.Pair, long> live)
+    private static void CountFlows(NftNamespace netns, VipNetwork network,
+        Dictionary<(IPAddress Vip, IPAddress Server), long> live)
     {
         try
         {
@@ -294,17 +209,15 @@ public sealed class NftBalancer : IBalancer
             using var conntrack = Conntrack.Open(open);
             foreach (var flow in conntrack.List().Where(flow => flow.HasDestinationNat && flow.IsLive))
             {
-                if (FlowKeeper.PairOf(flow, network) is { } pair)
-                    live[pair] = live.GetValueOrDefault(pair) + 1;
+                if (Entrance.VipOf(flow.Original, network) is { } vip)
+                    live[(vip, flow.Reply.Source)] = live.GetValueOrDefault((vip, flow.Reply.Source)) + 1;
             }
         }
-        catch (KernelException e) when (IsGone(e))
+        catch (KernelException e) when (VipError.IsGone(e))
         {
             // The container has ended, and its flows with it.
         }
     }
-
-    private static bool IsGone(KernelException e) => e.Errno is ENOENT or ESRCH or EINVAL && e is not NetlinkException;
 
     /// <summary>Writes everything this writer uses into the current namespace and takes it back, in one transaction that leaves
     /// nothing.</summary>

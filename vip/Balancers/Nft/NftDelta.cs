@@ -33,14 +33,8 @@ internal sealed class NftDelta
 
     internal List<IPAddress> LocalRemoved { get; } = [];
 
-    /// <summary>Servers that get no more new connections of a VIP.</summary>
-    internal List<(IPAddress Vip, IPAddress Server, VipService Service)> Gone { get; } = [];
-
-    /// <summary>Servers that get connections of a VIP again, or for the first time.</summary>
-    internal List<(IPAddress Vip, IPAddress Server)> Back { get; } = [];
-
     internal bool IsEmpty => Removed.Count == 0 && Added.Count == 0 && !Structure && LocalAdded.Count == 0 && LocalRemoved.Count == 0
-        && _classesAdded.Count == 0 && _classesRemoved.Count == 0 && Gone.Count == 0 && Back.Count == 0;
+        && _classesAdded.Count == 0 && _classesRemoved.Count == 0;
 
     internal void Remove(NftKey key, NftData data) => Removed[key] = data;
 

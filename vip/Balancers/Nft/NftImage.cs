@@ -7,21 +7,18 @@ namespace OverlayNet.Vip.Balancers.Nft;
 /// What one table is to hold, for one network and family; shared by all namespaces that need it. Each change makes a new version and a
 /// <see cref="NftDelta"/> from the one before, so that a namespace known to hold that one gets only what differs.
 /// </summary>
-internal sealed class NftImage(NfFamily family, int vni, byte? published = null)
+internal sealed class NftImage(NfFamily family, int vni, Entrance? entrance = null)
 {
     private readonly Dictionary<string, CompiledService> _services = [];
     private readonly Dictionary<ServiceClass, int> _classes = [];
     private IReadOnlyList<VipService> _last = [];
     private int _withOwnPorts;
 
-    internal NftSchema Schema { get; } = new(family, vni, published);
+    internal NftSchema Schema { get; } = new(family, vni, entrance);
 
     internal NfFamily Family { get; } = family;
 
     internal int Vni { get; } = vni;
-
-    /// <summary>The version for which flows of servers that are gone were looked after.</summary>
-    internal long FlowsEndedAt { get; set; }
 
     /// <summary>Grows with every change.</summary>
     internal long Version { get; private set; }
@@ -170,14 +167,6 @@ internal sealed class NftImage(NfFamily family, int vni, byte? published = null)
         else
         {
             _services.Remove(id);
-        }
-        if (before is not null)
-        {
-            var left = after is not null && after.Vip.Equals(before.Vip) ? after.Kept : [];
-            foreach (var server in before.Kept.Except(left))
-                delta.Gone.Add((before.Vip, server, (after ?? before).Source));
-            foreach (var server in left.Except(before.Kept))
-                delta.Back.Add((before.Vip, server));
         }
         Describe(before, after, said);
     }

@@ -5,9 +5,8 @@ namespace OverlayNet.Vip.Balancers.Nft;
 
 /// <summary>What a look at one namespace led to.</summary>
 /// <param name="Updated">Tables in which only what changed between two versions was written.</param>
-/// <param name="Adopted">The namespace held tables of ours before this process first saw it.</param>
 /// <param name="Written">Messages committed (or, when only looking, that would be).</param>
-internal sealed record SyncResult(IReadOnlyList<NftImage> Updated, bool Adopted, int Written,
+internal sealed record SyncResult(IReadOnlyList<NftImage> Updated, int Written,
     IReadOnlyList<(NftImage? Image, string What, bool Mended)> Changes);
 
 /// <summary>
@@ -29,29 +28,35 @@ internal sealed class NftNamespace(string path, bool isNetwork, BackgroundCloser
     internal NetworkNamespace Open() => IsNetwork ? NamedNamespaces.OpenPinned(Path) : NetworkNamespace.Open(Path);
 
     /// <summary>Whether exactly these were written here last; the kernel is not asked.</summary>
-    internal bool Holds(IReadOnlyList<NftImage> images) => _known && _held.Count == images.Count
-        && images.All(image => _held.TryGetValue(image.Schema.Table, out var held) && held.Image == image && held.Version == image.Version);
+    internal bool Holds(IReadOnlyList<NftImage> images) => _known
+        && _held.Count == images.Count(image => _held.ContainsKey(image.Schema.Table))
+        && images.All(image => _held.TryGetValue(image.Schema.Table, out var held)
+            ? held.Image == image && held.Version == image.Version
+            : image.IsEmpty);
 
     /// <summary>Makes the namespace hold exactly these tables of ours; with <paramref name="observe"/> only says what that would
     /// take.</summary>
+    /// <param name="images">An empty one keeps a table that is there, for as long as connections need it.</param>
     /// <exception cref="KernelException">The namespace is gone, or the kernel refused.</exception>
     internal SyncResult Sync(IReadOnlyList<NftImage> images, bool observe)
     {
         using var netns = Open();
         var first = !_known;
-        var result = _socket.Use(netns, nft => Sync(nft, images, observe));
+        var result = _socket.Use(netns, nft => Sync(netns, nft, images, observe));
         // The container's own connection tracking translates what it sends to VIPs.
-        if (first && !observe && images.Count > 0)
+        if (first && !observe && images.Any(image => !image.IsEmpty))
             netns.Run(() => Sysctl.Read(Sysctl.HalfClosed) is null || Sysctl.Write(Sysctl.HalfClosed, Sysctl.HalfClosedSeconds));
         return result;
     }
 
-    private SyncResult Sync(NfTables nft, IReadOnlyList<NftImage> images, bool observe)
+    private SyncResult Sync(NetworkNamespace netns, NfTables nft, IReadOnlyList<NftImage> offered, bool observe)
     {
         for (var attempt = 1; ; attempt++)
         {
             var now = nft.Generation();
             var tables = nft.Tables().Where(IsOurs).ToDictionary(table => table.Table, table => table.Handle);
+            var images = offered
+                .Where(image => !image.IsEmpty || (tables.ContainsKey(image.Schema.Table) && HasConnections(netns, image))).ToList();
             var batch = new NfTablesBatch();
             try
             {
@@ -79,10 +84,18 @@ internal sealed class NftNamespace(string path, bool isNetwork, BackgroundCloser
         }
     }
 
+    /// <summary>When a namespace loses its last NAT chain, the kernel stops translating the connections that it tracks.</summary>
+    private static bool HasConnections(NetworkNamespace netns, NftImage image)
+    {
+        using var conntrack = Conntrack.Open(netns);
+        return conntrack.List(image.Family).Exists(flow => flow is { HasDestinationNat: true, IsLive: true, Original.Protocol: VipPort.Tcp }
+            && image.Subnet?.Contains(flow.Original.Destination) == true);
+    }
+
     private bool IsOurs(NfTableInfo table) =>
         table.Table.Name.StartsWith(prefix, StringComparison.Ordinal) && table.Table.Family is NfFamily.IPv4 or NfFamily.IPv6;
 
-    private SyncResult Plan(NfTables nft, ref NfTablesBatch batch, IReadOnlyList<NftImage> images, Dictionary<NfTable, ulong> tables,
+    private SyncResult Plan(NfTables nft, ref NfTablesBatch batch, List<NftImage> images, Dictionary<NfTable, ulong> tables,
         bool untouched)
     {
         var changes = new List<(NftImage?, string, bool)>();
@@ -119,6 +132,6 @@ internal sealed class NftNamespace(string path, bool isNetwork, BackgroundCloser
                         (image, $"{table}: {what}", _known && _held.TryGetValue(table, out var last) && last.Version == image.Version));
             }
         }
-        return new SyncResult(updated, !_known && tables.Count > 0, batch.Count, changes);
+        return new SyncResult(updated, batch.Count, changes);
     }
 }

@@ -1,6 +1,6 @@
-using System.Buffers.Binary;
 using System.Globalization;
 using System.Net;
+using System.Net.Sockets;
 using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Vip.Balancers.Nft;
@@ -46,11 +46,8 @@ internal enum NftMap
 /// What a table of the nft writer looks like: one for each network and family, the same in every namespace where connections begin.
 /// A VIP's class is looked up in one map for all services; the class's chain chooses a bucket, whose server is the destination.
 /// </summary>
-/// <param name="published">
-/// The services are reached by a port of the network's uplink, the same number as at the VIP's place in the maps; IPPROTO_TCP or
-/// IPPROTO_UDP. Null: by a VIP.
-/// </param>
-internal sealed class NftSchema(NfFamily family, int vni, byte? published = null)
+/// <param name="entrance">The table is for what comes in by the uplink; null: for all traffic to VIPs.</param>
+internal sealed class NftSchema(NfFamily family, int vni, Entrance? entrance = null)
 {
     internal const string Prefix = "overlaynet-vip-",
         PublishedPrefix = "overlaynet-ingress-", Comment = "overlaynet", Classes = "classes", Sticky = "sticky";
@@ -68,20 +65,11 @@ internal sealed class NftSchema(NfFamily family, int vni, byte? published = null
     /// <summary>Some server has a port of its own: it is looked for, which costs every new connection.</summary>
     internal bool HasOwnPorts { get; set; }
 
-    internal NfTable Table { get; } = new(family, published is null
+    internal NfTable Table { get; } = new(family, entrance is null
         ? string.Create(CultureInfo.InvariantCulture, $"{Prefix}{vni}")
-        : string.Create(CultureInfo.InvariantCulture, $"{PublishedPrefix}{(published == Tcp ? "tcp" : "udp")}-{vni}"));
+        : string.Create(CultureInfo.InvariantCulture, $"{PublishedPrefix}{entrance.Name}-{vni}"));
 
     internal int AddressLength { get; } = LengthOf(family);
-
-    /// <summary>What stands for a VIP in the maps where services are reached by a port.</summary>
-    internal static IPAddress Of(ushort port, NfFamily family)
-    {
-        Span<byte> octets = stackalloc byte[16];
-        octets.Clear();
-        BinaryPrimitives.WriteUInt16BigEndian(octets, port);
-        return new IPAddress(octets[..LengthOf(family)]);
-    }
 
     private static int LengthOf(NfFamily family) => family == NfFamily.IPv4 ? 4 : 16;
 
@@ -141,29 +129,31 @@ internal sealed class NftSchema(NfFamily family, int vni, byte? published = null
     /// <param name="uplink">Where published ports come in.</param>
     internal IEnumerable<ChainSpec> BaseChains(IPAddress? nodeAddress, IPNetwork? subnet, string uplink = "")
     {
-        var first = published is { } protocol
-            ? new NfExpressions().MatchInputInterface(uplink).MatchL4Protocol(protocol)
-            : new NfExpressions();
+        var first = entrance is null ? new NfExpressions() : Protocol(new NfExpressions().MatchInputInterface(uplink));
         // The host and the CNI portmap plugin also send to containers' own addresses, at any port.
-        if (published is not null && subnet is { } containers)
+        if (entrance?.Protocol is not null && subnet is { } containers)
             first.MatchDestination(containers, inverted: true);
+        if (entrance is { IsRange: true })
+            first.MatchDestinationPorts(entrance.First, entrance.Count);
         var dispatch = RuleSpec.Of("a VIP's class", Vip(first, 0)
             .Map(NameOf(NftMap.Services), 0, _words).CtSet(NfCt.Mark, _words).Ct(NfCt.Mark, 0).VerdictMap(Classes, 0));
-        RuleSpec[] rules = published is null && nodeAddress is null ? [KeepOlderConnections(), dispatch] : [dispatch];
-        if (published is null)
+        RuleSpec[] rules = entrance is null ? [KeepOlderConnections(onlyLocal: nodeAddress is not null), dispatch] : [dispatch];
+        if (entrance is null)
             yield return new ChainSpec(NfChain.Base(Output, "nat", NfHook.Output, NfPriority.DestinationNat), rules);
         yield return new ChainSpec(NfChain.Base(Prerouting, "nat", NfHook.PreRouting, NfPriority.DestinationNat), rules);
         if (nodeAddress is null || subnet is not { } inside)
             yield break;
         // A server on another node would answer through its own node's gateway: it must see this node's address. One on this node
         // answers through us and may see the client.
-        var fromOutside = DestinationAddress(Translated().MatchSource(inside, inverted: true), 0)
+        var fromOutside = DestinationAddress(Protocol(Translated()).MatchSource(inside, inverted: true), 0)
             .Lookup(NameOf(NftMap.Local), 0, inverted: true);
         List<RuleSpec> sources = [RuleSpec.Of("to servers on other nodes as this node", AsNode(fromOutside))];
         // A container without a table of its own yet. The server would answer it directly, from an address that it did not ask.
-        if (published is null)
+        if (entrance is null)
             sources.Add(RuleSpec.Of("from containers as this node", AsNode(Translated().MatchSource(inside).MatchDestination(inside))));
         yield return new ChainSpec(NfChain.Base(Postrouting, "nat", NfHook.PostRouting, NfPriority.SourceNat), sources);
+
+        NfExpressions Protocol(NfExpressions match) => entrance?.Protocol is { } protocol ? match.MatchL4Protocol(protocol) : match;
 
         NfExpressions AsNode(NfExpressions match) => match.Immediate(0, nodeAddress.GetAddressBytes()).SourceNat(family, 0);
 
@@ -175,9 +165,14 @@ internal sealed class NftSchema(NfFamily family, int vni, byte? published = null
     /// A connection that a container opened before it had this table runs through the network's namespace. Conntrack picks it up
     /// midway as a new one, and translating it then would send the rest to a server that does not know it.
     /// </summary>
-    private static RuleSpec KeepOlderConnections() => RuleSpec.Of("connections older than this table", new NfExpressions()
-        .MatchL4Protocol(Tcp).Payload(NfPayloadBase.Transport, TcpFlagsOffset, 1, 0).Bitwise(0, 0, [Syn], [0])
-        .Compare(NfCompare.Equal, 0, [0]).Verdict(NfVerdict.Accept));
+    /// <param name="onlyLocal">In the network's namespace: only connections that IPVS still carries, which keeps their VIP local.</param>
+    private static RuleSpec KeepOlderConnections(bool onlyLocal)
+    {
+        var midway = new NfExpressions().MatchL4Protocol(Tcp).Payload(NfPayloadBase.Transport, TcpFlagsOffset, 1, 0)
+            .Bitwise(0, 0, [Syn], [0]).Compare(NfCompare.Equal, 0, [0]);
+        return RuleSpec.Of("connections older than this table",
+            (onlyLocal ? midway.MatchLocalDestination() : midway).Verdict(NfVerdict.Accept));
+    }
 
     internal ChainSpec TurnChain(int buckets) => new(new NfChain(ServiceClass.TurnChainOf(buckets)),
         [RuleSpec.Of("next turn", new NfExpressions().Number(0, (uint)buckets, random: false).CtSet(NfCt.Mark, 0))]);
@@ -292,9 +287,14 @@ internal sealed class NftSchema(NfFamily family, int vni, byte? published = null
         expressions.Payload(NfPayloadBase.Network, family == NfFamily.IPv4 ? 12 : 8, AddressLength, register);
 
     /// <summary>The VIP asked for, or the port that stands for it.</summary>
-    private NfExpressions Vip(NfExpressions expressions, int register) => published is null
-        ? DestinationAddress(expressions, register)
-        : expressions.Immediate(register, new byte[AddressLength]).Payload(NfPayloadBase.Transport, 2, 2, register);
+    private NfExpressions Vip(NfExpressions expressions, int register) => entrance switch
+    {
+        not { Protocol: not null } => DestinationAddress(expressions, register),
+        { IsRange: true } => expressions.Immediate(register,
+            Entrance.KeyOf(entrance.First, family == NfFamily.IPv4 ? AddressFamily.InterNetwork : AddressFamily.InterNetworkV6)
+                .GetAddressBytes()),
+        _ => expressions.Immediate(register, new byte[AddressLength]).Payload(NfPayloadBase.Transport, 2, 2, register),
+    };
 
     private NfExpressions DestinationAddress(NfExpressions expressions, int register) =>
         expressions.Payload(NfPayloadBase.Network, family == NfFamily.IPv4 ? 16 : 24, AddressLength, register);

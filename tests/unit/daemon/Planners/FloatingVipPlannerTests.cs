@@ -67,7 +67,7 @@ public sealed class FloatingVipPlannerTests
         {
             var fronts = VipPlanner.Plan(snapshot, node, new HashSet<string>(), DateTimeOffset.UnixEpoch).Networks[0].Services[0].Fronts;
             Assert.Equal(["192.0.2.100", "2001:db8::100"], fronts.Select(f => f.Address.ToString()));
-            Assert.All(fronts, f => Assert.Equal((8000, 8080, 65535), (f.Port, f.Target, f.Inside)));
+            Assert.All(fronts, f => Assert.Equal((8000, 8080, 1), (f.Port, f.Target, f.Count)));
         }
     }
 

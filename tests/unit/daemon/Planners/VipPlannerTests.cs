@@ -71,7 +71,7 @@ public class VipPlannerTests
         var plan = VipPlanner.Plan(With([Own(NodeA, 2), Endpoint("e1", NodeA, 11)], services: [Service(EndpointMode.Dnsrr)]), NodeA,
             NoneGone, Now);
 
-        Assert.Empty(plan.Networks[0].Services);
+        Assert.Empty(Assert.Single(plan.Networks[0].Services).Addresses);
     }
 
     [Fact]

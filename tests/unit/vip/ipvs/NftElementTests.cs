@@ -44,8 +44,8 @@ public sealed class NftElementTests
     {
         var layout = TaskTable.Layout(42, Task);
         Assert.NotEqual(layout.Comment, TaskTable.Layout(42, Task with { Address4 = IPAddress.Parse("10.42.0.9") }).Comment);
-        Assert.Equal(8, layout.Rules.Count);
-        Assert.Equal(4, TaskTable.Layout(42, Task with { Address6 = null }).Rules.Count);
+        Assert.Equal(9, layout.Rules.Count);
+        Assert.Equal(5, TaskTable.Layout(42, Task with { Address6 = null }).Rules.Count);
     }
 
     [Fact]

@@ -87,9 +87,12 @@ internal static class LinkChecks
     {
         // Those that publish are there to lead connections in, whatever runs here.
         var published = node.Snapshot.Services.Where(
-            service => service.Ports.Any(port => port.Published != 0) || node.Snapshot.Vips.Any(vip => vip.ServiceId == service.Id))
+            service => service.Ports.Any(port => port.Published != 0)
+                || node.Snapshot.Vips.Any(vip => vip.ServiceIds().Contains(service.Id)))
             .Select(service => service.NetworkId).ToHashSet();
-        var wanted = node.Networks.Concat(node.Snapshot.Networks.Where(network => published.Contains(network.Id)))
+        var self = node.Snapshot.Nodes.FirstOrDefault(one => one.Id == node.NodeId);
+        var wanted = node.Networks.Concat(node.Snapshot.Networks.Where(
+                network => published.Contains(network.Id) || (self is not null && HostAccess.Covers(self, network))))
             .Select(network => ObjectNames.Netns(node.NodeId, network)).Append(ObjectNames.TunnelNetns(node.NodeId)).ToHashSet();
         var prefix = ObjectNames.NetnsPrefix(node.NodeId);
         return names.Where(name => name.StartsWith(prefix, StringComparison.Ordinal) && !wanted.Contains(name))

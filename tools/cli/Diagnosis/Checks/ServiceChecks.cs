@@ -163,8 +163,9 @@ internal static class ServiceChecks
         let service = backends.Service
         where service.PublishPolicy == PublishPolicy.Cluster && backends.Eligible.Any(backend => backend.IsPassing)
         from port in service.Ports
-        where port is { Published: > 0, Mode: PublishMode.Ingress, Protocol: PortProtocol.Tcp }
+        where port is { Published: > 0, Mode: PublishMode.Ingress, Protocol: PortProtocol.Tcp, Further: 0 } && service.AllowFrom is null
         from node in snapshot.Nodes
+        where port.On?.Contains(node.Address) != false
         where node is { State: NodeState.Ready, Availability: not NodeAvailability.Drain }
         select new PortAttempt(service, port, node);
 

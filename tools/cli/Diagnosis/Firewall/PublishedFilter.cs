@@ -22,7 +22,8 @@ internal static class PublishedFilter
         var stopped =
             from service in snapshot.Services
             from port in service.Ports
-            where port is { Published: > 0, Mode: PublishMode.Ingress }
+            where port is { Published: > 0, Mode: PublishMode.Ingress } && port.On?.Contains(self.Address) != false
+                && service.AllowFrom is null
             from peer in snapshot.Nodes
             where peer.Id != self.Id && peer.Address.AddressFamily == self.Address.AddressFamily
             let refusal = Stops(snapshot, host, rules, self, peer.Address, service, port)

@@ -5,7 +5,7 @@ using OverlayNet.Vip.Ingress;
 namespace OverlayNet.UnitTests.Vip.Ingress;
 
 /// <summary>What comes from outside is balanced as what comes to the VIP.</summary>
-public class WaysInTests
+public class IngressViewsTests
 {
     private static readonly RealServer Here = new()
     {
@@ -26,6 +26,8 @@ public class WaysInTests
         Services = [service],
     };
 
+    private static IEnumerable<VipNetwork> Views(VipNetwork network) => IngressViews.Of(network, Publications.Of(network), []);
+
     private static VipService Service(params VipPort[] ports) =>
         new()
         {
@@ -40,10 +42,10 @@ public class WaysInTests
     [Fact]
     public void Each_published_port_is_a_way_in_with_the_services_own_servers()
     {
-        var ways = WaysIn.Of(
+        var ways = Views(
             Network(Service(new VipPort(VipPort.Tcp, 80, 80, 8080), new VipPort(VipPort.Udp, 53, 53, 8080),
                 new VipPort(VipPort.Tcp, 443, 443)))).ToList();
-        Assert.Equal([VipPort.Tcp, VipPort.Udp], ways.Select(way => way.PublishedProtocol!.Value));
+        Assert.Equal(["tcp", "udp", "host"], ways.Select(way => way.Entrance!.Name));
         var web = Assert.Single(ways[0].Services);
         Assert.Equal((new VipPort(VipPort.Tcp, 8080, 80), 7, "wrr"), (Assert.Single(web.Ports), web.DrainSeconds, web.Scheduler));
         Assert.Equal([Here, Elsewhere], web.RealServers);
@@ -53,7 +55,7 @@ public class WaysInTests
     [Fact]
     public void Affinity_is_by_a_hash_that_all_nodes_share()
     {
-        var way = WaysIn.Of(Network(Service(new VipPort(VipPort.Tcp, 80, 80, 8080)) with { AffinitySeconds = 60 })).First();
+        var way = Views(Network(Service(new VipPort(VipPort.Tcp, 80, 80, 8080)) with { AffinitySeconds = 60 })).First();
         Assert.Equal(("mh", 0), (way.Services[0].Scheduler, way.Services[0].AffinitySeconds));
     }
 
@@ -62,9 +64,11 @@ public class WaysInTests
     {
         foreach (var port in new[] { new VipPort(VipPort.Tcp, 80, 80, 8080, PublishHostOnly: true),
             new VipPort(VipPort.Tcp, 80, 80, 8080, PublishLocalOnly: true) })
-            Assert.Equal([Here], WaysIn.Of(Network(Service(port))).First().Services[0].RealServers);
+            Assert.Equal([Here, Elsewhere with { Weight = 0, Standby = true }],
+                Views(Network(Service(port))).First().Services[0].RealServers);
         Assert.False(
-            WaysIn.Any(Network(Service(new VipPort(VipPort.Tcp, 80, 80, 8080, PublishHostOnly: true)) with { RealServers = [Elsewhere] })));
+            Publications.Any(
+                Network(Service(new VipPort(VipPort.Tcp, 80, 80, 8080, PublishHostOnly: true)) with { RealServers = [Elsewhere] })));
     }
 
     [Fact]
@@ -72,10 +76,10 @@ public class WaysInTests
     {
         var service = Service() with
         {
-            Fronts = [new VipFront(IPAddress.Parse("192.0.2.9"), VipPort.Tcp, 80, 8080, 65535),
-            new VipFront(IPAddress.Parse("2001:db8::9"), VipPort.Tcp, 80, 8080, 65535)]
+            Fronts = [new VipFront(IPAddress.Parse("192.0.2.9"), VipPort.Tcp, 80, 8080),
+            new VipFront(IPAddress.Parse("2001:db8::9"), VipPort.Tcp, 80, 8080)]
         };
-        Assert.Equal(new VipPort(VipPort.Tcp, 65535, 8080),
-            Assert.Single(Assert.Single(WaysIn.Of(Network(service)).First().Services).Ports));
+        Assert.Equal(new VipPort(VipPort.Tcp, 80, 8080),
+            Assert.Single(Assert.Single(Views(Network(service)).First().Services).Ports));
     }
 }

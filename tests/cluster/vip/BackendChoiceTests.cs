@@ -1,0 +1,74 @@
+using OverlayNet.ClusterTests.Harness;
+using static OverlayNet.ClusterTests.Vip.ServiceCluster;
+
+namespace OverlayNet.ClusterTests.Vip;
+
+/// <summary>Which backends a client gets: by node, and by address family.</summary>
+public sealed class BackendChoiceTests : IDisposable
+{
+    private const string Create = "service create --network app --vip 10.65.0.200 --vip6 fd00:65::200";
+    private readonly ServiceCluster _lab = new();
+
+    public void Dispose() => _lab.Dispose();
+
+    [Theory]
+    [InlineData("nft")]
+    [InlineData("auto")]
+    public void Prefer_local_uses_the_nodes_own_backends_and_the_others_when_there_is_none(string balancer)
+    {
+        _lab.Do($"{Create} --balancer {balancer} --prefer-local --port 8080:80 --port 80/udp web");
+        _lab.Backend("far", _lab.One, "web");
+        var client = _lab.Cluster.Attach("client", _lab.Two, "app").Netns;
+        var sender = _lab.Open(client, "10.65.0.200:80", udp: true);
+        (string Netns, string To)[] clients =
+            [(client, "10.65.0.200:80"), (_lab.Two.Netns, "10.65.0.200:80"), (_lab.Cluster.Outside, $"{_lab.Two.Address}:8080")];
+        AllGet("far");
+
+        _lab.Backend("near", _lab.Two, "web", listen: "0.0.0.0");
+        AllGet("near");
+        Assert.Equal(OutsideAddress, _lab.Ask(clients[2].Netns, clients[2].To)[1]);
+        _lab.Reaches(client, "[fd00:65::200]:80", "far");
+
+        _lab.Do("endpoint rm near");
+        AllGet("far");
+
+        void AllGet(string server)
+        {
+            Follows(sender, server);
+            foreach (var (netns, to) in clients)
+            {
+                _lab.Reaches(netns, to, server);
+                Assert.All(Enumerable.Range(0, 8), _ => Assert.Equal(server, _lab.Ask(netns, to)[0]));
+            }
+        }
+    }
+
+    [Theory]
+    [InlineData("--health tcp")]
+    [InlineData("--balancer nft")]
+    public void A_backend_that_listens_on_IPv4_only_gets_no_IPv6_connections_and_no_AAAA_record(string option)
+    {
+        _lab.Do($"{Create} {option} --port 80 web");
+        _lab.Backend("four", _lab.One, "web", listen: "0.0.0.0");
+        var client = _lab.Cluster.Attach("client", _lab.Two, "app").Netns;
+        _lab.Reaches(client, "10.65.0.200:80", "four");
+        Wait.Until("the name has no IPv6 address", () => Resolve(client, "web", "AAAA") == "");
+        Assert.Equal(("10.65.0.200", ""), (Resolve(client, "web"), Resolve(client, "tasks.web", "AAAA")));
+
+        _lab.Backend("both", _lab.One, "web");
+        _lab.Reaches(client, "[fd00:65::200]:80", "both");
+        Wait.Until("the name has its IPv6 address", () => Resolve(client, "web", "AAAA") == "fd00:65::200");
+        Assert.All(Enumerable.Range(0, 8), _ => Assert.Equal("both", _lab.Ask(client, "[fd00:65::200]:80")[0]));
+        _lab.Reaches(client, "10.65.0.200:80", "four");
+    }
+
+    [Fact]
+    public void A_backend_that_listens_on_IPv6_only_is_checked_there()
+    {
+        _lab.Do($"{Create} --health tcp --port 80 web");
+        var backend = _lab.Cluster.Attach("six", _lab.One, "app", "web");
+        Serve(backend, listen: backend.Address6!);
+        _lab.Reaches(_lab.Two.Netns, "[fd00:65::200]:80", "six");
+        Wait.Until("the name has no IPv4 address", () => Resolve(_lab.Two.Netns, "web.app.overlay.internal") == "");
+    }
+}

@@ -1,0 +1,48 @@
+using OverlayNet.ClusterTests.Harness;
+using static OverlayNet.ClusterTests.Vip.ServiceCluster;
+
+namespace OverlayNet.ClusterTests.Vip;
+
+/// <summary>A node's own processes use services, whatever containers the node has.</summary>
+public sealed class HostClientTests
+{
+    [Fact]
+    public void A_host_without_containers_resolves_and_reaches_services_and_backends_without_an_address_of_the_subnet()
+    {
+        using var lab = new ServiceCluster();
+        lab.Do("service create --network app --vip 10.65.0.200 --vip6 fd00:65::200 --port 80 web");
+        var backend = lab.Backend("web1", lab.One, "web");
+        var host = lab.Two.Netns;
+        foreach (var to in new[] { "10.65.0.200:80", "[fd00:65::200]:80", $"{backend.Address}:80", $"[{backend.Address6}]:80" })
+            lab.Reaches(host, to, "web1");
+        Wait.Until("the name resolves", () => Resolve(host, "web.app.overlay.internal") == "10.65.0.200");
+        Assert.DoesNotContain("10.65.0.", Commands.Run("ip", "-n", lab.Two.NetworkNamespace("app"), "addr").Succeeded().Output
+            .Replace("10.65.0.1/32", "", StringComparison.Ordinal), StringComparison.Ordinal);
+
+        var job = lab.Cluster.Attach("job", lab.Two, "app");
+        var held = lab.Open(host, "10.65.0.200:80");
+        job.Remove();
+        Wait.Until("the node has given up its address", () =>
+            Commands.Run("ip", "-n", lab.Two.NetworkNamespace("app"), "link", "show", "node0").Code != 0);
+        Assert.Equal("web1", Ask(held)[0]);
+        Assert.Equal("web1", lab.Ask(host, "10.65.0.200:80")[0]);
+    }
+
+    [Fact]
+    public void The_setting_limits_the_networks_and_opens_an_internal_one_only_to_the_host()
+    {
+        using var lab = new ServiceCluster("host.networks: [secret]");
+        lab.Do("network create --internal --subnet 10.66.0.0/24 secret");
+        lab.Do("service create --network app --vip 10.65.0.200 --port 80 web");
+        lab.Do("service create --network secret --vip 10.66.0.200 --port 80 db");
+        lab.Backend("web1", lab.One, "web");
+        var db = lab.Backend("db1", lab.One, "db", listen: "0.0.0.0", network: "secret");
+        lab.Reaches(lab.Two.Netns, "10.66.0.200:80", "db1");
+        lab.Reaches(lab.One.Netns, "10.66.0.200:80", "db1");
+        lab.Reaches(lab.One.Netns, "10.65.0.200:80", "web1");
+        Assert.Equal("", lab.Ask(lab.Two.Netns, "10.65.0.200:80")[0]);
+        Assert.Equal("", Resolve(lab.Two.Netns, "web.app.overlay.internal"));
+        db.Exec("ip", "route", "replace", "default", "via", "10.66.0.1").Succeeded();
+        Assert.NotEqual(0, db.Exec("ping", "-c", "1", "-W", "1", lab.Two.Address).Code);
+    }
+}

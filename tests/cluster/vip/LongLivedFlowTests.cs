@@ -1,0 +1,107 @@
+using OverlayNet.ClusterTests.Harness;
+using static OverlayNet.ClusterTests.Vip.ServiceCluster;
+
+namespace OverlayNet.ClusterTests.Vip;
+
+/// <summary>Clients that keep their socket while the service changes.</summary>
+public sealed class LongLivedFlowTests : IDisposable
+{
+    private readonly ServiceCluster _lab = new();
+
+    public void Dispose() => _lab.Dispose();
+
+    [Theory]
+    [InlineData("nft")]
+    [InlineData("auto")]
+    public void Udp_senders_follow_a_recreated_service_a_new_target_and_a_backend_lost_while_the_daemon_was_down(string balancer)
+    {
+        var create = $"service create --network app --vip 10.65.0.200 --vip6 fd00:65::200 --balancer {balancer} --port 5514:514/udp log";
+        var client = _lab.Cluster.Attach("client", _lab.Two, "app");
+        _lab.Do(create);
+        var first = _lab.Backend("first", _lab.One, "log", "514");
+        var outside = _lab.Open(_lab.Cluster.Outside, $"{_lab.Two.Address}:5514", udp: true);
+        System.Net.Sockets.Socket[] senders =
+        [
+            outside, _lab.Open(client.Netns, "10.65.0.200:514", udp: true), _lab.Open(client.Netns, "[fd00:65::200]:514", udp: true),
+            _lab.Open(_lab.Two.Netns, "10.65.0.200:514", udp: true),
+        ];
+        AllFollow("first");
+
+        _lab.Do("service rm --force log");
+        Wait.Until("no sender is answered", () => senders.Count(sender => Ask(sender)[0] != "") == 0);
+        first.Remove();
+        _lab.Do(create);
+        var second = _lab.Backend("second", _lab.One, "log", "514");
+        AllFollow("second");
+
+        _lab.Two.Kill();
+        second.Remove();
+        _lab.Backend("third", _lab.One, "log", "514 515");
+        _lab.Two.Start();
+        AllFollow("third");
+
+        _lab.Do("service update --port 5514:515/udp log");
+        Wait.Until("the published port leads to the new target", () => Ask(outside)[2] == "515");
+
+        void AllFollow(string server) => Array.ForEach(senders, sender => Follows(sender, server));
+    }
+
+    [Fact]
+    public void Tcp_connections_survive_every_update_beyond_the_drain_time()
+    {
+        _lab.Do("service create --network app --vip 10.65.0.200 --drain 1 --port 8080:80 web");
+        _lab.Backend("far", _lab.One, "web");
+        var client = _lab.Cluster.Attach("client", _lab.Two, "app");
+        List<System.Net.Sockets.Socket> held = [];
+        Hold();
+        _lab.Do("service update --balancer nft web");
+        Hold();
+        _lab.Backend("near", _lab.Two, "web");
+        string[] updates =
+        [
+            "--balancer auto", "--prefer-local", "--scheduler sh --affinity 60", "--publish-policy local", "--port 8081:81",
+            "--vip 10.65.0.201", "--port 80 --endpoint-mode dnsrr",
+        ];
+        foreach (var update in updates)
+        {
+            _lab.Do($"service update {update} web");
+            Assert.All(held, connection => Assert.Equal("far", Ask(connection)[0]));
+        }
+        // Deadlines are applied by the comparison that comes every 3 s.
+        Thread.Sleep(TimeSpan.FromSeconds(5));
+        Assert.All(held, connection => Assert.Equal("far", Ask(connection)[0]));
+
+        void Hold()
+        {
+            foreach (var (netns, to) in new[]
+            {
+                (client.Netns, "10.65.0.200:80"), (_lab.Two.Netns, "10.65.0.200:80"), (_lab.Cluster.Outside, $"{_lab.Two.Address}:8080"),
+            })
+            {
+                _lab.Reaches(netns, to, "far");
+                held.Add(_lab.Open(netns, to));
+            }
+        }
+    }
+
+    [Fact]
+    public void A_running_ping_moves_on_and_a_container_detached_without_a_daemon_keeps_no_rules()
+    {
+        _lab.Do("service create --network app --vip 10.65.0.200 --port 80 web");
+        var old = _lab.Backend("old", _lab.One, "web");
+        var client = _lab.Cluster.Attach("client", _lab.Two, "app");
+        var ping = client.Start("ping", "-n", "-i", "0.1", "10.65.0.200").Says("bytes from");
+        var next = _lab.Backend("next", _lab.One, "web");
+        old.Remove();
+        Wait.Until("the ping's entry leads to the new backend",
+            () => client.Exec("cat", "/proc/net/nf_conntrack").Output.Contains($"src={next.Address} ", StringComparison.Ordinal));
+        var answers = ping.Output.Split("bytes from").Length;
+        Wait.Until("the ping is answered", () => ping.Output.Split("bytes from").Length > answers + 3);
+
+        _lab.Two.Kill();
+        _lab.Do("endpoint rm client");
+        File.Delete($"{_lab.Two.State}/snapshot.json");
+        _lab.Two.Start();
+        Wait.Until("the container has no table", () => Commands.AsRootIn(client.Netns, "nft", "list", "tables").Succeeded().Output == "");
+    }
+}

@@ -1,0 +1,116 @@
+using OverlayNet.ClusterTests.Harness;
+using static OverlayNet.ClusterTests.Vip.ServiceCluster;
+
+namespace OverlayNet.ClusterTests.Vip;
+
+/// <summary>Where ports are published, and for whom.</summary>
+public sealed class PublishingTests : IDisposable
+{
+    private readonly ServiceCluster _lab = new();
+
+    private string Outside => _lab.Cluster.Outside;
+
+    public void Dispose() => _lab.Dispose();
+
+    [Fact]
+    public void Addresses_subnets_ranges_and_port_53_are_published_where_they_say()
+    {
+        var (one, two) = (_lab.One.Address, _lab.Two.Address);
+        _lab.Do($"service create --network app --port 127.0.0.1:8080:80 --port {two}:8080:81 --port {one}/32:9000-9001:80-81 a");
+        _lab.Do($"service create --network app --port {one}:8080:80 --port 53:53 --port 53:53/udp --port 10000-30000:10000-30000/udp b");
+        _lab.Backend("a1", _lab.One, "a", "80 81");
+        _lab.Backend("b1", _lab.Two, "b", "53 80 30000");
+        _lab.Reaches(Outside, $"{one}:8080", "b1");
+        _lab.Reaches(Outside, $"{two}:8080", "a1");
+        _lab.Reaches(_lab.Two.Netns, "127.0.0.1:8080", "a1");
+        Assert.Equal(("81", "80"), (_lab.Ask(Outside, $"{two}:8080")[2], _lab.Ask(_lab.Two.Netns, "127.0.0.1:8080")[2]));
+        Assert.Equal(("80", "81"), (_lab.Ask(Outside, $"{one}:9000")[2], _lab.Ask(Outside, $"{one}:9001")[2]));
+        Assert.Equal("", _lab.Ask(Outside, $"{two}:9000")[0]);
+        Assert.Equal("30000", _lab.Ask(Outside, $"{one}:30000", udp: true)[2]);
+        Assert.Equal("b1", _lab.Ask(Outside, $"{one}:53", udp: true)[0]);
+        Assert.NotEqual("", Resolve(_lab.One.Netns, "a.app.overlay.internal"));
+        Assert.Equal("", _lab.Ask(_lab.One.Netns, "127.0.0.53:53")[0]);
+        // A range is one rule, and the ruleset can be saved and loaded again.
+        var saved = Commands.AsRootIn(_lab.One.Netns, "nft", "list", "ruleset").Succeeded().Output;
+        Assert.DoesNotContain("20000", saved, StringComparison.Ordinal);
+        File.WriteAllText($"{_lab.Cluster.Directory}/saved.nft", $"flush ruleset\n{saved}");
+        Commands.AsRootIn(_lab.One.Netns, "nft", "-c", "-f", $"{_lab.Cluster.Directory}/saved.nft").Succeeded();
+    }
+
+    [Fact]
+    public void An_allowlist_stops_other_clients_and_their_udp_flows()
+    {
+        _lab.Do($"service create --network app --port 8080:80 --port 8080:80/udp --allow-from {OutsideAddress} web");
+        _lab.Backend("web1", _lab.One, "web");
+        var port = $"{_lab.One.Address}:8080";
+        _lab.Reaches(Outside, port, "web1");
+        var sender = _lab.Open(Outside, port, udp: true);
+        Follows(sender, "web1");
+        Assert.Equal("", _lab.Ask(_lab.Two.Netns, port)[0]);
+
+        _lab.Do($"service update --allow-from {_lab.Two.Address}/32 web");
+        _lab.Reaches(_lab.Two.Netns, port, "web1");
+        Follows(sender, "");
+        Assert.Equal("", _lab.Ask(Outside, port)[0]);
+        Assert.Equal("web1", _lab.Ask(_lab.One.Netns, "127.0.0.1:8080")[0]);
+    }
+
+    [Fact]
+    public void A_floating_VIP_serves_several_services_without_opening_their_ports_on_the_nodes()
+    {
+        _lab.Do("service create --network app --port 80 web");
+        _lab.Do("service create --network app api");
+        _lab.Backend("web1", _lab.One, "web");
+        _lab.Backend("api1", _lab.Two, "api", "80 81");
+        _lab.Do("vip create --address 192.0.2.100/24 --interface eth0 --vrid 65 --service web --port 80 --port 7000-7001:80-81@api front");
+        _lab.Reaches(Outside, "192.0.2.100:80", "web1");
+        _lab.Reaches(Outside, "192.0.2.100:7001", "api1");
+        Assert.Equal("81", _lab.Ask(Outside, "192.0.2.100:7001")[2]);
+        Assert.All(_lab.Cluster.Nodes, node => Assert.Equal("", _lab.Ask(Outside, $"{node.Address}:7001")[0]));
+        Assert.Contains("7000-7001:80-81@api.app", _lab.Do("export"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Two_services_swap_ports_in_one_apply()
+    {
+        Apply(8001, 8002);
+        _lab.Backend("a1", _lab.One, "a");
+        _lab.Backend("b1", _lab.One, "b");
+        _lab.Reaches(Outside, $"{_lab.Two.Address}:8001", "a1");
+        Apply(8002, 8001);
+        _lab.Reaches(Outside, $"{_lab.Two.Address}:8001", "b1");
+        _lab.Reaches(Outside, $"{_lab.Two.Address}:8002", "a1");
+
+        void Apply(int a, int b)
+        {
+            var file = $"{_lab.Cluster.Directory}/swap.yaml";
+            File.WriteAllText(file, $"services:\n  a: {{network: app, ports: ['{a}:80']}}\n  b: {{network: app, ports: ['{b}:80']}}\n");
+            _lab.Do($"apply -f {file}");
+        }
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public void Replies_leave_by_the_uplink_that_the_request_came_in_on(int reversePathFilter)
+    {
+        var far = _lab.Cluster.AddContainer("far", _lab.One).Netns;
+        Ip(_lab.One.Netns, $"link add second type veth peer name second netns {far}", "addr add 203.0.113.1/24 dev second",
+            "link set second up", "route add default via 203.0.113.254 table 100", "rule add from 203.0.113.1 table 100");
+        Ip(far, "addr add 198.51.100.77/32 dev second", "addr add 203.0.113.254/24 dev second", "link set second up",
+            "route replace 203.0.113.1 dev second src 198.51.100.77");
+        Commands.AsRootIn(_lab.One.Netns, "sysctl", "-qw", $"net.ipv4.conf.all.rp_filter={reversePathFilter}").Succeeded();
+        _lab.Do("service create --network app --port 8080:80 web");
+        _lab.Backend("web1", _lab.One, "web");
+        _lab.Reaches(far, "203.0.113.1:8080", "web1");
+        Assert.Equal("198.51.100.77", _lab.Ask(far, "203.0.113.1:8080")[1]);
+        Assert.Equal("web1", _lab.Ask(Outside, $"{_lab.One.Address}:8080")[0]);
+
+        Ip(_lab.One.Netns, "link del second");
+        Wait.Until("the rules are gone",
+            () => !Commands.Run("ip", "-n", _lab.One.Netns, "rule").Output.Contains("fwmark", StringComparison.Ordinal));
+
+        static void Ip(string netns, params string[] lines) =>
+            Array.ForEach(lines, line => Commands.Run("ip", ["-n", netns, .. line.Split(' ')]).Succeeded());
+    }
+}

@@ -1,0 +1,118 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
+using OverlayNet.ClusterTests.Harness;
+using OverlayNet.Kernel;
+
+namespace OverlayNet.ClusterTests.Vip;
+
+/// <summary>Two nodes with the dual-stack network 'app', and clients and servers that say who answered.</summary>
+public sealed class ServiceCluster : IDisposable
+{
+    /// <summary>What the nodes see of <see cref="Cluster.Outside"/>.</summary>
+    public const string OutsideAddress = "192.0.2.254";
+
+    // Answers TCP lines and UDP datagrams with its name, the client's address and its port.
+    private const string Server = """
+        import socket, sys, threading
+        name, address = sys.argv[1:3]
+        family = socket.AF_INET6 if ':' in address else socket.AF_INET
+        def say(peer, port): return f"{name} {peer[0].removeprefix('::ffff:')} {port}\n".encode()
+        def talk(c, peer, port):
+            try:
+                while c.recv(99): c.sendall(say(peer, port))
+            except OSError: pass
+        def tcp(s, port):
+            while True: threading.Thread(target=talk, args=(*s.accept(), port)).start()
+        def udp(s, port):
+            while True:
+                peer = s.recvfrom(99)[1]
+                s.sendto(say(peer, port), peer)
+        for port in map(int, sys.argv[3:]):
+            for kind, serve in (socket.SOCK_STREAM, tcp), (socket.SOCK_DGRAM, udp):
+                s = socket.socket(family, kind)
+                s.bind((address, port))
+                if serve is tcp: s.listen(99)
+                threading.Thread(target=serve, args=(s, port)).start()
+        print('listening', flush=True)
+        """;
+
+    private readonly List<Socket> _sockets = [];
+
+    public ServiceCluster(params string[] settings)
+    {
+        Cluster = Cluster.Start(2, 4, settings);
+        (One, Two) = (Cluster.Nodes[0], Cluster.Nodes[1]);
+        One.Cli("network", "create", "--subnet", "10.65.0.0/24", "--subnet6", "fd00:65::/64", "app");
+    }
+
+    public Cluster Cluster { get; }
+    public ClusterNode One { get; }
+    public ClusterNode Two { get; }
+
+    public void Dispose()
+    {
+        _sockets.ForEach(socket => socket.Dispose());
+        Cluster.Dispose();
+    }
+
+    /// <summary>Runs a command line without quoted words on the manager.</summary>
+    public string Do(string line) => One.Cli(line.Split(' ')).Output;
+
+    public Container Backend(string name, ClusterNode node, string service, string ports = "80", string listen = "::",
+        string network = "app") => Serve(Cluster.Attach(name, node, network, service), ports, listen);
+
+    public static Container Serve(Container container, string ports = "80", string listen = "::")
+    {
+        container.Start("python3", ["-c", Server, container.Name, listen, .. ports.Split(' ')]).Says("listening");
+        return container;
+    }
+
+    public Socket Open(string netns, string to, bool udp = false)
+    {
+        var target = IPEndPoint.Parse(to);
+        using var inside = NamedNamespaces.OpenPinned(netns);
+        var socket = inside.Run(
+            () => new Socket(target.AddressFamily, udp ? SocketType.Dgram : SocketType.Stream, ProtocolType.Unspecified));
+        _sockets.Add(socket);
+        socket.ReceiveTimeout = udp ? 500 : 5000;
+        using var limit = new CancellationTokenSource(2000);
+        socket.ConnectAsync(target, limit.Token).AsTask().GetAwaiter().GetResult();
+        return socket;
+    }
+
+    /// <returns>The server's name, the address that it sees, and its port; empty texts without an answer.</returns>
+    public static string[] Ask(Socket socket) => Attempt(() =>
+    {
+        var buffer = new byte[99];
+        socket.Send("?"u8);
+        return Encoding.ASCII.GetString(buffer, 0, socket.Receive(buffer)).TrimEnd().Split(' ');
+    });
+
+    /// <inheritdoc cref="Ask(Socket)"/>
+    public string[] Ask(string netns, string to, bool udp = false) => Attempt(() =>
+    {
+        using var socket = Open(netns, to, udp);
+        return Ask(socket);
+    });
+
+    public void Reaches(string netns, string to, string server) =>
+        Wait.Until($"{to} leads to {server}", () => Ask(netns, to)[0] == server);
+
+    public static void Follows(Socket sender, string server) => Wait.Until($"the flow leads to {server}", () => Ask(sender)[0] == server);
+
+    public static string Resolve(string netns, string name, string type = "A") =>
+        Commands.In(netns, "dig", "+short", "+time=2", "+tries=1", "@169.254.53.53", name, type).Output.Trim();
+
+    private static string[] Attempt(Func<string[]> ask)
+    {
+        try
+        {
+            return ask();
+        }
+        catch (Exception e) when (e is SocketException or OperationCanceledException)
+        {
+            return ["", "", ""];
+        }
+    }
+}

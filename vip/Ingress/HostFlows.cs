@@ -1,0 +1,57 @@
+using System.Net;
+using OverlayNet.Kernel;
+using OverlayNet.Kernel.Netlink;
+
+namespace OverlayNet.Vip.Ingress;
+
+/// <summary>
+/// Deletes the host's UDP conntrack entries that disagree with the published ports: those that began before their port was published,
+/// and those of a port that has gone, leads elsewhere, or no longer allows their client.
+/// </summary>
+internal static class HostFlows
+{
+    /// <param name="own">The host's addresses.</param>
+    /// <returns>How many were deleted.</returns>
+    internal static int Sweep(NetworkNamespace netns, IngressHost host, VipConfig config, IEnumerable<HostForward> forwards,
+        HashSet<IPAddress> own)
+    {
+        var ordered = forwards.Where(forward => forward.Ports.Protocol == VipPort.Udp)
+            .OrderByDescending(forward => forward.IsScoped ? forward.Ports.On!.Value.PrefixLength : 0).ToList();
+        // ContainerPorts looks after these.
+        var ofContainers = config.Networks.SelectMany(network => network.Tasks).SelectMany(task => task.Ports)
+            .Where(port => port.Protocol == VipPort.Udp).Select(port => port.Published).ToHashSet();
+        using var conntrack = Conntrack.Open(netns);
+        return conntrack.Delete(conntrack.ListConnectionless().FindAll(flow => flow.Original.Protocol == VipPort.Udp && IsStale(flow)));
+
+        bool IsStale(TrackedFlow flow)
+        {
+            var (source, destination, _, _, port) = flow.Original;
+            var forward = (own.Contains(destination) || IPAddress.IsLoopback(destination))
+                && !host.Reserved.Contains(new IPEndPoint(destination, port))
+                    ? ordered.Find(one => one.Inside.AddressFamily == destination.AddressFamily && one.Ports.Covers(port)
+                        && one.Ports.Covers(destination))
+                    : null;
+            if (forward?.IsScoped != true && ofContainers.Contains(port))
+                return false;
+            if (forward is null)
+                return flow.HasDestinationNat && IsTransit(flow.Reply.Source);
+            return !forward.Target(port).Equals(new IPEndPoint(flow.Reply.Source, flow.Reply.SourcePort))
+                || (forward.Publication.Service.AllowFrom is { Count: > 0 } allowed && !own.Contains(source)
+                    && !allowed.Any(clients => clients.Contains(IsTransit(source) ? destination : source)));
+        }
+
+        bool IsTransit(IPAddress address) => host.TransitRanges.Any(range => range.Contains(address));
+    }
+
+    /// <summary>Deletes all UDP entries of some ports on the host's own addresses.</summary>
+    internal static void Forget(NetworkNamespace netns, NfFamily family, HashSet<ushort> ports)
+    {
+        if (ports.Count == 0)
+            return;
+        var own = new HostSockets(netns, []).Addresses;
+        using var conntrack = Conntrack.Open(netns);
+        conntrack.Delete(conntrack.ListConnectionless().FindAll(flow => flow.Original.Protocol == VipPort.Udp
+            && IngressTables.FamilyOf(flow.Original.Destination) == family && ports.Contains(flow.Original.DestinationPort)
+            && own.Contains(flow.Original.Destination)));
+    }
+}

@@ -1,0 +1,46 @@
+using System.Net;
+using System.Net.Sockets;
+
+namespace OverlayNet.Vip.Ingress;
+
+/// <summary>Ports of the host, in one address family, that lead to a network's uplink.</summary>
+/// <param name="Inside">Where the first of them leads.</param>
+internal sealed record HostForward(PortRange Ports, IPEndPoint Inside, Publication Publication)
+{
+    private static readonly IPNetwork Loopback4 = IPNetwork.Parse("127.0.0.0/8"), Loopback6 = IPNetwork.Parse("::1/128");
+
+    /// <summary>It is on chosen addresses, where it takes precedence over a port on all addresses.</summary>
+    internal bool IsScoped => Publication.Port.On is { PrefixLength: > 0 };
+
+    /// <summary>The part of a port on all addresses that is on the loopback addresses. A process that listens there keeps it.</summary>
+    internal bool IsLoopbackPart => !IsScoped && Ports.On is not null;
+
+    internal static IPNetwork LoopbackOf(AddressFamily family) => family == AddressFamily.InterNetwork ? Loopback4 : Loopback6;
+
+    /// <param name="inside">The address of one family at the network's end of the uplink.</param>
+    internal static IEnumerable<HostForward> Of(Publication publication, IPAddress inside)
+    {
+        var (port, family) = (publication.Port, inside.AddressFamily);
+        if (publication.Inside == 0 || (port.On is { } on && on.BaseAddress.AddressFamily != family)
+            || (port.PublishHostOnly
+                && !publication.Service.RealServers.Any(server => server.Local && server.AddressIn(family) is not null)))
+            return [];
+        IPNetwork?[] scopes = port.On is { PrefixLength: > 0 } ? [port.On] : [null, LoopbackOf(family)];
+        return scopes.Select(scope => new HostForward(new PortRange(port.Protocol, scope, port.Published, port.Count),
+            new IPEndPoint(inside, publication.Inside), publication));
+    }
+
+    /// <summary>The parts that remain without some of its ports.</summary>
+    internal IEnumerable<HostForward> Without(IEnumerable<ushort> held)
+    {
+        int first = Ports.First;
+        foreach (var end in held.Select(port => (int)port).Distinct().Order().Append(Ports.First + Ports.Count))
+        {
+            if (end > first)
+                yield return new HostForward(Ports with { First = (ushort)first, Count = end - first }, Target(first), Publication);
+            first = end + 1;
+        }
+    }
+
+    internal IPEndPoint Target(int port) => new(Inside.Address, Inside.Port + port - Ports.First);
+}

@@ -1,0 +1,82 @@
+using System.Globalization;
+using System.Net;
+using System.Net.Sockets;
+using OverlayNet.Kernel;
+using OverlayNet.Kernel.Netlink;
+
+namespace OverlayNet.Vip.Ingress;
+
+/// <summary>A listening TCP socket, or a UDP socket without a peer.</summary>
+internal readonly record struct Listener(byte Protocol, IPAddress Address, ushort Port, string Inode)
+{
+    private const string Listening = "0A", Unconnected = "07";
+
+    private bool IsOnAllAddresses => Address.Equals(IPAddress.Any) || Address.Equals(IPAddress.IPv6Any);
+
+    /// <summary>From the lines of /proc/net/tcp and its like (proc_net_tcp.rst).</summary>
+    internal static IEnumerable<Listener> Parse(IEnumerable<string> lines, byte protocol)
+    {
+        foreach (var line in lines.Skip(1))
+        {
+            if (line.Split(' ', StringSplitOptions.RemoveEmptyEntries) is not [_, var local, _, var state, _, _, _, _, _, var inode, ..])
+                continue;
+            // Listening sockets come first, and a busy host has very many others.
+            if (protocol == VipPort.Tcp && state != Listening)
+                yield break;
+            if (state is not (Listening or Unconnected) || local.Split(':') is not [{ Length: 8 or 32 } words, var port])
+                continue;
+            // Words of four octets in host (little-endian) order.
+            var address = new IPAddress([.. Convert.FromHexString(words).Chunk(4).SelectMany(word => Enumerable.Reverse(word))]);
+            yield return new Listener(protocol, address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address,
+                ushort.Parse(port, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture), inode);
+        }
+    }
+
+    /// <summary>Whether publishing the ports would take its traffic. One on all IPv6 addresses usually takes IPv4 too.</summary>
+    internal bool IsIn(PortRange ports) => ports.Protocol == Protocol && ports.Covers(Port) && (IsOnAllAddresses
+        ? Address.AddressFamily == AddressFamily.InterNetworkV6 || ports.On?.BaseAddress.AddressFamily != AddressFamily.InterNetworkV6
+        : ports.Covers(Address));
+}
+
+/// <summary>A host's listening sockets and addresses at one moment. Each is read when it is first needed.</summary>
+/// <param name="reserved">See <see cref="IngressHost.Reserved"/>.</param>
+public sealed class HostSockets(NetworkNamespace host, IReadOnlyList<IPEndPoint> reserved)
+{
+    private readonly Dictionary<byte, List<Listener>> _listeners = [];
+
+    internal HashSet<IPAddress> Addresses => field ??= ReadAddresses();
+
+    /// <summary>The process that has one of the ports; null: none has, or they are for addresses that this host does not have.</summary>
+    public static PortHolder? HolderOnThisHost(PortRange ports, IReadOnlyList<IPEndPoint> reserved)
+    {
+        using var host = NetworkNamespace.OpenHost();
+        var sockets = new HostSockets(host, reserved);
+        return sockets.Holding(ports).Take(1).Where(_ => sockets.HasAddressFor(ports)).Select(PortHolder.Of).FirstOrDefault();
+    }
+
+    internal IEnumerable<Listener> Holding(PortRange ports)
+    {
+        if (!_listeners.TryGetValue(ports.Protocol, out var listeners))
+            _listeners[ports.Protocol] = listeners = host.Run(() => ReadListeners(ports.Protocol));
+        return listeners.Where(listener => listener.IsIn(ports));
+    }
+
+    internal bool HasAddressFor(PortRange ports) =>
+        ports.On is not { } on || IPAddress.IsLoopback(on.BaseAddress) || Addresses.Any(on.Contains);
+
+    private List<Listener> ReadListeners(byte protocol)
+    {
+        var path = $"/proc/thread-self/net/{(protocol == VipPort.Tcp ? "tcp" : "udp")}";
+        return
+        [
+            .. new[] { path, path + "6" }.Where(File.Exists).SelectMany(file => Listener.Parse(File.ReadLines(file), protocol))
+                .Where(listener => !reserved.Contains(new IPEndPoint(listener.Address, listener.Port))),
+        ];
+    }
+
+    private HashSet<IPAddress> ReadAddresses()
+    {
+        using var route = NetlinkSocket.Open(NetlinkProtocol.Route, host);
+        return [.. new RouteAddresses(route).Dump().Select(address => address.Address)];
+    }
+}

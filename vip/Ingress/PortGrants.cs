@@ -1,0 +1,61 @@
+using OverlayNet.Kernel.Netlink;
+using OverlayNet.Vip.Balancers;
+
+namespace OverlayNet.Vip.Ingress;
+
+/// <summary>
+/// Decides who has a port of the host: whoever came first. A process that listens on a port keeps it until it ends, because taking its
+/// connections away would be worse than not publishing. A port that is published stays so. Not thread-safe.
+/// </summary>
+internal sealed class PortGrants
+{
+    private const int MaxCachedHolders = 4096;
+    private readonly Dictionary<NfTable, List<PortRange>> _granted = [];
+    private readonly Dictionary<Listener, PortHolder> _holders = [];
+
+    /// <summary>The wanted ports without those that processes hold. Conflicts go to <paramref name="errors"/>.</summary>
+    /// <param name="kernel">Where an earlier daemon's table is; null: there is none.</param>
+    internal List<HostForward> Free(NfTable table, NfTables? kernel, IEnumerable<HostForward> wanted, HostSockets sockets, string network,
+        List<VipError> errors)
+    {
+        var granted = _granted.GetValueOrDefault(table) ?? (kernel is null ? [] : IngressTables.Read(kernel, table));
+        var free = new List<HostForward>();
+        foreach (var forward in wanted)
+        {
+            var held = new List<ushort>();
+            // A floating VIP's ports are its services' alone.
+            foreach (var listener in forward.Publication.IsFloating ? [] : sockets.Holding(forward.Ports))
+            {
+                var isOurs = granted.Exists(ours => ours.Protocol == listener.Protocol && ours.Covers(listener.Port)
+                    && (ours.On == forward.Ports.On || listener.IsIn(ours)) && !(forward.IsLoopbackPart && ours.On is null));
+                if (!isOurs)
+                    held.Add(listener.Port);
+                if (!forward.IsLoopbackPart && sockets.HasAddressFor(forward.Ports) && Problem(HolderOf(listener), isOurs) is { } text
+                    && !errors.Exists(error => error.Message == text))
+                    errors.Add(new VipError(PublishedPorts.Name, network, forward.Publication.Service.Name, "host", text));
+            }
+            free.AddRange(held.Count == 0 ? [forward] : forward.Without(held));
+        }
+        return free;
+    }
+
+    internal void Grant(NfTable table, List<HostForward> forwards) => _granted[table] = forwards.ConvertAll(forward => forward.Ports);
+
+    internal void Revoke(NfTable table) => _granted.Remove(table);
+
+    /// <summary>Docker reports no error for a port that nftables rules have taken, and its container would never be reached.</summary>
+    private static string? Problem(PortHolder holder, bool isOurs) =>
+        !isOurs ? $"{holder}, so the port is not published on this node; stop that process or publish another port"
+        : holder.IsDocker ? $"{holder}, but the service published the port first and gets its traffic; give one of them another port"
+        : null;
+
+    private PortHolder HolderOf(Listener listener)
+    {
+        if (_holders.Count >= MaxCachedHolders)
+            _holders.Clear();
+        // A process may hand its socket to another, as dockerd does to its proxy.
+        return _holders.GetValueOrDefault(listener) is { } known && (known.Process is null || Directory.Exists($"/proc/{known.Process}"))
+            ? known
+            : _holders[listener] = PortHolder.Of(listener);
+    }
+}
