@@ -66,7 +66,8 @@ internal static class Objects
 
     /// <summary>Makes a command update an object with declared options.</summary>
     public static CliCommand Update<T, TRequest>(Shell shell, CliCommand command, string noun, string path, IEnumerable<SpecOption> options,
-        JsonTypeInfo<TRequest> requestType, JsonTypeInfo<T> type, Func<T, string> id, Option<string?>? network = null)
+        JsonTypeInfo<TRequest> requestType, JsonTypeInfo<T> type, Func<T, string> id, Option<string?>? network = null,
+        Func<TRequest, byte[], string?>? warning = null)
         where TRequest : class, new()
     {
         var reference = Reference(noun.Split(' ')[^1].ToUpperInvariant(), noun, path, shell);
@@ -74,9 +75,14 @@ internal static class Objects
             command.Options.Add(network);
         var flags = Flags(shell, command, options, update: true);
         command.Arguments.Add(reference);
-        shell.Action(command, async (parsed, api, cancellation) => shell.WriteId(parsed, await api.PatchAsync(
-            PathOf(path, parsed.GetValue(reference)!, parsed, network), flags.Fill(new TRequest(), parsed), requestType, cancellation),
-            type, id));
+        shell.Action(command, async (parsed, api, cancellation) =>
+        {
+            var request = flags.Fill(new TRequest(), parsed);
+            var body = await api.PatchAsync(PathOf(path, parsed.GetValue(reference)!, parsed, network), request, requestType, cancellation);
+            shell.WriteId(parsed, body, type, id);
+            if (warning?.Invoke(request, body) is { } text)
+                await parsed.InvocationConfiguration.Error.WriteLineAsync($"overlaynet: warning: {text}");
+        });
         return command;
     }
 

@@ -105,14 +105,15 @@ public sealed class ComposeImportTests : ImportFixture
     [InlineData("\"9090:8080\"", "9090:8080", null)]
     [InlineData("\"0.0.0.0:80:80\", \"[::]:80:80\"", "80:80", null)]
     [InlineData("\"3000-3002\"", "", "3000-3002")]
-    [InlineData("\"9090-9091:8080-8081\"", "", "9090-9091:8080-8081")]
+    [InlineData("\"9090-9091:8080-8081\"", "9090-9091:8080-8081", null)]
     [InlineData("\"[::1]:6001:6001/udp\"", "", "[::1]:6001:6001/udp")]
     [InlineData("\"::1:6001:6001\"", "", "[::1]:6001:6001")]
     [InlineData("\"127.0.0.1::80\"", "", "127.0.0.1::80")]
     [InlineData("{host_ip: 127.0.0.1, published: 81, target: 80}", "", "127.0.0.1:81:80")]
     [InlineData("\"8000-9000:80\"", "", "8000-9000:80")]
     [InlineData("\"0:80\"", "", "80")]
-    [InlineData("\"53:5353/udp\"", "", "53:5353/udp")]
+    [InlineData("\"53:5353/udp\"", "53:5353/udp", null)]
+    [InlineData("\"192.0.2.7:80:80\", \"192.0.2.8:80:81\"", "192.0.2.7:80:80 192.0.2.8:80:81", null)]
     [InlineData("80:80/sctp", "", "80:80/sctp")]
     [InlineData("\"80:80\", {published: 81, target: 81, mode: host}", "80:80", "81:81")]
     public async Task Ports_have_all_their_forms(string ports, string moved, string? kept)
@@ -248,15 +249,17 @@ public sealed class ComposeImportTests : ImportFixture
     }
 
     [Theory]
-    [InlineData("'8080:80'", false, "answer on the hosts' IPv4 addresses only")]
-    [InlineData("'[::]:8080:80'", true, "cannot publish on IPv6 alone")]
-    [InlineData("'0.0.0.0:8080:80'", true, "cannot publish on IPv4 alone")]
-    public async Task A_ports_address_families_do_not_change_silently(string port, bool ipv6, string note)
+    [InlineData("8080:80", false, "answer on the hosts' IPv4 addresses only", true)]
+    [InlineData("[::]:8080:80", false, "has no IPv6", false)]
+    [InlineData("[::]:8080:80", true, "", true)]
+    [InlineData("0.0.0.0:8080:80", true, "", true)]
+    public async Task A_ports_address_families_do_not_change_silently(string port, bool ipv6, string note, bool moves)
     {
-        var (output, notes) = await Compose("services: {web: {ports: [" + port + "]}}\nnetworks: {default: {enable_ipv6: " + ipv6 + "}}");
+        var (output, notes) = await Compose("services: {web: {ports: ['" + port + "']}}\nnetworks: {default: {enable_ipv6: "
+            + ipv6 + "}}");
 
         Assert.Contains(note, notes, StringComparison.Ordinal);
-        Assert.Equal(!ipv6, output.Contains("8080:80", StringComparison.Ordinal));
+        Assert.Equal(moves, output.Contains($"\"{port}\"", StringComparison.Ordinal));
     }
 
     [Theory]

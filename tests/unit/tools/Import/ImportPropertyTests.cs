@@ -39,7 +39,7 @@ public sealed class ImportPropertyTests : ImportFixture
             }
             Assert.All(Registry.Current.Services.Values, service => Assert.True(service.Health is null
                 && (service.ForwardsEveryPort() || service.EndpointMode == EndpointMode.Dnsrr)
-                && service.Ports.All(port => port.Published is not (53 or 82 or 5432))));
+                && service.Ports.All(port => port.Published is not (82 or 5432))));
         }
     }
 

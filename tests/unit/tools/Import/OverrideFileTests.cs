@@ -140,9 +140,10 @@ public sealed class OverrideFileTests : ImportFixture
     }
 
     [Theory]
-    [InlineData("53:53/udp", true)]
+    [InlineData("53:53/udp", false)]
+    [InlineData("53-54:53/udp", true)]
     [InlineData("192.0.2.7:53:53/udp", false)]
-    public async Task A_note_says_that_port_53_needs_one_address(string port, bool isNoted)
+    public async Task A_note_says_that_port_53_needs_one_address_if_it_stays_with_docker(string port, bool isNoted)
     {
         var (_, notes) = await Import("compose", Write("shop/compose.yaml", $"services: {{dns: {{ports: [\"{port}\"]}}}}"));
 

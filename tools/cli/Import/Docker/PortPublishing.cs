@@ -1,3 +1,4 @@
+using System.Net;
 using OverlayNet.Contracts;
 
 namespace OverlayNet.Tools.Import.Docker;
@@ -28,10 +29,11 @@ internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnu
                 into.Note(port.Place, $"port {port} of service '{service.Name}' stays with Docker, because {obstacle}",
                     Remedy(port));
         }
-        if (entry is { HasIPv6: false } && moved.Find(port => port.Address != AllIPv4) is { } first && _notedNetworks.Add(entry.Name))
+        if (entry is { HasIPv6: false } && moved.Find(port => port.Address is null or AllIPv6) is { } first
+            && _notedNetworks.Add(entry.Name))
             into.Note(first.Place, $"ports that are published through network '{entry.Name}' answer on the hosts' IPv4 addresses only",
                 "if clients connect over IPv6, enable IPv6 on the network before you apply the file");
-        return (moved, kept, isHostMode && moved.Count > 0);
+        return (moved.ConvertAll(port => port with { Address = ScopeOf(service, port, entry!) }), kept, isHostMode && moved.Count > 0);
     }
 
     private string Remedy(SourcePort port) =>
@@ -44,33 +46,39 @@ internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnu
     private (Service Service, int Port)? Holder(SourcePort port) => (
         from other in foreign
         from used in other.Ports
-        where port.Published?.Contains(used.Published) == true
-            && port.Protocol == (used.Protocol == PortProtocol.Udp ? "udp" : "tcp")
-        select ((Service, int)?)(other, used.Published)).FirstOrDefault();
+        where PortSyntax.Mapping($"{port}", out _)?.Overlaps(used) == true
+        select ((Service, int)?)(other, Math.Max(used.Published, port.Published!.Value.First))).FirstOrDefault();
+
+    /// <summary>The address that the service publishes a port on; null: on all that the network can serve.</summary>
+    private static string? ScopeOf(SourceService service, SourcePort port, ConvertedNetwork entry) => port.IsOnAllAddresses
+        && ((port.Address == AllIPv4 && !entry.HasIPv6) || service.Ports.Any(same => same.IsOnAllAddresses && same.Address != port.Address
+            && (same.Protocol, same.Published, same.Target) == (port.Protocol, port.Published, port.Target)))
+            ? null
+            : port.Address;
 
     private string? Obstacle(SourceService service, SourcePort port, ConvertedNetwork? entry)
     {
         if (Holder(port) is var (holder, number))
             return $"the cluster's service '{holder.Name}' publishes port {number}";
-        if (!port.IsOnAllAddresses)
-            return $"a service cannot publish on {port.Address} alone";
+        if (IPAddress.TryParse(port.Address, out var address) && IPAddress.IsLoopback(address))
+            return $"{port.Address} means this host alone, and a service would publish it on every node";
         if (port.Published is not { } published)
             return "Docker chooses its host port";
-        if (published.Count > 1)
-            return "a service cannot publish a port range";
+        if (published.Count != port.Target.Count)
+            return "Docker chooses its host port from the range";
         if (port.Protocol is not ("tcp" or "udp"))
             return "a service publishes only TCP and UDP ports";
-        if (published.First == DnsPort)
-            return "a service cannot publish port 53";
+        if (PortSyntax.Mapping($"{port}", out var problem) is null)
+            return problem;
         if (entry is null)
             return "the service is only on internal networks";
-        var addresses = service.Ports.Where(same => (same.Protocol, same.Published, same.Target) == (port.Protocol, published, port.Target))
-            .Select(same => same.Address).Distinct().ToList();
-        if (addresses is [AllIPv6] || (addresses is [AllIPv4] && entry.HasIPv6))
-            return $"a service cannot publish on {(port.Address == AllIPv4 ? "IPv4" : "IPv6")} alone";
-        // A service would take the port on every address of every node. IPv4 and IPv6 entries for one mapping are no conflict.
+        if (!entry.HasIPv6 && ScopeOf(service, port, entry)?.Contains(':', StringComparison.Ordinal) == true)
+            return $"network '{entry.Name}' has no IPv6";
+        // Entries for one mapping in IPv4 and in IPv6 are no conflict, and neither are entries on two different addresses.
         return services.Any(other => other.Ports.Any(used => used.Protocol == port.Protocol && used.Published?.Overlaps(published) == true
-            && !(other == service && used.IsOnAllAddresses && used.Published == published && used.Target == port.Target)))
+            && (used.IsOnAllAddresses || port.IsOnAllAddresses || used.Address == port.Address)
+            && !(other == service && used.IsOnAllAddresses == port.IsOnAllAddresses && used.Published == published
+                && used.Target == port.Target)))
             ? $"another entry also publishes port {published}"
             : null;
     }

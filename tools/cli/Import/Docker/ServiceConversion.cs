@@ -52,7 +52,7 @@ internal sealed class ServiceConversion
         {
             var aliases = Aliases(service, network.Name).Take(MaxAliases).ToList();
             ownNames.AddRange(aliases);
-            var ports = (network == entry ? moved.Select(port => $"{port.Published}:{port.TargetSpec}") : targets)
+            var ports = (network == entry ? moved.Select(port => $"{port}") : targets)
                 .Concat(service.Exposed.Except(targets)).Take(MaxPorts).ToList();
             _into.Add("services", _names[service],
             [

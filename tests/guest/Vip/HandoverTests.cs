@@ -1,0 +1,57 @@
+using System.Net.Sockets;
+using OverlayNet.ClusterTests.Vip;
+using OverlayNet.GuestTests.Framework;
+using static OverlayNet.ClusterTests.Vip.ServiceCluster;
+
+namespace OverlayNet.GuestTests.Vip;
+
+/// <summary>Services that IPVS carries, while they change and move between balancers.</summary>
+[Trait(GuestKernel.Needs, GuestKernel.Speed)]
+public sealed class HandoverTests : IDisposable
+{
+    private const string Create = "service create --network app --vip 10.65.0.200 --balancer ipvs --drain 1", Web = "10.65.0.200:80";
+    private readonly ServiceCluster _lab = new();
+
+    public void Dispose() => _lab.Dispose();
+
+    [Fact]
+    public void Tcp_connections_survive_a_change_of_balancer_and_of_ports_and_a_new_VIP_is_warned_of()
+    {
+        _lab.Do($"{Create} --port 80 web");
+        var backend = _lab.Backend("web1", _lab.One, "web");
+        string[] clients = [_lab.Cluster.Attach("client", _lab.Two, "app").Netns, backend.Netns, _lab.One.Netns, _lab.Two.Netns];
+        List<Socket> held = [];
+        foreach (var update in new[] { "--balancer nft", "--balancer ipvs", "--port 81" })
+        {
+            foreach (var client in clients)
+            {
+                _lab.Reaches(client, Web, "web1");
+                held.Add(_lab.Open(client, Web));
+            }
+            _lab.Do($"service update {update} web");
+            // Beyond the drain time and the next comparison.
+            Thread.Sleep(TimeSpan.FromSeconds(5));
+            Assert.All(held, connection => Assert.Equal((update, "web1"), (update, Ask(connection)[0])));
+        }
+        Assert.Equal("", _lab.Ask(clients[0], Web)[0]);
+        Assert.Contains("open connections", _lab.One.TryCli("service", "update", "--vip", "10.65.0.201", "web").Error,
+            StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Prefer_local_moves_new_connections_and_udp_flows_by_family_and_keeps_open_connections()
+    {
+        _lab.Do($"{Create} --vip6 fd00:65::200 --prefer-local --port 80 --port 80/udp web");
+        _lab.Backend("far", _lab.One, "web");
+        var client = _lab.Cluster.Attach("client", _lab.Two, "app").Netns;
+        _lab.Reaches(client, Web, "far");
+        var (held, sender) = (_lab.Open(client, Web), _lab.Open(client, Web, udp: true));
+        Follows(sender, "far");
+
+        _lab.Backend("near", _lab.Two, "web", listen: "0.0.0.0");
+        Follows(sender, "near");
+        _lab.Reaches(client, "[fd00:65::200]:80", "far");
+        Assert.All(Enumerable.Range(0, 8), _ => Assert.Equal("near", _lab.Ask(client, Web)[0]));
+        Assert.Equal("far", Ask(held)[0]);
+    }
+}
