@@ -39,7 +39,12 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
             ClusterDomain = snapshot.ClusterDomain,
             DataCenter = self?.Dc ?? "dc1",
             NodeName = self?.Name ?? "",
-            Networks = [.. _networks.Values.Select(entry => entry.Planned).OrderBy(network => network.Id, StringComparer.Ordinal)],
+            // The host searches them in this order, so a short name prefers a network in which the node has containers.
+            Networks =
+            [
+                .. _networks.Values.Select(entry => entry.Planned).OrderBy(network => snapshot.NodeEndpoint(nodeId, network.Id) is null)
+                    .ThenBy(network => network.Id, StringComparer.Ordinal),
+            ],
             Nodes = PlanNodes(snapshot),
             Sources = PlanSources(snapshot),
             FixedAddresses = fixedAddresses,
@@ -128,8 +133,9 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
                 : service.Aliases,
             Mode = service.EndpointMode == EndpointMode.Vip ? DnsServiceMode.Vip : DnsServiceMode.RoundRobin,
             AllAddresses = service.AllAddresses,
-            VipV4 = IfServed(service.Vip4),
-            VipV6 = IfServed(service.Vip6),
+            VipV4 = service.Vip4,
+            VipV6 = service.Vip6,
+            OnlyFamily = backends.ServedFamilies is [var only] ? only : null,
             Ports =
             [
                 .. service.Ports.Where(port => port.Count == 1).Select(port => new DnsPort(
@@ -141,10 +147,6 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
             Endpoints = members.ConvertAll(member => member.Planned),
             PublishNotReady = service.PublishNotReady,
         });
-
-        // Many clients try only a name's first address, so the name leaves out a VIP that every backend would refuse.
-        IPAddress? IfServed(IPAddress? vip) =>
-            vip is null || backends.ServedFamilies is not [var only] || only == vip.AddressFamily ? vip : null;
     }
 
     /// <param name="service">Null: they are containers without a service.</param>

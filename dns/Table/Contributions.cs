@@ -158,9 +158,9 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
     {
         if (service.Mode == DnsServiceMode.Vip)
         {
-            if (service.VipV4 is { } v4)
+            if (service.VipV4 is { } v4 && (service.OnlyFamily ?? v4.AddressFamily) == v4.AddressFamily)
                 records.AddAddress(v4);
-            if (service.VipV6 is { } v6)
+            if (service.VipV6 is { } v6 && (service.OnlyFamily ?? v6.AddressFamily) == v6.AddressFamily)
                 records.AddAddress(v6);
             return;
         }

@@ -92,11 +92,7 @@ CHECKS = {
 
 # Operations and checks that hit a known bug. Whoever fixes the bug deletes its line.
 OFF_BY_DEFAULT = {
-    'udp-senders': 'A UDP client that keeps its socket is cut off when its service is recreated, its target port changes, '
-                   'or its backend disappears while a daemon is down or after it was drained or set to weight 0.',
-    'endpoint-remove-offline': "A container keeps the balancer's rules if its endpoint is removed while its node's daemon is down.",
     'external-via-second-network': 'With the nft balancer, a container reaches no external backend of a service on its second network.',
-    'weights-rr': 'With --scheduler rr, eBPF honours weights, while nft and published ports ignore them.',
 }
 
 # The host profiles of tools/lib/cluster.sh, and what cannot work on each.

@@ -61,8 +61,9 @@ def zone(model, network):
             names[alias] = {family: [e.addresses[family] for e in preferred] for family in network.families}
     for service in model.services_on(network):
         backends = {family: backend_addresses(model, service, family) for family in network.families}
+        vips = {family: [vip] for family, vip in service.addresses.items() if backends[family] or not any(backends.values())}
         for name in filter(None, [service.name, service.alias]):
-            names[name] = {family: [vip] for family, vip in service.addresses.items()} if service.mode == 'vip' else backends
+            names[name] = vips if service.mode == 'vip' else backends
             names[f'tasks.{name}'] = backends
     return names
 

@@ -74,15 +74,17 @@ def vip_routes(model, external_via_second_network=False):
     """The flag selects the routes to external backends from clients whose default route is on another network, or all others."""
     for service in model.services.values():
         served = {(port.target, port.protocol) for port in service.ports}
-        for client in model.endpoints_on(service.network):
-            if external_via_second_network != (bool(service.external) and model.uplinks(client.container)[0] is not client):
-                continue
+        clients = [(client.container.namespace, client.container.node, client.addresses)
+                   for client in model.endpoints_on(service.network)
+                   if external_via_second_network == (bool(service.external) and model.uplinks(client.container)[0] is not client)]
+        if not external_via_second_network and model.has_host_access(service.network):
+            clients += [(node_namespace(node), node, {}) for node in NODES]
+        for namespace, node, sources in clients:
             for family, address in service.addresses.items():
                 for port in TARGET_PORTS:
                     for protocol in PROTOCOLS:
                         pool = _pool(model, service, family) if not served or (port, protocol) in served else ({}, frozenset())
-                        yield Route('VIP', client.container.namespace, address, port, protocol, port, *pool, service,
-                                    client.container.node, client.addresses[family])
+                        yield Route('VIP', namespace, address, port, protocol, port, *pool, service, node, sources.get(family))
 
 
 def published_routes(model):

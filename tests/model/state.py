@@ -158,6 +158,10 @@ class Model:
         """The container's endpoints that lead outside. The first has the default route."""
         return [e for e in self.endpoints_of(container) if not e.network.internal and family in e.network.families]
 
+    @staticmethod
+    def has_host_access(network):
+        return not network.internal
+
     def has_egress(self, container, family=4):
         return bool(self.uplinks(container, family))
 

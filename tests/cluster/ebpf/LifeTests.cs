@@ -167,20 +167,15 @@ public sealed class LifeTests : IDisposable
         _world.Apply(_world.Network(0, SocketWorld.Service((2, 0), (3, 1))));
         Assert.StartsWith("0.2 ", SocketWorld.AskFrom(unconnected, SocketWorld.Vip4).Answer);
         Assert.StartsWith("0.2 ", SocketWorld.Ask(connected));
-        // With nobody left there is nowhere to go: what is connected stays until there is, or until the deadline.
-        var empty = _world.Config(_world.Network(0, SocketWorld.Service()));
-        Assert.NotNull(_world.Balancer.Apply(empty).NextDue);
-        Assert.StartsWith("0.2 ", SocketWorld.Ask(connected));
         var report = _world.Balancer.Apply(_world.Config(_world.Network(0, SocketWorld.Service((3, 1)))));
-        if (!report.Changes.Any(change => change.What == "1 sockets moved to other backends"))
-            Assert.True(
-                SpinWait.SpinUntil(
-                    () => _world.Balancer.Apply(_world.Config(_world.Network(0, SocketWorld.Service((3, 1))))).Changes.Any(
-                        change => change.What == "1 sockets moved to other backends"), 10_000));
+        Assert.Contains(report.Changes, change => change.What == "1 sockets moved to other backends");
         Assert.StartsWith("0.3 ", SocketWorld.AskFrom(unconnected, SocketWorld.Vip4).Answer);
         Assert.StartsWith("0.3 ", SocketWorld.Ask(connected));
         Assert.StartsWith("0.2 ", SocketWorld.Ask(stream));
         Assert.Equal((1, 1), (Live("e2"), Live("e3")));
+        // With no backend left, the socket is connected to the VIP itself, for the balancer behind. The stream still drains.
+        Assert.NotNull(_world.Balancer.Apply(_world.Config(_world.Network(0, SocketWorld.Service()))).NextDue);
+        Assert.Equal((1, 0), (Live("e2"), Live("e3")));
     }
 
     [Fact]

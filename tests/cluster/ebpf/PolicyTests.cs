@@ -22,7 +22,9 @@ public sealed class PolicyTests : IDisposable
         _world.Container(0, 1).Dispose();
         _world.Apply(_world.Network(0, SocketWorld.Service((2, 0))));
         Assert.Equal(SocketError.ConnectionRefused, Refusal(() => _world.Connect(0, 1, SocketType.Stream, address)));
-        Assert.Equal(SocketError.ConnectionRefused, Refusal(() => _world.Connect(0, 1, SocketType.Dgram, address)));
+        // A sender connects once and keeps its socket, so it is left to the balancer behind, which serves it when there is a backend.
+        using var sender = _world.Connect(0, 1, SocketType.Dgram, address);
+        Assert.Equal((true, 0L), (sender.Connected, _world.Balancer.ReadStatistics(VipConfig.Empty).Sum(row => row.LiveFlows)));
         var socket = _world.Client(0, 1, SocketType.Dgram, address.AddressFamily);
         Assert.Equal(SocketError.ConnectionRefused, Refusal(() => socket.SendTo("hello"u8, new IPEndPoint(address, 80))));
     }

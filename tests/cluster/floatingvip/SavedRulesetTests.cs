@@ -56,7 +56,7 @@ public sealed class SavedRulesetTests : IDisposable
             Commands.In(Holder.Netns, "ip", "addr").Output.Contains("2001:db8:2::101/", StringComparison.Ordinal));
 
         var saved = Nft(Holder, "list", "ruleset");
-        Assert.Contains("udp dport map @fronts", saved, StringComparison.Ordinal);
+        Assert.Contains("udp dport 53 ip daddr 192.0.2.100 fib daddr type local", saved, StringComparison.Ordinal);
         foreach (var ruleset in new[] { saved, Nft(Manager, "list", "ruleset") })
             Assert.Equal((0, ""), TestNamespace.Execute("unshare", ["-n", "nft", "-f", "-"], ruleset));
 

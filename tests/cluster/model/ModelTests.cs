@@ -15,12 +15,12 @@ public sealed class ModelTests(ITestOutputHelper output)
 
     [Fact]
     public void Short_sequences_with_every_operation_agree_with_the_model() =>
-        Run(TimeSpan.FromMinutes(10), "--seed", "9", "--seed", "110", "--seed", "350", "--steps", "40", "--min-count", "1");
+        Run(TimeSpan.FromMinutes(10), "--seed", "37", "--seed", "345", "--seed", "449", "--steps", "40", "--min-count", "1");
 
     [Fact]
     public void Sequences_with_every_Docker_operation_agree_with_the_model()
     {
-        var steps = Run(TimeSpan.FromMinutes(15), "--profile", "docker", "--seed", "17", "--seed", "19", "--steps", "60");
+        var steps = Run(TimeSpan.FromMinutes(15), "--profile", "docker", "--seed", "1", "--seed", "2", "--steps", "60");
         string[] operations =
             ["run", "connect", "restart", "restart-without-manager", "pause", "unpause", "stop-signal", "reload-signal", "network-prune"];
         Assert.All(operations, operation => Assert.Contains($" docker-{operation} ", steps, StringComparison.Ordinal));

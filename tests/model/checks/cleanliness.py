@@ -38,8 +38,9 @@ class Leftovers(Check):
 
     def _needs(self, node, name):
         network = self.model.networks.get(name)
-        return (any(endpoint.container.node == node for endpoint in self.model.endpoints_on(network))
-                or any(service.published for service in self.model.services_on(network)))
+        endpoints = list(self.model.endpoints_on(network))
+        return (any(endpoint.container.node == node for endpoint in endpoints)
+                or (bool(endpoints or list(self.model.services_on(network))) and self.model.has_host_access(network)))
 
     def _known_addresses(self, overlays):
         model = self.model

@@ -52,7 +52,7 @@ internal static class SocketProbe
             NetworkNamespace.RunInNew(() =>
             {
                 using var netns = NetworkNamespace.OpenCurrent();
-                using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
+                using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
                 maps.Netns.Set(netns.Cookie(), NetnsNetworks.From([1]));
                 maps.Frontends.Set(new FrontendKey(Address16.From(Nowhere.Address), 1, 0, 0),
                     new Frontend(0, 0, 0, 0, 0, FrontendFlags.Even));
