@@ -120,8 +120,6 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
             return before;
         // Backends in peer clusters are reachable only through the service VIP.
         var backends = _uncommitted.Restrict(basis.Snapshot.BackendsOf(service, suppressed: basis.Suppressed).Own);
-        if (service.EndpointMode == EndpointMode.Dnsrr)
-            backends = backends.SeenFrom(nodeId);
         var members = PlanEndpoints(backends.All, backends, before?.Members, now);
         if (ReferenceEquals(before?.Source, service) && before.Members.SequenceEqual(members, ReferenceEqualityComparer.Instance))
             return before;
@@ -133,6 +131,9 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
                 : service.Aliases,
             Mode = service.EndpointMode == EndpointMode.Vip ? DnsServiceMode.Vip : DnsServiceMode.RoundRobin,
             AllAddresses = service.AllAddresses,
+            Preferred = service is { PreferLocal: true, EndpointMode: EndpointMode.Dnsrr }
+                ? backends.SeenFrom(nodeId).Eligible.Select(backend => backend.Endpoint.Id).ToHashSet()
+                : null,
             VipV4 = service.Vip4,
             VipV6 = service.Vip6,
             OnlyFamily = backends.ServedFamilies is [var only] ? only : null,

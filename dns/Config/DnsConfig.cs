@@ -96,6 +96,9 @@ public sealed record DnsService
 
     public IPAddress? VipV6 { get; init; }
 
+    /// <summary>The ids of the endpoints that a round-robin name is limited to; null: all. <c>tasks.NAME</c> has the others too.</summary>
+    public IReadOnlySet<string>? Preferred { get; init; }
+
     /// <summary>The only family in which backends listen. The name leaves out the other VIP, for clients that try one address.</summary>
     public System.Net.Sockets.AddressFamily? OnlyFamily { get; init; }
 

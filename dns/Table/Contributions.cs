@@ -167,7 +167,7 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
 
         if (!service.AllAddresses)
             records.Draw();
-        foreach (var (endpoint, weight) in Weighted(service))
+        foreach (var (endpoint, weight) in Weighted(service).Where(one => service.Preferred?.Contains(one.Endpoint.Id) != false))
         {
             foreach (var address in endpoint.ServingAddresses)
                 records.AddAddress(address, weight);

@@ -28,6 +28,8 @@ public sealed class BackendChoiceTests : IDisposable
         AllGet("near");
         Assert.Equal(OutsideAddress, _lab.Ask(clients[2].Netns, clients[2].To)[1]);
         _lab.Reaches(client, "[fd00:65::200]:80", "far");
+        Assert.DoesNotContain("balancer.", Commands.Run("ip", "netns", "exec", _lab.Two.Netns, Path.Combine(Tree.Out, "overlaynet"),
+            "--socket", _lab.Two.Socket, "doctor", "--json", "--state", _lab.Two.State).Output, StringComparison.Ordinal);
 
         _lab.Do("endpoint rm near");
         AllGet("far");
@@ -41,6 +43,15 @@ public sealed class BackendChoiceTests : IDisposable
                 Assert.All(Enumerable.Range(0, 8), _ => Assert.Equal(server, _lab.Ask(netns, to)[0]));
             }
         }
+    }
+
+    [Fact]
+    public void A_round_robin_name_prefers_local_backends_and_tasks_lists_all()
+    {
+        _lab.Do("service create --network app --endpoint-mode dnsrr --prefer-local web");
+        var (far, near) = (_lab.Backend("far", _lab.One, "web"), _lab.Backend("near", _lab.Two, "web"));
+        Wait.Until("tasks has both", () => Resolve(near.Netns, "tasks.web").Split('\n').Length == 2);
+        Assert.Equal((near.Address, far.Address), (Resolve(near.Netns, "web"), Resolve(far.Netns, "web")));
     }
 
     [Theory]

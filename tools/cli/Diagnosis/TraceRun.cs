@@ -139,7 +139,7 @@ internal sealed class TraceRun(NodeView node, Func<string, string, string, Task<
         Endpoint endpoint, Network network, string netns, IPAddress source, IPAddress address, int port, bool udp, bool probe,
         NetworkNamespace client, NamespaceReading inside, NamespaceReading outside, NamespaceReading host, Ruleset? rules)
     {
-        var destination = TraceDestination.Of(node.Snapshot, network.Id, address);
+        var destination = TraceDestination.Of(node.Snapshot, network.Id, address, node.NodeId);
         var hops = new List<TraceHop> { TraceWalk.Target(destination, port) };
         if (destination.Service is { } service)
         {

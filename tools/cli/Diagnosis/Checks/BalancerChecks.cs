@@ -31,7 +31,7 @@ internal static class BalancerChecks
                         continue;
                     foreach (var vip in new[] { service.Vip4, service.Vip6 }.OfType<IPAddress>())
                     {
-                        if (Judge(endpoint, service, TraceDestination.Of(input.Node.Snapshot, network.Network.Id, vip),
+                        if (Judge(endpoint, service, TraceDestination.Of(input.Node.Snapshot, network.Network.Id, vip, input.Node.NodeId),
                             BalancerReading.Of(netns, network.Network, vip)) is { } finding)
                             yield return finding;
                     }
@@ -42,7 +42,7 @@ internal static class BalancerChecks
             {
                 using var around = NamedNamespaces.OpenPinned(network.Netns);
                 foreach (var destination in new[] { service.Vip4, service.Vip6 }.OfType<IPAddress>()
-                    .Select(vip => TraceDestination.Of(input.Node.Snapshot, network.Network.Id, vip)))
+                    .Select(vip => TraceDestination.Of(input.Node.Snapshot, network.Network.Id, vip, input.Node.NodeId)))
                 {
                     if (TraceWalk.Balancer(destination, BalancerReading.OfIpvs(around, destination), "ipvs") is { Ok: false } hop
                         && destination.Backends.Count > 0)

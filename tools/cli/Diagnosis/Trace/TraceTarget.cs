@@ -41,14 +41,16 @@ internal sealed record TraceDestination(IPAddress Address, Service? Service, IRe
     /// <summary>The service's backends in peer clusters.</summary>
     public IReadOnlyList<Backend> InPeers { get; init; } = [];
 
-    public static TraceDestination Of(RegistrySnapshot snapshot, string networkId, IPAddress address)
+    /// <param name="nodeId">The client's node, which a service may prefer.</param>
+    public static TraceDestination Of(RegistrySnapshot snapshot, string networkId, IPAddress address, string nodeId = "")
     {
         if (snapshot.Services.FirstOrDefault(
             service => service.NetworkId == networkId && (address.Equals(service.Vip4) || address.Equals(service.Vip6))) is { } service)
         {
-            var backends = ServiceBackends.Of(snapshot, service);
+            var backends = ServiceBackends.Of(snapshot, service).SeenFrom(nodeId);
             return new TraceDestination(address, service,
-                [.. backends.Eligible.Where(backend => backend.Remote is null).OrderBy(backend => backend.Name, StringComparer.Ordinal)])
+                [.. backends.Eligible.Where(backend => backend.Remote is null && backends.SkippedBy(backend) != address.AddressFamily)
+                    .OrderBy(backend => backend.Name, StringComparer.Ordinal)])
             {
                 InPanic = backends.InPanic,
                 InPeers = [.. backends.All.Where(backend => backend.Remote is not null)],
