@@ -7,11 +7,7 @@ namespace OverlayNet.Vip.Balancers.Ipvs;
 /// <param name="Protocol">IPPROTO_TCP or IPPROTO_UDP, also for services by mark.</param>
 /// <param name="Destinations">By real server, in the configuration's order.</param>
 internal sealed record PlannedService(IpvsService Service, byte Protocol, VipService Owner,
-    IReadOnlyList<(IpvsDestination Destination, RealServer Server)> Destinations)
-{
-    /// <summary>The configuration no longer has it. It takes no new connections, and stays until its open ones end.</summary>
-    internal bool IsRetired { get; init; }
-}
+    IReadOnlyList<(IpvsDestination Destination, RealServer Server)> Destinations);
 
 /// <summary>The director of one network as the configuration wants it. Pure.</summary>
 /// <param name="Services">By the kernel's key.</param>
@@ -79,8 +75,7 @@ internal sealed record IpvsPlan(
                 .. Destinations(key, VipPort.Tcp, key.Port, owner)
                     .Where(one => states.Any(state => state.Destination.Address.Equals(one.Destination.Address)))
                     .Select(one => (one.Destination with { Weight = 0 }, one.Server)),
-            ])
-            { IsRetired = true };
+            ]);
         }
         return this with { Services = services, Addresses = addresses };
 
