@@ -5,6 +5,8 @@ using OverlayNet.Daemon.DnsRedirect;
 using OverlayNet.Daemon.Keeper;
 using OverlayNet.Dns;
 using OverlayNet.Kernel;
+using OverlayNet.Vip;
+using OverlayNet.Vip.Ingress;
 
 namespace OverlayNet.Daemon.Apply;
 
@@ -21,11 +23,11 @@ public sealed record DnsListenAddress(string? NetworkId, string? Netns, IPAddres
 internal sealed partial class DnsListeners(DnsServer server, KeeperClient keeper, DnsRedirects redirects, ILogger logger)
 {
     private const string HostServerError = "another DNS server has port 53 on all of the host's addresses; limit it to its own " +
-        "(dnsmasq: bind-interfaces and listen-address) or set dns.addresses to [], then restart overlaynetd";
+        "(dnsmasq: bind-interfaces and listen-address; see dns.md), or set dns.addresses to [] and restart overlaynetd";
 
     private readonly Dictionary<string, (SafeFileHandle Udp, SafeFileHandle Tcp)> _open = [];
     private readonly Dictionary<string, string> _identities = [];
-    private bool _hostHasServer;
+    private readonly HashSet<string> _leftToHost = [];
 
     /// <summary>These names may stand for other namespaces by now.</summary>
     public void Doubt(IEnumerable<string> namespaces)
@@ -57,8 +59,9 @@ internal sealed partial class DnsListeners(DnsServer server, KeeperClient keeper
         {
             if (_open.ContainsKey(key))
                 continue;
-            // The host's server would not start again if this daemon took the port while that one is stopped.
-            if (listen.Netns is null && _hostHasServer)
+            // The host's server would not start again if this daemon took the port while that one is stopped. Once the port is in use
+            // again, there is nothing to keep free: the server is back on all addresses, or on its own, and then the bind succeeds.
+            if (_leftToHost.Contains(key) && HostServers().Count == 0)
             {
                 errors[listen.Address.ToString()] = HostServerError;
                 continue;
@@ -69,8 +72,9 @@ internal sealed partial class DnsListeners(DnsServer server, KeeperClient keeper
             }
             catch (Exception e) when (e is SocketException or KernelException)
             {
-                _hostHasServer |= listen.Netns is null && IsPortTakenOnAllAddresses();
-                errors[listen.Address.ToString()] = listen.Netns is null && _hostHasServer ? HostServerError : e.Message;
+                if (listen.Netns is null && HostServers().Exists(on => on.Equals(IPAddress.Any) || on.Equals(IPAddress.IPv6Any)))
+                    _leftToHost.Add(key);
+                errors[listen.Address.ToString()] = _leftToHost.Contains(key) ? HostServerError : e.Message;
             }
         }
         DropStrangers();
@@ -141,20 +145,9 @@ internal sealed partial class DnsListeners(DnsServer server, KeeperClient keeper
         return netns.Run(() => DnsSockets.Open(endPoint, freeBind: true));
     }
 
-    private static bool IsPortTakenOnAllAddresses()
-    {
-        using var probe = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
-        try
-        {
-            // A loopback address that no server uses by itself.
-            probe.Bind(new IPEndPoint(IPAddress.Parse("127.53.53.53"), DnsPorts.Standard));
-            return false;
-        }
-        catch (SocketException e)
-        {
-            return e.SocketErrorCode == SocketError.AddressAlreadyInUse;
-        }
-    }
+    /// <summary>The addresses on which other processes of the host have the DNS port.</summary>
+    private List<IPAddress> HostServers() => HostSockets.AddressesOnThisHost(VipPort.Udp, DnsPorts.Standard)
+        .FindAll(address => !_open.ContainsKey(KeyOf(new DnsListenAddress(null, null, address))));
 
     private void Close(string key)
     {

@@ -54,6 +54,14 @@ public sealed class HostSockets(NetworkNamespace host, IReadOnlyList<IPEndPoint>
         return sockets.Holding(ports).Take(1).Where(_ => sockets.HasAddressFor(ports)).Select(PortHolder.Of).FirstOrDefault();
     }
 
+    /// <summary>The addresses on which a port of this host has a listening socket.</summary>
+    public static List<IPAddress> AddressesOnThisHost(byte protocol, ushort port)
+    {
+        using var host = NetworkNamespace.OpenHost();
+        var listeners = host.Run(() => new HostSockets(host, []).ReadListeners(protocol));
+        return [.. listeners.Where(listener => listener.Port == port).Select(listener => listener.Address)];
+    }
+
     internal IEnumerable<Listener> Holding(PortRange ports)
     {
         if (!_listeners.TryGetValue(ports.Protocol, out var listeners))

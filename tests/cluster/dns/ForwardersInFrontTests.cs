@@ -90,7 +90,7 @@ public sealed class ForwardersInFrontTests : IDisposable
         {
             "dnsmasq" => Dnsmasq(),
             "unbound" => Unbound(),
-            _ => SystemdResolved(),
+            _ => Resolved(),
         };
         start.RedirectStandardError = true;
         try
@@ -145,43 +145,18 @@ public sealed class ForwardersInFrontTests : IDisposable
         return new("/usr/sbin/unbound", ["-d", "-c", configuration]);
     }
 
-    /// <summary>
-    /// Without systemd and its bus: a /run of its own, where it reads its configuration, and a user to become. Its package is
-    /// not installed (it would take over /etc/resolv.conf) but unpacked aside.
-    /// </summary>
-    private ProcessStartInfo SystemdResolved()
-    {
-        const string Program = "/var/cache/overlaynet-test/systemd-resolved/lib/systemd/systemd-resolved";
-        if (!File.Exists(Program))
-            throw new InvalidOperationException("systemd-resolved is missing; unpack it with: tools/install-packages test");
-        File.WriteAllText(
-            Path.Combine(_directory, "resolved.conf"),
-            $"""
-            [Resolve]
-            DNS=127.0.0.1:{_port}
-            Domains=~overlay.internal
-            DNSSEC=no
-            LLMNR=no
-            MulticastDNS=no
-            DNSStubListener=no
-            DNSStubListenerExtra=127.0.0.1:{_frontPort}
+    private ProcessStartInfo Resolved() => new("unshare", SystemdResolved.Arguments(_directory,
+        $"""
+        [Resolve]
+        DNS=127.0.0.1:{_port}
+        Domains=~overlay.internal
+        DNSSEC=no
+        LLMNR=no
+        MulticastDNS=no
+        DNSStubListener=no
+        DNSStubListenerExtra=127.0.0.1:{_frontPort}
 
-            """);
-        File.WriteAllText(Path.Combine(_directory, "passwd"),
-            File.ReadAllText("/etc/passwd") + "systemd-resolve:x:64999:64999::/:/usr/sbin/nologin\n");
-        File.WriteAllText(Path.Combine(_directory, "group"), File.ReadAllText("/etc/group") + "systemd-resolve:x:64999:\n");
-        var script =
-            $"""
-            set -e
-            mount --bind {_directory}/passwd /etc/passwd
-            mount --bind {_directory}/group /etc/group
-            mount -t tmpfs none /run
-            mkdir -p /run/systemd/resolved.conf.d
-            cp {_directory}/resolved.conf /run/systemd/resolved.conf.d/
-            exec {Program}
-            """;
-        return new("unshare", ["--mount", "--propagation", "private", "sh", "-c", script]);
-    }
+        """));
 
     private string Dig(string arguments)
     {

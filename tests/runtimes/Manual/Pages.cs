@@ -58,7 +58,14 @@ internal static class Pages
         new("docs/networks.md") { Untyped = [("systemd-nspawn", "takes a machine within the machine: NspawnTests")] },
         new("docs/services.md"),
         new("docs/health.md"),
-        new("docs/dns.md") { Untyped = [("server-template", "takes HAProxy: ProxyTests"), ("proxy_pass", "takes nginx: ProxyTests")] },
+        new("docs/dns.md")
+        {
+            Untyped =
+            [
+                ("server-template", "takes HAProxy: ProxyTests"), ("proxy_pass", "takes nginx: ProxyTests"),
+                ("[Resolve]", "takes systemd-resolved: HostServerTests"), ("bind-dynamic", "takes dnsmasq: HostServerTests"),
+            ],
+        },
         new("docs/doctor.md") { Before = Served },
         new("docs/capture.md")
         {
