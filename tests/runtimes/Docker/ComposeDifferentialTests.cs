@@ -177,13 +177,15 @@ public sealed class ComposeDifferentialTests : IDisposable
                 yield return $"{on} alias {alias}";
             foreach (var (label, value) in Objects(Find(service, "labels")))
                 yield return $"{on} label {label}={value}";
-            foreach (var port in (Find(service, "ports") as YamlSequenceNode ?? []).Select(port => $"{port}".Split(':', '/'))
-                .Where(port => port.Length > 1 && char.IsAsciiDigit(port[1][0])))
+            foreach (var port in (Find(service, "ports") as YamlSequenceNode ?? []).Select(port => $"{port}".Split('/')))
             {
+                if (port[0].Split(':') is not [.. var address, var outer, var inner])
+                    continue;
                 // Compose lists the ports of a range one by one.
-                var (published, target) = (Array.ConvertAll(port[0].Split('-'), int.Parse), port[1].Split('-').Select(int.Parse).First());
+                var (published, target) = (Array.ConvertAll(outer.Split('-'), int.Parse), inner.Split('-').Select(int.Parse).First());
                 for (var number = published[0]; number <= published[^1]; number++)
-                    yield return $"{name} port :{number}:{target + number - published[0]}/{port.ElementAtOrDefault(2) ?? "tcp"}";
+                    yield return $"{name} port {string.Join(':', address).Trim('[', ']')}:{number}:{target + number - published[0]}/" +
+                        (port.ElementAtOrDefault(1) ?? "tcp");
             }
         }
         foreach (var (name, service) in Entries(overridden["services"]))

@@ -62,13 +62,13 @@ public sealed class ComposeImportTests : ImportFixture
             services:
               - name: web
                 network: shop-front
-                ports: ["8080:80", "5353:53/udp", 9000]
+                ports: ["8080:80", "127.0.0.1:9443:443", "5353:53/udp", 9000]
                 all-ports: true
                 aliases: [www]
                 labels: {tier: "front end", team: none}
               - name: web
                 network: shop-back
-                ports: [80, "53/udp", 9000]
+                ports: [80, 443, "53/udp", 9000]
                 all-ports: true
                 labels: {tier: "front end", team: none}
               - name: my_db
@@ -109,7 +109,7 @@ public sealed class ComposeImportTests : ImportFixture
     [InlineData("\"[::1]:6001:6001/udp\"", "", "[::1]:6001:6001/udp")]
     [InlineData("\"::1:6001:6001\"", "", "[::1]:6001:6001")]
     [InlineData("\"127.0.0.1::80\"", "", "127.0.0.1::80")]
-    [InlineData("{host_ip: 127.0.0.1, published: 81, target: 80}", "", "127.0.0.1:81:80")]
+    [InlineData("{host_ip: 127.0.0.1, published: 81, target: 80}", "127.0.0.1:81:80", null)]
     [InlineData("\"8000-9000:80\"", "", "8000-9000:80")]
     [InlineData("\"0:80\"", "", "80")]
     [InlineData("\"53:5353/udp\"", "53:5353/udp", null)]
@@ -126,11 +126,22 @@ public sealed class ComposeImportTests : ImportFixture
     }
 
     [Theory]
+    [InlineData("'127.0.0.1:81:81'", true)]
+    [InlineData("'127.0.0.1:81:81', '80:80'", false)]
+    public async Task Loopback_ports_alone_open_only_on_the_hosts_of_the_containers(string ports, bool isHostMode)
+    {
+        var (written, notes) = await Compose($"services: {{web: {{ports: [{ports}]}}}}");
+
+        Assert.Equal(isHostMode, written.Contains("publish-mode: host", StringComparison.Ordinal));
+        Assert.Equal(!isHostMode, notes.Contains("loopback address of every node", StringComparison.Ordinal));
+    }
+
+    [Theory]
     [InlineData("{ports: [\"443:443\"], networks: [b]}", "shop-a/web 80:80 443:443", "shop-b/web 80 443")]
     [InlineData("{ports: [\"443:443\"], networks: !reset [b]}", "shop-default/web 80:80 443:443")]
     [InlineData("{ports: !reset []}", "shop-a/web")]
     [InlineData("{ports: !reset null}", "shop-a/web")]
-    [InlineData("{ports: !override [\"127.0.0.1:80:80\"]}", "shop-a/web")]
+    [InlineData("{ports: !override [\"127.0.0.1:80:80\"]}", "shop-a/web 127.0.0.1:80:80")]
     [InlineData("{ports: [{published: 80, target: 80}], networks: {a: {aliases: [www]}}}", "shop-a/web www 80:80")]
     [InlineData("{ports: , networks: !override [b]}", "shop-b/web 80:80")]
     [InlineData("!override {image: other}", "shop-default/web")]

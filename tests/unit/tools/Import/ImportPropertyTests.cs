@@ -1,3 +1,4 @@
+using System.Net;
 using System.Text.Json;
 using OverlayNet.Contracts;
 
@@ -39,7 +40,8 @@ public sealed class ImportPropertyTests : ImportFixture
             }
             Assert.All(Registry.Current.Services.Values, service => Assert.True(service.Health is null
                 && (service.ForwardsEveryPort() || service.EndpointMode == EndpointMode.Dnsrr)
-                && service.Ports.All(port => port.Published is not (82 or 5432))));
+                && service.Ports.All(port => port.Published is not (82 or 5432)
+                    || (port.On is { } on && IPAddress.IsLoopback(on.BaseAddress)))));
         }
     }
 

@@ -120,6 +120,21 @@ public sealed class KeepalivedImportTests
                 word => import.Notes.Any(note => note.Message.Contains(word, StringComparison.Ordinal))));
     }
 
+    [Theory]
+    [InlineData("10.0.0.1", "ports: [80, \"443@https\", \"53/udp@dns\"]", "ports: [443]")]
+    [InlineData("10.0.0.1\n10.0.0.2", "ports: [\"10.0.0.1:80:80\"]", "ports: [\"10.0.0.1:53:53/udp\"]")]
+    public void Several_virtual_servers_answer_only_on_their_own_address(string addresses, string expected, string also)
+    {
+        static string Server(int port, string protocol) =>
+            $"virtual_server 10.0.0.1 {port} {{\nprotocol {protocol}\nreal_server 10.1.0.1 {port} {{\n}}\n}}\n";
+        var written = Written(Import(("host",
+            $"vrrp_instance a {{\ninterface eth0\nvirtual_router_id 1\nvirtual_ipaddress {{\n{addresses}\n}}\n}}\n"
+            + Server(80, "TCP") + Server(443, "TCP") + Server(53, "UDP"))));
+
+        Assert.All([expected, also], text => Assert.Contains(text, written, StringComparison.Ordinal));
+        Assert.DoesNotContain("\"80:80", written, StringComparison.Ordinal);
+    }
+
     [Fact]
     public void Parameters_conditions_sequences_and_lists_are_written_out()
     {

@@ -7,9 +7,9 @@ public sealed class OverrideFileTests : ImportFixture
 {
     private const string Project = """
         services:
-          web: {ports: ["80:80", "127.0.0.1:9000:9000"], networks: [default, "no"], labels: ["overlaynet.service=old$$x"]}
+          web: {ports: ["80:80", "127.0.0.1::9000"], networks: [default, "no"], labels: ["overlaynet.service=old$$x"]}
           api: {ports: ["81:80"]}
-          db: {ports: ["5432:5432"], networks: ["no"]}
+          db: {ports: ["5432"], networks: ["no"]}
         networks:
           "no": {driver_opts: {com.docker.network.bridge.host_binding_ipv4: 127.0.0.1}}
         """;
@@ -29,7 +29,7 @@ public sealed class OverrideFileTests : ImportFixture
               "web":
                 labels:
                   overlaynet.service: "web,old$$x"
-                ports: !override ["127.0.0.1:9000:9000"]
+                ports: !override ["127.0.0.1::9000"]
               "api":
                 labels:
                   overlaynet.service: "api"
@@ -37,7 +37,7 @@ public sealed class OverrideFileTests : ImportFixture
               "db":
                 labels:
                   overlaynet.service: "db"
-                ports: !override ["127.0.0.1:5432:5432"]
+                ports: !override ["127.0.0.1::5432"]
             networks:
               "no": !override
                 name: "${COMPOSE_PROJECT_NAME}-no"
@@ -76,8 +76,8 @@ public sealed class OverrideFileTests : ImportFixture
 
         var (output, notes) = await Import("compose", file, "--override", Override, "--docker", docker.Socket);
 
-        Assert.DoesNotContain("80:80", output, StringComparison.Ordinal);
-        Assert.Contains("ports: !override [\"127.0.0.1:80:80\"]", File.ReadAllText(Override), StringComparison.Ordinal);
+        Assert.Contains("ports: [\"127.0.0.1:80:80\"]", output, StringComparison.Ordinal);
+        Assert.Contains("ports: !reset []", File.ReadAllText(Override), StringComparison.Ordinal);
         Assert.Contains("docker network rm edge", notes, StringComparison.Ordinal);
         Assert.Equal(1, (await TryImport("compose", file, "--docker", PathOf("absent.sock"))).Code);
     }

@@ -17,7 +17,8 @@ internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnu
     {
         var obstacles = service.Ports.Select(port => (Port: port, Obstacle: Obstacle(service, port, entry))).ToList();
         // A service has one mode for all its ports, and needs a service VIP to publish them on every node.
-        var isHostMode = service.IsDnsrr || obstacles.TrueForAll(one => one.Obstacle is not null || one.Port.IsHostMode);
+        var isHostMode = service.IsDnsrr
+            || obstacles.TrueForAll(one => one.Obstacle is not null || one.Port.IsHostMode || IsLoopback(one.Port));
         var (moved, kept) = (new List<SourcePort>(), new List<SourcePort>());
         foreach (var (port, found) in obstacles)
         {
@@ -29,12 +30,18 @@ internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnu
                 into.Note(port.Place, $"port {port} of service '{service.Name}' stays with Docker, because {obstacle}",
                     Remedy(port));
         }
+        foreach (var port in moved.Where(port => !isHostMode && IsLoopback(port)))
+            into.Note(port.Place, $"port {port} of service '{service.Name}' answers on the loopback address of every node",
+                "to reach one particular container, use its own name or address from the host");
         if (entry is { HasIPv6: false } && moved.Find(port => port.Address is null or AllIPv6) is { } first
             && _notedNetworks.Add(entry.Name))
             into.Note(first.Place, $"ports that are published through network '{entry.Name}' answer on the hosts' IPv4 addresses only",
                 "if clients connect over IPv6, enable IPv6 on the network before you apply the file");
         return (moved.ConvertAll(port => port with { Address = ScopeOf(service, port, entry!) }), kept, isHostMode && moved.Count > 0);
     }
+
+    /// <summary>Such a port is meant for the container's own host, as one in host mode is.</summary>
+    private static bool IsLoopback(SourcePort port) => IPAddress.TryParse(port.Address, out var address) && IPAddress.IsLoopback(address);
 
     private string Remedy(SourcePort port) =>
         Holder(port) is not null ? "choose another host port: that service gets this port's traffic on every node"
@@ -60,8 +67,6 @@ internal sealed class PortPublishing(IReadOnlyList<SourceService> services, IEnu
     {
         if (Holder(port) is var (holder, number))
             return $"the cluster's service '{holder.Name}' publishes port {number}";
-        if (IPAddress.TryParse(port.Address, out var address) && IPAddress.IsLoopback(address))
-            return $"{port.Address} means this host alone, and a service would publish it on every node";
         if (port.Published is not { } published)
             return "Docker chooses its host port";
         if (published.Count != port.Target.Count)

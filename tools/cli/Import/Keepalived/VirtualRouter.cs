@@ -26,6 +26,8 @@ internal sealed class VirtualRouter
         "garp_master_refresh",
     ];
 
+    private readonly List<string> _ports = [];
+    private (string Service, string Network)? _front;
     private readonly List<string> _excluded = [], _priorities = [],
         _tracks = [], _notify = [], _partners = [], _sources = [], _routes = [], _rules = [];
     private readonly List<Setting?> _more = [];
@@ -44,8 +46,16 @@ internal sealed class VirtualRouter
     /// <summary>With their prefixes.</summary>
     public List<string> Addresses { get; } = [];
 
-    /// <summary>The one service that answers at the addresses, and its port there; null: the addresses are the holder's own.</summary>
-    public (string Service, string Network, string Port)? Front { get; set; }
+    /// <summary>Makes a service answer on a port of the addresses. The first service is the floating VIP's own.</summary>
+    public void Forward(string service, string network, string port)
+    {
+        _front ??= (service, network);
+        _ports.Add(service == _front.Value.Service ? port : $"{port}@{service}");
+    }
+
+    /// <summary>Whether all its advertised addresses are among these.</summary>
+    public bool IsWithin(IReadOnlySet<IPAddress> addresses) =>
+        Addresses.Count > 0 && Addresses.TrueForAll(text => IPAddress.TryParse(text.Split('/')[0], out var own) && addresses.Contains(own));
 
     public bool IsSame(VirtualRouter other) =>
         Vrid == other.Vrid && Interface == other.Interface && (Name == other.Name || Addresses.Intersect(other.Addresses).Any());
@@ -115,9 +125,9 @@ internal sealed class VirtualRouter
         Imported.Several("rules", _rules),
         // Hosts whose files have been read become nodes, which know each other.
         Imported.Several("partners", _partners.Except(_sources)),
-        Imported.One("service", Front?.Service),
-        Imported.One("network", Front?.Network),
-        Front is { } front ? new Setting("ports", Several: [front.Port]) : null,
+        Imported.One("service", _front?.Service),
+        Imported.One("network", _front?.Network),
+        Imported.Several("ports", _ports),
     ];
 
     private void ReadAddresses(Statement instance, Imported into)

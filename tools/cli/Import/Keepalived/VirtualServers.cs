@@ -37,7 +37,10 @@ internal sealed class VirtualServers(Imported into, string? network)
     private readonly HashSet<string> _seen = [];
 
     /// <summary>A service, and an address that it is to answer at.</summary>
-    private sealed record Front(Place Place, string Name, string Port, bool IsUdp, IPAddress Address, List<Setting?> Settings);
+    private sealed record Front(Place Place, string Name, string Port, bool IsUdp, IPAddress Address, List<Setting?> Settings)
+    {
+        public string Spec => IsUdp ? $"{Port}/udp" : Port;
+    }
 
     public void Read(Statement tree)
     {
@@ -67,37 +70,48 @@ internal sealed class VirtualServers(Imported into, string? network)
                 [_fronts.Any(front => front.Address.AddressFamily == AddressFamily.InterNetworkV6)
                     ? new Setting("subnet6", OwnSubnet6)
                     : null]);
-        var published = new HashSet<(string, bool)>();
+        var taken = new HashSet<(IPAddress, string)>();
         foreach (var service in _fronts.GroupBy(front => front.Name))
         {
             var first = service.First();
-            var protocol = first.IsUdp ? "/udp" : "";
-            var port = $"{first.Port}{protocol}";
-            var router = routers.FirstOrDefault(router => router.Has(first.Address));
-            if (router is { Addresses.Count: 1 } && service.Count() == 1 && _fronts.Count(front => router.Has(front.Address)) == 1)
-                router.Front = (first.Name, network ?? OwnNetwork, port);
-            else if (first.Port == "0")
+            if (first.Port == "0")
                 into.Note(first.Place, $"publishing all ports of {first.Address} is not supported",
                     "list each port, for example 'ports: [\"80:80\"]'");
-            else if (published.Add((first.Port, first.IsUdp)))
-            {
-                // Every node answers there at each of its addresses, those of floating VIPs among them.
-                port = $"{first.Port}:{port}";
-                if (router is null)
-                    into.Note(first.Place, $"no vrrp_instance has {first.Address}, the address of this virtual server",
-                        $"port {first.Port} is published on the nodes' own addresses; to serve {first.Address}, " +
-                            $"create a floating VIP with 'service: {first.Name}'");
-            }
-            else
-            {
-                into.Note(first.Place, $"port {port} is already published by another service",
-                    $"create a separate floating VIP for {first.Address} with 'service: {first.Name}' and 'ports: [{port}]'");
-            }
             into.Add("services", first.Name,
-                [new("network", network ?? OwnNetwork), first.Port == "0" ? null : new Setting("ports", Several: [port]),
-                    .. first.Settings]);
+            [
+                new("network", network ?? OwnNetwork),
+                first.Port == "0" ? null : new Setting("ports", Several: Publish([.. service.Where(IsFree)], routers) ?? [first.Spec]),
+                .. first.Settings,
+            ]);
+        }
+
+        bool IsFree(Front front)
+        {
+            if (taken.Add((front.Address, front.Spec)))
+                return true;
+            into.Note(front.Place, $"port {front.Spec} of {front.Address} belongs to an earlier virtual server", "remove one of the two");
+            return false;
         }
     }
+
+    /// <summary>Puts one service behind the floating VIPs on all of whose addresses it answers.</summary>
+    /// <returns>The published ports for its other addresses; null: it has none.</returns>
+    private List<string>? Publish(List<Front> service, IReadOnlyList<VirtualRouter> routers)
+    {
+        if (service is not [var first, ..])
+            return null;
+        var addresses = service.Select(front => front.Address).ToHashSet();
+        var whole = routers.Where(router => router.IsWithin(addresses)
+            && !_fronts.Exists(other => other.Name != first.Name && other.Spec == first.Spec && router.Has(other.Address))).ToList();
+        whole.ForEach(router => router.Forward(first.Name, network ?? OwnNetwork, first.Spec));
+        var others = service.FindAll(front => !whole.Exists(router => router.Has(front.Address)));
+        if (others.Find(front => !routers.Any(router => router.Has(front.Address))) is { } alone)
+            into.Note(alone.Place, $"no vrrp_instance has {alone.Address}, the address of this virtual server",
+                $"port {alone.Port} answers on the nodes that have this address; to move it between nodes, create a floating VIP");
+        return others.Count == 0 ? null : others.ConvertAll(front => $"{Host(front.Address)}:{front.Port}:{front.Spec}");
+    }
+
+    private static string Host(IPAddress address) => address.AddressFamily == AddressFamily.InterNetworkV6 ? $"[{address}]" : $"{address}";
 
     private void Read(Statement server, Statement tree, bool isUdp)
     {
@@ -153,8 +167,7 @@ internal sealed class VirtualServers(Imported into, string? network)
             return null;
         }
         var port = server.Words.Count > 2 && server.Words[2] != "0" ? $":{server.Words[2]}" : "";
-        var host = address.AddressFamily == AddressFamily.InterNetworkV6 ? $"[{address}]" : address.ToString();
-        return $"{host}{port}{(server.Last("weight")?.Value is { } weight and not "1" ? $",weight={weight}" : "")}";
+        return $"{Host(address)}{port}{(server.Last("weight")?.Value is { } weight and not "1" ? $",weight={weight}" : "")}";
     }
 
     private void Remarks(Statement server, List<Statement> backends)
