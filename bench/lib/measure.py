@@ -17,7 +17,7 @@ import time
 RUNS = "/run/overlaynet-clusters"
 
 
-def report(benchmark, figures):
+def report(benchmark: str, figures: dict[str, float]) -> None:
     """Prints figures by their names."""
     if "--json" in sys.argv:
         print(json.dumps({"benchmark": benchmark, **figures}))
@@ -96,7 +96,7 @@ class Node:
     def post(self, path, body):
         return self.request("POST", path, body)
 
-    def patch(self, path, body):
+    def patch(self, path: str, body: object) -> object:
         return self.request("PATCH", path, body)
 
     def weights(self, endpoint):
@@ -113,7 +113,7 @@ class Node:
         with open(f"{self.cluster.directory}/nodes/{self.number}/daemon.pid") as file:
             return int(file.read())
 
-    def spent(self):
+    def spent(self) -> float:
         return spent(self.pid)
 
     def cli(self, *words):
