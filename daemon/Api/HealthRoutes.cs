@@ -74,6 +74,7 @@ internal static class HealthRoutes
                 Held = backends.IsForced(backend)
                     ? "panic mode: too few backends pass their health checks, so all backends receive traffic"
                     : views?.Held(backend.Id),
+                MissingIpVersion = backend.MissingIpVersion == 0 ? null : backend.MissingIpVersion,
             })],
             Default.ListBackendReport);
     }

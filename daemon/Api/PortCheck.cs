@@ -25,7 +25,7 @@ internal static class PortCheck
                 continue;
             var protocol = port.Protocol == PortProtocol.Tcp ? VipPort.Tcp : VipPort.Udp;
             if (call.Manager.PortHolder?.Invoke(new PortRange(protocol, port.On, (ushort)port.Published, port.Count)) is { } holder)
-                throw Refuse.Conflict("port-held", "ports", port.Spec(), $"on this manager, {holder}",
+                throw Refuse.Conflict("port-held", "ports", port.Mapping(), $"on this manager, {holder}",
                     "publish another port or only one address (--port ADDRESS:PUB:TARGET), or stop the process that uses the port");
         }
     }

@@ -38,6 +38,9 @@ public sealed record ServicePort
     public string Spec() => $"{Name}{(Name is null ? "" : "=")}{(Published == 0 ? "" : $"{PublishedSpec()}:")}"
         + $"{PortText.Range(Target, Count)}{(Protocol == PortProtocol.Udp ? "/udp" : "")}";
 
+    /// <summary>The published and the target ports, as the <c>value</c> of an error has them.</summary>
+    public string Mapping() => $"{PublishedSpec()}:{PortText.Range(Target, Count)}";
+
     /// <summary>The address, if there is one, and the published ports.</summary>
     public string PublishedSpec() => (On is { } on ? $"{PortText.Scope(on)}:" : "") + PortText.Range(Published, Count);
 

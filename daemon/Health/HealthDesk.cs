@@ -108,7 +108,7 @@ internal sealed partial class HealthDesk : IHealthViews, IAsyncDisposable
             .Max();
         var passed = _time.GetUtcNow().ToUnixTimeMilliseconds() - endpoint.StateSinceUnixMs >= drainSeconds * 1000L;
         var concerned = snapshot.Nodes.Values
-            .Where(node => node.State == NodeState.Ready && LocalNetworks.IsOn(snapshot, node.Id, snapshot.Networks[endpoint.NetworkId]))
+            .Where(node => node.State == NodeState.Ready && LocalNetworks.Builds(snapshot, node.Id, snapshot.Networks[endpoint.NetworkId]))
             .ToList();
         var lags = _registry.Heartbeats.NodeLags().ToDictionary(lag => lag.Name, lag => lag.AppliedRevision);
         lock (_gate)

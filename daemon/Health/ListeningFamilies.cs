@@ -30,7 +30,7 @@ internal sealed class ListeningFamilies(string nodeId, TimeProvider time)
         var now = time.GetTimestamp();
         var backends = snapshot.BackendsOn(nodeId)
             .Where(backend => backend is { ServiceId: not null, Address4: not null, Address6: not null, Endpoint.Netns.Length: > 0 })
-                .ToList();
+            .ToList();
         _readings = backends.ToDictionary(backend => backend.Id, backend => _readings.GetValueOrDefault(backend.Id) ?? new Reading(now));
         var due = backends.FindAll(backend => _readings[backend.Id] is var last
             && (last.At is not { } at || time.GetElapsedTime(at) >= (IsNew(last) ? Often : Seldom)));

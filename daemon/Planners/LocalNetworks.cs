@@ -14,7 +14,11 @@ public static class LocalNetworks
 
     /// <summary>All that it builds: every node also answers published ports, whatever runs there.</summary>
     public static IEnumerable<Network> WithIngress(Snapshot snapshot, string nodeId) =>
-        snapshot.Networks.Values.Where(network => IsOn(snapshot, nodeId, network) || IsHostClient(snapshot, nodeId, network));
+        snapshot.Networks.Values.Where(network => Builds(snapshot, nodeId, network));
+
+    /// <summary>Whether the node has the network, and so may have clients of its services.</summary>
+    public static bool Builds(Snapshot snapshot, string nodeId, Network network) =>
+        IsOn(snapshot, nodeId, network) || IsHostClient(snapshot, nodeId, network);
 
     /// <summary>Whether the host's processes reach the network's addresses. The host tells networks apart by address only.</summary>
     public static bool HasHostAccess(Snapshot snapshot, string nodeId, Network network)

@@ -337,7 +337,7 @@ internal sealed class NetworkView
         ReferenceEquals(a, b)
         || (a.Id == b.Id && a.Name == b.Name && a.Weight == b.Weight
             && a.State == b.State && a.Eighths == b.Eighths
-        && a.Skips == b.Skips && a.Node == b.Node && a.Port == b.Port
+            && a.Skips == b.Skips && a.Node == b.Node && a.Port == b.Port
             && a.IsNameProvisional == b.IsNameProvisional
             && ListDiff.SameItems(a.Addresses, b.Addresses, Equals)
             && ListDiff.SameItems(a.Aliases, b.Aliases, string.Equals));

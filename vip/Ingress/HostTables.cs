@@ -35,7 +35,10 @@ internal sealed class HostTables(IngressHost host)
         foreach (var wanted in tables.Where(table => !config.Settled.Contains(table.Network.Vni) || generation != _generation))
         {
             var name = NameOf(wanted);
-            var free = _grants.Free(name, there.Contains(name) ? nft : null, wanted.Forwards, sockets, wanted.Network.Name, errors);
+            // A table that this process has not written is an earlier daemon's.
+            var granted = _written.GetValueOrDefault(name)?.ConvertAll(forward => forward.Ports)
+                ?? (there.Contains(name) ? IngressTables.Read(nft, name) : []);
+            var free = _grants.Free(granted, wanted.Forwards, sockets, wanted.Network.Name, errors);
             var table = new IngressTables(host, wanted.Inside).Build(wanted.Network.Vni, free);
             var differs = !table.IsIn(nft);
             if (differs)
@@ -47,7 +50,6 @@ internal sealed class HostTables(IngressHost host)
                 _sweptWith = null;
                 table.Replace(nft);
             }
-            _grants.Grant(name, free);
             _written[name] = free;
         }
         var names = tables.Select(NameOf).ToHashSet();
@@ -65,7 +67,6 @@ internal sealed class HostTables(IngressHost host)
         foreach (var table in _written.Keys.Except(names).ToList())
         {
             _written.Remove(table);
-            _grants.Revoke(table);
             _sweptWith = null;
         }
         SweepFlows(config, netns, sockets, changes);

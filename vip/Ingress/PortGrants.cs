@@ -1,4 +1,3 @@
-using OverlayNet.Kernel.Netlink;
 using OverlayNet.Vip.Balancers;
 
 namespace OverlayNet.Vip.Ingress;
@@ -10,15 +9,13 @@ namespace OverlayNet.Vip.Ingress;
 internal sealed class PortGrants
 {
     private const int MaxCachedHolders = 4096;
-    private readonly Dictionary<NfTable, List<PortRange>> _granted = [];
     private readonly Dictionary<Listener, PortHolder> _holders = [];
 
     /// <summary>The wanted ports without those that processes hold. Conflicts go to <paramref name="errors"/>.</summary>
-    /// <param name="kernel">Where an earlier daemon's table is; null: there is none.</param>
-    internal List<HostForward> Free(NfTable table, NfTables? kernel, IEnumerable<HostForward> wanted, HostSockets sockets, string network,
+    /// <param name="granted">What the network has published so far.</param>
+    internal List<HostForward> Free(List<PortRange> granted, IEnumerable<HostForward> wanted, HostSockets sockets, string network,
         List<VipError> errors)
     {
-        var granted = _granted.GetValueOrDefault(table) ?? (kernel is null ? [] : IngressTables.Read(kernel, table));
         var free = new List<HostForward>();
         foreach (var forward in wanted)
         {
@@ -38,10 +35,6 @@ internal sealed class PortGrants
         }
         return free;
     }
-
-    internal void Grant(NfTable table, List<HostForward> forwards) => _granted[table] = forwards.ConvertAll(forward => forward.Ports);
-
-    internal void Revoke(NfTable table) => _granted.Remove(table);
 
     /// <summary>Docker reports no error for a port that nftables rules have taken, and its container would never be reached.</summary>
     private static string? Problem(PortHolder holder, bool isOurs) =>

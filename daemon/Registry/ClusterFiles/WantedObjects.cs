@@ -54,11 +54,14 @@ internal static class WantedObjects
             Network = service is null ? null : snapshot.Networks[service.NetworkId].Name,
         }) with
         {
-            Ports = vip.Ports.Count == 0 ? null : [.. vip.Ports.Select(port => port.Spec()
-                + (snapshot.Services.GetValueOrDefault(port.ServiceId ?? "") is { } own
-                    ? $"@{own.Name}.{snapshot.Networks[own.NetworkId].Name}"
-                    : ""))],
+            Ports = vip.Ports.Select(PortOf).OfType<string>().ToList() is { Count: > 0 } ports ? ports : null,
         };
+
+        // A port whose own service was removed forwards nothing. Without its name, it would lead to the floating VIP's service.
+        string? PortOf(FloatingVipPort port) => port.ServiceId is null ? port.Spec()
+            : snapshot.Services.GetValueOrDefault(port.ServiceId) is { } own
+                ? $"{port.Spec()}@{own.Name}.{snapshot.Networks[own.NetworkId].Name}"
+                : null;
     }
 
     /// <summary>A request as an update of an existing object: it resets every setting that the request omits.</summary>

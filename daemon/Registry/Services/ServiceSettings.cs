@@ -73,7 +73,7 @@ internal static class ServiceSettings
                 "use --endpoint-mode dnsrr, or --all-addresses=false");
         if (service.EndpointMode == EndpointMode.Dnsrr
             && service.Ports.FirstOrDefault(p => p.Published != 0 && p.Mode == PublishMode.Ingress) is { } port)
-            throw Refuse.Invalid("publish-needs-vip", "ports", port.Spec(),
+            throw Refuse.Invalid("publish-needs-vip", "ports", port.Mapping(),
                 "a service in endpoint mode dnsrr cannot publish a port on every node",
                 "use --endpoint-mode vip, or --publish-mode host");
     }
@@ -81,7 +81,7 @@ internal static class ServiceSettings
     private static void CheckIngress(Network network, Service service)
     {
         if (network.Internal && service.Ports.FirstOrDefault(p => p.Published != 0) is { } port)
-            throw Refuse.Invalid("publish-on-internal", "ports", port.Spec(),
+            throw Refuse.Invalid("publish-on-internal", "ports", port.Mapping(),
                 $"network '{network.Name}' is internal, so its services cannot publish ports",
                 $"leave the published port out (--port {port.Target}), or put the service on a network that is not internal");
     }

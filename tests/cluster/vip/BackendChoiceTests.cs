@@ -45,6 +45,37 @@ public sealed class BackendChoiceTests : IDisposable
         }
     }
 
+    [Theory]
+    [InlineData("nft")]
+    [InlineData("auto")]
+    public void With_affinity_a_new_backend_gets_no_known_client_of_the_service_VIP_and_none_moves_between_the_others(string balancer)
+    {
+        _lab.Do($"{Create} --balancer {balancer} --affinity 600 --port 8080:80 web");
+        var (outside, port) = (_lab.Cluster.Outside, $"{_lab.Two.Address}:8080");
+        var containers = Enumerable.Range(0, 4).Select(n => _lab.Cluster.Attach($"client{n}", _lab.Two, "app").Netns).ToList();
+        var sources = Enumerable.Range(160, 60).Select(n => $"192.0.2.{n}").ToList();
+        sources.ForEach(source => Commands.Run("ip", "-n", outside, "addr", "add", $"{source}/24", "dev", "eth0").Succeeded());
+        Add("a");
+        Add("b");
+        var (inside, published) = (Inside(), Published());
+
+        Add("c");
+
+        Assert.Equal(inside, Inside());
+        Assert.All(published.Zip(Published()), pair => Assert.Contains(pair.Second, new[] { pair.First, "c" }));
+        Assert.DoesNotContain("", inside.Concat(published));
+
+        List<string> Inside() => containers.ConvertAll(client => _lab.Ask(client, "10.65.0.200:80")[0]);
+
+        List<string> Published() => sources.ConvertAll(source => _lab.Ask(outside, port, from: source)[0]);
+
+        void Add(string name)
+        {
+            _lab.Backend(name, _lab.One, "web");
+            Wait.Until($"{name} has clients", () => Published().Contains(name));
+        }
+    }
+
     [Fact]
     public void A_round_robin_name_prefers_local_backends_and_tasks_lists_all()
     {
@@ -65,6 +96,7 @@ public sealed class BackendChoiceTests : IDisposable
         _lab.Reaches(client, "10.65.0.200:80", "four");
         Wait.Until("the name has no IPv6 address", () => Resolve(client, "web", "AAAA") == "");
         Assert.Equal(("10.65.0.200", ""), (Resolve(client, "web"), Resolve(client, "tasks.web", "AAAA")));
+        Assert.Contains("four: does not listen on its IPv6 address", _lab.Do("service backends web"), StringComparison.Ordinal);
 
         _lab.Backend("both", _lab.One, "web");
         _lab.Reaches(client, "[fd00:65::200]:80", "both");

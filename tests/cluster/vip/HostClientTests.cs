@@ -45,4 +45,35 @@ public sealed class HostClientTests
         db.Exec("ip", "route", "replace", "default", "via", "10.66.0.1").Succeeded();
         Assert.NotEqual(0, db.Exec("ping", "-c", "1", "-W", "1", lab.Two.Address).Code);
     }
+
+    [Fact]
+    public void Of_two_overlapping_networks_the_host_reaches_the_one_that_is_listed_first()
+    {
+        using var lab = new ServiceCluster("host.networks: [all, second, first]");
+        foreach (var name in new[] { "first", "second" })
+        {
+            lab.Do($"network create --allow-overlap --subnet 10.66.0.0/24 {name}");
+            lab.Do($"service create --network {name} --vip 10.66.0.200 --port 80 in-{name}");
+            lab.Backend($"{name}1", lab.One, $"in-{name}", listen: "0.0.0.0", network: name);
+            lab.Reaches(lab.Two.Netns, "10.66.0.200:80", $"{name}1");
+        }
+        lab.Reaches(lab.One.Netns, "10.66.0.200:80", "second1");
+        Assert.Equal("", Resolve(lab.Two.Netns, "in-first.first.overlay.internal"));
+    }
+
+    [Fact]
+    public void A_drain_waits_for_a_connection_from_a_host_without_containers()
+    {
+        using var lab = new ServiceCluster();
+        lab.Do("service create --network app --vip 10.65.0.200 --port 80 --drain 3 web");
+        lab.Backend("web1", lab.One, "web");
+        lab.Reaches(lab.Two.Netns, "10.65.0.200:80", "web1");
+        var held = lab.Open(lab.Two.Netns, "10.65.0.200:80");
+        lab.Backend("web2", lab.One, "web");
+
+        var drained = lab.One.TryCli("endpoint", "drain", "web1");
+
+        Assert.Contains(lab.Two.Name, drained.Output + drained.Error, StringComparison.Ordinal);
+        Assert.Equal("web1", Ask(held)[0]);
+    }
 }

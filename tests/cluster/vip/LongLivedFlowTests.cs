@@ -47,6 +47,24 @@ public sealed class LongLivedFlowTests : IDisposable
     }
 
     [Fact]
+    public void Flows_of_both_families_move_in_a_namespace_so_busy_that_the_kernel_filters_the_list()
+    {
+        _lab.Do("service create --network app --vip 10.65.0.200 --vip6 fd00:65::200 --balancer nft --port 80/udp web");
+        var old = _lab.Backend("old", _lab.One, "web");
+        var client = _lab.Cluster.Attach("client", _lab.Two, "app");
+        var senders = Array.ConvertAll(["10.65.0.200:80", "[fd00:65::200]:80"], to => _lab.Open(client.Netns, to, udp: true));
+        Array.ForEach(senders, sender => Follows(sender, "old"));
+        client.Exec("python3", "-c", "import socket; s = socket.socket(type=socket.SOCK_DGRAM); " +
+            "[s.sendto(b'', ('127.0.0.1', port)) for port in range(2000, 5000)]").Succeeded();
+        _lab.Backend("next", _lab.One, "web");
+
+        old.Remove();
+
+        Array.ForEach(senders, sender => Follows(sender, "next"));
+        Assert.InRange(client.Exec("cat", "/proc/net/nf_conntrack").Lines.Count(), 3000, 4000);
+    }
+
+    [Fact]
     public void Tcp_connections_survive_every_update_beyond_the_drain_time()
     {
         _lab.Do("service create --network app --vip 10.65.0.200 --drain 1 --port 8080:80 web");

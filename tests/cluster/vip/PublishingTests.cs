@@ -68,6 +68,10 @@ public sealed class PublishingTests : IDisposable
         Assert.Equal("81", _lab.Ask(Outside, "192.0.2.100:7001")[2]);
         Assert.All(_lab.Cluster.Nodes, node => Assert.Equal("", _lab.Ask(Outside, $"{node.Address}:7001")[0]));
         Assert.Contains("7000-7001:80-81@api.app", _lab.Do("export"), StringComparison.Ordinal);
+
+        _lab.Do("service rm --force api");
+        Assert.DoesNotContain("7000", _lab.Do("export"), StringComparison.Ordinal);
+        Assert.Equal("web1", _lab.Ask(Outside, "192.0.2.100:80")[0]);
     }
 
     [Fact]
@@ -109,8 +113,26 @@ public sealed class PublishingTests : IDisposable
         Ip(_lab.One.Netns, "link del second");
         Wait.Until("the rules are gone",
             () => !Commands.Run("ip", "-n", _lab.One.Netns, "rule").Output.Contains("fwmark", StringComparison.Ordinal));
-
-        static void Ip(string netns, params string[] lines) =>
-            Array.ForEach(lines, line => Commands.Run("ip", ["-n", netns, .. line.Split(' ')]).Succeeded());
     }
+
+    [Fact]
+    public void Replies_follow_the_uplink_over_IPv6_and_with_a_default_route_of_several_next_hops()
+    {
+        var far = _lab.Cluster.AddContainer("far", _lab.One).Netns;
+        Ip(_lab.One.Netns, $"link add second type veth peer name second netns {far}", "addr add 203.0.113.1/24 dev second",
+            "addr add 2001:db8:113::1/64 dev second nodad", "link set second up", "-6 route add default via 2001:db8:113::fe metric 2000",
+            $"route replace default nexthop via {OutsideAddress} weight 200 nexthop via 203.0.113.254 weight 1");
+        Ip(far, "addr add 198.51.100.77/32 dev second", "addr add 203.0.113.254/24 dev second",
+            "addr add 2001:db8:113::fe/64 dev second nodad", "addr add 2001:db8:77::77/128 dev second nodad", "link set second up",
+            "route replace 203.0.113.1 dev second src 198.51.100.77", "route replace 2001:db8:113::1 dev second src 2001:db8:77::77");
+        _lab.Do("service create --network app --port 8080:80 web");
+        _lab.Backend("web1", _lab.One, "web");
+
+        _lab.Reaches(far, "203.0.113.1:8080", "web1");
+        _lab.Reaches(far, "[2001:db8:113::1]:8080", "web1");
+        Assert.Equal("2001:db8:77::77", _lab.Ask(far, "[2001:db8:113::1]:8080")[1]);
+    }
+
+    private static void Ip(string netns, params string[] lines) =>
+        Array.ForEach(lines, line => Commands.Run("ip", ["-n", netns, .. line.Split(' ')]).Succeeded());
 }

@@ -68,13 +68,15 @@ public sealed class ServiceCluster : IDisposable
         return container;
     }
 
-    public Socket Open(string netns, string to, bool udp = false)
+    public Socket Open(string netns, string to, bool udp = false, string? from = null)
     {
         var target = IPEndPoint.Parse(to);
         using var inside = NamedNamespaces.OpenPinned(netns);
         var socket = inside.Run(
             () => new Socket(target.AddressFamily, udp ? SocketType.Dgram : SocketType.Stream, ProtocolType.Unspecified));
         _sockets.Add(socket);
+        if (from is not null)
+            socket.Bind(new IPEndPoint(IPAddress.Parse(from), 0));
         socket.ReceiveTimeout = udp ? 500 : 5000;
         using var limit = new CancellationTokenSource(2000);
         socket.ConnectAsync(target, limit.Token).AsTask().GetAwaiter().GetResult();
@@ -90,9 +92,9 @@ public sealed class ServiceCluster : IDisposable
     });
 
     /// <inheritdoc cref="Ask(Socket)"/>
-    public string[] Ask(string netns, string to, bool udp = false) => Attempt(() =>
+    public string[] Ask(string netns, string to, bool udp = false, string? from = null) => Attempt(() =>
     {
-        using var socket = Open(netns, to, udp);
+        using var socket = Open(netns, to, udp, from);
         return Ask(socket);
     });
 

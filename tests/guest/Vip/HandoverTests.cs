@@ -36,6 +36,9 @@ public sealed class HandoverTests : IDisposable
         Assert.Equal("", _lab.Ask(clients[0], Web)[0]);
         Assert.Contains("open connections", _lab.One.TryCli("service", "update", "--vip", "10.65.0.201", "web").Error,
             StringComparison.Ordinal);
+        var file = $"{_lab.Cluster.Directory}/moved.yaml";
+        File.WriteAllText(file, "services: {web: {network: app, vip: 10.65.0.202, balancer: ipvs}}");
+        Assert.Contains("open connections", _lab.One.TryCli("apply", "-f", file).Error, StringComparison.Ordinal);
     }
 
     [Fact]

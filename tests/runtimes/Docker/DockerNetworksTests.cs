@@ -214,6 +214,29 @@ public abstract class DockerNetworksScenarios(DockerCluster cluster)
         _one.Run("run", "--rm", "--network", "six", Images.Busybox, "ping", "-6", "-c", "1", "-W", "5", "fd00:1::1");
     }
 
+    [Fact]
+    public void A_clash_between_a_service_and_docker_p_is_reported_whichever_came_first()
+    {
+        cluster.CreateNetwork("clash");
+        _one.Run("network", "create", "clash-bridge");
+        Echo("clash-early", "--network", "clash-bridge", "-p", "8451:443");
+        string[] create = ["service", "create", "--network", "clash", "clash", "--port"];
+        Assert.Contains("docker -p", cluster.Manager.TryCli([.. create, "8451:443"]).Error, StringComparison.Ordinal);
+
+        cluster.Manager.Cli([.. create, "8452:443"]);
+        Wait.Until("the port is published",
+            () => Commands.AsRootIn(_one.Node.Netns, "nft", "list", "ruleset").Output.Split(' ', '\n', '\t').Contains("8452"));
+        Echo("clash-late", "--network", "clash-bridge", "-p", "8452:443");
+        Wait.Until("status reports the clash", IsReported);
+
+        _one.Run("rm", "-f", "clash-early", "clash-late");
+        Wait.Until("the report is gone", () => !IsReported(), seen: () => _one.Node.TryCli("status").Output);
+        cluster.Manager.Cli("service", "rm", "clash");
+
+        bool IsReported() => _one.Node.TryCli("status").Lines.Any(line => line.Contains("FAILED", StringComparison.Ordinal)
+            && line.Contains("the service published the port first", StringComparison.Ordinal));
+    }
+
     protected void Echo(string name, params string[] options) =>
         _one.Run(["run", "-d", "--name", name, .. options, Images.Busybox, "nc", "-ll", "-p", "443", "-e", "cat"]);
 

@@ -72,6 +72,9 @@ internal static class ApplyCommand
             if (shell.WantsJson(parsed))
                 Shell.WriteJson(parsed.InvocationConfiguration.Output, body);
             Refuse(parsed, problems);
+            var changes = report.Changes.Where(change => change.Done || request.DryRun);
+            foreach (var warning in changes.Select(ServiceWarnings.Of).OfType<string>())
+                parsed.InvocationConfiguration.Error.WriteLine($"warning: {warning}");
             return shell.WantsJson(parsed) ? ExitCode(report, parsed.GetValue(dry)) : Write(parsed, report, parsed.GetValue(dry));
         });
         return command;

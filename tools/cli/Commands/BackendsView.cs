@@ -35,6 +35,8 @@ internal static class BackendsView
                 output.WriteLine($"{backend.Endpoint}: health check from {prober.Node} returned {prober.Outcome}: {prober.Reason}");
             if (backend.Held is { } held)
                 output.WriteLine($"{backend.Endpoint}: still in use: {held}");
+            if (backend.MissingIpVersion is { } version)
+                output.WriteLine($"{backend.Endpoint}: does not listen on its IPv{Text.Number(version)} address");
         }
     }
 }

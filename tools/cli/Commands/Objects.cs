@@ -67,7 +67,7 @@ internal static class Objects
     /// <summary>Makes a command update an object with declared options.</summary>
     public static CliCommand Update<T, TRequest>(Shell shell, CliCommand command, string noun, string path, IEnumerable<SpecOption> options,
         JsonTypeInfo<TRequest> requestType, JsonTypeInfo<T> type, Func<T, string> id, Option<string?>? network = null,
-        Func<TRequest, byte[], string?>? warning = null)
+        Func<TRequest, T, string?>? warning = null)
         where TRequest : class, new()
     {
         var reference = Reference(noun.Split(' ')[^1].ToUpperInvariant(), noun, path, shell);
@@ -80,7 +80,7 @@ internal static class Objects
             var request = flags.Fill(new TRequest(), parsed);
             var body = await api.PatchAsync(PathOf(path, parsed.GetValue(reference)!, parsed, network), request, requestType, cancellation);
             shell.WriteId(parsed, body, type, id);
-            if (warning?.Invoke(request, body) is { } text)
+            if (warning?.Invoke(request, ApiClient.Parse(body, type)) is { } text)
                 await parsed.InvocationConfiguration.Error.WriteLineAsync($"overlaynet: warning: {text}");
         });
         return command;

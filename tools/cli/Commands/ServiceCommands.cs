@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
@@ -81,15 +80,7 @@ internal static class ServiceCommands
             "service update --port 80 --port 443 web", "service update --scheduler lc --drain 60 web",
             "service update --backend-add 192.0.2.32:5432 sql"),
         "service", ListPath, ServiceOptions.Set.All, OverlayNetJson.Default.ServiceUpdateRequest,
-        OverlayNetJson.Default.Service, service => service.Id, Network(shell), BrokenConnections);
-
-    /// <summary>The other balancers translate a connection once, but IPVS needs the service VIP for each packet.</summary>
-    private static string? BrokenConnections(ServiceUpdateRequest request, byte[] updated) =>
-        ((request.Vip ?? request.Vip6) is not null || request.EndpointMode == EndpointMode.Dnsrr)
-        && JsonSerializer.Deserialize(updated, OverlayNetJson.Default.Service)?.Balancer is BalancerKind.Auto or BalancerKind.Ipvs
-            ? "open connections to the previous service VIP end on nodes where ipvs is the service's only balancer " +
-                "(see 'overlaynet status')"
-            : null;
+        OverlayNetJson.Default.Service, service => service.Id, Network(shell), ServiceWarnings.Of);
 
     private static CliCommand List(Shell shell)
     {
