@@ -11,27 +11,17 @@ internal sealed record Departed(uint Backend, string? NetworkId, string? Service
 
 /// <summary>
 /// The configuration's half of the tables: frontends, services, real servers, slots. Keeps a mirror of what the kernel
-/// holds, finds its own again by identity after a restart, and writes only what differs. Order of a change: what is
-/// new is filled in, then one update of the frontend makes programs use it, then what is old is let go; an index is not
-/// given out again for a while, so that a program that still holds it meets what it expected. Not thread-safe.
+/// holds, finds its own again by identity after a restart, and writes only what differs. Not thread-safe.
 /// </summary>
 internal sealed class SocketServices
 {
-    private static readonly TimeSpan ReuseAfter = TimeSpan.FromSeconds(1);
-
     private readonly TimeProvider _time;
-    private readonly Action<SocketMaps> _installed;
-    private readonly RangeAllocator _serviceIndices, _backendIndices, _slotIndices;
-    private readonly Queue<(long Since, RangeAllocator Allocator, int Start, int Length)> _resting = new();
+    private readonly SocketStorage _storage;
     private readonly Dictionary<(string Network, string Service), Served> _services = [];
     private readonly Dictionary<ulong, uint> _serviceByIdentity = [];
     private readonly Dictionary<ulong, uint> _backendByIdentity = [];
-    private readonly Dictionary<FrontendKey, Frontend> _frontends = [];
-    private readonly Dictionary<FrontendKey, Frontend> _set = [];
-    private readonly List<FrontendKey> _remove = [];
     private readonly Dictionary<uint, Departed> _departed = [];
     private readonly Dictionary<uint, Departed> _draining = [];
-    private readonly List<(int Start, int Length)> _letGo = [];
     private readonly HashSet<uint> _unclaimedServices = [];
     private readonly HashSet<uint> _unclaimedBackends = [];
     private readonly HashSet<(int Start, int Length)> _unclaimedSlots = [];
@@ -45,16 +35,11 @@ internal sealed class SocketServices
     internal SocketServices(SocketMaps maps, TimeProvider time, Action<SocketMaps> installed)
     {
         _time = time;
-        _installed = installed;
-        Maps = maps;
-        // Index 0 stands for "none".
-        _serviceIndices = new RangeAllocator(1, maps.Services.Length);
-        _backendIndices = new RangeAllocator(1, maps.Backends.Length);
-        _slotIndices = new RangeAllocator(1, maps.Slots.Length);
+        _storage = new SocketStorage(maps, time, installed);
         Adopt();
     }
 
-    internal SocketMaps Maps { get; private set; }
+    internal SocketMaps Maps => _storage.Maps;
 
     /// <summary>Those whose sockets may still speak to them.</summary>
     internal IReadOnlyCollection<Departed> Departed => _departed.Values;
@@ -126,23 +111,11 @@ internal sealed class SocketServices
         if (!write)
             return;
         _adopting = false;
-        Commit();
+        _storage.Commit();
     }
 
-    /// <summary>Entries that do not hold what was written, because somebody else changed them; mends them.</summary>
-    internal int Audit(bool write)
-    {
-        var found = Maps.Frontends.Entries<FrontendKey, Frontend>();
-        var wrong = found.Count(entry => !_frontends.TryGetValue(entry.Key, out var mine) || mine != entry.Value);
-        var missing = _frontends.Count - (found.Count - found.Count(entry => !_frontends.ContainsKey(entry.Key)));
-        if (write && wrong + missing > 0)
-        {
-            Maps.Frontends.SetAll<FrontendKey, Frontend>(_frontends.Keys.ToArray(), _frontends.Values.ToArray());
-            Maps.Frontends.RemoveAll<FrontendKey>(
-                found.Where(entry => !_frontends.ContainsKey(entry.Key)).Select(entry => entry.Key).ToArray());
-        }
-        return wrong + missing;
-    }
+    /// <inheritdoc cref="SocketStorage.Audit"/>
+    internal int Audit(bool write) => _storage.Audit(write);
 
     /// <summary>Those of <see cref="Departed"/> whose last connection ended, or whose time is over.</summary>
     internal List<Departed> Due() =>
@@ -216,7 +189,7 @@ internal sealed class SocketServices
     {
         for (var i = 1; i < Maps.Services.Length; i++)
         {
-            if (Maps.Services[i].Identity is var identity and not 0 && _serviceIndices.TakeAt(i, 1))
+            if (Maps.Services[i].Identity is var identity and not 0 && _storage.ServiceIndices.TakeAt(i, 1))
             {
                 _serviceByIdentity[identity] = (uint)i;
                 _unclaimedServices.Add((uint)i);
@@ -224,17 +197,16 @@ internal sealed class SocketServices
         }
         for (var i = 1; i < Maps.Backends.Length; i++)
         {
-            if (Maps.Backends[i] is { Identity: var identity and not 0, Generation: not 0 } && _backendIndices.TakeAt(i, 1))
+            if (Maps.Backends[i] is { Identity: var identity and not 0, Generation: not 0 } && _storage.BackendIndices.TakeAt(i, 1))
             {
                 _backendByIdentity[identity] = (uint)i;
                 _unclaimedBackends.Add((uint)i);
             }
         }
-        foreach (var (key, value) in Maps.Frontends.Entries<FrontendKey, Frontend>())
+        foreach (var value in _storage.Frontends.Values)
         {
-            _frontends[key] = value;
             var range = ((int)value.SlotBase, (int)value.SlotCount);
-            if (value.SlotCount > 0 && _unclaimedSlots.Add(range) && !_slotIndices.TakeAt(range.Item1, range.Item2))
+            if (value.SlotCount > 0 && _unclaimedSlots.Add(range) && !_storage.SlotIndices.TakeAt(range.Item1, range.Item2))
                 _unclaimedSlots.Remove(range);
         }
     }
@@ -248,7 +220,7 @@ internal sealed class SocketServices
             changes.Add(Change(network.Name, $"service {service.Name} added"));
             if (!write)
                 return;
-            index = (uint)Take(_serviceIndices, 1);
+            index = (uint)_storage.Take(_storage.ServiceIndices, 1);
             Maps.Services[(int)index] = new ServiceRecord { Identity = identity, Turn = RandomTurn(), Turn6 = RandomTurn() };
             _serviceByIdentity[identity] = index;
         }
@@ -329,7 +301,7 @@ internal sealed class SocketServices
         said?.Add(Change(network.Name, $"service {service.Name}: backend {real.EndpointId} added"));
         if (!write)
             return null;
-        backend = (uint)Take(_backendIndices, 1);
+        backend = (uint)_storage.Take(_storage.BackendIndices, 1);
         wanted.Generation = NextGeneration();
         Maps.Counters[(int)backend] = default;
         Drain(ref wanted, new Departed(backend, network.Id, service.Id, real.EndpointId), real.Drains, service.DrainSeconds);
@@ -395,20 +367,20 @@ internal sealed class SocketServices
             changed?.Add(Change(network.Name, $"service {service.Name}: frontend (service VIP and port) removed"));
             changed = null;
             if (write)
-                _remove.Add(key);
+                _storage.Remove([key]);
         }
         if (write)
-            _letGo.AddRange(served?.Slots.Except(next.Slots) ?? []);
+            _storage.ReleaseSlots(served?.Slots.Except(next.Slots) ?? []);
 
         void Want(FrontendKey key, Frontend value)
         {
             next.Frontends.Add(key);
-            if (_frontends.TryGetValue(key, out var have) && have == value)
+            if (_storage.Frontends.TryGetValue(key, out var have) && have == value)
                 return;
             changed?.Add(Change(network.Name, $"service {service.Name}: frontend (service VIP and port) changed"));
             changed = null;
             if (write)
-                _set[key] = value;
+                _storage.Set(key, value);
         }
     }
 
@@ -417,7 +389,7 @@ internal sealed class SocketServices
     {
         if (slots.Length == 0)
             return (0, 0);
-        if (_frontends.TryGetValue(anywhere, out var have) && have.SlotCount == slots.Length)
+        if (_storage.Frontends.TryGetValue(anywhere, out var have) && have.SlotCount == slots.Length)
         {
             var same = true;
             for (var i = 0; i < slots.Length && same; i++)
@@ -431,7 +403,7 @@ internal sealed class SocketServices
         }
         if (!write)
             return (-1, slots.Length);
-        var start = Take(_slotIndices, slots.Length);
+        var start = _storage.Take(_storage.SlotIndices, slots.Length);
         for (var i = 0; i < slots.Length; i++)
             Maps.Slots[start + i] = slots[i];
         return (start, slots.Length);
@@ -440,8 +412,8 @@ internal sealed class SocketServices
     private void RemoveService((string Network, string Service) key, Served served)
     {
         _services.Remove(key);
-        _remove.AddRange(served.Frontends);
-        _letGo.AddRange(served.Slots);
+        _storage.Remove(served.Frontends);
+        _storage.ReleaseSlots(served.Slots);
         foreach (var (endpoint, backend) in served.Backends)
             Depart(new Departed(backend, key.Network, key.Service, endpoint), served.Service.DrainSeconds);
         FreeService(served.Index);
@@ -451,14 +423,14 @@ internal sealed class SocketServices
     private void RemoveUnclaimed(bool write, List<VipChange> changes)
     {
         var wanted = _services.Values.SelectMany(served => served.Frontends).ToHashSet();
-        var stale = _frontends.Keys.Where(key => !wanted.Contains(key)).ToArray();
+        var stale = _storage.Frontends.Keys.Where(key => !wanted.Contains(key)).ToArray();
         foreach (var service in _unclaimedServices)
             changes.Add(Change("(no longer known)", $"leftover entries of a deleted service (internal ID {service}) " +
                 "removed from the BPF maps"));
         if (!write)
             return;
-        _remove.AddRange(stale);
-        _letGo.AddRange(_unclaimedSlots);
+        _storage.Remove(stale);
+        _storage.ReleaseSlots(_unclaimedSlots);
         foreach (var backend in _unclaimedBackends)
             Depart(new Departed(backend, null, null, null), new VipService { Id = "", Name = "", Addresses = [] }.DrainSeconds);
         foreach (var service in _unclaimedServices)
@@ -481,37 +453,11 @@ internal sealed class SocketServices
         _suspects[real.Backend] = real.NetworkId;
     }
 
-    private void Commit()
-    {
-        foreach (var key in _remove)
-        {
-            if (!_set.ContainsKey(key))
-                _frontends.Remove(key);
-        }
-        var dead = _remove.Where(key => !_set.ContainsKey(key)).ToArray();
-        if (_set.Count > 0)
-        {
-            var room = _frontends.Count + dead.Length + _set.Keys.Count(key => !_frontends.ContainsKey(key));
-            if (room > Maps.Capacity.Frontends)
-                Grow(new SocketCapacity(room + room / 4, 0, 0, 0));
-            Maps.Frontends.SetAll<FrontendKey, Frontend>(_set.Keys.ToArray(), _set.Values.ToArray());
-            foreach (var (key, value) in _set)
-                _frontends[key] = value;
-        }
-        if (dead.Length > 0)
-            Maps.Frontends.RemoveAll<FrontendKey>(dead);
-        foreach (var (start, length) in _letGo)
-            Rest(_slotIndices, start, length);
-        _set.Clear();
-        _remove.Clear();
-        _letGo.Clear();
-    }
-
     private void FreeService(uint index)
     {
         _serviceByIdentity.Remove(Maps.Services[(int)index].Identity);
         Maps.Services[(int)index].Identity = 0;
-        Rest(_serviceIndices, (int)index, 1);
+        _storage.Release(_storage.ServiceIndices, (int)index, 1);
     }
 
     private void FreeBackend(uint index)
@@ -522,69 +468,13 @@ internal sealed class SocketServices
             _backendByIdentity.Remove(record.Identity);
         record.Identity = 0;
         record.Deadline = 0;
-        Rest(_backendIndices, (int)index, 1);
-    }
-
-    private void Rest(RangeAllocator allocator, int start, int length) =>
-        _resting.Enqueue((_time.GetTimestamp(), allocator, start, length));
-
-    private int Take(RangeAllocator allocator, int length)
-    {
-        while (_resting.TryPeek(out var rested) && _time.GetElapsedTime(rested.Since) >= ReuseAfter)
-        {
-            _resting.Dequeue();
-            rested.Allocator.Free(rested.Start, rested.Length);
-        }
-        int taken;
-        while ((taken = allocator.Take(length)) < 0)
-        {
-            var more = allocator.Capacity + length + 1;
-            Grow(new SocketCapacity(0, allocator == _serviceIndices ? more : 0, allocator == _backendIndices ? more : 0,
-                allocator == _slotIndices ? more : 0));
-        }
-        return taken;
+        _storage.Release(_storage.BackendIndices, (int)index, 1);
     }
 
     private static ulong RandomTurn() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8));
 
     /// <summary>Numbers never come twice, also over restarts: the counter is kept with the (else unused) service 0.</summary>
     private uint NextGeneration() => (uint)++Maps.Services[0].Turn;
-
-    /// <summary>Larger tables, with the same indices, put in place of the present ones without a gap.</summary>
-    private void Grow(SocketCapacity need)
-    {
-        var old = Maps;
-        var grown = SocketMaps.Create(old.Capacity.Holding(need), keep: old);
-        for (var i = 0; i < old.Services.Length; i++)
-            grown.Services[i] = old.Services[i];
-        for (var i = 0; i < old.Slots.Length; i++)
-            grown.Slots[i] = old.Slots[i];
-        var before = new BackendCounters[old.Backends.Length];
-        for (var i = 0; i < old.Backends.Length; i++)
-        {
-            grown.Backends[i] = old.Backends[i];
-            grown.Counters[i] = before[i] = old.Counters[i];
-        }
-        grown.Frontends.SetAll<FrontendKey, Frontend>(_frontends.Keys.ToArray(), _frontends.Values.ToArray());
-        Maps = grown;
-        _installed(grown);
-        // What programs counted in the old tables between the copy and their replacement.
-        for (var i = 0; i < before.Length; i++)
-        {
-            ref var late = ref old.Counters[i];
-            ref var now = ref grown.Counters[i];
-            Interlocked.Add(ref now.Connections, late.Connections - before[i].Connections);
-            Interlocked.Add(ref now.Live, late.Live - before[i].Live);
-            Interlocked.Add(ref now.Datagrams, late.Datagrams - before[i].Datagrams);
-        }
-        old.DisposeReplaced();
-        foreach (var (allocator, capacity) in new[] { (_serviceIndices, grown.Services.Length), (_backendIndices, grown.Backends.Length),
-            (_slotIndices, grown.Slots.Length) })
-        {
-            if (capacity > allocator.Capacity)
-                allocator.Grow(capacity);
-        }
-    }
 
     /// <summary>FNV-1a over the three names: 64 bits are plenty for the few hundred thousand objects of one node.</summary>
     private static ulong Identity(string network, string service, string endpoint)
