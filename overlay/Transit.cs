@@ -1,4 +1,5 @@
 using System.Net;
+using System.Numerics;
 
 namespace OverlayNet.Overlay;
 
@@ -37,12 +38,20 @@ internal static class TransitAddresses
         return ((octets[2] & 0x3f) << 8 | octets[3]) >> 1;
     }
 
-    /// <summary>The first place that no address of the host has.</summary>
+    /// <summary>
+    /// The place for a subnet's network. It depends on the subnet, so that a host's connected UDP sockets get their source address back
+    /// when the network is built again. Consecutive subnets have consecutive places.
+    /// </summary>
+    /// <param name="taken">The host's addresses. If one of them has the place, the next free one is used.</param>
     /// <exception cref="InvalidDataException">All are taken.</exception>
-    internal static int Free(IEnumerable<IPAddress> taken)
+    internal static int Free(IPNetwork subnet, IEnumerable<IPAddress> taken)
     {
+        var octets = subnet.BaseAddress.GetAddressBytes();
+        var number = new BigInteger(octets, isUnsigned: true, isBigEndian: true) >> (octets.Length * 8 - subnet.PrefixLength);
+        // Count - 1 is prime, so all bits of the number matter.
+        var first = (int)(number % (Count - 1));
         var places = taken.Select(PlaceOf).OfType<int>().ToHashSet();
-        for (var place = 0; place < Count; place++)
+        foreach (var place in Enumerable.Range(first, Count).Select(place => place % Count))
         {
             if (!places.Contains(place))
                 return place;

@@ -162,9 +162,9 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
     private List<(IPAddress, IPAddress)> EnsureOutside(NetlinkSocket hostSocket, Link outside)
     {
         var actual = new RouteAddresses(hostSocket).Dump(outside.Index);
-        // The kernel remembers the place; a new link takes the first free one.
-        var place = PlaceOf(outside, actual)
-            ?? TransitAddresses.Free(new RouteAddresses(hostSocket).Dump().Select(address => address.Address));
+        // The kernel remembers the place of an existing link.
+        var place = PlaceOf(outside, actual) ?? TransitAddresses.Free((network.Subnet4 ?? network.Subnet6)!.Value,
+            new RouteAddresses(hostSocket).Dump().Select(address => address.Address));
         List<(IPAddress Inside, IPAddress Outside)> pairs = [];
         if (network.Subnet4 is not null)
             pairs.Add(TransitAddresses.Pair4(place));

@@ -281,7 +281,8 @@ internal sealed partial class DataPlane(
         foreach (var error in failures)
             pass.Errors.TryAdd($"vip/{error.Network}", error.ToString());
         pass.Troubled.UnionWith(failures.Select(error => error.Network));
-        _vipPart.Done(revision, failures.Count > 0 ? failures[0].ToString() : null, time.GetUtcNow());
+        var more = failures.Count > 1 ? $" (and {failures.Count - 1} more; see the log)" : "";
+        _vipPart.Done(revision, failures.Count > 0 ? $"{failures[0]}{more}" : null, time.GetUtcNow());
         // What is due by time (report.NextDue, the end of a drain; the next step of a slow start) is done by the comparison that comes
         // every few seconds.
         Vip = report;

@@ -121,6 +121,12 @@ public sealed record Service
     /// <summary>Which endpoints connections from outside may go to.</summary>
     public PublishPolicy PublishPolicy { get; init; }
 
+    /// <summary>
+    /// Where it has published ports before an update, at the widest: nodes keep the path for the connections from that time. Null: nowhere
+    /// that it does not publish now.
+    /// </summary>
+    public PublishMode? FormerlyPublished { get; init; }
+
     /// <summary>The clients that its published ports and floating VIP ports accept; null: all.</summary>
     public IReadOnlyList<IPNetwork>? AllowFrom { get; init; }
 
@@ -140,6 +146,12 @@ public sealed record Service
 
     /// <summary>Backends that are no containers, beside those that are.</summary>
     public IReadOnlyList<ExternalBackend> Backends { get; set; } = [];
+
+    /// <summary>Which nodes may carry connections to its published ports: all (ingress), those with a backend (host), or none.</summary>
+    public PublishMode? PublishedReach() => FormerlyPublished == PublishMode.Ingress || (PublishPolicy != PublishPolicy.Local
+        && Ports.Any(port => port is { Published: not 0, Mode: PublishMode.Ingress })) ? PublishMode.Ingress
+        : FormerlyPublished is not null || Ports.Any(port => port.Published != 0) ? PublishMode.Host
+        : null;
 
     /// <summary>Null: it has nothing to do with other data centres.</summary>
     public ServicePeering? Peering { get; init; }

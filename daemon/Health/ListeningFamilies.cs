@@ -18,6 +18,7 @@ internal sealed class ListeningFamilies(string nodeId, TimeProvider time)
     public static readonly TimeSpan Often = TimeSpan.FromMilliseconds(200);
 
     public static readonly TimeSpan Seldom = TimeSpan.FromSeconds(5);
+    private const int MinEphemeralPort = 32768;
     private static readonly TimeSpan NewFor = TimeSpan.FromSeconds(30);
     private Dictionary<string, Reading> _readings = [];
 
@@ -52,8 +53,10 @@ internal sealed class ListeningFamilies(string nodeId, TimeProvider time)
     /// <returns>4 or 6; 0: neither. Null: nothing listens on the service's ports.</returns>
     internal static int? Judge(Service service, Backend backend, IEnumerable<DiagSocket> sockets)
     {
-        // Without listed ports only TCP counts, because a UDP client's socket looks like a server's.
-        var ports = sockets.Where(socket => service.Ports.Count == 0 ? socket.Protocol == VipPort.Tcp : service.Ports.Any(port =>
+        // A UDP client's socket looks like a server's, but has an ephemeral port.
+        var ports = sockets.Where(socket => service.Ports.Count == 0
+            ? socket.Protocol == VipPort.Tcp || socket.Local.Port < MinEphemeralPort
+            : service.Ports.Any(port =>
                 socket.Protocol == (port.Protocol == PortProtocol.Tcp ? VipPort.Tcp : VipPort.Udp)
                 && socket.Local.Port >= port.Target && socket.Local.Port < port.Target + port.Count))
             .GroupBy(socket => (socket.Protocol, socket.Local.Port), (_, same) => (Four: same.Any(TakesFour), Six: same.Any(TakesSix)))

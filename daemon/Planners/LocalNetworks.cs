@@ -52,9 +52,9 @@ public static class LocalNetworks
     public static bool Publishes(Snapshot snapshot, Network network) =>
         !network.Internal && snapshot.ServicesOf(network).Any(service => IsPublished(snapshot, service));
 
-    /// <summary>By a port of nodes, or behind a floating VIP.</summary>
+    /// <summary>By a port of nodes, now or formerly, or behind a floating VIP.</summary>
     public static bool IsPublished(Snapshot snapshot, Service service) =>
-        service.Ports.Any(port => port.Published != 0) || IsBehindFloatingVip(snapshot, service);
+        service.PublishedReach() is not null || IsBehindFloatingVip(snapshot, service);
 
     /// <summary>An empty network has nothing to reach, and is not built.</summary>
     private static bool IsHostClient(Snapshot snapshot, string nodeId, Network network) =>
@@ -66,10 +66,8 @@ public static class LocalNetworks
         (network.Subnet4 is { } four && Prefixes.Overlap(four, prefix)) || (network.Subnet6 is { } six && Prefixes.Overlap(six, prefix));
 
     /// <summary>Those that only nodes with a real server answer need nothing on the others, whose host refuses by itself.</summary>
-    private static bool IsOnEveryNode(Snapshot snapshot, Service service) => service.EndpointMode == EndpointMode.Vip
-        && (IsBehindFloatingVip(snapshot, service)
-            || (service.PublishPolicy != PublishPolicy.Local
-                && service.Ports.Any(port => port.Published != 0 && port.Mode == PublishMode.Ingress)));
+    private static bool IsOnEveryNode(Snapshot snapshot, Service service) => service.PublishedReach() == PublishMode.Ingress
+        || (service.EndpointMode == EndpointMode.Vip && IsBehindFloatingVip(snapshot, service));
 
     private static bool IsBehindFloatingVip(Snapshot snapshot, Service service) =>
         !snapshot.Vips.IsEmpty && snapshot.Vips.Values.Any(vip => vip.ServiceIds().Contains(service.Id));

@@ -15,6 +15,21 @@ internal sealed record HostForward(PortRange Ports, IPEndPoint Inside, Publicati
     /// <summary>The part of a port on all addresses that is on the loopback addresses. A process that listens there keeps it.</summary>
     internal bool IsLoopbackPart => !IsScoped && Ports.On is not null;
 
+    /// <summary>New connections are dropped, so that their clients try again, while the balancer is not yet ready for it.</summary>
+    internal bool IsSuspended { get; init; }
+
+    /// <summary>Not every client that can reach the host may use it.</summary>
+    internal bool IsRestricted => Publication.Service.AllowFrom.Count > 0 || (IsScoped && !Publication.IsFloating);
+
+    /// <summary>Whether both let the same clients through to the same ports of the uplink, whichever service answers there.</summary>
+    internal bool HasSameRules(HostForward other) => Ports == other.Ports && Inside.Equals(other.Inside)
+        && Publication.Service.AllowFrom.SequenceEqual(other.Publication.Service.AllowFrom);
+
+    /// <summary>Whether both use a port of the uplink, for different services.</summary>
+    internal bool Contests(HostForward other) => Ports.Protocol == other.Ports.Protocol
+        && Inside.Port < other.Inside.Port + other.Ports.Count && other.Inside.Port < Inside.Port + Ports.Count
+        && Publication.Service.Id != other.Publication.Service.Id;
+
     internal static IPNetwork LoopbackOf(AddressFamily family) => family == AddressFamily.InterNetwork ? Loopback4 : Loopback6;
 
     /// <param name="inside">The address of one family at the network's end of the uplink.</param>

@@ -22,6 +22,43 @@ internal sealed class HostTables(IngressHost host)
     // The host's addresses when its flows were last checked; null: the tables have changed since.
     private HashSet<IPAddress>? _sweptWith;
 
+    /// <summary>
+    /// Call before the balancers change. The host's table decides who reaches a port of the uplink, and the balancer which service
+    /// answers there; no transaction covers both. So where such a port passes to another service, the ports whose rules change are
+    /// suspended until <see cref="Reconcile"/>.
+    /// </summary>
+    /// <exception cref="KernelException">The kernel refused.</exception>
+    internal void Suspend(IEnumerable<WantedTable> tables)
+    {
+        var due = tables.Where(table => !_written.TryGetValue(NameOf(table), out var old) || IsContested(old, table.Forwards)).ToList();
+        if (due.Count == 0)
+            return;
+        using var netns = NetworkNamespace.Open(host.Netns);
+        using var nft = NfTables.Open(netns);
+        var (sockets, there) = (new HostSockets(netns, host.Reserved), nft.Tables().Select(info => info.Table).ToHashSet());
+        foreach (var wanted in due.Where(table => there.Contains(NameOf(table))))
+        {
+            var (name, builder) = (NameOf(wanted), new IngressTables(host, wanted.Inside));
+            var free = _grants.Free(Granted(nft, name), wanted.Forwards, sockets, wanted.Network.Name, []);
+            Func<HostForward, bool> stays;
+            if (_written.TryGetValue(name, out var old))
+            {
+                var known = old.ToLookup(forward => forward.Ports);
+                stays = forward => known[forward.Ports].Any(forward.HasSameRules);
+            }
+            else
+            {
+                // An earlier daemon's table does not name its services, so any change that involves more than plain ports counts.
+                if ((IngressTables.ReadRules(nft, name).Count == 0 && !free.Exists(forward => forward.IsRestricted))
+                    || builder.Build(wanted.Network.Vni, free).IsIn(nft))
+                    continue;
+                var plain = IngressTables.ReadSets(nft, name).ToHashSet();
+                stays = forward => IngressTables.IsInSet(forward) && plain.Contains(forward.Ports);
+            }
+            builder.Build(wanted.Network.Vni, free.ConvertAll(forward => forward with { IsSuspended = !stays(forward) })).Replace(nft);
+        }
+    }
+
     /// <param name="write">False: only report the differences.</param>
     /// <exception cref="KernelException">The kernel refused.</exception>
     internal void Reconcile(VipConfig config, List<WantedTable> tables, bool write, List<VipChange> changes, List<VipError> errors)
@@ -35,10 +72,8 @@ internal sealed class HostTables(IngressHost host)
         foreach (var wanted in tables.Where(table => !config.Settled.Contains(table.Network.Vni) || generation != _generation))
         {
             var name = NameOf(wanted);
-            // A table that this process has not written is an earlier daemon's.
-            var granted = _written.GetValueOrDefault(name)?.ConvertAll(forward => forward.Ports)
-                ?? (there.Contains(name) ? IngressTables.Read(nft, name) : []);
-            var free = _grants.Free(granted, wanted.Forwards, sockets, wanted.Network.Name, errors);
+            var free = _grants.Free(there.Contains(name) || _written.ContainsKey(name) ? Granted(nft, name) : [], wanted.Forwards, sockets,
+                wanted.Network.Name, errors);
             var table = new IngressTables(host, wanted.Inside).Build(wanted.Network.Vni, free);
             var differs = !table.IsIn(nft);
             if (differs)
@@ -72,6 +107,16 @@ internal sealed class HostTables(IngressHost host)
         SweepFlows(config, netns, sockets, changes);
         _generation = generation;
     }
+
+    private static bool IsContested(List<HostForward> old, IReadOnlyList<HostForward> wanted)
+    {
+        var next = wanted.ToLookup(forward => forward.Ports);
+        return old.Exists(forward => !next[forward.Ports].Any(forward.HasSameRules) && wanted.Any(forward.Contests));
+    }
+
+    /// <summary>What a table publishes so far. One that this process has not written is an earlier daemon's.</summary>
+    private List<PortRange> Granted(NfTables nft, NfTable name) =>
+        _written.GetValueOrDefault(name)?.ConvertAll(forward => forward.Ports) ?? IngressTables.Read(nft, name);
 
     /// <summary>An address that arrives, such as a floating VIP, turns flows that left the host into flows to a published port.</summary>
     private void SweepFlows(VipConfig config, NetworkNamespace netns, HostSockets sockets, List<VipChange> changes)

@@ -33,7 +33,10 @@ internal sealed class IngressTables(IngressHost host, IPAddress inside)
         address.AddressFamily == AddressFamily.InterNetwork ? NfFamily.IPv4 : NfFamily.IPv6;
 
     /// <summary>The ports that a table in the kernel publishes.</summary>
-    internal static List<PortRange> Read(NfTables kernel, NfTable table)
+    internal static List<PortRange> Read(NfTables kernel, NfTable table) => [.. ReadSets(kernel, table), .. ReadRules(kernel, table)];
+
+    /// <summary>Those of its ports that <see cref="IsInSet"/>.</summary>
+    internal static List<PortRange> ReadSets(NfTables kernel, NfTable table)
     {
         var loopback = HostForward.LoopbackOf(table.Family == NfFamily.IPv4 ? AddressFamily.InterNetwork : AddressFamily.InterNetworkV6);
         return
@@ -43,9 +46,17 @@ internal sealed class IngressTables(IngressHost host, IPAddress inside)
                from element in kernel.Elements(table, set.Set.Name)
                select new PortRange(element.Key[0], set.Set.Name == Ports ? null : loopback,
                    BinaryPrimitives.ReadUInt16BigEndian(element.Key.AsSpan(4)), 1),
-            .. kernel.Rules(table).Select(rule => PortRange.Parse(rule.Comment)).OfType<PortRange>(),
         ];
     }
+
+    /// <summary>Those of its ports that have rules of their own.</summary>
+    internal static List<PortRange> ReadRules(NfTables kernel, NfTable table) =>
+        [.. kernel.Rules(table).Select(rule => PortRange.Parse(rule.Comment)).OfType<PortRange>()];
+
+    /// <summary>A single port that is open to everybody and keeps its number on the uplink.</summary>
+    internal static bool IsInSet(HostForward forward) =>
+        forward is { IsScoped: false, IsSuspended: false, Ports.Count: 1, Publication.Service.AllowFrom.Count: 0 }
+            && forward.Inside.Port == forward.Ports.First;
 
     internal OwnedTable Build(int vni, IReadOnlyList<HostForward> forwards)
     {
@@ -98,7 +109,8 @@ internal sealed class IngressTables(IngressHost host, IPAddress inside)
         {
             if (!isLocal && forward.Publication.Service is { AllowFrom.Count: > 0 } service)
                 yield return ("allowed clients", Match(forward.Ports).Verdict(NfVerdict.Jump(AllowChain(service))));
-            yield return (forward.Ports.ToString(), Translate(forward));
+            yield return (forward.Ports.ToString(),
+                forward.IsSuspended ? Match(forward.Ports).Verdict(NfVerdict.Drop) : Translate(forward));
         }
     }
 
@@ -133,10 +145,6 @@ internal sealed class IngressTables(IngressHost host, IPAddress inside)
         .MatchDestination(_loopback, inverted: !atLoopback)
         .Meta(NfMeta.L4Protocol, 0).Payload(NfPayloadBase.Transport, 2, 2, 1).Lookup(set, 0)
         .Immediate(0, inside.GetAddressBytes()).DestinationNat(_family, 0);
-
-    private static bool IsInSet(HostForward forward) =>
-        forward is { IsScoped: false, Ports.Count: 1, Publication.Service.AllowFrom.Count: 0 }
-            && forward.Inside.Port == forward.Ports.First;
 
     private static NfSet PortSet(string name) =>
         new(name) { KeyType = NfType.Concatenate(NfType.InetProtocol, NfType.InetService), KeyLength = 8 };

@@ -27,8 +27,8 @@ internal sealed class PortGrants
                     && (ours.On == forward.Ports.On || listener.IsIn(ours)) && !(forward.IsLoopbackPart && ours.On is null));
                 if (!isOurs)
                     held.Add(listener.Port);
-                if (!forward.IsLoopbackPart && sockets.HasAddressFor(forward.Ports) && Problem(HolderOf(listener), isOurs) is { } text
-                    && !errors.Exists(error => error.Message == text))
+                if ((isOurs || !forward.IsLoopbackPart) && sockets.HasAddressFor(forward.Ports)
+                    && Problem(HolderOf(listener), isOurs) is { } text && !errors.Exists(error => error.Message == text))
                     errors.Add(new VipError(PublishedPorts.Name, network, forward.Publication.Service.Name, "host", text));
             }
             free.AddRange(held.Count == 0 ? [forward] : forward.Without(held));

@@ -67,16 +67,12 @@ public sealed class PublishedPorts(IngressHost host, TimeProvider time) : IIngre
             .ToDictionary(network => network.Vni, network =>
                 config.Settled.Contains(network.Vni) && _plans.TryGetValue(network.Vni, out var known) ? known : PlanOf(network, errors));
         var views = config with { Networks = [.. plans.Values.SelectMany(plan => plan.Views)] };
+        var changed = plans.Where(plan => !config.Settled.Contains(plan.Key)).SelectMany(plan => plan.Value.Tables);
+        if (write)
+            OnHost(() => _host.Suspend(changed), errors);
         var report = write ? _balancer.Apply(views) : _balancer.Observe(views);
         errors.RemoveAll(error => error.Service is null && report.Errors.Any(other => other.Where == error.Where));
-        try
-        {
-            _host.Reconcile(config, [.. plans.Values.SelectMany(plan => plan.Tables)], write, changes, errors);
-        }
-        catch (KernelException e)
-        {
-            errors.Add(new VipError(Name, "all", null, "host", e.Message));
-        }
+        OnHost(() => _host.Reconcile(config, [.. plans.Values.SelectMany(plan => plan.Tables)], write, changes, errors), errors);
         report = report.Then(new BalancerReport { Changes = changes, Errors = errors });
         if (!write)
             return report;
@@ -91,6 +87,18 @@ public sealed class PublishedPorts(IngressHost host, TimeProvider time) : IIngre
                 : _unused.Remove(vni);
         }
         return report;
+    }
+
+    private static void OnHost(Action step, List<VipError> errors)
+    {
+        try
+        {
+            step();
+        }
+        catch (KernelException e)
+        {
+            errors.Add(new VipError(Name, "all", null, "host", e.Message));
+        }
     }
 
     private static bool IsUsed(VipNetwork network) => network.HostServices.Count > 0 || Publications.Any(network);

@@ -7,6 +7,8 @@ namespace OverlayNet.Contracts;
 /// <summary>Reads port numbers, <c>HOST[:PORT]</c> and a service's <c>[NAME=][PUB:]TARGET[/PROTO]</c>.</summary>
 public static class PortSyntax
 {
+    private static readonly IPNetwork Multicast4 = IPNetwork.Parse("224.0.0.0/4");
+
     public const string MappingRemedy =
         "write [NAME=][PUB:]TARGET[/PROTO] with the protocol tcp or udp, such as 80, 8080:80, 53/udp or http=8080:80/tcp; " +
         "PUB may follow an address or subnet (127.0.0.1:8080:80), and ports may be ranges (5000-5099:5000-5099)";
@@ -45,6 +47,8 @@ public static class PortSyntax
                 ? $"'{name}' is not a port name (1-15 lower-case letters, digits and hyphens, at least one letter)"
             : protocol is not ("tcp" or "udp") ? $"'{protocol}' is not a supported protocol (tcp or udp)"
             : address is not null && on is null ? $"'{address}' is not an IPv4 address, an IPv6 address in brackets, or a subnet"
+            : on?.BaseAddress is { } first && (first.IsIPv6Multicast || Multicast4.Contains(first))
+                ? $"'{address}' is a multicast address, which no node has"
             : Array.Find(ports, port => ParseRange(port) is null) is { } wrong ? NotANumber(wrong)
             : ParseRange(ports[0])?.Count != ParseRange(ports[^1])?.Count ? "the published and the target range differ in length"
             : name is not null && ParseRange(ports[0])?.Count > 1 ? "a range has no DNS SRV record, so it cannot have a name"

@@ -103,7 +103,9 @@ public sealed class ServiceRegistry(RegistryCore core)
         CheckNames(draft.Snapshot, network, after);
         ServedNames.Check(draft, network, after, before);
         after = ExternalBackendPlans.WithBackends(draft, network, after, before, mayAddPort: spec is ServiceCreateRequest);
-        after = WithVips(draft, network, after, spec);
+        after = WithVips(draft, network, after, spec) with { FormerlyPublished = null };
+        if (before?.PublishedReach() is { } reach && after.PublishedReach() is var now && now != reach && now != PublishMode.Ingress)
+            after = after with { FormerlyPublished = reach };
         if (before is null)
         {
             draft.GuardAlive(Kinds.Network.Key(network.Id));

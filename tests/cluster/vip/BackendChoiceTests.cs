@@ -106,6 +106,15 @@ public sealed class BackendChoiceTests : IDisposable
     }
 
     [Fact]
+    public void A_udp_server_counts_also_if_the_service_lists_no_ports()
+    {
+        _lab.Do($"{Create} log");
+        _lab.Cluster.Attach("four", _lab.One, "app", "log").Start("socat", "-u", "UDP4-RECV:5514", "/dev/null");
+        Wait.Until("the name has only its IPv4 address", () => (Resolve(_lab.Two.Netns, "log.app.overlay.internal"),
+            Resolve(_lab.Two.Netns, "log.app.overlay.internal", "AAAA")) == ("10.65.0.200", ""));
+    }
+
+    [Fact]
     public void A_backend_that_listens_on_IPv6_only_is_checked_there()
     {
         _lab.Do($"{Create} --health tcp --port 80 web");

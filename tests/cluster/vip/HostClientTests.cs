@@ -76,4 +76,52 @@ public sealed class HostClientTests
         Assert.Contains(lab.Two.Name, drained.Output + drained.Error, StringComparison.Ordinal);
         Assert.Equal("web1", Ask(held)[0]);
     }
+
+    [Fact]
+    public void A_hosts_udp_socket_resumes_when_the_node_builds_the_network_again()
+    {
+        using var lab = new ServiceCluster();
+        const string Create = "service create --network app --vip 10.65.0.200 --vip6 fd00:65::200 --port 80/udp log";
+        lab.Do("network create other");
+        lab.Do("service create --network other idle");
+        lab.Do(Create);
+        var first = lab.Backend("first", lab.One, "log");
+        string[] vips = ["10.65.0.200:80", "[fd00:65::200]:80"];
+        Wait.Until("the host has the routes", () => vips.All(to => lab.Ask(lab.Two.Netns, to, udp: true)[0] == "first"));
+        var senders = Array.ConvertAll(vips, to => lab.Open(lab.Two.Netns, to, udp: true));
+        Array.ForEach(senders, sender => Follows(sender, "first"));
+
+        first.Remove();
+        lab.Do("service rm idle");
+        lab.Do("service rm --force log");
+        Wait.Until("the node has no link to a network",
+            () => Commands.Run("ip", "-n", lab.Two.Netns, "-o", "addr", "show", "to", "169.254.64.0/18").Succeeded().Text == "");
+        lab.Do(Create);
+        lab.Backend("second", lab.One, "log");
+
+        Array.ForEach(senders, sender => Follows(sender, "second"));
+    }
+
+    [Fact]
+    public void Connections_through_a_node_that_only_publishes_survive_the_end_of_publishing()
+    {
+        using var lab = new ServiceCluster("host.networks: []");
+        lab.Do("service create --network app --port 8080:80 web");
+        lab.Backend("web1", lab.One, "web");
+        var port = $"{lab.Two.Address}:8080";
+        lab.Reaches(lab.Cluster.Outside, port, "web1");
+        var held = lab.Open(lab.Cluster.Outside, port);
+
+        foreach (var update in new[] { "--publish-policy local", "--publish-mode host", "--port 80" })
+        {
+            lab.Do($"service update {update} web");
+            lab.Do("service wait web --healthy 1");
+            Assert.Equal((update, "web1"), (update, Ask(held)[0]));
+        }
+        Assert.Equal("", lab.Ask(lab.Cluster.Outside, port)[0]);
+
+        lab.Do("service rm --force web");
+        Wait.Until("the node has no link to the network",
+            () => Commands.Run("ip", "-n", lab.Two.Netns, "-o", "addr", "show", "to", "169.254.64.0/18").Succeeded().Text == "");
+    }
 }

@@ -93,6 +93,46 @@ public sealed class PublishingTests : IDisposable
         }
     }
 
+    [Fact]
+    public async Task No_client_reaches_a_restricted_service_while_ports_change_hands()
+    {
+        Apply("8001:80", "8002:80");
+        _lab.Backend("open1", _lab.One, "open");
+        _lab.Backend("closed1", _lab.One, "closed");
+        _lab.Do("vip create --address 192.0.2.100/24 --interface eth0 --vrid 65 --priority node1=100 --service open --port 8003:80 front");
+        string[] targets = [$"{_lab.One.Address}:8001", $"{_lab.One.Address}:8002", "192.0.2.100:8003"];
+        _lab.Reaches(Outside, targets[2], "open1");
+        using var stop = new CancellationTokenSource();
+        var clients = Array.ConvertAll(targets, to => Task.Factory.StartNew(() => Answers(to), TaskCreationOptions.LongRunning));
+
+        for (var round = 0; round < 3; round++)
+        {
+            Apply("8002:80", "8001:80");
+            _lab.Reaches(Outside, targets[1], "open1");
+            Apply("8001:80", "127.0.0.1:8003:80");
+            _lab.Reaches(_lab.One.Netns, "127.0.0.1:8003", "closed1");
+        }
+
+        await stop.CancelAsync();
+        Assert.All(await Task.WhenAll(clients), answers => Assert.Equal(["open1"], answers.Except([""])));
+
+        HashSet<string> Answers(string to)
+        {
+            HashSet<string> answers = [];
+            while (!stop.IsCancellationRequested)
+                answers.Add(_lab.Ask(Outside, to, timeoutMs: 20)[0]);
+            return answers;
+        }
+
+        void Apply(string open, string closed)
+        {
+            var file = $"{_lab.Cluster.Directory}/swap.yaml";
+            File.WriteAllText(file, $"services:\n  open: {{network: app, ports: ['{open}']}}\n" +
+                $"  closed: {{network: app, ports: ['{closed}'], allow-from: [198.51.100.1]}}\n");
+            _lab.Do($"apply -f {file}");
+        }
+    }
+
     [Theory]
     [InlineData(1)]
     [InlineData(2)]

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
@@ -37,7 +38,7 @@ public sealed class ServiceCluster : IDisposable
         print('listening', flush=True)
         """;
 
-    private readonly List<Socket> _sockets = [];
+    private readonly ConcurrentBag<Socket> _sockets = [];
 
     public ServiceCluster(params string[] settings)
     {
@@ -52,7 +53,8 @@ public sealed class ServiceCluster : IDisposable
 
     public void Dispose()
     {
-        _sockets.ForEach(socket => socket.Dispose());
+        foreach (var socket in _sockets)
+            socket.Dispose();
         Cluster.Dispose();
     }
 
@@ -68,7 +70,7 @@ public sealed class ServiceCluster : IDisposable
         return container;
     }
 
-    public Socket Open(string netns, string to, bool udp = false, string? from = null)
+    public Socket Open(string netns, string to, bool udp = false, string? from = null, int timeoutMs = 2000)
     {
         var target = IPEndPoint.Parse(to);
         using var inside = NamedNamespaces.OpenPinned(netns);
@@ -78,7 +80,7 @@ public sealed class ServiceCluster : IDisposable
         if (from is not null)
             socket.Bind(new IPEndPoint(IPAddress.Parse(from), 0));
         socket.ReceiveTimeout = udp ? 500 : 5000;
-        using var limit = new CancellationTokenSource(2000);
+        using var limit = new CancellationTokenSource(timeoutMs);
         socket.ConnectAsync(target, limit.Token).AsTask().GetAwaiter().GetResult();
         return socket;
     }
@@ -92,9 +94,9 @@ public sealed class ServiceCluster : IDisposable
     });
 
     /// <inheritdoc cref="Ask(Socket)"/>
-    public string[] Ask(string netns, string to, bool udp = false, string? from = null) => Attempt(() =>
+    public string[] Ask(string netns, string to, bool udp = false, string? from = null, int timeoutMs = 2000) => Attempt(() =>
     {
-        using var socket = Open(netns, to, udp, from);
+        using var socket = Open(netns, to, udp, from, timeoutMs);
         return Ask(socket);
     });
 

@@ -226,11 +226,14 @@ public abstract class DockerNetworksScenarios(DockerCluster cluster)
         cluster.Manager.Cli([.. create, "8452:443"]);
         Wait.Until("the port is published",
             () => Commands.AsRootIn(_one.Node.Netns, "nft", "list", "ruleset").Output.Split(' ', '\n', '\t').Contains("8452"));
-        Echo("clash-late", "--network", "clash-bridge", "-p", "8452:443");
-        Wait.Until("status reports the clash", IsReported);
-
-        _one.Run("rm", "-f", "clash-early", "clash-late");
-        Wait.Until("the report is gone", () => !IsReported(), seen: () => _one.Node.TryCli("status").Output);
+        foreach (var mapping in new[] { "8452:443", "127.0.0.1:8452:443" })
+        {
+            Echo("clash-late", "--network", "clash-bridge", "-p", mapping);
+            Wait.Until($"status reports the clash with {mapping}", IsReported);
+            _one.Run("rm", "-f", "clash-late");
+            Wait.Until("the report is gone", () => !IsReported(), seen: () => _one.Node.TryCli("status").Output);
+        }
+        _one.Run("rm", "-f", "clash-early");
         cluster.Manager.Cli("service", "rm", "clash");
 
         bool IsReported() => _one.Node.TryCli("status").Lines.Any(line => line.Contains("FAILED", StringComparison.Ordinal)

@@ -132,10 +132,13 @@ public sealed class DifferenceTests
             place => Assert.Equal(place, TransitAddresses.PlaceOf(TransitAddresses.Pair4(place).Outside)));
         // The cloud's metadata address is not among them.
         Assert.False(TransitAddresses.Range4.Contains(IPAddress.Parse("169.254.169.254")));
-        Assert.Equal(0, TransitAddresses.Free([IPAddress.Parse("10.0.0.1")]));
-        Assert.Equal(1, TransitAddresses.Free([TransitAddresses.Pair4(0).Outside, TransitAddresses.Pair4(2).Outside]));
+        var first = IPNetwork.Parse("0.0.0.0/24");
+        Assert.Equal(4096, Enumerable.Range(0, 4096)
+            .Select(n => TransitAddresses.Free(IPNetwork.Parse($"10.{96 + n / 256}.{n % 256}.0/24"), [])).Distinct().Count());
+        Assert.Equal(0, TransitAddresses.Free(first, [IPAddress.Parse("10.0.0.1")]));
+        Assert.Equal(1, TransitAddresses.Free(first, [TransitAddresses.Pair4(0).Outside, TransitAddresses.Pair4(2).Outside]));
         Assert.Throws<InvalidDataException>(
-            () => TransitAddresses.Free(
+            () => TransitAddresses.Free(first,
                 Enumerable.Range(0, TransitAddresses.Count).Select(place => TransitAddresses.Pair4(place).Outside)));
     }
 

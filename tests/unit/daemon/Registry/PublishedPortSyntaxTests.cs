@@ -19,6 +19,7 @@ public sealed class PublishedPortSyntaxTests
     [InlineData("1.2:80:80", "is not an IPv4 address")]
     [InlineData("::1:80:80", "in brackets")]
     [InlineData("10.0.0.1/8:80:80", "or a subnet")]
+    [InlineData("224.0.0.1:80:80", "multicast")]
     [InlineData("80-81:80", "differ in length")]
     [InlineData("90-80", "not a port number")]
     [InlineData("web=80-81", "cannot have a name")]
