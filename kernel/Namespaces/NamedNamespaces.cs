@@ -134,7 +134,7 @@ public static unsafe class NamedNamespaces
             OnThreadInHostMounts(action);
     }
 
-    private static void OnThreadInHostMounts(Action action) => NetworkNamespace.RunOnThread(() =>
+    private static void OnThreadInHostMounts(Action action) => NetworkNamespace.RunOnNewThread(() =>
     {
         // Our own mount namespace may be a private one; pid 1's is the host's (or the container's, where that is our world).
         var fd = Libc.Open("/proc/1/ns/mnt", Libc.O_RDONLY | Libc.O_CLOEXEC, 0);

@@ -11,7 +11,7 @@ public sealed unsafe class NetworkNamespace : IDisposable
 {
     private const nuint NsGetNsType = 0xb703; // NS_GET_NSTYPE, linux/nsfs.h
 
-    // True on threads made by RunOnThread: they may change namespaces, as they never serve anybody else.
+    // True on threads made by RunOnNewThread: they may change namespaces, as they never serve anybody else.
     [ThreadStatic]
     private static bool _movable;
     private readonly SafeFileHandle _handle;
@@ -86,7 +86,7 @@ public sealed unsafe class NetworkNamespace : IDisposable
             }
         }
         T result = default!;
-        RunOnThread(() =>
+        RunOnNewThread(() =>
         {
             Enter();
             result = function();
@@ -103,7 +103,7 @@ public sealed unsafe class NetworkNamespace : IDisposable
 
     /// <summary>Runs an action in a fresh namespace that nothing pins: the kernel frees it, with all links, when the action ends.</summary>
     /// <exception cref="KernelException">No namespace could be made.</exception>
-    public static void RunInNew(Action action) => RunOnThread(() =>
+    public static void RunInNew(Action action) => RunOnNewThread(() =>
     {
         if (Libc.Unshare(Libc.CLONE_NEWNET) != 0)
             throw Libc.Failure("create a network namespace");
@@ -152,10 +152,19 @@ public sealed unsafe class NetworkNamespace : IDisposable
     public void Dispose() => _handle.Dispose();
 
     /// <summary>
-    /// Runs an action on a fresh thread whose namespaces may be changed freely: it never returns to a pool. A pass of
-    /// many operations in several namespaces is cheaper inside one such thread than with one for each.
+    /// Runs a pass of many <see cref="Run"/> calls on one thread that may enter namespaces, which is cheaper than a thread for each. A pass
+    /// within a pass stays on that thread, because starting one spins until it runs.
     /// </summary>
     public static void RunOnThread(Action action)
+    {
+        if (_movable)
+            action();
+        else
+            RunOnNewThread(action);
+    }
+
+    /// <summary>Runs an action on a fresh thread whose namespaces may be changed freely: it never returns to a pool.</summary>
+    internal static void RunOnNewThread(Action action)
     {
         ExceptionDispatchInfo? failure = null;
         var thread = new Thread(() =>
