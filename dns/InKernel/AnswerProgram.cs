@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using OverlayNet.Kernel.Bpf;
 using static OverlayNet.Kernel.Bpf.BpfRegister;
 
@@ -316,11 +317,19 @@ internal sealed partial class AnswerProgram
         _b.JumpIf(BpfCondition.NotEqual, R1, R2, _left);
     }
 
-    /// <summary>Into r1, by an operation that orders all others around it (instruction-set.rst, atomic operations with
-    /// BPF_FETCH).</summary>
+    /// <summary>
+    /// Into r1, in order with the loads around it. x86 keeps loads in order; other processors need an atomic operation with BPF_FETCH
+    /// (instruction-set.rst), which also makes all processors contend for the counter.
+    /// </summary>
     private void ReadGeneration()
     {
+        // r1 = counters.generation
         _b.LoadMapValue(R2, _maps.Counters.Fd, AnswerCounters.GenerationAt);
+        if (RuntimeInformation.OSArchitecture == Architecture.X64)
+        {
+            _b.Load(BpfSize.Double, R1, R2, 0);
+            return;
+        }
         _b.Move(R1, 0);
         _b.AtomicFetchAdd(BpfSize.Double, R2, 0, R1);
     }
