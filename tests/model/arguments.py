@@ -8,7 +8,7 @@ import tempfile
 import textwrap
 from pathlib import Path
 
-from .catalog import CHECKS, NEED_DOCKER, OFF_BY_DEFAULT, OFF_BY_PROFILE, OPERATIONS
+from .catalog import CHECKS, NEED_DOCKER, NEED_IPVS, OFF_BY_DEFAULT, OFF_BY_PROFILE, OPERATIONS
 from .cluster import TREE
 from .generator import runnable
 from .sequence import Recording
@@ -102,7 +102,7 @@ def _select(options):
         raise ValueError(f'"{min(both)}" is both enabled and disabled')
     recording = options.recording
     options.profiles = list(dict.fromkeys([*(recording.profiles if recording else []), *options.profile]))
-    enabled = {*OPERATIONS, *recording.checks} if recording else known - set(OFF_BY_DEFAULT)
+    enabled = {*OPERATIONS, *recording.checks} if recording else known - set(OFF_BY_DEFAULT) - NEED_IPVS
     enabled = enabled.difference(*(OFF_BY_PROFILE.get(profile, ()) for profile in options.profiles))
     if 'docker' not in options.profiles:
         if wanted := NEED_DOCKER & set(options.enable):

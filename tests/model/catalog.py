@@ -55,10 +55,14 @@ OPERATIONS = {
     'docker-stop-signal': Entry(4, docker.Signal('TERM')),
     'docker-reload-signal': Entry(4, docker.Signal('HUP')),
     'docker-network-prune': Entry(3, docker.Prune()),
+    'service-balancer-ipvs': Entry(25, services.Setting('balancer', ('ipvs',))),
 }
 
 # They are on only with the host profile `docker`.
 NEED_DOCKER = {name for name in OPERATIONS if name.startswith('docker-')}
+
+# They are on only with --enable, on a kernel that has IPVS.
+NEED_IPVS = {'service-balancer-ipvs'}
 
 # They run in this order. Those that get one attempt come last, when the cluster has settled.
 CHECKS = {
