@@ -306,7 +306,7 @@ public sealed partial class DnsServer : IDisposable
                 continue;
             }
 
-            changed |= view.Network.Internal != network.Internal
+            changed |= view.Network.Internal != network.Internal || view.Network.IsHiddenFromHost != network.IsHiddenFromHost
                 || !view.Network.Subnets.SequenceEqual(network.Subnets)
                 || !view.Network.ListenerAddresses.SequenceEqual(network.ListenerAddresses);
             var names = view.Apply(network);
@@ -371,7 +371,7 @@ public sealed partial class DnsServer : IDisposable
             // Containers on Docker's own bridges ask here too, and are in none of the networks.
             fallback = MakeScope([], isNode: false);
             addresses = [.. _config.FixedAddresses];
-            var all = MakeScope([.. _config.Networks.Select(n => n.Id)], isNode: true);
+            var all = MakeScope([.. _config.Networks.Where(n => !n.IsHiddenFromHost).Select(n => n.Id)], isNode: true);
             map = NodeSources(_config).Distinct().ToDictionary(ClientAddress.From, _ => all);
         }
         else

@@ -55,7 +55,7 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
         var replies = new ReplyRoutes(route, isWanted: egress.Count > 0 || links.Owners.Any(owner => owner != own));
         Write(account, replies.Sysctls());
         if (!account.DryRun)
-            account.Send(Scope, route, replies.Difference(route));
+            account.Send(Scope, route, replies.Difference());
         if (!active)
             account.Remove(Scope, nft, HostTable.Name(own));
         // Without the table, forwarding would be on for everybody.

@@ -54,11 +54,10 @@ internal sealed class ListeningFamilies(string nodeId, TimeProvider time)
     internal static int? Judge(Service service, Backend backend, IEnumerable<DiagSocket> sockets)
     {
         // A UDP client's socket looks like a server's, but has an ephemeral port.
-        var ports = sockets.Where(socket => service.Ports.Count == 0
-            ? socket.Protocol == VipPort.Tcp || socket.Local.Port < MinEphemeralPort
-            : service.Ports.Any(port =>
-                socket.Protocol == (port.Protocol == PortProtocol.Tcp ? VipPort.Tcp : VipPort.Udp)
-                && socket.Local.Port >= port.Target && socket.Local.Port < port.Target + port.Count))
+        var ports = sockets.Where(socket =>
+                (service.ForwardsEveryPort() && (socket.Protocol == VipPort.Tcp || socket.Local.Port < MinEphemeralPort))
+                || service.Ports.Any(port => socket.Protocol == (port.Protocol == PortProtocol.Tcp ? VipPort.Tcp : VipPort.Udp)
+                    && socket.Local.Port >= port.Target && socket.Local.Port < port.Target + port.Count))
             .GroupBy(socket => (socket.Protocol, socket.Local.Port), (_, same) => (Four: same.Any(TakesFour), Six: same.Any(TakesSix)))
             .Where(port => port.Four || port.Six).ToList();
         return ports.Count == 0 ? null : (ports.TrueForAll(port => port.Four), ports.TrueForAll(port => port.Six)) switch

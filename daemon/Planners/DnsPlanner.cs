@@ -42,7 +42,10 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
             // The host searches them in this order, so a short name prefers a network in which the node has containers.
             Networks =
             [
-                .. _networks.Values.Select(entry => entry.Planned).OrderBy(network => snapshot.NodeEndpoint(nodeId, network.Id) is null)
+                .. _networks.Values.Select(entry => LocalNetworks.IsHiddenFromHost(snapshot, nodeId, entry.Source)
+                        ? entry.Planned with { IsHiddenFromHost = true }
+                        : entry.Planned)
+                    .OrderBy(network => snapshot.NodeEndpoint(nodeId, network.Id) is null)
                     .ThenBy(network => network.Id, StringComparer.Ordinal),
             ],
             Nodes = PlanNodes(snapshot),

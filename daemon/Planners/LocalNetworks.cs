@@ -24,8 +24,7 @@ public static class LocalNetworks
     public static bool HasHostAccess(Snapshot snapshot, string nodeId, Network network)
     {
         var node = snapshot.Nodes.GetValueOrDefault(nodeId);
-        var rivals = snapshot.Networks.Values.Where(other => other.Id != network.Id
-            && ((other.Subnet4 is { } four && Overlaps(network, four)) || (other.Subnet6 is { } six && Overlaps(network, six))));
+        var rivals = Overlapping(snapshot, network);
         if (node is not null && HostAccess.Lists(node, network))
         {
             var earlier = HostAccess.SettingOf(node)!.TakeWhile(name => name != network.Name);
@@ -36,6 +35,11 @@ public static class LocalNetworks
             || (node is not null && HostAccess.Covers(node, network) && !node.HostRoutes.Any(route => Overlaps(network, route))))
             && !rivals.Any();
     }
+
+    /// <summary>Whether the host's route to the network's addresses leads into another network, which host.networks lists.</summary>
+    public static bool IsHiddenFromHost(Snapshot snapshot, string nodeId, Network network) =>
+        snapshot.Nodes.TryGetValue(nodeId, out var node) && HostAccess.SettingOf(node)?.Any(name => name != HostAccess.All) == true
+        && Overlapping(snapshot, network).Any(other => HasHostAccess(snapshot, nodeId, other));
 
     /// <summary>Whether some node's host may be a client, so that the nodes with containers have to forward its traffic.</summary>
     public static bool HasHostClients(Snapshot snapshot, Network network) =>
@@ -61,6 +65,10 @@ public static class LocalNetworks
         snapshot.Nodes.TryGetValue(nodeId, out var node) && HostAccess.Covers(node, network)
         && (!network.Encrypted || NodeTunnel.Of(node) is not null)
         && (snapshot.ServicesOf(network).Any() || snapshot.EndpointsOf(network).Any()) && HasHostAccess(snapshot, nodeId, network);
+
+    private static IEnumerable<Network> Overlapping(Snapshot snapshot, Network network) => snapshot.Networks.Values.Where(other =>
+        other.Id != network.Id
+        && ((other.Subnet4 is { } four && Overlaps(network, four)) || (other.Subnet6 is { } six && Overlaps(network, six))));
 
     private static bool Overlaps(Network network, IPNetwork prefix) =>
         (network.Subnet4 is { } four && Prefixes.Overlap(four, prefix)) || (network.Subnet6 is { } six && Prefixes.Overlap(six, prefix));

@@ -71,6 +71,9 @@ public sealed record DnsNetwork
 
     /// <summary>No way out: names outside the cluster are NXDOMAIN to clients that are on internal networks only.</summary>
     public bool Internal { get; init; }
+
+    /// <summary>The host's own processes do not get its names, because their addresses would lead them into another network.</summary>
+    public bool IsHiddenFromHost { get; init; }
 }
 
 public enum DnsServiceMode

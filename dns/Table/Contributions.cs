@@ -110,7 +110,7 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
                 CollectPort((DnsService)owner, (DnsPort)contribution.Detail!, records);
                 break;
             case ContributionKind.Endpoint or ContributionKind.Backend or ContributionKind.EndpointAlias:
-                CollectEndpoint((DnsEndpoint)contribution.Detail!, records);
+                CollectEndpoint((DnsEndpoint)contribution.Detail!, contribution.Kind == ContributionKind.Backend, records);
                 break;
             case ContributionKind.ServicePointer:
                 records.AddPtr(FullName(((DnsService)owner).Name, null));
@@ -191,13 +191,14 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
         foreach (var (endpoint, weight) in Weighted(service))
         {
             records.AddSrv(
-                new(weight, endpoint.Port != 0 ? endpoint.Port : port.Target, FullName(endpoint.Name, service.Name), endpoint.Addresses));
+                new(weight, endpoint.Port != 0 ? endpoint.Port : port.Target, FullName(endpoint.Name, service.Name),
+                    endpoint.ServingAddresses));
         }
     }
 
-    private static void CollectEndpoint(DnsEndpoint endpoint, RecordSet records)
+    private static void CollectEndpoint(DnsEndpoint endpoint, bool isSrvTarget, RecordSet records)
     {
-        foreach (var address in endpoint.Addresses)
+        foreach (var address in isSrvTarget ? endpoint.ServingAddresses : endpoint.Addresses)
             records.AddAddress(address);
         records.AddTxt(
         [

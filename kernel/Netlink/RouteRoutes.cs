@@ -78,13 +78,15 @@ public sealed class RouteRoutes(NetlinkSocket socket)
 
     /// <summary>The default routes of all tables. One with several next hops is listed once for each.</summary>
     /// <exception cref="NetlinkException">The kernel refused.</exception>
-    public List<Route> Defaults() => [.. new[] { Libc.AF_INET, Libc.AF_INET6 }.SelectMany(family =>
+    /// <param name="wholeTables">Tables of which all routes are wanted too.</param>
+    public List<Route> Defaults(IReadOnlySet<uint> wholeTables) => [.. new[] { Libc.AF_INET, Libc.AF_INET6 }.SelectMany(family =>
     {
         var writer = new NetlinkMessageWriter(stackalloc byte[64]);
         writer.Begin(RouteMessageType.GetRoute, NetlinkFlags.Request);
         writer.Struct(new RouteHeader { Family = (byte)family });
-        return socket.Dump(ref writer, static (in NetlinkMessage message) =>
-            message.Header<RouteHeader>().DestinationLength == 0 ? NextHops(message) : [], "list default routes").SelectMany(hops => hops);
+        return socket.Dump(ref writer, (in NetlinkMessage message) => message.Header<RouteHeader>().DestinationLength == 0
+            || (wholeTables.Count > 0 && wholeTables.Contains(Parse(message).Table)) ? NextHops(message) : [], "list default routes")
+            .SelectMany(hops => hops);
     })];
 
     /// <exception cref="NetlinkException">The kernel refused; EEXIST when there is one.</exception>

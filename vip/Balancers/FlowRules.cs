@@ -78,7 +78,7 @@ internal sealed class FlowRules(VipNetwork initial)
     {
         var (asked, server) = (flow.Original, flow.Reply.Source);
         if (Entrance.VipOf(asked, Network) is not { } vip)
-            return false;
+            return IsStaleReversed(flow);
         var target = _targets.GetValueOrDefault(vip);
         if (flow.HasDestinationNat && _expired.Contains((vip, server)) && !IsKept(target, server))
             return true;
@@ -101,6 +101,17 @@ internal sealed class FlowRules(VipNetwork initial)
         _removed.Clear();
         _expired.RemoveWhere(pair => _targets.GetValueOrDefault(pair.Vip)?.Servers.Contains(pair.Server) != true);
     }
+
+    /// <summary>
+    /// A backend's late reply, after its flow was deleted, begins an egress flow. Where the published port has the backend's own number,
+    /// that flow then takes the client's packets too. Egress of the other containers from such a port is left alone.
+    /// </summary>
+    private bool IsStaleReversed(TrackedFlow flow) =>
+        Network.Entrance?.Protocol == VipPort.Udp && flow is { HasSourceNat: true, HasDestinationNat: false, Original.Source: var server }
+        && Network.IsInSubnet(server) && Entrance.VipOf(flow.Reply, Network) is { } vip && _targets.TryGetValue(vip, out var target)
+        && (target.Servers.Contains(server)
+            ? !target.Servers[server].Any(one => one.KeepsDatagrams(server.AddressFamily))
+            : !Network.Tasks.Any(task => task.Has(server)));
 
     /// <summary>Tells a flow to a former VIP from a DNS redirect, and from a container's own port forwarding.</summary>
     private bool WasBalanced(TrackedFlow flow, VipTask? task) =>

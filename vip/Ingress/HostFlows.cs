@@ -16,7 +16,7 @@ internal static class HostFlows
         HashSet<IPAddress> own)
     {
         var ordered = forwards.Where(forward => forward.Ports.Protocol == VipPort.Udp)
-            .OrderByDescending(forward => forward.IsScoped ? forward.Ports.On!.Value.PrefixLength : 0).ToList();
+            .OrderByDescending(forward => (forward.Publication.IsFloating, forward.IsScoped)).ToList();
         // ContainerPorts looks after these.
         var ofContainers = config.Networks.SelectMany(network => network.Tasks).SelectMany(task => task.Ports)
             .Where(port => port.Protocol == VipPort.Udp).Select(port => port.Published).ToHashSet();
@@ -25,7 +25,10 @@ internal static class HostFlows
 
         bool IsStale(TrackedFlow flow)
         {
-            var (source, destination, _, _, port) = flow.Original;
+            // A backend's late reply, after its flow was deleted, begins an egress flow that then takes the client's packets too.
+            var isReversed = flow is { HasSourceNat: true, HasDestinationNat: false } && IsTransit(flow.Original.Source);
+            var (request, answer) = isReversed ? (flow.Reply, flow.Original) : (flow.Original, flow.Reply);
+            var (source, destination, _, _, port) = request;
             var forward = (own.Contains(destination) || IPAddress.IsLoopback(destination))
                 && !host.Reserved.Contains(new IPEndPoint(destination, port))
                     ? ordered.Find(one => one.Inside.AddressFamily == destination.AddressFamily && one.Ports.Covers(port)
@@ -35,7 +38,7 @@ internal static class HostFlows
                 return false;
             if (forward is null)
                 return flow.HasDestinationNat && IsTransit(flow.Reply.Source);
-            return !forward.Target(port).Equals(new IPEndPoint(flow.Reply.Source, flow.Reply.SourcePort))
+            return !forward.Target(port).Equals(new IPEndPoint(answer.Source, answer.SourcePort))
                 || (forward.Publication.Service.AllowFrom is { Count: > 0 } allowed && !own.Contains(source)
                     && !allowed.Any(clients => clients.Contains(IsTransit(source) ? destination : source)));
         }

@@ -10,8 +10,10 @@ namespace OverlayNet.Vip.Ingress;
 internal sealed record WantedTable(VipNetwork Network, IPAddress Inside, IReadOnlyList<HostForward> Forwards);
 
 /// <summary>Keeps the host's tables for published ports, and its conntrack entries, as wanted. Not thread-safe.</summary>
-internal sealed class HostTables(IngressHost host)
+internal sealed class HostTables(IngressHost host, TimeProvider time)
 {
+    // Replies that were under way during a change have arrived by then.
+    private static readonly TimeSpan SecondSweepAfter = TimeSpan.FromSeconds(2);
     private readonly PortGrants _grants = new();
     private readonly ContainerPorts _containers = new(host.Owner);
     private readonly Dictionary<NfTable, List<HostForward>> _written = [];
@@ -21,6 +23,7 @@ internal sealed class HostTables(IngressHost host)
 
     // The host's addresses when its flows were last checked; null: the tables have changed since.
     private HashSet<IPAddress>? _sweptWith;
+    private DateTimeOffset? _secondSweepAt;
 
     /// <summary>
     /// Call before the balancers change. The host's table decides who reaches a port of the uplink, and the balancer which service
@@ -122,9 +125,11 @@ internal sealed class HostTables(IngressHost host)
     private void SweepFlows(VipConfig config, NetworkNamespace netns, HostSockets sockets, List<VipChange> changes)
     {
         var forwards = _written.Values.SelectMany(table => table);
-        if (_sweptWith is not null
-            && (!forwards.Any(forward => forward.Ports.Protocol == VipPort.Udp) || _sweptWith.SetEquals(sockets.Addresses)))
+        var (hasUdp, now) = (forwards.Any(forward => forward.Ports.Protocol == VipPort.Udp), time.GetUtcNow());
+        var isChanged = _sweptWith is null || (hasUdp && !_sweptWith.SetEquals(sockets.Addresses));
+        if (!isChanged && !(_secondSweepAt <= now))
             return;
+        _secondSweepAt = isChanged && hasUdp ? now + SecondSweepAfter : null;
         if (HostFlows.Sweep(netns, host, config, forwards, sockets.Addresses) is > 0 and var deleted)
             changes.Add(new VipChange(PublishedPorts.Name, "all", "host", $"{deleted} stale conntrack entries deleted"));
         _sweptWith = sockets.Addresses;

@@ -17,8 +17,8 @@ internal sealed class IngressTables(IngressHost host, IPAddress inside)
     internal const string TablePrefix = "overlaynet-publish-";
 
     /// <summary>The order among the host's NAT chains. Docker's come after these, at the standard priority.</summary>
-    internal const int ScopedPriority = NfPriority.DestinationNat - 3, ContainerPriority = NfPriority.DestinationNat - 2,
-        UnscopedPriority = NfPriority.DestinationNat - 1;
+    internal const int FloatingPriority = NfPriority.DestinationNat - 4, ScopedPriority = NfPriority.DestinationNat - 3,
+        ContainerPriority = NfPriority.DestinationNat - 2, UnscopedPriority = NfPriority.DestinationNat - 1;
 
     private const string Ports = "ports", LoopbackPorts = "loopback";
     private readonly NfFamily _family = FamilyOf(inside);
@@ -83,10 +83,12 @@ internal sealed class IngressTables(IngressHost host, IPAddress inside)
         {
             table = table.With(NfChain.Base(name, "nat", hook, UnscopedPriority),
                 Rules([.. forwards.Where(forward => !forward.IsScoped)], hook));
-            // The most specific first: a floating VIP's port before the same port on a subnet.
-            if (forwards.Where(forward => forward.IsScoped).OrderByDescending(forward => forward.Ports.On!.Value.PrefixLength).ToList()
-                is { Count: > 0 } scoped)
-                table = table.With(NfChain.Base($"{name}-scoped", "nat", hook, ScopedPriority), Rules(scoped, hook));
+            // Chains of their own, because the same port on a subnet may be in another network's table.
+            foreach (var scoped in forwards.Where(forward => forward.IsScoped).GroupBy(forward => forward.Publication.IsFloating))
+            {
+                var (kind, priority) = scoped.Key ? ("floating", FloatingPriority) : ("scoped", ScopedPriority);
+                table = table.With(NfChain.Base($"{name}-{kind}", "nat", hook, priority), Rules([.. scoped], hook));
+            }
         }
         return table;
     }

@@ -1,3 +1,4 @@
+using System.Net;
 using OverlayNet.Vip.Balancers;
 
 namespace OverlayNet.Vip.Ingress;
@@ -9,6 +10,9 @@ namespace OverlayNet.Vip.Ingress;
 internal sealed class PortGrants
 {
     private const int MaxCachedHolders = 4096;
+
+    // A host's own DNS server on a loopback address gets that address back even if it starts later.
+    private const ushort DnsPort = 53;
     private readonly Dictionary<Listener, PortHolder> _holders = [];
 
     /// <summary>The wanted ports without those that processes hold. Conflicts go to <paramref name="errors"/>.</summary>
@@ -24,7 +28,8 @@ internal sealed class PortGrants
             foreach (var listener in forward.Publication.IsFloating ? [] : sockets.Holding(forward.Ports))
             {
                 var isOurs = granted.Exists(ours => ours.Protocol == listener.Protocol && ours.Covers(listener.Port)
-                    && (ours.On == forward.Ports.On || listener.IsIn(ours)) && !(forward.IsLoopbackPart && ours.On is null));
+                    && (ours.On == forward.Ports.On || listener.IsIn(ours)) && !(forward.IsLoopbackPart && ours.On is null))
+                    && !(forward.IsLoopbackPart && listener.Port == DnsPort && IPAddress.IsLoopback(listener.Address));
                 if (!isOurs)
                     held.Add(listener.Port);
                 if ((isOurs || !forward.IsLoopbackPart) && sockets.HasAddressFor(forward.Ports)

@@ -15,7 +15,7 @@ public sealed class PublishedPorts(IngressHost host, TimeProvider time) : IIngre
     internal const string Name = "ingress";
     private readonly NftBalancer _balancer = new(Name, NftSchema.PublishedPrefix);
     private readonly FlowReconciler _flows = new(Name, time);
-    private readonly HostTables _host = new(host);
+    private readonly HostTables _host = new(host, time);
 
     // VNIs of networks whose namespace is known to have no tables of this kind. Most are opened only once.
     private readonly HashSet<int> _unused = [];

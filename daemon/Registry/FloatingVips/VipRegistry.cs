@@ -61,6 +61,7 @@ public sealed class VipRegistry(RegistryCore core)
             CheckService(snapshot.Networks[front.NetworkId], front, vip);
             draft.GuardAlive(Kinds.Service.Key(id));
         }
+        FloatingPortClashes.Check(snapshot.Services.Values, [vip]);
         if (isNew)
             ClaimNew(draft, vip);
         else

@@ -76,6 +76,7 @@ public sealed class ServiceRegistry(RegistryCore core)
             && before.Find(old => old.Id == service.Id)?.Ports.SequenceEqual(service.Ports) != true))
         {
             CheckPublished(draft.Snapshot, service, [.. draft.Snapshot.Services.Values.Except(before), .. after]);
+            FloatingPortClashes.Check([service], draft.Snapshot.Vips.Values);
             draft.GuardUnchanged(Keys.AllPublished);
             draft.Mark(Keys.AllPublished, service.Id);
         }

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using OverlayNet.Contracts;
 
 namespace OverlayNet.Daemon.Registry;
@@ -84,5 +85,10 @@ internal static class ServiceSettings
             throw Refuse.Invalid("publish-on-internal", "ports", port.Mapping(),
                 $"network '{network.Name}' is internal, so its services cannot publish ports",
                 $"leave the published port out (--port {port.Target}), or put the service on a network that is not internal");
+        if (service.Ports.FirstOrDefault(p => p.On is { } on
+            && (on.BaseAddress.AddressFamily == AddressFamily.InterNetwork ? network.Subnet4 : network.Subnet6) is null) is { } other)
+            throw Refuse.Invalid("publish-without-family", "ports", other.Mapping(),
+                $"network '{network.Name}' has no subnet in this address's IP version, so the port could not reach a backend",
+                "use an address of the network's IP version, or leave the address out");
     }
 }

@@ -96,6 +96,7 @@ public sealed class BackendChoiceTests : IDisposable
         _lab.Reaches(client, "10.65.0.200:80", "four");
         Wait.Until("the name has no IPv6 address", () => Resolve(client, "web", "AAAA") == "");
         Assert.Equal(("10.65.0.200", ""), (Resolve(client, "web"), Resolve(client, "tasks.web", "AAAA")));
+        Assert.Equal(("", false), (Resolve(client, "four.web", "AAAA"), Resolve(client, "four", "AAAA") == ""));
         Assert.Contains("four: does not listen on its IPv6 address", _lab.Do("service backends web"), StringComparison.Ordinal);
 
         _lab.Backend("both", _lab.One, "web");
@@ -105,10 +106,12 @@ public sealed class BackendChoiceTests : IDisposable
         _lab.Reaches(client, "10.65.0.200:80", "four");
     }
 
-    [Fact]
-    public void A_udp_server_counts_also_if_the_service_lists_no_ports()
+    [Theory]
+    [InlineData("log")]
+    [InlineData("--port 80 --all-ports log")]
+    public void An_unlisted_udp_server_counts_if_the_service_forwards_every_port(string arguments)
     {
-        _lab.Do($"{Create} log");
+        _lab.Do($"{Create} {arguments}");
         _lab.Cluster.Attach("four", _lab.One, "app", "log").Start("socat", "-u", "UDP4-RECV:5514", "/dev/null");
         Wait.Until("the name has only its IPv4 address", () => (Resolve(_lab.Two.Netns, "log.app.overlay.internal"),
             Resolve(_lab.Two.Netns, "log.app.overlay.internal", "AAAA")) == ("10.65.0.200", ""));

@@ -58,7 +58,7 @@ public sealed class HostClientTests
             lab.Reaches(lab.Two.Netns, "10.66.0.200:80", $"{name}1");
         }
         lab.Reaches(lab.One.Netns, "10.66.0.200:80", "second1");
-        Assert.Equal("", Resolve(lab.Two.Netns, "in-first.first.overlay.internal"));
+        Assert.All(lab.Cluster.Nodes, node => Assert.Equal("", Resolve(node.Netns, "in-first.first.overlay.internal")));
     }
 
     [Fact]

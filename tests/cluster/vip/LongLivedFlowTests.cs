@@ -65,6 +65,32 @@ public sealed class LongLivedFlowTests : IDisposable
     }
 
     [Fact]
+    public void A_flow_that_began_with_the_backends_packet_follows_the_service_too()
+    {
+        _lab.Do("service create --network app --port 5514:5514/udp log");
+        var old = _lab.Cluster.Attach("old", _lab.One, "app", "log");
+        var sender = _lab.Open(_lab.Cluster.Outside, $"{_lab.One.Address}:5514", udp: true);
+        SendFirst(old);
+        _lab.Backend("next", _lab.One, "log", "5514");
+        _lab.Do("endpoint set-weight old 0");
+        Follows(sender, "next");
+
+        _lab.Do("network create other");
+        _lab.Do("service create --network other moved");
+        _lab.Backend("last", _lab.One, "moved", "5514", "0.0.0.0", "other");
+        _lab.Do("service update --port 5514/udp log");
+        _lab.Do("service update --port 5514:5514/udp moved");
+        Follows(sender, "last");
+
+        // As a reply does that is under way while its flow is deleted.
+        void SendFirst(Container backend)
+        {
+            backend.Exec("sh", "-c", $"echo late | socat -u - UDP4-SENDTO:{sender.LocalEndPoint},bind=:5514").Succeeded();
+            Assert.Equal("late\n".Length, sender.Receive(new byte[99]));
+        }
+    }
+
+    [Fact]
     public void Tcp_connections_survive_every_update_beyond_the_drain_time()
     {
         _lab.Do("service create --network app --vip 10.65.0.200 --drain 1 --port 8080:80 web");
@@ -85,6 +111,7 @@ public sealed class LongLivedFlowTests : IDisposable
             _lab.Do($"service update {update} web");
             Assert.All(held, connection => Assert.Equal("far", Ask(connection)[0]));
         }
+        _lab.Do("endpoint set-weight far 0");
         // Deadlines are applied by the comparison that comes every 3 s.
         Thread.Sleep(TimeSpan.FromSeconds(5));
         Assert.All(held, connection => Assert.Equal("far", Ask(connection)[0]));

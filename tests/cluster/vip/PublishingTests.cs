@@ -173,6 +173,66 @@ public sealed class PublishingTests : IDisposable
         Assert.Equal("2001:db8:77::77", _lab.Ask(far, "[2001:db8:113::1]:8080")[1]);
     }
 
+    [Theory]
+    [InlineData("198.51.100.0/24 via 203.0.113.254", false)]
+    [InlineData("default via 203.0.113.254", false)]
+    [InlineData("default via 203.0.113.254", true)]
+    public void Replies_follow_a_source_rule_in_spite_of_the_main_table_and_of_connection_marks(string route, bool isMarked)
+    {
+        var far = _lab.Cluster.AddContainer("far", _lab.One).Netns;
+        Ip(_lab.One.Netns, $"link add second type veth peer name second netns {far}", "addr add 203.0.113.1/24 dev second",
+            "link set second up", $"route add {route} table 100", "rule add from 203.0.113.1 table 100",
+            $"route add 198.51.100.0/24 via {OutsideAddress}");
+        Ip(far, "addr add 198.51.100.77/32 dev second", "addr add 203.0.113.254/24 dev second", "link set second up",
+            "route replace 203.0.113.1 dev second src 198.51.100.77");
+        Commands.AsRootIn(_lab.One.Netns, "sysctl", "-qw", "net.ipv4.conf.all.rp_filter=1").Succeeded();
+        if (isMarked)
+            Commands.AsRootIn(_lab.One.Netns, "nft", "table inet own { chain c { type filter hook prerouting priority mangle; " +
+                "ct state new ct mark set 1; }; }").Succeeded();
+        _lab.Do("service create --network app --port 8080:80 --port 8080:80/udp web");
+        _lab.Backend("web1", _lab.One, "web");
+
+        _lab.Reaches(far, "203.0.113.1:8080", "web1");
+        Assert.Equal("web1", _lab.Ask(far, "203.0.113.1:8080", udp: true)[0]);
+        Assert.Equal("web1", _lab.Ask(Outside, $"{_lab.One.Address}:8080")[0]);
+        Assert.Equal("web1", _lab.Ask(_lab.Cluster.Attach("near", _lab.One, "app").Netns, "203.0.113.1:8080")[0]);
+        var saved = $"{_lab.Cluster.Directory}/saved.nft";
+        File.WriteAllText(saved, $"flush ruleset\n{Commands.AsRootIn(_lab.One.Netns, "nft", "list", "ruleset").Succeeded().Output}");
+        Commands.AsRootIn(_lab.One.Netns, "nft", "-c", "-f", saved).Succeeded();
+    }
+
+    [Fact]
+    public void A_floating_VIP_keeps_its_port_from_a_service_of_another_network_that_publishes_on_the_subnet()
+    {
+        _lab.Do("network create other");
+        _lab.Do("service create --network app --port 80 shop");
+        _lab.Backend("shop1", _lab.One, "shop");
+        _lab.Do("vip create --address 192.0.2.100/24 --interface eth0 --vrid 65 --service shop --port 8443:80 front");
+        _lab.Reaches(Outside, "192.0.2.100:8443", "shop1");
+
+        _lab.Do("service create --network other --port 192.0.2.0/24:8443:80 admin");
+        _lab.Backend("admin1", _lab.One, "admin", listen: "0.0.0.0", network: "other");
+
+        Assert.All(_lab.Cluster.Nodes, node => _lab.Reaches(Outside, $"{node.Address}:8443", "admin1"));
+        Assert.Equal("shop1", _lab.Ask(Outside, "192.0.2.100:8443")[0]);
+        Assert.Contains("floating VIP 'front'", _lab.One.TryCli("service", "update", "--port", "192.0.2.100:8443:80", "admin").Error,
+            StringComparison.Ordinal);
+        Assert.Equal(2, _lab.One.TryCli("service", "update", "--port", "[::1]:8443:80", "admin").Code);
+    }
+
+    [Fact]
+    public void A_DNS_server_of_the_host_gets_its_loopback_address_although_it_starts_later()
+    {
+        _lab.Do("service create --network app --port 53:53/udp dns");
+        _lab.Backend("dns1", _lab.One, "dns", "53");
+        Wait.Until("the port is published", () => _lab.Ask(_lab.Two.Netns, "127.0.0.1:53", udp: true)[0] == "dns1");
+
+        using var own = BackgroundProcess.In(_lab.Two.Netns, "socat", "UDP4-RECVFROM:53,bind=127.0.0.1,fork", "SYSTEM:echo own");
+
+        Wait.Until("the host's server answers", () => _lab.Ask(_lab.Two.Netns, "127.0.0.1:53", udp: true)[0] == "own");
+        Assert.Equal("dns1", _lab.Ask(Outside, $"{_lab.Two.Address}:53", udp: true)[0]);
+    }
+
     private static void Ip(string netns, params string[] lines) =>
         Array.ForEach(lines, line => Commands.Run("ip", ["-n", netns, .. line.Split(' ')]).Succeeded());
 }
