@@ -145,7 +145,7 @@ internal static class NewCapabilities
     public static IReadOnlyList<string> Harmless { get; } =
         ["Endpoint.missingIpVersions", "Endpoint.restartName", "Node.hostNetworks", "Node.nameServers",
             "FloatingVip.announceMs", "FloatingVip.givenUp", "FloatingVip.startupDelayMs", "Node.retiredKey", "Node.session", "Node.tunnel",
-            "Network.vniGiven", "Service.publishMode", "VipTrack.timeoutMs"];
+            "Network.vniGiven", "Service.formerlyPublished", "Service.publishMode", "VipTrack.timeoutMs"];
 
     /// <summary>What is in use of <paramref name="capabilities"/>.</summary>
     public static DowngradeReport Obstacles(IEnumerable<NewCapability> capabilities, Snapshot snapshot) => new()

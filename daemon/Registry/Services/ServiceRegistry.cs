@@ -105,7 +105,9 @@ public sealed class ServiceRegistry(RegistryCore core)
         ServedNames.Check(draft, network, after, before);
         after = ExternalBackendPlans.WithBackends(draft, network, after, before, mayAddPort: spec is ServiceCreateRequest);
         after = WithVips(draft, network, after, spec) with { FormerlyPublished = null };
-        if (before?.PublishedReach() is { } reach && after.PublishedReach() is var now && now != reach && now != PublishMode.Ingress)
+        // Without a backend there is no connection to keep.
+        if (before?.PublishedReach() is { } reach && after.PublishedReach() is var now && now != reach && now != PublishMode.Ingress
+            && draft.Snapshot.BackendsOf(before).All.Any())
             after = after with { FormerlyPublished = reach };
         if (before is null)
         {
