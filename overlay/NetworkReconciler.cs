@@ -76,7 +76,7 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
                 kernel => AddressFilter.Apply(account, config, network, links.Dump().Select(link => link.Name).ToHashSet(), kernel)));
         }
         new EndpointReconciler(account, config, network, _mark, _mtu, socket, FilterPort).Run(bridge, tables, linksOnly);
-        var transit = new TransitReconciler(account, config, network, _mark, host, netns).Run(socket, links);
+        var transit = new TransitReconciler(account, config, network, _mark, host, netns, _mtu).Run(socket, links);
         string?[] addressed =
             [BridgeName, nodeLink?.Name, ingress?.Name, vipLink?.Name, transit is null ? null : TransitReconciler.InsideName];
         MendSysctls(addressed.OfType<string>().SelectMany(NamespaceSysctls.AddressedLink));
@@ -104,7 +104,7 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
             reconciler.Run(endpoint, links.Get(endpoint.HostInterface), bridge, tables);
         account.Send(network.Name, socket, tables.Difference([], []));
         // For the host's routes to them.
-        new TransitReconciler(account, config, network, _mark, host, netns).Run(socket, links);
+        new TransitReconciler(account, config, network, _mark, host, netns, _mtu).Run(socket, links);
         return true;
     }
 

@@ -35,17 +35,17 @@ internal sealed class ReplyRoutes
     internal OwnedTable AddTo(OwnedTable table) => _uplinks.Count == 0 ? table : table.With(
         NfChain.Base("uplinks", "filter", NfHook.PreRouting, NfPriority.DestinationNat + 10),
         [
-            .. _uplinks.Select(uplink => Rule("remember the uplink", e => Request(e, uplink)
+            .. ForEachLink((uplink, link) => Rule("remember the uplink", e => Request(e, uplink, link)
                 .Ct(NfCt.Mark, 0).Compare(NfCompare.Equal, 0, new byte[4]).Immediate(0, MarkOctets(uplink)).CtSet(NfCt.Mark, 0))),
             // In both directions, for the reverse path filter.
             Rule("route by the uplink", e => e.Ct(NfCt.Mark, 0).Bitwise(0, 0, BitConverter.GetBytes(Mask), new byte[4])
                 .Compare(NfCompare.Equal, 0, BitConverter.GetBytes(Base)).Ct(NfCt.Mark, 0).MetaSet(NfMeta.Mark, 0)),
             // The operator's connection marks stay. The address that the client asked for then stands for the uplink.
             Rule("routed already", e => e.Meta(NfMeta.Mark, 0).Compare(NfCompare.NotEqual, 0, new byte[4]).Accept()),
-            .. _uplinks.Select(uplink => Rule("request of a marked connection", e => SetMark(Request(e, uplink), uplink))),
+            .. ForEachLink((uplink, link) => Rule("request of a marked connection", e => SetMark(Request(e, uplink, link), uplink))),
             // Not replies to the host's own bridges.
-            .. _uplinks.Select(uplink => Rule("reply of a marked connection", e => e.From(TransitOf(uplink)).Translated()
-                .Fib(NfFibFlags.Destination, NfFibResult.OutputInterfaceName, 0).Compare(NfCompare.Equal, 0, Key(uplink.Name))
+            .. ForEachLink((uplink, link) => Rule("reply of a marked connection", e => e.From(TransitOf(uplink)).Translated()
+                .Fib(NfFibFlags.Destination, NfFibResult.OutputInterfaceName, 0).Compare(NfCompare.Equal, 0, Key(link))
                 .Verdict(NfVerdict.Goto(ByAddress)))),
         ]).With(new NfChain(ByAddress),
         [
@@ -59,9 +59,10 @@ internal sealed class ReplyRoutes
     /// <summary>A strict reverse path filter has to see the mark, or it drops requests on all uplinks but one.</summary>
     internal List<(string Name, string Value)> Sysctls() => NamespaceSysctls.Different(
         from uplink in _uplinks
+        from name in uplink.Names
         where uplink.Family == AddressFamily.InterNetwork
-            && new[] { "all", uplink.Name }.Select(link => Sysctl.Read($"net/ipv4/conf/{link}/rp_filter")).Max() == "1"
-        select ($"net/ipv4/conf/{uplink.Name}/src_valid_mark", "1"));
+            && new[] { "all", name }.Select(link => Sysctl.Read($"net/ipv4/conf/{link}/rp_filter")).Max() == "1"
+        select ($"net/ipv4/conf/{name}/src_valid_mark", "1"));
 
     /// <summary>What to send so that the host has exactly the routes and rules that it needs.</summary>
     internal List<RouteRequest> Difference()
@@ -101,8 +102,10 @@ internal sealed class ReplyRoutes
             yield return rule with { Table = MarkOf(uplink) };
     }
 
-    private static NfExpressions Request(NfExpressions e, Uplink uplink) =>
-        e.MatchInputInterface(uplink.Name).To(TransitOf(uplink)).Translated();
+    private IEnumerable<T> ForEachLink<T>(Func<Uplink, string, T> make) => _uplinks.SelectMany(uplink => uplink.Names, make);
+
+    private static NfExpressions Request(NfExpressions e, Uplink uplink, string link) =>
+        e.MatchInputInterface(link).To(TransitOf(uplink)).Translated();
 
     private static NfExpressions SetMark(NfExpressions e, Uplink uplink) => e.Immediate(0, MarkOctets(uplink)).MetaSet(NfMeta.Mark, 0);
 

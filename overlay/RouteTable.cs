@@ -35,5 +35,6 @@ internal static class RouteTable
     private static bool Same(Route present, Route wanted) =>
         present.Table == wanted.Table && present.Type == RouteType.Unicast && present.Protocol != ByKernel
             && present.Destination == wanted.Destination && Equals(present.Gateway, wanted.Gateway)
-            && present.Interface == wanted.Interface && Equals(present.Source, wanted.Source);
+            && present.Interface == wanted.Interface && Equals(present.Source, wanted.Source)
+            && (wanted.Mtu is null || present.Mtu == wanted.Mtu);
 }

@@ -6,8 +6,9 @@ using OverlayNet.Kernel.Netlink;
 namespace OverlayNet.Overlay;
 
 /// <summary>The link that leads a network outside through its host; internal networks have none.</summary>
+/// <param name="mtu">The network's, for the host's routes into it.</param>
 internal sealed class TransitReconciler(Reconciliation account, OverlayConfig config, OverlayNetwork network, OwnershipMark mark,
-    NetworkNamespace host, NetworkNamespace netns)
+    NetworkNamespace host, NetworkNamespace netns, int mtu)
 {
     internal const string InsideName = "up0";
 
@@ -73,7 +74,7 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
     internal static void ForgetHostRules(Reconciliation account, NetworkNamespace host, string scope)
     {
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, host);
-        var rules = new RouteRules(socket).Dump().Where(rule => rule.Table == HostTable).ToList();
+        var rules = new RouteRules(socket).Dump().Where(rule => rule is { Table: HostTable, Priority: HostPriority }).ToList();
         if (rules.Count > 0 && !new RouteRoutes(socket).Dump().Any(route => route.Table == HostTable))
             account.Send(scope, socket, [.. rules.Select(RouteRules.Deleting)]);
     }
@@ -109,7 +110,15 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
             var isIp4 = own.AddressFamily == AddressFamily.InterNetwork;
             if ((isIp4 ? network.Subnet4 : network.Subnet6) is { } subnet)
                 routes.AddRange(NetworkPrefix.Without(subnet, network.Bypassed).Select(part =>
-                    new Route { Destination = part, Gateway = inside, Interface = outside.Index, Source = own, Table = HostTable }));
+                    new Route
+                    {
+                        Destination = part,
+                        Gateway = inside,
+                        Interface = outside.Index,
+                        Source = own,
+                        Table = HostTable,
+                        Mtu = mtu,
+                    }));
             // Ports that somebody else forwards to a container here, as podman's -p does, come from outside: they find it by its own
             // address alone.
             containers.AddRange(network.Endpoints.Select(endpoint => isIp4 ? endpoint.Address4 : endpoint.Address6).OfType<IPAddress>()

@@ -7,7 +7,9 @@ namespace OverlayNet.Overlay;
 /// <summary>One of a host's several links to the outside, in one address family.</summary>
 /// <param name="Default">Its default route, in any table; null: it has none.</param>
 /// <param name="SourceTable">The table that the operator's source rule gives to one of its addresses; null: there is no such rule.</param>
-internal sealed record Uplink(AddressFamily Family, int Index, string Name, List<IPAddress> Addresses, Route? Default, uint? SourceTable);
+/// <param name="Names">Its own, and those of its macvlan links, by which a floating VIP's requests may come in.</param>
+internal sealed record Uplink(AddressFamily Family, int Index, List<string> Names, List<IPAddress> Addresses, Route? Default,
+    uint? SourceTable);
 
 /// <summary>Finds the uplinks of a host that has more than one.</summary>
 internal static class Uplinks
@@ -26,28 +28,39 @@ internal static class Uplinks
 
     /// <param name="routes">The operator's default routes, and all routes in the tables of <paramref name="sourceRules"/>.</param>
     /// <returns>Nothing for a family with a single uplink.</returns>
-    internal static List<Uplink> Read(NetlinkSocket socket, IEnumerable<Route> routes, List<RoutingRule> sourceRules) =>
-    [
-        .. from route in routes.OrderBy(route => route.Table != RouteTable.Main).ThenBy(route => route.Metric)
-           where route is { Type: RouteType.Unicast, Interface: > 0, Table: not LocalTable }
-           group route by route.Destination.BaseAddress.AddressFamily into family
-           let byLink = family.GroupBy(route => route.Interface).ToList()
-           where byLink.Count > 1
-           let found = byLink.Select(own => Of(socket, family.Key, [.. own], sourceRules)).OfType<Uplink>().ToList()
-           where found.Count > 1
-           from uplink in found
-           select uplink,
-    ];
-
-    private static Uplink? Of(NetlinkSocket socket, AddressFamily family, List<Route> routes, List<RoutingRule> sourceRules)
+    internal static List<Uplink> Read(NetlinkSocket socket, IEnumerable<Route> routes, List<RoutingRule> sourceRules)
     {
-        if (new RouteLinks(socket).Get(routes[0].Interface) is not { } link)
+        var links = new Lazy<List<Link>>(() => new RouteLinks(socket).Dump());
+        return
+        [
+            .. from route in routes.OrderBy(route => route.Table != RouteTable.Main).ThenBy(route => route.Metric)
+               where route is { Type: RouteType.Unicast, Interface: > 0, Table: not LocalTable }
+               group route by route.Destination.BaseAddress.AddressFamily into family
+               let byLink = family.GroupBy(route => route.Interface).ToList()
+               where byLink.Count > 1
+               let found = byLink.Select(own => Of(socket, Members(own.Key, byLink), family.Key, [.. own], sourceRules))
+                   .OfType<Uplink>().ToList()
+               where found.Count > 1
+               from uplink in found
+               select uplink,
+        ];
+
+        // A macvlan link with routes of its own is an uplink itself.
+        List<Link> Members(int index, List<IGrouping<int, Route>> routed) => links.Value.FindAll(link => link.Index == index
+            || (link is { Kind: "macvlan", LinkNetnsId: null } && link.Parent == index && !routed.Exists(one => one.Key == link.Index)));
+    }
+
+    private static Uplink? Of(NetlinkSocket socket, List<Link> own, AddressFamily family, List<Route> routes, List<RoutingRule> sourceRules)
+    {
+        if (own.Count == 0)
             return null;
-        var addresses = new RouteAddresses(socket).Dump(link.Index).Select(entry => entry.Address)
+        var addresses = own.SelectMany(link => new RouteAddresses(socket).Dump(link.Index)).Select(entry => entry.Address)
             .Where(address => address.AddressFamily == family && !address.IsIPv6LinkLocal).ToList();
         var table = sourceRules
             .Find(rule => addresses.Exists(rule.Source!.Value.Contains) && routes.Exists(route => route.Table == rule.Table))?.Table;
         var @default = routes.Find(route => route.Destination.PrefixLength == 0);
-        return @default is null && table is null ? null : new Uplink(family, link.Index, link.Name, addresses, @default, table);
+        return @default is null && table is null
+            ? null
+            : new Uplink(family, routes[0].Interface, own.ConvertAll(link => link.Name), addresses, @default, table);
     }
 }

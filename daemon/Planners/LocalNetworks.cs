@@ -30,9 +30,11 @@ public static class LocalNetworks
             var earlier = HostAccess.SettingOf(node)!.TakeWhile(name => name != network.Name);
             return !rivals.Any(other => earlier.Contains(other.Name));
         }
-        // Without a container here, nobody has asked for a subnet that would hide one of the host's own.
+        // Without a container here, nobody has asked for a subnet that would hide one of the host's own. The two halves of the
+        // address space that a VPN routes are its default route.
         return !network.Internal && (snapshot.NodeEndpoint(nodeId, network.Id) is not null
-            || (node is not null && HostAccess.Covers(node, network) && !node.HostRoutes.Any(route => Overlaps(network, route))))
+            || (node is not null && HostAccess.Covers(node, network)
+                && !node.HostRoutes.Any(route => route.PrefixLength > 1 && Overlaps(network, route))))
             && !rivals.Any();
     }
 

@@ -58,7 +58,7 @@ public sealed record Route
 public sealed class RouteRoutes(NetlinkSocket socket)
 {
     private const ushort AttrDestination = 1, AttrInterface = 4,
-        AttrGateway = 5, AttrPriority = 6, AttrPreferredSource = 7, AttrMetrics = 8, AttrMultipath = 9, AttrTable = 15;
+        AttrGateway = 5, AttrPriority = 6, AttrPreferredSource = 7, AttrMetrics = 8, AttrMultipath = 9, AttrTable = 15, AttrVia = 18;
     private const ushort MetricMtu = 2;
     private const uint OnLinkFlag = 4, ClonedFlag = 0x200;
 
@@ -135,8 +135,11 @@ public sealed class RouteRoutes(NetlinkSocket socket)
             if (route.Destination.PrefixLength > 0)
                 writer.Address(AttrDestination, route.Destination.BaseAddress);
             writer.U32(AttrTable, route.Table);
-            if (route.Gateway is { } gateway)
+            // RTA_VIA is a family and an address: an IPv4 route with an IPv6 gateway.
+            if (route.Gateway is { } gateway && gateway.AddressFamily == route.Destination.BaseAddress.AddressFamily)
                 writer.Address(AttrGateway, gateway);
+            else if (route.Gateway is { } via)
+                writer.Attribute(AttrVia, [.. BitConverter.GetBytes((ushort)RouteRequest.Family(via)), .. via.GetAddressBytes()]);
             if (route.Interface != 0)
                 writer.I32(AttrInterface, route.Interface);
             if (route.Source is { } source)
@@ -169,12 +172,15 @@ public sealed class RouteRoutes(NetlinkSocket socket)
             for (var rest = attribute.Type == AttrMultipath ? attribute.Payload : []; rest.Length >= hopLength;)
             {
                 var hop = rest[..Math.Clamp(BitConverter.ToUInt16(rest), hopLength, rest.Length)];
-                var hasGateway = hop.Length > hopLength + 4 && BitConverter.ToUInt16(hop[(hopLength + 2)..]) == AttrGateway;
+                var type = hop.Length > hopLength + 4 ? BitConverter.ToUInt16(hop[(hopLength + 2)..]) : 0;
+                var skipped = type == AttrVia ? 6 : 4;
                 hops.Add(route with
                 {
                     Interface = BitConverter.ToInt32(hop[4..]),
                     OnLink = (hop[2] & OnLinkFlag) != 0,
-                    Gateway = hasGateway ? new IPAddress(hop.Slice(hopLength + 4, BitConverter.ToUInt16(hop[hopLength..]) - 4)) : null,
+                    Gateway = type is AttrGateway or AttrVia
+                        ? new IPAddress(hop.Slice(hopLength + skipped, BitConverter.ToUInt16(hop[hopLength..]) - skipped))
+                        : null,
                 });
                 rest = rest[hop.Length..];
             }
@@ -207,6 +213,9 @@ public sealed class RouteRoutes(NetlinkSocket socket)
                     break;
                 case AttrGateway:
                     route = route with { Gateway = attribute.Address };
+                    break;
+                case AttrVia when attribute.Payload.Length is 2 + 4 or 2 + 16:
+                    route = route with { Gateway = new IPAddress(attribute.Payload[2..]) };
                     break;
                 case AttrPriority:
                     route = route with { Metric = attribute.U32 };

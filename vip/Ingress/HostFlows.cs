@@ -20,14 +20,17 @@ internal static class HostFlows
         // ContainerPorts looks after these.
         var ofContainers = config.Networks.SelectMany(network => network.Tasks).SelectMany(task => task.Ports)
             .Where(port => port.Protocol == VipPort.Udp).Select(port => port.Published).ToHashSet();
+        var egress = new EgressFlows(config);
         using var conntrack = Conntrack.Open(netns);
         return conntrack.Delete(conntrack.ListConnectionless().FindAll(flow => flow.Original.Protocol == VipPort.Udp && IsStale(flow)));
 
-        bool IsStale(TrackedFlow flow)
+        // A backend's late reply, after its flow was deleted, begins an entry in the other direction that takes the client's packets too.
+        bool IsStale(TrackedFlow flow) => Disagrees(flow, flow.Original, flow.Reply)
+            || (flow is { HasSourceNat: true, HasDestinationNat: false } && IsTransit(flow.Original.Source)
+                && Disagrees(flow, flow.Reply, flow.Original) && !egress.Contains(flow.Original));
+
+        bool Disagrees(TrackedFlow flow, FlowTuple request, FlowTuple answer)
         {
-            // A backend's late reply, after its flow was deleted, begins an egress flow that then takes the client's packets too.
-            var isReversed = flow is { HasSourceNat: true, HasDestinationNat: false } && IsTransit(flow.Original.Source);
-            var (request, answer) = isReversed ? (flow.Reply, flow.Original) : (flow.Original, flow.Reply);
             var (source, destination, _, _, port) = request;
             var forward = (own.Contains(destination) || IPAddress.IsLoopback(destination))
                 && !host.Reserved.Contains(new IPEndPoint(destination, port))
@@ -39,7 +42,10 @@ internal static class HostFlows
             if (forward is null)
                 return flow.HasDestinationNat && IsTransit(flow.Reply.Source);
             return !forward.Target(port).Equals(new IPEndPoint(answer.Source, answer.SourcePort))
+                // It began while the network's link was missing, so it was not masqueraded.
+                || (!flow.HasSourceNat && (IPAddress.IsLoopback(source) || (IsTransit(source) && !own.Contains(source))))
                 || (forward.Publication.Service.AllowFrom is { Count: > 0 } allowed && !own.Contains(source)
+                    && !IPAddress.IsLoopback(source)
                     && !allowed.Any(clients => clients.Contains(IsTransit(source) ? destination : source)));
         }
 

@@ -108,7 +108,7 @@ public sealed class PublishedPorts(IngressHost host, TimeProvider time) : IIngre
         var publications = Publications.Of(network);
         errors.AddRange(publications.Where(one => one.Inside == 0).Select(one => new VipError(Name, network.Name, one.Service.Name, "host",
             $"{new PortRange(one.Port.Protocol, one.Port.On, one.Port.Published, one.Port.Count)} is not published, because the " +
-            "network's published ranges add up to more than 65535 ports; make a range smaller")));
+            "network's other published ports leave no room for it; make a range smaller, or move a service to another network")));
         var uplink = ReadUplink(network, errors);
         var udpTasks = DefaultRoutes.UdpTasks(network, publications);
         return new Plan(IsUsed(network),

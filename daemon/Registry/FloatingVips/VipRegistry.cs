@@ -61,7 +61,8 @@ public sealed class VipRegistry(RegistryCore core)
             CheckService(snapshot.Networks[front.NetworkId], front, vip);
             draft.GuardAlive(Kinds.Service.Key(id));
         }
-        FloatingPortClashes.Check(snapshot.Services.Values, [vip]);
+        if (vip.Ports.Count > 0)
+            PublishingChecks.Check([.. snapshot.Services.Values], [.. snapshot.Vips.Values.Where(other => other.Id != vip.Id), vip]);
         if (isNew)
             ClaimNew(draft, vip);
         else

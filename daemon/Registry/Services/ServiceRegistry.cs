@@ -75,8 +75,9 @@ public sealed class ServiceRegistry(RegistryCore core)
         foreach (var service in after.Where(service => service.Ports.Any(port => port.Published != 0)
             && before.Find(old => old.Id == service.Id)?.Ports.SequenceEqual(service.Ports) != true))
         {
-            CheckPublished(draft.Snapshot, service, [.. draft.Snapshot.Services.Values.Except(before), .. after]);
-            FloatingPortClashes.Check([service], draft.Snapshot.Vips.Values);
+            List<Service> all = [.. draft.Snapshot.Services.Values.Except(before), .. after];
+            CheckPublished(draft.Snapshot, service, all);
+            PublishingChecks.Check(all.FindAll(one => one.NetworkId == service.NetworkId), [.. draft.Snapshot.Vips.Values]);
             draft.GuardUnchanged(Keys.AllPublished);
             draft.Mark(Keys.AllPublished, service.Id);
         }

@@ -10,11 +10,14 @@ public sealed class HostClientTests
     public void A_host_without_containers_resolves_and_reaches_services_and_backends_without_an_address_of_the_subnet()
     {
         using var lab = new ServiceCluster();
+        // As a VPN routes everything.
+        Commands.Run("ip", "-n", lab.Two.Netns, "route", "add", "0.0.0.0/1", "via", OutsideAddress).Succeeded();
         lab.Do("service create --network app --vip 10.65.0.200 --vip6 fd00:65::200 --port 80 web");
         var backend = lab.Backend("web1", lab.One, "web");
         var host = lab.Two.Netns;
         foreach (var to in new[] { "10.65.0.200:80", "[fd00:65::200]:80", $"{backend.Address}:80", $"[{backend.Address6}]:80" })
             lab.Reaches(host, to, "web1");
+        Assert.Contains("mtu 14", Commands.Run("ip", "-n", host, "route", "get", "10.65.0.200").Output, StringComparison.Ordinal);
         Wait.Until("the name resolves", () => Resolve(host, "web.app.overlay.internal") == "10.65.0.200");
         Assert.DoesNotContain("10.65.0.", Commands.Run("ip", "-n", lab.Two.NetworkNamespace("app"), "addr").Succeeded().Output
             .Replace("10.65.0.1/32", "", StringComparison.Ordinal), StringComparison.Ordinal);

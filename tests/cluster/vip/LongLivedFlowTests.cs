@@ -91,6 +91,33 @@ public sealed class LongLivedFlowTests : IDisposable
     }
 
     [Fact]
+    public void A_containers_flow_follows_a_floating_VIP_to_its_node_and_its_egress_from_a_published_port_stays()
+    {
+        _lab.Do("network create other");
+        _lab.Do("service create --network app --port 514/udp --port 20000-20099:20000-20099/udp log");
+        _lab.Backend("log1", _lab.One, "log", "514 20050");
+        _lab.Do("vip create --address 192.0.2.100/24 --interface eth0 --vrid 65 --priority node1=150 --priority node2=100 " +
+            "--service log --port 514/udp front");
+        var client = _lab.Cluster.Attach("client", _lab.Two, "other").Netns;
+        var sender = _lab.Open(client, "192.0.2.100:514", udp: true);
+        Follows(sender, "log1");
+        var feed = _lab.Open(_lab.Cluster.Outside, $"{_lab.Two.Address}:20050", udp: true);
+        var subscriber = _lab.Open(client, $"{feed.LocalEndPoint}", udp: true, from: "0.0.0.0:20050");
+        subscriber.Send("?"u8);
+        Assert.Equal(1, feed.Receive(new byte[9]));
+
+        _lab.Do("vip move front node2");
+        Wait.Until("node2 has the address", () => Commands.Run("ip", "-n", _lab.Two.Netns, "addr", "show", "to", "192.0.2.100").Text != "");
+        Follows(sender, "log1");
+
+        _lab.Two.Kill();
+        _lab.Two.Start();
+        _lab.Do("service wait log --healthy 1");
+        feed.Send("news"u8);
+        Assert.Equal(4, subscriber.Receive(new byte[9]));
+    }
+
+    [Fact]
     public void Tcp_connections_survive_every_update_beyond_the_drain_time()
     {
         _lab.Do("service create --network app --vip 10.65.0.200 --drain 1 --port 8080:80 web");

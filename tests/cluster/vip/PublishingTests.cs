@@ -233,6 +233,41 @@ public sealed class PublishingTests : IDisposable
         Assert.Equal("dns1", _lab.Ask(Outside, $"{_lab.Two.Address}:53", udp: true)[0]);
     }
 
+    [Fact]
+    public void A_single_port_gives_way_to_a_range_and_a_second_range_without_room_is_refused()
+    {
+        _lab.Do("service create --network app rtp");
+        _lab.Backend("rtp1", _lab.One, "rtp", "27015");
+        const string Vip = "vip create --interface eth0 --port 10000-60000/udp";
+        _lab.Do($"{Vip} --address 192.0.2.100/24 --vrid 65 --service rtp front");
+        _lab.Do("service create --network app --port 127.0.0.1:27015:27015/udp game");
+        _lab.Backend("game1", _lab.One, "game", "27015");
+
+        Wait.Until("both answer", () => (_lab.Ask(Outside, "192.0.2.100:27015", udp: true)[0],
+            _lab.Ask(_lab.Two.Netns, "127.0.0.1:27015", udp: true)[0]) == ("rtp1", "game1"));
+        _lab.Do("service create --network app sip");
+        Assert.Contains("no free block", _lab.One.TryCli($"{Vip} --address 192.0.2.101/24 --vrid 66 --service sip second".Split(' ')).Error,
+            StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData($"via {OutsideAddress}")]
+    [InlineData("via inet6 2001:db8:2::fe")]
+    public void Replies_of_a_floating_VIP_on_a_macvlan_link_leave_by_its_parent(string gateway)
+    {
+        var far = _lab.Cluster.AddContainer("far", _lab.One).Netns;
+        Ip(_lab.One.Netns, $"link add second type veth peer name second netns {far}", "addr add 203.0.113.1/24 dev second",
+            "link set second up", "route del default", $"-4 route add default {gateway} dev eth0 metric 200",
+            "route add default via 203.0.113.254 metric 100");
+        Ip(far, "link set second up");
+        _lab.Do("service create --network app --port 80 web");
+        _lab.Backend("web1", _lab.One, "web");
+        _lab.Do("vip create --address 192.0.2.100/24 --interface eth0 --vrid 65 --macvlan --mode vrrp --priority node1=100 " +
+            "--service web --port 80 front");
+
+        Wait.Until("a client beyond the gateway is answered", () => _lab.Ask(Outside, "192.0.2.100:80", from: "198.51.100.1")[0] == "web1");
+    }
+
     private static void Ip(string netns, params string[] lines) =>
         Array.ForEach(lines, line => Commands.Run("ip", ["-n", netns, .. line.Split(' ')]).Succeeded());
 }

@@ -78,7 +78,7 @@ public sealed class ServiceCluster : IDisposable
             () => new Socket(target.AddressFamily, udp ? SocketType.Dgram : SocketType.Stream, ProtocolType.Unspecified));
         _sockets.Add(socket);
         if (from is not null)
-            socket.Bind(new IPEndPoint(IPAddress.Parse(from), 0));
+            socket.Bind(IPEndPoint.Parse(from));
         socket.ReceiveTimeout = udp ? 500 : 5000;
         using var limit = new CancellationTokenSource(timeoutMs);
         socket.ConnectAsync(target, limit.Token).AsTask().GetAwaiter().GetResult();
