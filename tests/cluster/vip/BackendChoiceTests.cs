@@ -60,6 +60,14 @@ public sealed class BackendChoiceTests : IDisposable
         var (inside, published) = (Inside(), Published());
 
         Add("c");
+        foreach (var client in containers)
+        {
+            Assert.Equal("", _lab.Ask(client, "10.65.0.200:81")[0]);
+            Commands.In(client, "ping", "-c", "1", "10.65.0.200").Succeeded();
+        }
+        var saved = $"{_lab.Cluster.Directory}/saved.nft";
+        File.WriteAllText(saved, $"flush ruleset\n{Commands.AsRootIn(containers[0], "nft", "list", "ruleset").Succeeded().Output}");
+        Commands.AsRootIn(containers[0], "nft", "-c", "-f", saved).Succeeded();
 
         Assert.Equal(inside, Inside());
         Assert.All(published.Zip(Published()), pair => Assert.Contains(pair.Second, new[] { pair.First, "c" }));
