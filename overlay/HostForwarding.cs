@@ -57,6 +57,12 @@ internal sealed class HostForwarding
         {
             var name = $"net/ipv4/conf/{link.Name}/forwarding";
             var value = need.TakesOver ? Off : Value4(link.Index);
+            // Turning ip_forward on sets every link to 1, so ours was written just after that, from an older reading.
+            if (value == Ours && all == On)
+            {
+                Disable.Add((name, Text(On)));
+                continue;
+            }
             // On a router, a link that does not forward is the operator's choice.
             if (value == Off && all == Off && need.Wanted)
                 Enable.Add((name, Text(Ours)));

@@ -74,6 +74,16 @@ public sealed class ForwardingTests : IDisposable
         Assert.Equal(("0", "2"), (ArpIgnore("eth0"), ArpIgnore("eth1")));
     }
 
+    [Fact]
+    public void A_link_that_we_turned_on_just_after_the_operator_did_is_the_operators()
+    {
+        AddNetwork();
+        Sh(Node.Netns, "sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1 net.ipv4.conf.{eth0,eth1}.forwarding=2");
+
+        Wait.Until("the value is the operator's", () => Sysctl(Node.Netns, "ipv4/conf/eth1/forwarding") == "1");
+        _reach.Until([.. Inward, .. Outward, .. Egress]);
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
