@@ -7,6 +7,9 @@ namespace OverlayNet.Daemon.Planners;
 /// <summary>Which networks a node builds.</summary>
 public static class LocalNetworks
 {
+    // Routes this wide, such as a VPN's 10.0.0.0/8 or 0.0.0.0/1, summarise address space and name no subnet that is in use.
+    private const int MaxSummaryPrefix = 12;
+
     /// <summary>Those whose names it answers: where it has containers, or its host is a client.</summary>
     public static IEnumerable<Network> Of(Snapshot snapshot, string nodeId) =>
         snapshot.Networks.Values.Where(network => snapshot.NodeEndpoint(nodeId, network.Id) is not null
@@ -30,11 +33,10 @@ public static class LocalNetworks
             var earlier = HostAccess.SettingOf(node)!.TakeWhile(name => name != network.Name);
             return !rivals.Any(other => earlier.Contains(other.Name));
         }
-        // Without a container here, nobody has asked for a subnet that would hide one of the host's own. The two halves of the
-        // address space that a VPN routes are its default route.
+        // Without a container here, nobody has asked for a subnet that would hide one of the host's own.
         return !network.Internal && (snapshot.NodeEndpoint(nodeId, network.Id) is not null
             || (node is not null && HostAccess.Covers(node, network)
-                && !node.HostRoutes.Any(route => route.PrefixLength > 1 && Overlaps(network, route))))
+                && !node.HostRoutes.Any(route => route.PrefixLength > MaxSummaryPrefix && Overlaps(network, route))))
             && !rivals.Any();
     }
 

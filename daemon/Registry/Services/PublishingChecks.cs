@@ -28,7 +28,8 @@ internal static class PublishingChecks
         if (!ports.Exists(port => port.Count > 1))
             return;
         var numbers = UplinkPorts.Assign(ports.ConvertAll(port => new VipPort(port.Protocol == PortProtocol.Tcp ? VipPort.Tcp : VipPort.Udp,
-            (ushort)port.Port, (ushort)port.Target, (ushort)port.Published) { Count = port.Count }));
+            (ushort)port.Port, (ushort)port.Target, (ushort)port.Published)
+        { Count = port.Count }));
         if (Array.IndexOf(numbers, (ushort)0) is >= 0 and var index)
             throw Refuse.Conflict("no-room-for-ports", "ports", ports[index].Mapping(),
                 "the network publishes the same port numbers on another address, and has no free block of this size to tell them apart",

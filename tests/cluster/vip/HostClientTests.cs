@@ -10,8 +10,9 @@ public sealed class HostClientTests
     public void A_host_without_containers_resolves_and_reaches_services_and_backends_without_an_address_of_the_subnet()
     {
         using var lab = new ServiceCluster();
-        // As a VPN routes everything.
-        Commands.Run("ip", "-n", lab.Two.Netns, "route", "add", "0.0.0.0/1", "via", OutsideAddress).Succeeded();
+        foreach (var summary in new[] { "0.0.0.0/1", "10.0.0.0/8" })
+            Commands.Run("ip", "-n", lab.Two.Netns, "route", "add", summary, "via", OutsideAddress).Succeeded();
+        Wait.Until("the routes are reported", () => lab.Do("node inspect node2").Contains("10.0.0.0/8", StringComparison.Ordinal));
         lab.Do("service create --network app --vip 10.65.0.200 --vip6 fd00:65::200 --port 80 web");
         var backend = lab.Backend("web1", lab.One, "web");
         var host = lab.Two.Netns;

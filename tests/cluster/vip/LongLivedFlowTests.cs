@@ -65,6 +65,32 @@ public sealed class LongLivedFlowTests : IDisposable
     }
 
     [Fact]
+    public void A_socket_that_connected_before_there_was_a_backend_gets_replies_however_it_sends()
+    {
+        _lab.Do("service create --network app --vip 10.65.0.200 --vip6 fd00:65::200 --port 80/udp web");
+        var client = _lab.Cluster.Attach("client", _lab.Two, "app").Start("python3", "-c", """
+            import socket, time
+            def connect(address):
+                s = socket.socket(socket.AF_INET6 if ':' in address else socket.AF_INET, socket.SOCK_DGRAM)
+                s.settimeout(0.2)
+                s.connect((address, 80))
+                return s, (address, 80)
+            def is_answered(s, to):
+                try: return s.sendto(b'?', to) and s.recv(99)
+                except OSError: time.sleep(0.05)
+            sockets = [connect(address) for address in ('10.65.0.200', '::ffff:10.65.0.200', 'fd00:65::200')]
+            print('connected', flush=True)
+            while not all([is_answered(*one) for one in sockets]): pass
+            print('answered', flush=True)
+            time.sleep(600)
+            """).Says("connected");
+
+        _lab.Backend("web1", _lab.One, "web");
+
+        client.Says("answered");
+    }
+
+    [Fact]
     public void A_flow_that_began_with_the_backends_packet_follows_the_service_too()
     {
         _lab.Do("service create --network app --port 5514:5514/udp log");

@@ -64,6 +64,29 @@ internal sealed partial class SocketProgram
         _b.Mark(served);
     }
 
+    /// <summary>
+    /// A socket whose peer is the VIP itself accepts replies only from there, so the balancer behind has to serve it. This hook sees its
+    /// datagrams if the program repeats the address, and always for an IPv4-mapped peer.
+    /// </summary>
+    private void LeaveSocketsConnectedToVip()
+    {
+        // struct bpf_sock (linux/bpf.h).
+        const int peerPort = 48, peer4 = 52, peer6 = 56;
+        // if (sk.dst_port == port && sk.dst_ip == key.address) pass
+        var other = new BpfLabel("not connected to the VIP");
+        _b.Load(BpfSize.Double, R2, R6, SocketPointer);
+        _b.Load(BpfSize.Word, R1, R2, peerPort);
+        _b.JumpIf(BpfCondition.NotEqual, R1, R9, other);
+        for (var at = six ? 0 : 12; at < 16; at += 4)
+        {
+            _b.Load(BpfSize.Word, R1, R2, six ? peer6 + at : peer4);
+            _b.Load(BpfSize.Word, R3, Frame, Key + at);
+            _b.JumpIf(BpfCondition.NotEqual, R1, R3, other);
+        }
+        _b.Jump(_pass);
+        _b.Mark(other);
+    }
+
     /// <summary>For the backend at r0 and the family of the frontend at r8. Uses r2 and r3.</summary>
     private void JumpIfSkipsFamily(BpfLabel skips)
     {

@@ -71,6 +71,7 @@ internal sealed partial class SocketProgram(SocketMapFds maps, bool six)
         p.FindNetns(p._pass);
         p.ReadDestination();
         p.FindFrontend(p._pass, VipPort.Udp);
+        p.LeaveSocketsConnectedToVip();
         p.ReadClock();
 
         // Most sockets send to one VIP, and their backend is remembered with the socket.
