@@ -202,8 +202,11 @@ public sealed class UpstreamOrderTests : IDisposable
     [Fact]
     public async Task A_query_that_its_repeat_overtakes_is_not_lost()
     {
-        var first = new ConcurrentDictionary<string, byte[]>(StringComparer.OrdinalIgnoreCase) { ["."] = [] };
-        _preferred.Script = query => first.TryAdd(FakeUpstream.Name(query), query) ? [] : [FakeUpstream.Answer(query, Inside)];
+        var first = new ConcurrentDictionary<string, byte[]>(StringComparer.OrdinalIgnoreCase);
+        // Probes get no answer, which could be taken for the late one below.
+        _preferred.Script = query => FakeUpstream.Name(query) is var name && (name == "." || first.TryAdd(name, query))
+            ? []
+            : [FakeUpstream.Answer(query, Inside)];
         for (var i = 0; i < 8; i++)
         {
             var (name, wait) = ($"n{i}.example.", Preferred.Wait);
@@ -219,6 +222,7 @@ public sealed class UpstreamOrderTests : IDisposable
             Advance(200);
         }
 
+        Assert.False(Preferred.IsDown);
         Assert.Null(Preferred.Losses.LastLost);
     }
 
