@@ -61,10 +61,12 @@ internal static class IngressViews
             Scheduler = service.AffinitySeconds > 0 ? "mh" : service.Scheduler,
             OwnTurns = inside,
             DrainSeconds = service.DrainSeconds,
-            // The others stay listed for the connections that they have from before the policy changed.
+            // The others stay listed for the connections that they have from before the policy changed. One that drains keeps its
+            // deadline, but loses its UDP flows at once, as a failed one does.
             RealServers = publication.UsesOnlyLocalBackends
-                ? [.. service.RealServers.Select(
-                    server => server.Local || server.Drains ? server : server with { Weight = 0, Standby = true })]
+                ? [.. service.RealServers.Select(server => server.Local ? server
+                    : server.Drains ? server with { Failed = true }
+                    : server with { Weight = 0, Standby = true })]
                 : service.RealServers,
         };
     }

@@ -91,6 +91,21 @@ public sealed class LongLivedFlowTests : IDisposable
     }
 
     [Fact]
+    public void The_local_publish_policy_takes_udp_flows_from_a_draining_backend_of_another_node()
+    {
+        _lab.Do("service create --network app --drain 3600 --port 8080:80/udp web");
+        _lab.Backend("far", _lab.One, "web");
+        var sender = _lab.Open(_lab.Cluster.Outside, $"{_lab.Two.Address}:8080", udp: true);
+        Follows(sender, "far");
+        _lab.Backend("near", _lab.Two, "web");
+        _lab.Do("endpoint drain --detach far");
+
+        _lab.Do("service update --publish-policy local web");
+
+        Follows(sender, "near");
+    }
+
+    [Fact]
     public void A_flow_that_began_with_the_backends_packet_follows_the_service_too()
     {
         _lab.Do("service create --network app --port 5514:5514/udp log");
