@@ -36,60 +36,6 @@ public enum StoreLoss
     Vrrp,
 }
 
-/// <summary>What a tracked object is.</summary>
-public enum VipTrackKind
-{
-    /// <summary>A network interface that must be up and have a carrier.</summary>
-    Interface,
-
-    /// <summary>A process of that name (its comm) must run.</summary>
-    Process,
-
-    /// <summary>A program that must end with 0.</summary>
-    Script,
-
-    /// <summary>A prefix that the main routing table must have.</summary>
-    Route,
-
-    /// <summary>A file with a number, as keepalived's <c>track_file</c>: not 0 is a fault, or times the weight added.</summary>
-    File,
-}
-
-/// <summary>An object whose health changes a node's priority for a floating VIP, with keepalived's meaning of weight.</summary>
-public sealed record VipTrack
-{
-    public VipTrackKind Kind { get; init; }
-
-    /// <summary>The interface, the process's name, the script's command line, the prefix, or the file.</summary>
-    public required string Target { get; init; }
-
-    /// <summary>0: down is a fault; positive: added while up; negative: subtracted while down.</summary>
-    public int Weight { get; init; }
-
-    /// <summary>Between two runs of a script, in milliseconds.</summary>
-    public int IntervalMs { get; set; } = 1000;
-
-    /// <summary>A script that runs for longer is killed and counts as bad, in milliseconds; 0: when the next run is due.</summary>
-    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
-    public int TimeoutMs { get; init; }
-
-    /// <summary>Observations in a row before it counts as up.</summary>
-    public int Rise { get; set; } = 1;
-
-    /// <summary>Observations in a row before it counts as down.</summary>
-    public int Fall { get; set; } = 1;
-
-    /// <summary>As <c>--track</c> takes it.</summary>
-    public string Spec()
-    {
-        var initial = new VipTrack { Target = Target };
-        static string Setting(string name, int value, int omitted) => value == omitted ? "" : $",{name}={value}";
-        return $"{Kind.ToString().ToLowerInvariant()}:{Target}" + Setting("weight", Weight, initial.Weight)
-            + Setting("interval", IntervalMs, initial.IntervalMs) + Setting("timeout", TimeoutMs, initial.TimeoutMs)
-            + Setting("rise", Rise, initial.Rise) + Setting("fall", Fall, initial.Fall);
-    }
-}
-
 /// <summary>A port that a floating VIP passes to a service's balancer on the holder.</summary>
 public sealed record FloatingVipPort
 {
@@ -140,15 +86,27 @@ public sealed record FloatingVip
     /// <summary>VRID, 1-255.</summary>
     public required int Vrid { get; init; }
 
-    /// <summary>Interface on every node that may hold it.</summary>
+    /// <summary>Interface on the nodes that <see cref="NodeInterfaces"/> does not name.</summary>
     public required string Interface { get; init; }
+
+    /// <summary>Interfaces of single nodes, with keys as in <see cref="Priorities"/>; null: none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public IReadOnlyDictionary<string, string>? NodeInterfaces { get; init; }
     public FloatingVipMode Mode { get; init; }
+
+    /// <summary>It was plain VRRP before it was fenced, so its first lease belongs to the node that was the VRRP master.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Converted { get; init; }
 
     /// <summary>Of nodes that <see cref="Priorities"/> does not name; 0: those do not take part.</summary>
     public int Priority { get; set; } = 100;
 
-    /// <summary>By node id; 0: never.</summary>
+    /// <summary>By node id, or by name for a node that was removed and may join again; 0: never.</summary>
     public IReadOnlyDictionary<string, int> Priorities { get; set; } = new Dictionary<string, int>();
+
+    /// <summary>Nodes may have the same priority, although the operator then does not choose between them.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool EqualPriorities { get; init; }
 
     /// <summary>Nodes that <see cref="Priorities"/> does not name take part only with all these labels.</summary>
     public IReadOnlyDictionary<string, string> NodeLabels { get; set; } = NoLabels.Instance;
@@ -191,6 +149,10 @@ public sealed record FloatingVip
     /// <summary>Programs run when that state is entered, after <see cref="Notify"/> and with the same words.</summary>
     public IReadOnlyDictionary<string, string> NotifyStates { get; set; } = NoLabels.Instance;
 
+    /// <summary>Program that a new holder runs until it succeeds, such as a cloud's API call; null: none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? OnTakeover { get; init; }
+
     /// <summary>User that its programs run as; null: the daemon's, root.</summary>
     public string? ScriptUser { get; init; }
 
@@ -216,9 +178,16 @@ public sealed record FloatingVip
     [JsonExtensionData]
     public UnreadFields? Unread { get; set; }
 
+    /// <summary>Its interface on that node.</summary>
+    public string InterfaceOn(Node node) =>
+        NodeInterfaces?.GetValueOrDefault(node.Id) ?? NodeInterfaces?.GetValueOrDefault(node.Name) ?? Interface;
+
     /// <summary>The ids of the services that its ports lead to.</summary>
     public IEnumerable<string> ServiceIds() => Ports.Select(port => port.ServiceId ?? ServiceId).OfType<string>().Distinct();
 }
+
+/// <summary>A node's own address on an interface that has a floating VIP.</summary>
+public sealed record VrrpSource(string Interface, IPAddress Address);
 
 /// <summary>
 /// Who holds a set of floating VIPs, and the epoch that everyone who acts for it compares: written with every acquisition and
@@ -248,12 +217,15 @@ public abstract record VipSpec
     public List<string>? Addresses { get; set; }
     public List<string>? Excluded { get; set; }
     public List<string>? Priorities { get; set; }
+    public bool? EqualPriorities { get; set; }
+    public List<string>? NodeInterfaces { get; set; }
     public Dictionary<string, string>? NodeLabels { get; set; }
     public bool? Preempt { get; set; }
     public int? PreemptDelayMs { get; set; }
     public List<string>? Tracks { get; set; }
     public string? Notify { get; set; }
     public Dictionary<string, string>? NotifyStates { get; set; }
+    public string? OnTakeover { get; set; }
     public string? ScriptUser { get; set; }
     public string? Service { get; set; }
     public string? Network { get; set; }
@@ -286,7 +258,11 @@ public sealed record VipCreateRequest : VipSpec
     public bool Macvlan { get; set; }
 }
 
-public sealed record VipUpdateRequest : VipSpec;
+public sealed record VipUpdateRequest : VipSpec
+{
+    /// <summary>Converts a plain floating VIP to a fenced one; null: the mode stays.</summary>
+    public FloatingVipMode? Mode { get; set; }
+}
 
 public sealed record VipMoveRequest
 {
@@ -397,70 +373,4 @@ public sealed record VipPromiseAnswer
     /// <summary>The highest version the peer knows.</summary>
     public long Incarnation { get; init; }
     public long Epoch { get; init; }
-}
-
-/// <summary>A VRRP router heard on the interface.</summary>
-public sealed record VipPeer
-{
-    public required IPAddress Address { get; init; }
-
-    /// <summary>The node it is; null: none of this cluster.</summary>
-    public string? Node { get; init; }
-    public int Priority { get; init; }
-    public int AdvertMs { get; init; }
-    public double SecondsAgo { get; init; }
-}
-
-/// <summary>What <c>overlaynet vip explain</c> shows of one VIP on one node.</summary>
-public sealed record VipExplanation
-{
-    public required string Name { get; init; }
-    public required string Id { get; init; }
-    public required IReadOnlyList<string> Addresses { get; init; }
-    public int Vrid { get; init; }
-    public required string Interface { get; init; }
-    public FloatingVipMode Mode { get; init; }
-
-    /// <summary>The node that answers here.</summary>
-    public required string Node { get; init; }
-
-    /// <summary>fenced, candidate, holder, unfenced; with plain VRRP initialize, backup, active; or absent, refused.</summary>
-    public required string State { get; init; }
-
-    /// <summary>Why it is so, in words.</summary>
-    public string Reason { get; set; } = "";
-    public double? SecondsInState { get; init; }
-
-    /// <summary>The holder as the registry has it.</summary>
-    public string? Holder { get; init; }
-    public long Incarnation { get; init; }
-    public long Epoch { get; init; }
-
-    /// <summary>What is left of the lease as this node counts it, in milliseconds; null: nobody holds one.</summary>
-    public double? LeaseLeftMs { get; init; }
-
-    /// <summary>What is left until the kernel shuts this node's gate, in milliseconds; null: shut.</summary>
-    public double? GateLeftMs { get; init; }
-
-    /// <summary>Which gates keep it.</summary>
-    public string Gate { get; set; } = "";
-
-    /// <summary>This node's priority with tracking applied; 0: it must not hold the VIP.</summary>
-    public int Priority { get; init; }
-    public string PriorityReason { get; set; } = "";
-    public FenceProfile Profile { get; init; }
-    public StoreLoss StoreLoss { get; init; }
-    public string? SyncGroup { get; init; }
-    public string? Service { get; init; }
-    public IReadOnlyList<VipPeer> Peers { get; set; } = [];
-
-    /// <summary>What an operator must mend or know, newest last.</summary>
-    public IReadOnlyList<string> Alarms { get; set; } = [];
-
-    /// <summary>Those of <see cref="Alarms"/> that are the price of the configuration: nothing is wrong at present.</summary>
-    public IReadOnlyList<string> Remarks { get; set; } = [];
-
-    /// <summary>Why it does not work as it should at present; null: it does.</summary>
-    public string? Failure { get; init; }
-    public long Revision { get; init; }
 }

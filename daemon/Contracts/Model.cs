@@ -124,6 +124,14 @@ public sealed record Node
     /// <summary>The node's setting host.networks; read it by <see cref="HostAccess"/>.</summary>
     public IReadOnlyList<string>? HostNetworks { get; init; }
 
+    /// <summary>The addresses that its VRRP advertisements come from, one for each interface and family; null: none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public IReadOnlyList<VrrpSource>? VrrpSources { get; init; }
+
+    /// <summary>A manager that only votes: it carries no containers, published ports or floating VIPs.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Witness { get; init; }
+
     /// <summary>What its kernel and its daemon can do, by name, as found at its start.</summary>
     public IReadOnlyList<string> Features { get; set; } = [];
     public string Version { get; set; } = "";

@@ -174,6 +174,9 @@ public sealed record HeartbeatRequest
     public IReadOnlyList<IPNetwork>? HostRoutes { get; init; }
     public IReadOnlyList<IPAddress>? NameServers { get; init; }
     public IReadOnlyList<string>? HostNetworks { get; init; }
+
+    /// <summary>Null: not known yet, or the node's release does not report them.</summary>
+    public IReadOnlyList<VrrpSource>? VrrpSources { get; init; }
     public int UnderlayMtu { get; init; }
     public IReadOnlyList<string>? Features { get; init; }
     public string Version { get; set; } = "";

@@ -51,6 +51,8 @@ public static class KernelFeatures
         features.Add(new KernelFeature(Reserves.Feature, false, true, "containers need a manager to start again"));
         features.Add(new KernelFeature(NewCapabilities.VipSettingsFeature, false, true,
             "floating VIPs support only the settings of the previous release"));
+        features.Add(new KernelFeature(NewCapabilities.VipMigrationFeature, false, true,
+            "floating VIPs lack takeover programs, interfaces per node and keepalived's scripts"));
         features.Add(new KernelFeature(NewCapabilities.AllPortsFeature, false, true, "service VIPs forward only the listed ports"));
         features.Add(new KernelFeature(NewCapabilities.AllAddressesFeature, false, true, "C libraries get one address of a dnsrr service"));
         features.Add(new KernelFeature("nft", true, Tries(() => NetlinkSocket.Open(NetlinkProtocol.Netfilter).Dispose()),

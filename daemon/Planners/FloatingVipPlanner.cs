@@ -18,6 +18,8 @@ public sealed record FloatingVipPlan
 {
     /// <summary>The lease's key.</summary>
     public required string Set { get; init; }
+
+    /// <summary>Each with the interface that it has on this node.</summary>
     public required IReadOnlyList<FloatingVip> Vips { get; init; }
 
     /// <summary>Everything that makes an instance another one: while it is equal, the instance stays.</summary>
@@ -81,7 +83,7 @@ public static class FloatingVipPlanner
 
     private static FloatingVipPlan PlanSet(Snapshot snapshot, Node node, string set)
     {
-        var vips = FloatingVipRules.OfSet(snapshot, set);
+        List<FloatingVip> vips = [.. FloatingVipRules.OfSet(snapshot, set).Select(vip => vip with { Interface = vip.InterfaceOn(node) })];
         var peers = FloatingVipRules.Members(snapshot, vips[0]);
         var priority = FloatingVipRules.PriorityOf(vips[0], node);
         var macvlans = vips.Where(vip => vip.Macvlan).SelectMany(Macvlans).ToList();

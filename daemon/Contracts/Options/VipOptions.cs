@@ -22,17 +22,26 @@ public static class VipOptions
         { Use = OptionUse.CreateOnly, ValueName = "VRID", Range = (1, 255), Required = true }
             .Stored((FloatingVip vip) => vip.Vrid, (vip, value) => vip with { Vrid = value }),
         new SpecOption("--interface", nameof(VipCreateRequest.Interface), Text,
-            "Network interface for the floating VIP. Every eligible node must have an interface with this name.")
+            "Network interface for the floating VIP, on every node that --node-interface does not name.")
         { Use = OptionUse.CreateOnly, Required = true }
             .Stored((FloatingVip vip) => vip.Interface, (vip, value) => vip with { Interface = value }),
+        new("--node-interface", nameof(VipSpec.NodeInterfaces), List,
+            "Network interface for the floating VIP on one node, if its name differs from --interface.")
+        { ValueName = "NODE=NAME" },
         SpecOption.Of<FloatingVipMode>("--mode", nameof(VipCreateRequest.Mode),
             "How the holder is elected: fenced requires a lease from the managers, which prevents split brain; vrrp is plain VRRP, as in " +
             "keepalived.")
             .Stored((FloatingVip vip) => vip.Mode, (vip, value) => vip with { Mode = value }) with { Use = OptionUse.CreateOnly },
+        SpecOption.Of<FloatingVipMode>("--mode", nameof(VipUpdateRequest.Mode),
+            "Convert a plain VRRP floating VIP and its sync group to fenced. The holder keeps the addresses. A fenced floating VIP " +
+            "cannot be converted back.") with { Use = OptionUse.UpdateOnly },
         new("--priority", nameof(VipSpec.Priorities), List,
             "VRRP priority (1-254, highest wins) of one node (NODE=N) or of all other nodes (N). If only NODE=N values are given, other " +
             "nodes cannot hold the floating VIP.")
         { ValueName = "[NODE=]N", Default = "100 for all nodes" },
+        new SpecOption("--equal-priorities", nameof(VipSpec.EqualPriorities), Switch,
+            "Allow nodes to have the same priority, as keepalived does. Among them, the current holder keeps the floating VIP.")
+            .Stored((FloatingVip vip) => vip.EqualPriorities, (vip, value) => vip with { EqualPriorities = value }),
         new SpecOption("--node-label", nameof(VipSpec.NodeLabels), Labels, "Allow only nodes with this label to hold the floating VIP.")
         { Default = "all nodes" }.Stored((FloatingVip vip) => vip.NodeLabels, (vip, value) => vip with { NodeLabels = value }),
         new SpecOption("--sync-group", nameof(VipCreateRequest.SyncGroup), Text,
@@ -62,7 +71,12 @@ public static class VipOptions
             .Stored((FloatingVip vip) => vip.Notify)
             .Converted<VipSpec, List<string>>(SetNotify, spec =>
                 (spec.NotifyStates ?? []).Select(state => $"{state.Key}={state.Value}").Prepend(spec.Notify ?? "").Except([""]).ToList()),
-        new SpecOption("--script-user", nameof(VipSpec.ScriptUser), Text, "User that runs the --track scripts and --notify programs.")
+        new SpecOption("--on-takeover", nameof(VipSpec.OnTakeover), Text,
+            "Program to run on the new holder, such as a cloud API call that moves the address. It is run again until it exits with 0 " +
+            "or the node loses the floating VIP.")
+        { ValueName = "PATH" }.Stored((FloatingVip vip) => vip.OnTakeover, (vip, value) => vip with { OnTakeover = value }),
+        new SpecOption("--script-user", nameof(VipSpec.ScriptUser), Text,
+            "User that runs the --track scripts and the --notify and --on-takeover programs.")
         { Default = "root" }.Stored((FloatingVip vip) => vip.ScriptUser, (vip, value) => vip with { ScriptUser = value }),
         new("--service", nameof(VipSpec.Service), ServiceName,
             "Load-balance connections to the floating VIP across this service's backends. Requires --port."),
@@ -94,7 +108,7 @@ public static class VipOptions
         new SpecOption("--vrrp-version", nameof(VipSpec.Version), Number, "VRRP protocol version.")
         { ValueName = "N", Range = (2, 3) }.Stored((FloatingVip vip) => vip.Version, (vip, value) => vip with { Version = value }),
         new SpecOption("--unicast", nameof(VipSpec.Unicast), Switch,
-            "Send VRRP advertisements to the other nodes by unicast instead of multicast (IPv4).")
+            "Send VRRP advertisements to the other nodes by unicast instead of multicast.")
         { Opposite = ("--no-unicast", "Send VRRP advertisements by multicast instead of unicast.") }
             .Stored((FloatingVip vip) => vip.Unicast && vip.Partners.Count == 0),
         new SpecOption("--partner", nameof(VipSpec.Partners), List,

@@ -109,7 +109,8 @@ internal sealed class ObjectSteps(ApplyRequest request, string by,
                 return (await registry.Vips.CreateAsync(wanted with { Labels = WantedObjects.WithSet(wanted.Labels, request.Set) }, by,
                     cancel)).Revision;
             CheckSet(Kinds.Vip, vip.Name, vip.Labels);
-            Unchangeable.Check(vip, wanted);
+            // A plain floating VIP can become fenced.
+            Unchangeable.Check(wanted.Mode == FloatingVipMode.Fenced ? vip with { Mode = wanted.Mode } : vip, wanted);
             var update = wanted with { Labels = WantedObjects.WithSet(wanted.Labels, null), NotifyStates = wanted.NotifyStates ?? [] };
             return (await registry.Vips.UpdateAsync(vip.Id, WantedObjects.WithDefaults(VipOptions.Set, update), by, cancel, asOf)).Revision;
         })

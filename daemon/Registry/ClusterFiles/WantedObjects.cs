@@ -49,6 +49,7 @@ internal static class WantedObjects
             Vrid = vip.Vrid,
             Interface = vip.Interface,
             Priorities = priorities is [] ? null : priorities,
+            NodeInterfaces = FloatingVipRules.InterfaceSpecs(snapshot, vip).ToList() is { Count: > 0 } interfaces ? interfaces : null,
             NotifyStates = Labels(vip.NotifyStates),
             Service = service?.Name,
             Network = service is null ? null : snapshot.Networks[service.NetworkId].Name,

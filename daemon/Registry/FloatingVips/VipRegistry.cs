@@ -45,14 +45,14 @@ public sealed class VipRegistry(RegistryCore core)
     {
         var snapshot = draft.Snapshot;
         var isNew = !snapshot.Vips.ContainsKey(start.Id);
-        var vip = VipSettings.Apply(start, spec, isNew, reference => reference.Split('.', 2) is [var name, var network]
-            ? Resolve.Service(snapshot, name, network).Id
-            : Resolve.Service(snapshot, reference, spec.Network is "" ? null : spec.Network).Id);
+        var vip = VipSettings.Apply(isNew ? start : VipConversion.Apply(snapshot, start, spec), spec, isNew,
+            reference => reference.Split('.', 2) is [var name, var network]
+                ? Resolve.Service(snapshot, name, network).Id
+                : Resolve.Service(snapshot, reference, spec.Network is "" ? null : spec.Network).Id);
         if (NewCapabilities.HasNewPorts(vip))
             NewCapabilities.RequireFeature(snapshot, NewCapabilities.PublishingFeature, "ports", "use single ports of one --service");
+        vip = VipMembers.Apply(snapshot, vip, spec, isNew);
         NewCapabilities.Require(snapshot, vip);
-        if (isNew || spec.Priorities is not null || spec.NodeLabels is not null)
-            vip = WithPriorities(snapshot, vip, spec.Priorities ?? [.. FloatingVipRules.PrioritySpecs(snapshot, start)]);
         if ((spec.Service ?? vip.ServiceId) is { Length: > 0 } service && (spec.Service ?? (object?)spec.Ports) is not null)
             vip = vip with { ServiceId = Resolve.Service(snapshot, service, spec.Network is "" ? null : spec.Network).Id };
         foreach (var id in (spec.Service ?? (object?)spec.Ports) is null ? [] : vip.ServiceIds())
@@ -98,8 +98,9 @@ public sealed class VipRegistry(RegistryCore core)
         after = VipAddressClaims.ChangeAddresses(draft, before, after);
         // The members of a sync group move together, so they share these settings.
         foreach (var other in FloatingVipRules.OfSet(draft.Snapshot, after.LeaseSet).Where(other => other.Id != after.Id))
-            draft.Put(other with
+            draft.Put((after.Mode == other.Mode ? other : VipConversion.OfGroupMember(other)) with
             {
+                EqualPriorities = after.EqualPriorities,
                 Preempt = after.Preempt,
                 PreemptDelayMs = after.PreemptDelayMs,
                 Priority = after.Priority,
@@ -107,33 +108,6 @@ public sealed class VipRegistry(RegistryCore core)
                 NodeLabels = after.NodeLabels,
             });
         return after;
-    }
-
-    private static FloatingVip WithPriorities(Snapshot snapshot, FloatingVip vip, IReadOnlyList<string> specs)
-    {
-        var own = new Dictionary<string, int>();
-        int? common = null;
-        foreach (var (node, priority) in specs.Select(VipSettings.Priority))
-        {
-            if (node is null)
-                common = priority;
-            else if (!own.TryAdd(Resolve.Node(snapshot, node).Id, priority))
-                throw Refuse.Invalid("duplicate-priority", "priorities", node, "the node is named twice", "name each node once");
-        }
-        // Who names nodes means these nodes, unless a number for all others is given as well.
-        vip = vip with { Priorities = own, Priority = common ?? (own.Count > 0 && vip.NodeLabels.Count == 0 ? 0 : 100) };
-        if (own.Where(entry => entry.Value > 0).GroupBy(entry => entry.Value).FirstOrDefault(group => group.Count() > 1) is { } equal)
-            throw Refuse.Invalid("equal-priority", "priorities", Names.Text(equal.Key),
-                $"nodes {string.Join(" and ", equal.Select(entry => snapshot.Nodes[entry.Key].Name).Order(StringComparer.Ordinal))} have " +
-                    "the same priority",
-                "give each node a different priority");
-        if (vip.Mode == FloatingVipMode.Vrrp && FloatingVipRules.Members(snapshot, vip)
-            .GroupBy(node => FloatingVipRules.PriorityOf(vip, node)).FirstOrDefault(group => group.Count() > 1) is { } tie)
-            throw Refuse.Invalid("equal-priority", "priorities", Names.Text(tie.Key),
-                $"nodes {string.Join(" and ", tie.Select(node => node.Name))} have the same priority, " +
-                    "so in plain VRRP the higher IP address would win",
-                "give each node a different priority: --priority NODE=N");
-        return vip;
     }
 
     private static void CheckService(Network network, Service service, FloatingVip vip)

@@ -61,6 +61,7 @@ internal static class VipSettings
             Tracks = spec.Tracks?.ConvertAll(Track) ?? before.Tracks,
             Notify = spec.Notify is "" ? null : Program("notify", spec.Notify ?? before.Notify),
             NotifyStates = spec.NotifyStates is null ? before.NotifyStates : States(vip.Mode, spec.NotifyStates),
+            OnTakeover = Program("onTakeover", vip.OnTakeover),
             ScriptUser = User(vip.ScriptUser),
             ServiceId = spec.Service is "" ? null : before.ServiceId,
             Ports = spec.Ports?.ConvertAll(text => Port(text, serviceIdOf)) ?? (spec.Service is "" ? [] : before.Ports),
@@ -134,20 +135,20 @@ internal static class VipSettings
             "invalid-address", "partners", text, "this is the floating VIP's own address", "write the other router's own address");
     }
 
-    // In fenced mode the lease decides, which nobody outside the cluster has.
+    /// <summary>A setting in use that only plain VRRP has: routers outside the cluster cannot take a lease.</summary>
+    public static (string Field, string Option)? PlainSetting(FloatingVip vip) => vip.Partners.Count > 0 ? ("partners", "--partner")
+        : vip.AuthPass is not null ? ("authPass", "--auth-pass")
+        : vip.StartupDelayMs > 0 ? ("startupDelayMs", "--startup-delay")
+        : null;
+
     private static void CheckPlain(FloatingVip vip)
     {
-        if (vip.Mode == FloatingVipMode.Vrrp)
-            return;
-        foreach (var (field, option, given) in new[]
-                 {
-                     ("partners", "--partner", vip.Partners.Count > 0), ("authPass", "--auth-pass", vip.AuthPass is not null),
-                     ("startupDelayMs", "--startup-delay", vip.StartupDelayMs > 0),
-                 })
-            if (given)
-                throw Refuse.Invalid("invalid-field", field, null,
-                    "this setting applies only to plain VRRP; in fenced mode a lease from the managers selects the holder",
-                    $"leave {option} out, or use --mode vrrp");
+        if (vip.Mode == FloatingVipMode.Fenced && PlainSetting(vip) is var (field, option))
+            throw Refuse.Invalid("invalid-field", field, null,
+                "this setting applies only to plain VRRP; in fenced mode a lease from the managers selects the holder",
+                vip.Converted
+                    ? $"clear it in the same command: {option} {(field == "startupDelayMs" ? "0" : "''")}"
+                    : $"leave {option} out, or use --mode vrrp");
     }
 
     // What the virtual routers themselves refuse, in their own words: version, interval, number of addresses.

@@ -155,6 +155,7 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
             || (heartbeat.Features is not null && heartbeat.Tunnel != node.Tunnel)
             || (heartbeat.HostRoutes is not null && !heartbeat.HostRoutes.SequenceEqual(node.HostRoutes))
             || (heartbeat.HostNetworks is { } networks && node.HostNetworks?.SequenceEqual(networks) != true)
+            || (heartbeat.VrrpSources is { } sources && !sources.SequenceEqual(node.VrrpSources ?? []))
             || (heartbeat.NameServers is not null && !heartbeat.NameServers.SequenceEqual(node.NameServers))
             || (heartbeat.Features is not null && !heartbeat.Features.SequenceEqual(node.Features))
             || (heartbeat.UnderlayMtu != 0 && heartbeat.UnderlayMtu != node.UnderlayMtu)
@@ -167,6 +168,7 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
             State = NodeState.Ready,
             HostRoutes = heartbeat.HostRoutes ?? node.HostRoutes,
             HostNetworks = heartbeat.HostNetworks ?? node.HostNetworks,
+            VrrpSources = heartbeat.VrrpSources is [] ? null : heartbeat.VrrpSources ?? node.VrrpSources,
             NameServers = heartbeat.NameServers ?? node.NameServers,
             Features = heartbeat.Features ?? node.Features,
             Tunnel = heartbeat.Features is null ? node.Tunnel : heartbeat.Tunnel,

@@ -152,6 +152,11 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
             EndpointPlans.Remove(draft, draft.Snapshot.Networks[endpoint.NetworkId], endpoint);
         if (endpoints.Count > 0)
             return (node, false);
+        var vips = VipMembers.WithoutId(draft.Snapshot, node).Take(RegistryCore.MaxChunk).ToList();
+        foreach (var vip in vips)
+            draft.Put(vip);
+        if (vips.Count > 0)
+            return (node, false);
         draft.Delete(Kinds.Node.Key(id));
         draft.StopWaitingFor(id);
         draft.GuardUnchanged(Keys.NodeMembers(id));

@@ -18,7 +18,9 @@ internal static class FloatingVipRules
     /// <summary>The configured priority of a node; 0: it takes no part.</summary>
     public static int PriorityOf(FloatingVip vip, Node node)
     {
-        if (vip.Priorities.TryGetValue(node.Id, out var own))
+        if (node.Witness)
+            return 0;
+        if (vip.Priorities.TryGetValue(node.Id, out var own) || vip.Priorities.TryGetValue(node.Name, out own))
             return own;
         return vip.NodeLabels.All(label => node.Labels.GetValueOrDefault(label.Key) == label.Value) ? vip.Priority : 0;
     }
@@ -35,11 +37,20 @@ internal static class FloatingVipRules
     /// <summary>The priorities as <c>--priority</c> takes them.</summary>
     public static IEnumerable<string> PrioritySpecs(Snapshot snapshot, FloatingVip vip)
     {
-        var own = vip.Priorities.Where(entry => snapshot.Nodes.ContainsKey(entry.Key))
-            .Select(entry => (snapshot.Nodes[entry.Key].Name, Priority: entry.Value)).ToList();
-        foreach (var (name, priority) in own.OrderByDescending(entry => entry.Priority).ThenBy(entry => entry.Name, StringComparer.Ordinal))
+        foreach (var (name, priority) in ByName(snapshot, vip.Priorities).OrderByDescending(entry => entry.Value))
             yield return $"{name}={Names.Text(priority)}";
         if (vip.Priority > 0)
             yield return Names.Text(vip.Priority);
     }
+
+    /// <summary>The nodes' own interfaces as <c>--node-interface</c> takes them.</summary>
+    public static IEnumerable<string> InterfaceSpecs(Snapshot snapshot, FloatingVip vip) =>
+        vip.NodeInterfaces is { } own ? ByName(snapshot, own).Select(entry => $"{entry.Name}={entry.Value}") : [];
+
+    // The entries of current nodes, sorted by name.
+    private static IEnumerable<(string Name, T Value)> ByName<T>(Snapshot snapshot, IReadOnlyDictionary<string, T> entries) => entries
+        .Select(entry => (Node: snapshot.Nodes.GetValueOrDefault(entry.Key)
+            ?? snapshot.Find(Kinds.Node, entry.Key).Candidates.FirstOrDefault(node => node.Name == entry.Key), entry.Value))
+        .Where(entry => entry.Node is not null).Select(entry => (entry.Node!.Name, entry.Value))
+        .OrderBy(entry => entry.Name, StringComparer.Ordinal);
 }

@@ -29,6 +29,9 @@ internal sealed record NewVipSetting(string Name, string Option, string Field, F
 
     /// <summary>Where it is no field of its own.</summary>
     public string? Stores { get; init; }
+
+    /// <summary>Among <see cref="Node.Features"/> of the nodes that know the setting.</summary>
+    public string Feature { get; init; } = NewCapabilities.VipSettingsFeature;
 }
 
 /// <summary>
@@ -40,6 +43,9 @@ internal static class NewCapabilities
 {
     /// <summary>Among <see cref="Node.Features"/>: the node's daemon knows <see cref="NewVipSettings"/>.</summary>
     public const string VipSettingsFeature = "vip-settings";
+
+    /// <summary>Among <see cref="Node.Features"/>: the node's daemon knows the settings that name this feature, and conversions.</summary>
+    public const string VipMigrationFeature = "vip-migration";
 
     /// <summary>Among <see cref="Node.Features"/>: the node's daemon knows <see cref="Service.AllPorts"/>.</summary>
     public const string AllPortsFeature = "all-ports";
@@ -81,6 +87,15 @@ internal static class NewCapabilities
             vip => $"file:{vip.Tracks.First(track => track.Kind == VipTrackKind.File).Target}")
         {
             Stores = "VipTrack.kind=file",
+        },
+        new("A different floating VIP interface per node", "--node-interface", "nodeInterfaces", vip => vip.NodeInterfaces is not null,
+            vip => string.Join(", ", vip.NodeInterfaces!.Values))
+        {
+            Feature = VipMigrationFeature,
+        },
+        new("Takeover programs", "--on-takeover", "onTakeover", vip => vip.OnTakeover is not null, vip => vip.OnTakeover!)
+        {
+            Feature = VipMigrationFeature,
         },
     ];
 
@@ -143,7 +158,8 @@ internal static class NewCapabilities
 
     /// <summary>Stored fields in the form of <see cref="NewCapability.Stores"/>.</summary>
     public static IReadOnlyList<string> Harmless { get; } =
-        ["Endpoint.missingIpVersions", "Endpoint.restartName", "Node.hostNetworks", "Node.nameServers",
+        ["Endpoint.missingIpVersions", "Endpoint.restartName", "Node.hostNetworks", "Node.nameServers", "Node.vrrpSources",
+            "FloatingVip.converted", "FloatingVip.equalPriorities",
             "FloatingVip.announceMs", "FloatingVip.givenUp", "FloatingVip.startupDelayMs", "Node.retiredKey", "Node.session", "Node.tunnel",
             "Network.vniGiven", "Service.formerlyPublished", "Service.publishMode", "VipTrack.timeoutMs"];
 
@@ -163,11 +179,13 @@ internal static class NewCapabilities
     /// <exception cref="RegistryException">Names the field, the node and the remedy.</exception>
     public static void Require(Snapshot snapshot, FloatingVip vip)
     {
-        if (NewVipSettings.FirstOrDefault(setting => setting.Uses(vip)) is { } setting
-            && OlderNode(snapshot) is { } older)
-            throw Refuse.Conflict("node-too-old", setting.Field, setting.Value(vip) is { Length: > 0 } value ? value : null,
-                $"node '{older.Name}' runs an earlier release, which would ignore this setting",
-                $"upgrade that node first, or leave {setting.Option} out");
+        foreach (var setting in NewVipSettings.Where(setting => setting.Uses(vip)))
+        {
+            if (OlderNode(snapshot, setting.Feature) is { } older)
+                throw Refuse.Conflict("node-too-old", setting.Field, setting.Value(vip) is { Length: > 0 } value ? value : null,
+                    $"node '{older.Name}' runs an earlier release, which would ignore this setting",
+                    $"upgrade that node first, or leave {setting.Option} out");
+        }
     }
 
     /// <exception cref="RegistryException">The service begins to use a setting that a node would ignore.</exception>
