@@ -202,6 +202,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
             Heartbeat.Answered += KeyRotation.Heard;
             _running.Add(KeyRotation.RunAsync(_stop.Token));
         }
+        FloatingVips.Changed += Heartbeat.Wake;
         Heartbeat.Start();
         FloatingVips.Start();
     }
@@ -309,6 +310,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
             HostRoutes = _host.Routes,
             HostNetworks = _options.HostNetworks,
             NameServers = _host.NameServers,
+            VrrpSources = FloatingVips.Sources,
             UnderlayMtu = _host.Mtu,
             Features = [.. Features.Where(feature => feature.Present).Select(feature => feature.Name)],
             Version = Protocol.Release,

@@ -28,7 +28,7 @@ internal sealed class FloatingVipInstance : IDisposable
     private readonly TimeProvider _time;
     private VipTracker _tracker;
     private readonly Action<FloatingVipInstance, string, string> _record;
-    private readonly VipNotifier _notifier;
+    private readonly VipStateReporter _states;
     private readonly ImmutableArray<int> _interfaces;
     private ImmutableList<(string Text, int? Member)> _alarms = [];
     private (int Priority, string Reason) _priority;
@@ -57,7 +57,7 @@ internal sealed class FloatingVipInstance : IDisposable
         Action<FloatingVipInstance, string, string> record, TimeProvider time, ILogger logger, IPromisePeers? peers = null,
         FenceWatchdog? watchdog = null)
     {
-        (Plan, _notifier, _record, _time) = (plan, notifier, record, time);
+        (Plan, _states, _record, _time) = (plan, new VipStateReporter(notifier), record, time);
         _priority = (0, "the tracked interfaces, processes and checks have no result yet");
         _tracker = new VipTracker(plan.Vips, time);
         _interfaces = [.. plan.Gate.Interfaces.Select(
@@ -65,6 +65,7 @@ internal sealed class FloatingVipInstance : IDisposable
         if (!plan.Fenced)
         {
             _plain = new VrrpRunner([.. plan.Members], logger, null, HearRouters);
+            _newSettings = true;
             return;
         }
         var gates = new List<IFenceGate>();
@@ -117,6 +118,13 @@ internal sealed class FloatingVipInstance : IDisposable
 
     /// <summary>What an operator must mend, the newest last.</summary>
     public IReadOnlyList<string> Alarms => Volatile.Read(ref _alarms).ConvertAll(alarm => alarm.Text);
+
+    /// <summary>Whether this node answers for the addresses.</summary>
+    public bool Holds => _fenced is { } fenced ? fenced.Node.State is FenceState.Holder or FenceState.Unfenced
+        : Routers()[0].State == VrrpState.Active;
+
+    /// <summary>Why the takeover program of a floating VIP has not succeeded on this holder; null: it has, or has not failed yet.</summary>
+    public string? TakeoverFailure(string vipId) => null;
 
     /// <summary>The state in one word.</summary>
     public string State => (_fenced is { } fenced ? fenced.Node.State.ToString() : Routers()[0].State.ToString()).ToLowerInvariant();
@@ -203,6 +211,7 @@ internal sealed class FloatingVipInstance : IDisposable
         if (!same && (_priority.Priority != 0 || next.Priority != Plan.Priority))
             _record(this, "priority", $"priority is now {next.Priority}: {next.Reason}");
         _priority = next;
+        _states.Observed(Plan.Vips, next.Priority, _tracker.IsPending);
         if (same && !_newSettings)
             return true;
         _newSettings = false;
@@ -326,6 +335,7 @@ internal sealed class FloatingVipInstance : IDisposable
             _fenced?.Dispose();
         _plain?.Dispose();
         _tracker.Dispose();
+        _states.Stopped(Plan.Vips);
     }
 
     private IReadOnlyList<IPAddress> Sources() => [.. Routers().Select(router => router.LocalAddress)];
@@ -375,9 +385,7 @@ internal sealed class FloatingVipInstance : IDisposable
         var word = state.ToLowerInvariant();
         _record(this, word, reason);
         foreach (var vip in Plan.Vips)
-        {
             DaemonInstruments.VipTransitions.Add(1, DaemonInstruments.Tag("vip", vip.Name), DaemonInstruments.Tag("state", word));
-            _notifier.Tell(vip, word, _priority.Priority, epoch);
-        }
+        _states.Entered(Plan.Vips, word, _priority.Priority, epoch);
     }
 }

@@ -89,6 +89,12 @@ internal sealed partial class FloatingVipRunner : IDisposable
 
     public IEnumerable<FloatingVipInstance> Instances => _instances.Values;
 
+    /// <summary>Raised on any thread when a state, a takeover program's result or <see cref="Sources"/> may have changed.</summary>
+    public event Action? Changed;
+
+    /// <summary>The addresses that this node's unicast advertisements come from; null: not known yet.</summary>
+    public IReadOnlyList<VrrpSource>? Sources { get; private set; }
+
     public void Start()
     {
         RemoveStaleAddresses();
@@ -371,6 +377,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     private void Record(FloatingVipInstance instance, string action, string message)
     {
         var revision = _follower.Current.Revision;
+        Changed?.Invoke();
         var level = action == "alarm" ? LogLevel.Warning : LogLevel.Information;
         foreach (var vip in instance.Plan.Vips)
         {

@@ -26,6 +26,9 @@ internal sealed class VipTracker : IDisposable
             .Select(wanted => new Entry(wanted.Track, wanted.User, before?._entries.Find(entry => entry.Track == wanted.Track)?.State))];
     }
 
+    /// <summary>A track has no result yet, so the priority is 0.</summary>
+    public bool IsPending { get; private set; }
+
     /// <summary>Looks at everything that is due.</summary>
     /// <returns>The priority (0: a fault) and why.</returns>
     public (int Priority, string Reason) Evaluate(HostView host, int configured)

@@ -14,26 +14,6 @@ internal sealed record NewCapability(string Name, string Remedy)
     public IReadOnlyList<string> Stores { get; init; } = [];
 }
 
-/// <summary>A setting of floating VIPs that a daemon of the release before this one would go without.</summary>
-/// <param name="Name">As the documentation calls it.</param>
-/// <param name="Field">Of requests and of stored VIPs.</param>
-/// <param name="Value">As a refusal shows it; empty: not at all.</param>
-internal sealed record NewVipSetting(string Name, string Option, string Field, Func<FloatingVip, bool> Uses,
-    Func<FloatingVip, string> Value)
-{
-    public NewCapability Capability => new($"{Name} ({Option})", $"remove the floating VIP, and create it without {Option.Split(' ')[0]}")
-    {
-        UsedBy = snapshot => snapshot.Vips.Values.Where(Uses).Select(vip => $"vip {vip.Name}").Order(StringComparer.Ordinal),
-        Stores = [Stores ?? $"{nameof(FloatingVip)}.{Field}"],
-    };
-
-    /// <summary>Where it is no field of its own.</summary>
-    public string? Stores { get; init; }
-
-    /// <summary>Among <see cref="Node.Features"/> of the nodes that know the setting.</summary>
-    public string Feature { get; init; } = NewCapabilities.VipSettingsFeature;
-}
-
 /// <summary>
 /// The one list of what is new since the last release. Whoever adds a capability that is stored adds an entry to <see cref="All"/>; a
 /// field that an older daemon may ignore without doing anything wrong goes to <see cref="Harmless"/> instead. (An older daemon refuses
@@ -41,7 +21,7 @@ internal sealed record NewVipSetting(string Name, string Option, string Field, F
 /// </summary>
 internal static class NewCapabilities
 {
-    /// <summary>Among <see cref="Node.Features"/>: the node's daemon knows <see cref="NewVipSettings"/>.</summary>
+    /// <summary>Among <see cref="Node.Features"/>: the node's daemon knows <see cref="NewVipSetting.All"/>.</summary>
     public const string VipSettingsFeature = "vip-settings";
 
     /// <summary>Among <see cref="Node.Features"/>: the node's daemon knows the settings that name this feature, and conversions.</summary>
@@ -67,41 +47,9 @@ internal static class NewCapabilities
             ["Service.preferLocal"]),
     ];
 
-    public static IReadOnlyList<NewVipSetting> NewVipSettings { get; } =
-    [
-        new("VRRP routers outside the cluster", "--partner", "partners", vip => vip.Partners.Count > 0,
-            vip => string.Join(", ", vip.Partners)),
-        new("VRRP passwords", "--auth-pass", "authPass", vip => vip.AuthPass is not null, _ => ""),
-        new("VRRP checksums without the IP pseudo-header",
-            "--checksum message", "messageChecksum", vip => vip.MessageChecksum, _ => "true"),
-        new("Floating VIP addresses excluded from VRRP advertisements", "--excluded-address", "excluded", vip => vip.Excluded.Count > 0,
-            vip => string.Join(", ", vip.Excluded)),
-        new("Routes that move with a floating VIP", "--route", "routes", vip => vip.Routes.Count > 0, vip => string.Join(" ", vip.Routes)),
-        new("Routing rules that move with a floating VIP",
-            "--rule", "rules", vip => vip.Rules.Count > 0, vip => string.Join(" ", vip.Rules)),
-        new("Notify programs for a single VRRP state", "--notify STATE=PATH", "notifyStates", vip => vip.NotifyStates.Count > 0,
-            vip => string.Join(", ", vip.NotifyStates.Keys)),
-        new("A user account for track and notify scripts",
-            "--script-user", "scriptUser", vip => vip.ScriptUser is not null, vip => vip.ScriptUser!),
-        new("Tracked files", "--track file:PATH", "tracks", vip => vip.Tracks.Any(track => track.Kind == VipTrackKind.File),
-            vip => $"file:{vip.Tracks.First(track => track.Kind == VipTrackKind.File).Target}")
-        {
-            Stores = "VipTrack.kind=file",
-        },
-        new("A different floating VIP interface per node", "--node-interface", "nodeInterfaces", vip => vip.NodeInterfaces is not null,
-            vip => string.Join(", ", vip.NodeInterfaces!.Values))
-        {
-            Feature = VipMigrationFeature,
-        },
-        new("Takeover programs", "--on-takeover", "onTakeover", vip => vip.OnTakeover is not null, vip => vip.OnTakeover!)
-        {
-            Feature = VipMigrationFeature,
-        },
-    ];
-
     public static IReadOnlyList<NewCapability> All { get; } =
     [
-        .. NewVipSettings.Select(setting => setting.Capability),
+        .. NewVipSetting.All.Select(setting => setting.Capability),
         .. NewServiceSettings.Select(setting => new NewCapability(setting.Name, $"overlaynet service update {setting.Remedy} SERVICE")
         {
             UsedBy = snapshot => snapshot.Services.Values.Where(setting.Uses).Select(service => $"service {service.Name}")
@@ -159,9 +107,8 @@ internal static class NewCapabilities
     /// <summary>Stored fields in the form of <see cref="NewCapability.Stores"/>.</summary>
     public static IReadOnlyList<string> Harmless { get; } =
         ["Endpoint.missingIpVersions", "Endpoint.restartName", "Node.hostNetworks", "Node.nameServers", "Node.vrrpSources",
-            "FloatingVip.converted", "FloatingVip.equalPriorities",
-            "FloatingVip.announceMs", "FloatingVip.givenUp", "FloatingVip.startupDelayMs", "Node.retiredKey", "Node.session", "Node.tunnel",
-            "Network.vniGiven", "Service.formerlyPublished", "Service.publishMode", "VipTrack.timeoutMs"];
+            "Node.retiredKey", "Node.session", "Node.tunnel", "Network.vniGiven", "Service.formerlyPublished", "Service.publishMode",
+            .. NewVipSetting.Harmless];
 
     /// <summary>What is in use of <paramref name="capabilities"/>.</summary>
     public static DowngradeReport Obstacles(IEnumerable<NewCapability> capabilities, Snapshot snapshot) => new()
@@ -179,7 +126,7 @@ internal static class NewCapabilities
     /// <exception cref="RegistryException">Names the field, the node and the remedy.</exception>
     public static void Require(Snapshot snapshot, FloatingVip vip)
     {
-        foreach (var setting in NewVipSettings.Where(setting => setting.Uses(vip)))
+        foreach (var setting in NewVipSetting.All.Where(setting => setting.Uses(vip)))
         {
             if (OlderNode(snapshot, setting.Feature) is { } older)
                 throw Refuse.Conflict("node-too-old", setting.Field, setting.Value(vip) is { Length: > 0 } value ? value : null,

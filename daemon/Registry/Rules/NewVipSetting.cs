@@ -1,0 +1,60 @@
+using OverlayNet.Contracts;
+
+namespace OverlayNet.Daemon.Registry;
+
+/// <summary>A setting of floating VIPs that a daemon of the release before this one would go without.</summary>
+/// <param name="Name">As the documentation calls it.</param>
+/// <param name="Field">Of requests and of stored VIPs.</param>
+/// <param name="Value">As a refusal shows it; empty: not at all.</param>
+internal sealed record NewVipSetting(string Name, string Option, string Field, Func<FloatingVip, bool> Uses,
+    Func<FloatingVip, string> Value)
+{
+    public NewCapability Capability => new($"{Name} ({Option})", $"remove the floating VIP, and create it without {Option.Split(' ')[0]}")
+    {
+        UsedBy = snapshot => snapshot.Vips.Values.Where(Uses).Select(vip => $"vip {vip.Name}").Order(StringComparer.Ordinal),
+        Stores = [Stores ?? $"{nameof(FloatingVip)}.{Field}"],
+    };
+
+    /// <summary>Where it is no field of its own.</summary>
+    public string? Stores { get; init; }
+
+    /// <summary>Among <see cref="Node.Features"/> of the nodes that know the setting.</summary>
+    public string Feature { get; init; } = NewCapabilities.VipSettingsFeature;
+
+    public static IReadOnlyList<NewVipSetting> All { get; } =
+    [
+        new("VRRP routers outside the cluster", "--partner", "partners", vip => vip.Partners.Count > 0,
+            vip => string.Join(", ", vip.Partners)),
+        new("VRRP passwords", "--auth-pass", "authPass", vip => vip.AuthPass is not null, _ => ""),
+        new("VRRP checksums without the IP pseudo-header",
+            "--checksum message", "messageChecksum", vip => vip.MessageChecksum, _ => "true"),
+        new("Floating VIP addresses excluded from VRRP advertisements", "--excluded-address", "excluded", vip => vip.Excluded.Count > 0,
+            vip => string.Join(", ", vip.Excluded)),
+        new("Routes that move with a floating VIP", "--route", "routes", vip => vip.Routes.Count > 0, vip => string.Join(" ", vip.Routes)),
+        new("Routing rules that move with a floating VIP",
+            "--rule", "rules", vip => vip.Rules.Count > 0, vip => string.Join(" ", vip.Rules)),
+        new("Notify programs for a single VRRP state", "--notify STATE=PATH", "notifyStates", vip => vip.NotifyStates.Count > 0,
+            vip => string.Join(", ", vip.NotifyStates.Keys)),
+        new("A user account for track and notify scripts",
+            "--script-user", "scriptUser", vip => vip.ScriptUser is not null, vip => vip.ScriptUser!),
+        new("Tracked files", "--track file:PATH", "tracks", vip => vip.Tracks.Any(track => track.Kind == VipTrackKind.File),
+            vip => $"file:{vip.Tracks.First(track => track.Kind == VipTrackKind.File).Target}")
+        {
+            Stores = "VipTrack.kind=file",
+        },
+        new("A different floating VIP interface per node", "--node-interface", "nodeInterfaces", vip => vip.NodeInterfaces is not null,
+            vip => string.Join(", ", vip.NodeInterfaces!.Values))
+        {
+            Feature = NewCapabilities.VipMigrationFeature,
+        },
+        new("Takeover programs", "--on-takeover", "onTakeover", vip => vip.OnTakeover is not null, vip => vip.OnTakeover!)
+        {
+            Feature = NewCapabilities.VipMigrationFeature,
+        },
+    ];
+
+    /// <summary>Stored fields of floating VIPs that the release before this one may ignore.</summary>
+    public static IReadOnlyList<string> Harmless { get; } =
+        ["FloatingVip.announceMs", "FloatingVip.converted", "FloatingVip.equalPriorities", "FloatingVip.givenUp",
+            "FloatingVip.startupDelayMs", "VipTrack.timeoutMs"];
+}
