@@ -38,13 +38,14 @@ public sealed partial class SqliteStore : IRegistryStore
     /// <summary>Ticks of the stopwatch; a disk may take long, and nobody is to wait for what may not come.</summary>
     private static readonly long MostWait = Stopwatch.Frequency / 500;
     private const int HistoryPage = 2000;
-    private const int ImportPage = 1000;
+    private const int ImportPage = 1000, HistoryOnFullDisk = 500;
     private static readonly TimeSpan MaintenancePeriod = TimeSpan.FromSeconds(30);
 
     private readonly SqliteStoreOptions _options;
     private readonly SqliteConnection _connection;
     private readonly SqliteWriter _writer;
     private readonly SqliteReader _reader;
+    private readonly SqliteReserve _reserve;
     private readonly BlockingCollection<WriteRequest> _queue = [];
     private readonly RecentLog<WatchBatch> _recent;
     private readonly ITimer _maintenance;
@@ -61,6 +62,8 @@ public sealed partial class SqliteStore : IRegistryStore
         _options = options;
         _connection = connection;
         _writer = new SqliteWriter(connection);
+        _reserve = new SqliteReserve(connection);
+        _reserve.Refill();
         _reader = new SqliteReader(options.Path);
         _revision = _writer.Revision();
         _writer.ReadSeal();
@@ -266,7 +269,7 @@ public sealed partial class SqliteStore : IRegistryStore
     {
         var group = new List<WriteRequest>(MaxGroup);
         var batches = new List<WatchBatch>(MaxGroup);
-        var (lastCount, lastTicks) = (1, 0L);
+        var (lastCount, lastTicks, refilledAt) = (1, 0L, _options.Time.GetTimestamp());
         foreach (var first in _queue.GetConsumingEnumerable())
         {
             group.Add(first);
@@ -276,6 +279,10 @@ public sealed partial class SqliteStore : IRegistryStore
             (lastCount, lastTicks) = (group.Count, Stopwatch.GetTimestamp() - begun);
             group.Clear();
             batches.Clear();
+            if (_options.Time.GetElapsedTime(refilledAt) < MaintenancePeriod)
+                continue;
+            _reserve.RefillIfLow();
+            refilledAt = _options.Time.GetTimestamp();
         }
     }
 
@@ -301,17 +308,18 @@ public sealed partial class SqliteStore : IRegistryStore
     {
         try
         {
-            var revision = _revision;
-            _writer.Begin();
-            foreach (var request in group)
+            try
             {
-                if (request.Run(_writer, revision) is not { } batch)
-                    continue;
-                batches.Add(batch);
-                revision = batch.Revision;
+                Commit(group, batches);
             }
-            _writer.Commit();
-            Volatile.Write(ref _revision, revision);
+            catch (SqliteException e) when (e.SqliteErrorCode == SqliteSchema.Full)
+            {
+                _writer.Rollback();
+                batches.Clear();
+                if (!_reserve.TryRestartLog())
+                    throw;
+                Commit(group, batches);
+            }
             Volatile.Write(ref _failure, "");
         }
         catch (Exception e)
@@ -332,6 +340,21 @@ public sealed partial class SqliteStore : IRegistryStore
             request.Complete();
     }
 
+    private void Commit(List<WriteRequest> group, List<WatchBatch> batches)
+    {
+        var revision = _revision;
+        _writer.Begin();
+        foreach (var request in group)
+        {
+            if (request.Run(_writer, revision) is not { } batch)
+                continue;
+            batches.Add(batch);
+            revision = batch.Revision;
+        }
+        _writer.Commit();
+        Volatile.Write(ref _revision, revision);
+    }
+
     private static string Explain(Exception error) => error switch
     {
         SqliteException { SqliteErrorCode: SqliteSchema.Full } => "the disk is full; free some space, and writes resume automatically",
@@ -346,7 +369,7 @@ public sealed partial class SqliteStore : IRegistryStore
         var revision = Volatile.Read(ref _revision);
         lock (_ages)
         {
-            var target = revision - _options.HistoryRevisions;
+            var target = revision - Math.Min(_options.HistoryRevisions, _reserve.IsShort ? HistoryOnFullDisk : int.MaxValue);
             while (_ages.TryPeek(out var oldest) && _options.Time.GetElapsedTime(oldest.Timestamp, now) >= _options.HistoryAge)
                 target = Math.Max(target, _ages.Dequeue().Revision);
             _ages.Enqueue((now, revision));
