@@ -8,7 +8,7 @@ internal static class RouteLinkCodec
     internal const ushort IfName = 3;
     private const ushort Address = 1, Mtu = 4, LinkIndex = 5, Master = 10, LinkInfo = 18, Alias = 20, NetnsFd = 28, LinkNetnsId = 37;
     private const ushort MacvlanMode = 1;
-    private const uint MacvlanPrivate = 1; // linux/if_link.h
+    private const uint MacvlanVepa = 2; // linux/if_link.h
     private const ushort InfoKind = 1, InfoData = 2, InfoSlaveKind = 4, InfoSlaveData = 5;
     private const ushort BridgeForwardDelay = 1, BridgeAgeing = 4,
         BridgeStp = 5, BridgeVlanFiltering = 7, BridgeMulticastSnooping = 23, BridgeDefaultPvid = 39;
@@ -47,7 +47,7 @@ internal static class RouteLinkCodec
                 writer.EndNest(peer);
                 break;
             case MacvlanSpec:
-                writer.U32(MacvlanMode, MacvlanPrivate);
+                writer.U32(MacvlanMode, MacvlanVepa);
                 break;
         }
         writer.EndNest(data);

@@ -157,8 +157,10 @@ public sealed record VethSpec : LinkSpec
     public int? PeerNetnsFd { get; init; }
 }
 
-/// <summary>A link of its own MAC address on top of another (macvlan in private mode: those of one parent do not reach each
-/// other).</summary>
+/// <summary>
+/// A link with its own MAC address on top of another. It is in VEPA mode: in private mode, the parent would not receive multicast from
+/// another host that uses the same MAC address, such as a second VRRP master.
+/// </summary>
 public sealed record MacvlanSpec : LinkSpec
 {
     public override string Kind => "macvlan";

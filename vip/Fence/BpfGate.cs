@@ -33,8 +33,9 @@ public sealed class BpfGate : IFenceGate
 
     /// <summary>Builds the gate, shut, in the calling thread's network namespace. It takes over one of that name without a gap.</summary>
     /// <param name="tcx">False: attach through clsact even where the kernel has TCX.</param>
+    /// <param name="deadline">Builds it open until then instead.</param>
     /// <exception cref="KernelException">The kernel refused: no BPF, no BPF file system, no such interface.</exception>
-    public BpfGate(FenceGateConfig config, bool tcx = true)
+    public BpfGate(FenceGateConfig config, bool tcx = true, TimeSpan deadline = default)
     {
         (_name, _pins) = (config.Name, $"{PinRoot}/{config.Name}");
         using var route = NetlinkSocket.Open(NetlinkProtocol.Route);
@@ -45,6 +46,7 @@ public sealed class BpfGate : IFenceGate
             _deadlineMap = Own(BpfMap.Create(
                 new BpfMapShape(BpfMapType.Array, "on.vip.deadline", sizeof(uint), sizeof(ulong), 1, BpfMapFlags.Mappable)));
             _deadline = Own(new BpfMappedArray<ulong>(_deadlineMap));
+            SetDeadline(deadline);
             _whileRunning = Own(ProgramArray("on.vip.running", 1));
             using (var check = Load("on.vip.check", BpfGateProgram.DeadlineCheck(_deadlineMap)))
                 _whileRunning.Set(0u, check.Fd);

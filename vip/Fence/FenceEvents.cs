@@ -40,6 +40,9 @@ public abstract record FenceInput
     /// <summary>Once, first: whatever an earlier process left is shut and removed.</summary>
     public sealed record Started : FenceInput;
 
+    /// <summary>Instead of <see cref="Started"/>: this node has the addresses already, and has acquired their first lease.</summary>
+    public sealed record Adopted(FirstLease Lease) : FenceInput;
+
     /// <summary>Time has reached <see cref="FenceNode.NextTimer"/>; harmless when it has not.</summary>
     public sealed record TimersDue : FenceInput;
 

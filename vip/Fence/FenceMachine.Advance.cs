@@ -66,17 +66,8 @@ public static partial class FenceMachine
                 Read();
         }
 
-        private LeaseRecord Record(long epoch, bool pinned) => new()
-        {
-            Holder = Config.Node,
-            Pinned = pinned,
-            Version = new LeaseVersion(Node.Incarnation, epoch),
-            Ttl = Timing.Ttl,
-            Priority = Node.Priority,
-            Policy = Config.Policy,
-            MaxHold = Timing.MaxHold,
-            Peers = Config.Peers,
-        };
+        private LeaseRecord Record(long epoch, bool pinned) =>
+            Config.Record(new LeaseVersion(Node.Incarnation, epoch), Node.Priority) with { Pinned = pinned };
 
         private void Commit(CommitPurpose purpose, LeaseRecord record)
         {

@@ -34,6 +34,9 @@ public static partial class FenceMachine
                 case FenceInput.Started:
                     Start();
                     break;
+                case FenceInput.Adopted adopted:
+                    Adopt(adopted.Lease);
+                    break;
                 case FenceInput.LeaseObserved observed:
                     Observe(observed);
                     break;
@@ -73,6 +76,21 @@ public static partial class FenceMachine
             Node = Node with { StartedAt = now, LastContact = now, RenewAt = now };
             Outputs.Add(new FenceOutput.SetGate(TimeSpan.Zero));
             Outputs.Add(new FenceOutput.RemoveStale());
+        }
+
+        private void Adopt(FirstLease lease)
+        {
+            Node = Node with
+            {
+                StartedAt = now,
+                LastContact = now,
+                Incarnation = lease.Record.Version.Incarnation,
+                IncarnationSeenAt = now,
+                Lease = new ObservedLease(lease.Record, lease.Revision, now),
+            };
+            Acquired(new PendingCommit(NextId(), CommitPurpose.Acquire, lease.Record, lease.SentAt));
+            if (Node.State != FenceState.Holder)
+                Start();
         }
 
         private void Observe(FenceInput.LeaseObserved observed)

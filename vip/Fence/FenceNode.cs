@@ -20,6 +20,18 @@ public sealed record FenceConfig
     /// <summary>All nodes that may hold the set, this one included: written into the lease with every renewal, for
     /// <see cref="StoreLossPolicy.HoldAll"/>.</summary>
     public ImmutableArray<string> Peers { get; init; } = [];
+
+    /// <summary>The lease as this node writes it when it is the holder.</summary>
+    internal LeaseRecord Record(LeaseVersion version, int priority) => new()
+    {
+        Holder = Node,
+        Version = version,
+        Ttl = Timing.Ttl,
+        Priority = priority,
+        Policy = Policy,
+        MaxHold = Timing.MaxHold,
+        Peers = Peers,
+    };
 }
 
 /// <summary>The lease as last seen, and when this node first saw that revision (on its own clock).</summary>

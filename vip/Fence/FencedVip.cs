@@ -35,18 +35,20 @@ public sealed partial class FencedVip : IDisposable, IVrrpCompanion
     /// <param name="netns">Where the interfaces are; null: the process's. Only used to start.</param>
     /// <param name="observer">Called on the routers' thread with everything the routers ask for, after it was done.</param>
     /// <param name="told">The same for the fence.</param>
+    /// <param name="adopted">Starts as the holder of this lease instead, with the gate open and the addresses in place.</param>
     /// <exception cref="KernelException">The kernel refused a socket, or an interface is missing.</exception>
     /// <exception cref="ArgumentException">The configuration is refused; names the field and the remedy.</exception>
     public FencedVip(
         FenceConfig config, int priority, ImmutableArray<VrrpMember> members, IFenceGate gate, ILeaseStore store, ILogger logger,
         IPromisePeers? peers = null, NetworkNamespace? netns = null, Action<int, VrrpOutput>? observer = null,
-        Action<FenceOutput>? told = null)
+        Action<FenceOutput>? told = null, FirstLease? adopted = null)
     {
         (_config, _gate, _store, _peers, _logger, _told) = (config, gate, store, peers, logger, told);
         _node = FenceNode.Create(config, priority);
-        _runner = new VrrpRunner([.. members.Select(m => m with { Config = m.Config with { Fenced = true } })], logger, netns, observer,
-            this);
-        _runner.Post(() => Step(new FenceInput.Started()));
+        _runner = new VrrpRunner(
+            [.. members.Select(m => m with { Config = m.Config with { Fenced = true }, Adopts = adopted is not null })],
+            logger, netns, observer, this);
+        Give(adopted is null ? new FenceInput.Started() : new FenceInput.Adopted(adopted));
         _watch = store.Watch(config.VipSet,
             lease => Give(new FenceInput.LeaseObserved(lease.Record, lease.Revision, lease.Incarnation)),
             bid => Give(new FenceInput.BidObserved(bid.Node, bid.Priority, bid.Forced)));

@@ -23,13 +23,14 @@ public sealed class KernelGate : IFenceGate
 
     /// <summary>Builds the gate, shut, in the calling thread's network namespace, in place of what an earlier process left.</summary>
     /// <param name="dispatcher">Shared by the node's gates.</param>
+    /// <param name="deadline">Builds it open until then instead.</param>
     /// <exception cref="KernelException">The kernel refused both gates.</exception>
-    public KernelGate(FenceGateConfig config, GateDispatcher dispatcher)
+    public KernelGate(FenceGateConfig config, GateDispatcher dispatcher, TimeSpan deadline = default)
     {
-        (_config, _dispatcher) = (config, dispatcher);
+        (_config, _dispatcher, _deadline) = (config, dispatcher, deadline);
         try
         {
-            _bpf = new BpfGate(config, dispatcher.Tcx);
+            _bpf = new BpfGate(config, dispatcher.Tcx, deadline);
             dispatcher.Add(config, _bpf);
         }
         catch (Exception e) when (e is KernelException or IOException or UnauthorizedAccessException)
@@ -41,7 +42,7 @@ public sealed class KernelGate : IFenceGate
             if (Gap is null)
                 NftGate.Remove(config.Name);
             else
-                _nft = new NftGate(config);
+                _nft = new NftGate(config, deadline);
             // Nobody would open what an earlier process has pinned.
             if (_bpf is null)
                 BpfFileSystem.RemoveDirectory($"{BpfGate.PinRoot}/{config.Name}");

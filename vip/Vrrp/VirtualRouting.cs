@@ -40,6 +40,13 @@ public sealed class VirtualRouting
         return problems;
     }
 
+    /// <summary>Takes over what the previous router of this process added.</summary>
+    internal void Adopt(IReadOnlyList<VirtualRoute> routes, IReadOnlyList<VirtualRule> rules)
+    {
+        _ownRoutes.UnionWith(routes.Select(Of).OfType<Route>());
+        _ownRules.UnionWith(rules.Select(Of));
+    }
+
     /// <summary>Removes those of them that an earlier life of this router left.</summary>
     public void RemoveStale(IReadOnlyList<VirtualRoute> routes, IReadOnlyList<VirtualRule> rules)
     {

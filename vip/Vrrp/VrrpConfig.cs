@@ -76,6 +76,17 @@ public sealed record VrrpConfig
     /// <summary>The address to advertise from where the interface has it; null: its first one.</summary>
     public IPAddress? PreferredSource { get; init; }
 
+    /// <summary>Advertisements have the virtual MAC address as their source (RFC 9568 §7.2). Needs a macvlan.</summary>
+    public bool UsesVirtualMac { get; init; }
+
+    /// <summary>A peer with the same priority is intended, and raises no alarm.</summary>
+    public bool AllowsEqualPriority { get; init; }
+
+    /// <summary>
+    /// An Active Router that yields to another one sends priority 0. Otherwise the winner may never learn that there were two.
+    /// </summary>
+    public bool AnnouncesYield { get; init; }
+
     public VrrpChecksumCoverage Checksum { get; init; } = VrrpChecksumCoverage.PseudoHeader;
     public VrrpAnnouncements Announcements { get; init; } = new();
 

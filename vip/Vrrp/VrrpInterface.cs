@@ -22,11 +22,12 @@ public sealed class VrrpInterface : IDisposable
     private readonly NetlinkSocket _route;
     private readonly RouteAddresses _addresses;
     private readonly PacketSender _frames;
+    private readonly VirtualMacSender? _virtualMac;
     private readonly Link _link;
     private readonly Link _addressLink;
     private readonly RouteLinks _links;
     private readonly AddressFamily _family;
-    private readonly IPAddress? _preferred;
+    private IPAddress? _preferred;
 
     /// <exception cref="KernelException">No such interface, or the kernel refused a socket.</exception>
     public VrrpInterface(VrrpConfig config, string interfaceName, string? addressInterface = null)
@@ -41,12 +42,15 @@ public sealed class VrrpInterface : IDisposable
             _addressLink = addressInterface is null ? _link : _links.Require(addressInterface);
             Socket = new VrrpSocket(config, interfaceName, _link.Index);
             _frames = new PacketSender(_addressLink.Index);
+            if (OnMacvlan && _addressLink.Mac is { } mac)
+                _virtualMac = new VirtualMacSender(_link.Index, mac);
             // Also with a macvlan: the segment's own route is the interface's.
             Routing = new VirtualRouting(_route, _link.Index);
         }
         catch
         {
             Socket?.Dispose();
+            _frames?.Dispose();
             _route.Dispose();
             throw;
         }
@@ -60,10 +64,18 @@ public sealed class VrrpInterface : IDisposable
     /// The primary address: IPv4, the interface's first that is not virtual; IPv6, its link-local one (RFC 9568 §5.1.2.1).
     /// </summary>
     /// <param name="virtualAddresses">This router's; those of others are known by who made them.</param>
-    /// <param name="current">Stays while the interface has it.</param>
+    /// <param name="current">Stays while the interface has it and lacks <see cref="VrrpConfig.PreferredSource"/>.</param>
     /// <returns>Null while the interface has none.</returns>
     public IPAddress? PrimaryAddress(IReadOnlyCollection<VirtualAddress> virtualAddresses, IPAddress? current = null) =>
         Primary(_addresses.Dump(), virtualAddresses, current);
+
+    /// <summary>Takes another configuration of the same VRID and family.</summary>
+    /// <exception cref="KernelException">The kernel refused the multicast group.</exception>
+    public void Reconfigure(VrrpConfig config)
+    {
+        _preferred = config.PreferredSource;
+        Socket.Reconfigure(config);
+    }
 
     /// <summary>Looks at what others may have changed.</summary>
     public InterfaceView Look(IReadOnlyCollection<VirtualAddress> virtualAddresses, IPAddress current)
@@ -107,16 +119,21 @@ public sealed class VrrpInterface : IDisposable
             _links.Set(_addressLink.Index, new LinkChange { Up = false });
     }
 
+    /// <inheritdoc cref="VrrpSocket.TrySend"/>
+    /// <param name="fromVirtualMac">Ignored without a macvlan. Such frames bypass netfilter.</param>
+    public bool TryAdvertise(VrrpAdvertisement advertisement, bool fromVirtualMac) =>
+        Socket.TrySend(advertisement, fromVirtualMac ? _virtualMac : null);
+
     /// <summary>Announces each address.</summary>
     public void Announce(IEnumerable<VirtualAddress> addresses, int count)
     {
         // Read at every burst: a bond or a bridge takes another MAC address with its ports.
-        if (_links.Get(_addressLink.Index) is not { Mac: { } mac } link)
+        if (_links.Get(_addressLink.Index) is not { Mac: { } mac })
             return;
         foreach (var address in addresses)
         {
-            var frame = LinkAnnouncement.For(address.Address, mac,
-                router: Ip6(address) && Sysctl.Read($"net/ipv6/conf/{link.Name}/forwarding") is not (null or "0"));
+            // RFC 9568 §6.4.1 sets the Router flag. Without it, hosts would drop a default route through the address.
+            var frame = LinkAnnouncement.For(address.Address, mac, router: true);
             for (var i = 0; i < count; i++)
                 _ = _frames.TrySend(frame);
         }
@@ -126,14 +143,15 @@ public sealed class VrrpInterface : IDisposable
     {
         Socket.Dispose();
         _frames.Dispose();
+        _virtualMac?.Dispose();
         _route.Dispose();
     }
 
     private IPAddress? Primary(List<LinkAddress> there, IReadOnlyCollection<VirtualAddress> virtualAddresses, IPAddress? current) => there
         .Where(a => a.Interface == _link.Index && a.Address.AddressFamily == _family && (a.Flags & AddressFlags.Tentative) == 0)
-        .Where(a => _family == AddressFamily.InterNetwork || a.Address.IsIPv6LinkLocal)
+        .Where(a => _family == AddressFamily.InterNetwork || a.Address.IsIPv6LinkLocal || a.Address.Equals(_preferred))
         .Where(a => a.Protocol is not (VirtualProtocol or KeepalivedProtocol) && !virtualAddresses.Any(v => v.Address.Equals(a.Address)))
-        .OrderByDescending(a => a.Address.Equals(current)).ThenByDescending(a => a.Address.Equals(_preferred))
+        .OrderByDescending(a => a.Address.Equals(_preferred)).ThenByDescending(a => a.Address.Equals(current))
         .ThenBy(a => _family == AddressFamily.InterNetwork && (a.Flags & AddressFlags.Secondary) != 0)
         .Select(a => a.Address).FirstOrDefault();
 

@@ -25,7 +25,10 @@ public sealed partial class VrrpRunner
         for (var i = 0; i < _routers.Length; i++)
         {
             var config = configs[i] with { Fenced = _routers[i].Config.Fenced };
-            _interfaces[i].Socket.Reconfigure(config);
+            _interfaces[i].Reconfigure(config);
+            if (_routers[i].Started && _interfaces[i].PrimaryAddress(config.Owned, _routers[i].LocalAddress) is { } source
+                && !source.Equals(_routers[i].LocalAddress))
+                Step(i, new VrrpInput.LocalAddressChanged(source));
             Step(i, new VrrpInput.Reconfigured(config));
             if (_routers[i].State == VrrpState.Active)
                 Route(i);

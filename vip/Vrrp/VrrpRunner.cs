@@ -9,7 +9,14 @@ namespace OverlayNet.Vip.Vrrp;
 /// <summary>One member of a runner: a virtual router and the interface it runs on.</summary>
 /// <param name="AddressInterface">A macvlan with the virtual router's MAC address that the addresses live on, down while they are
 /// elsewhere; null: the interface itself.</param>
-public sealed record VrrpMember(string Interface, VrrpConfig Config, string? AddressInterface = null);
+public sealed record VrrpMember(string Interface, VrrpConfig Config, string? AddressInterface = null)
+{
+    /// <summary>The priority until the first <see cref="VrrpInput.PriorityChanged"/>; null: the configured one.</summary>
+    public int? InitialPriority { get; init; }
+
+    /// <summary>The addresses, routes and rules are in use by a router that has just ended, and stay in place.</summary>
+    public bool Adopts { get; init; }
+}
 
 /// <summary>What runs on a runner's thread beside its routers, before them at every turn.</summary>
 public interface IVrrpCompanion
@@ -106,12 +113,16 @@ public sealed partial class VrrpRunner : IDisposable
                 _interfaces[i].Add(_routers[i].Config.Owned, lifetime);
     }
 
-    /// <summary>Removes the members' addresses whatever the routers' state; on the runner's own thread only.</summary>
+    /// <summary>Removes the addresses and routes of the members that are not Active; on the runner's own thread only.</summary>
     public void RemoveStale()
     {
         for (var i = 0; i < _routers.Length; i++)
-            if (_routers[i].State != VrrpState.Active)
-                _interfaces[i].Remove(_routers[i].Config.Owned);
+        {
+            if (_routers[i].State == VrrpState.Active)
+                continue;
+            _interfaces[i].Routing.Set([], []);
+            _interfaces[i].Remove(_routers[i].Config.Owned);
+        }
     }
 
     /// <summary>Hands over (priority 0, addresses removed) and ends the thread.</summary>
@@ -150,6 +161,11 @@ public sealed partial class VrrpRunner : IDisposable
                 opened.Add(new VrrpInterface(member.Config, member.Interface, member.AddressInterface));
             for (var i = 0; i < opened.Count; i++)
             {
+                if (_config[i].Adopts)
+                {
+                    opened[i].Routing.Adopt(_config[i].Config.Routes, _config[i].Config.Rules);
+                    continue;
+                }
                 // What an earlier process left is not ours yet.
                 opened[i].Remove(_config[i].Config.IsOwner ? [] : _config[i].Config.Owned);
                 opened[i].Routing.RemoveStale(_config[i].Config.Routes, _config[i].Config.Rules);
@@ -164,7 +180,10 @@ public sealed partial class VrrpRunner : IDisposable
 
         _interfaces = [.. opened];
         _routers = [.. _config.Select(
-            (m, i) => VrrpRouter.Create(m.Config, opened[i].PrimaryAddress(m.Config.Addresses) ?? System.Net.IPAddress.Any))];
+            (m, i) => VrrpRouter.Create(m.Config, opened[i].PrimaryAddress(m.Config.Addresses) ?? System.Net.IPAddress.Any) with
+            {
+                Priority = m.InitialPriority ?? m.Config.Priority,
+            })];
     }
 
     private void Run()
@@ -263,7 +282,7 @@ public sealed partial class VrrpRunner : IDisposable
         switch (output)
         {
             case VrrpOutput.SendAdvertisement send:
-                var sent = edge.Socket.TrySend(new VrrpAdvertisement
+                var advertisement = new VrrpAdvertisement
                 {
                     Version = router.Config.Version,
                     VirtualRouterId = router.Config.VirtualRouterId,
@@ -271,8 +290,8 @@ public sealed partial class VrrpRunner : IDisposable
                     IntervalCs = router.Config.AdvertisementIntervalCs,
                     Source = router.LocalAddress,
                     Addresses = [.. router.Config.Addresses.Select(a => a.Address)],
-                });
-                if (!sent)
+                };
+                if (!edge.TryAdvertise(advertisement, router.Config.UsesVirtualMac && _companion?.MayAnnounce != false))
                     Log.NotSent(_logger, router.Config.VirtualRouterId);
                 break;
             case VrrpOutput.AddAddresses add:

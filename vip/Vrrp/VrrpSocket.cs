@@ -13,7 +13,7 @@ public sealed class VrrpSocket : IDisposable
     /// <summary>TC_PRIO_CONTROL (linux/pkt_sched.h). By it the BPF gate knows the advertisements of a daemon that maintains it.</summary>
     internal const int PacketPriority = 7;
 
-    private const int TrafficClassNetworkControl = 0xc0;
+    internal const int TrafficClassNetworkControl = 0xc0;
     private const byte AuthenticationHeader = 51;
     private VrrpConfig _config;
     private readonly string _interfaceName;
@@ -69,9 +69,10 @@ public sealed class VrrpSocket : IDisposable
     }
 
     /// <summary>Sends an advertisement to the group or to every peer.</summary>
+    /// <param name="virtualMac">Sends from the virtual MAC address; null: from the interface's own.</param>
     /// <returns>False when at least one could not be sent now.</returns>
     /// <exception cref="KernelException">The source address is gone.</exception>
-    public bool TrySend(VrrpAdvertisement advertisement)
+    public bool TrySend(VrrpAdvertisement advertisement, VirtualMacSender? virtualMac = null)
     {
         var sender = SenderFrom(advertisement.Source);
         Span<byte> buffer = stackalloc byte[VrrpPacket.HeaderLength + 16 * VrrpPacket.MaxAddresses];
@@ -79,9 +80,14 @@ public sealed class VrrpSocket : IDisposable
         foreach (var destination in _config.UnicastPeers.Count == 0 ? [Group] : _config.UnicastPeers)
         {
             var length = VrrpPacket.Write(buffer, advertisement, destination, _config.Checksum, _password);
+            // Only the kernel can route unicast, or fragment a list of addresses that exceeds the MTU.
+            if (_config.UnicastPeers.Count == 0 && virtualMac?.TrySend(buffer[..length], advertisement.Source, destination) == true)
+                return true;
             all &= sender.TrySend(buffer[..length], destination);
         }
 
+        if (advertisement.Priority != VrrpPacket.ReleasePriority)
+            virtualMac?.RefreshSwitches();
         return all;
     }
 

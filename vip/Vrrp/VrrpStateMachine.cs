@@ -194,7 +194,7 @@ public static class VrrpStateMachine
                 return;
             }
 
-            Leave(VrrpState.Backup, graceful: false, $"{advertisement.Source} advertises priority {advertisement.Priority}");
+            Leave(VrrpState.Backup, Config.AnnouncesYield, $"{advertisement.Source} advertises priority {advertisement.Priority}");
             Router = Router with { ActiveRouter = advertisement, ActiveAdverIntervalCs = FollowedInterval(advertisement) };
             RestartActiveDownTimer(now);
         }
@@ -234,7 +234,7 @@ public static class VrrpStateMachine
             if (advertisement.Priority == VrrpPacket.OwnerPriority && Config.IsOwner)
                 Raise(VrrpAlarm.SecondOwner, source,
                     "two VRRP routers have priority 255; use 255 only on the router that owns the addresses");
-            else if (advertisement.Priority == Config.Priority && !Config.Fenced)
+            else if (advertisement.Priority == Config.Priority && !Config.Fenced && !Config.AllowsEqualPriority)
                 Raise(VrrpAlarm.EqualPriority, source,
                     $"this node and the peer both have priority {Config.Priority}, so the higher IP address wins; " +
                         "give each node a different priority");
