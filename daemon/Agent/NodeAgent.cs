@@ -153,7 +153,10 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         Registry = registry;
         _promises = identity is null ? null : new PromisePeers(identity, Follower, loggers);
         FloatingVips = new FloatingVipRunner(membership.NodeId, options.State, Sysctls, registry, Follower, Tell, time, loggers,
-            _promises, options.WatchdogDevice);
+            _promises, options.WatchdogDevice)
+        {
+            IsNodeRemoved = () => Heartbeat.IsNodeRemoved ? true : Heartbeat is { Trouble: null, Acknowledged: not 0 } ? false : null,
+        };
     }
 
     /// <summary>Replaced when the node's role changes; id, name and address stay.</summary>

@@ -29,6 +29,9 @@ internal sealed class FloatingVipInstance : IDisposable
     private VipTracker _tracker;
     private readonly Action<FloatingVipInstance, string, string> _record;
     private readonly VipStateReporter _states;
+    private readonly VipServices _services;
+    private readonly TakeoverPrograms _takeover;
+    private readonly LeaseClaim _claim;
     private readonly ImmutableArray<int> _interfaces;
     private ImmutableList<(string Text, int? Member)> _alarms = [];
     private (int Priority, string Reason) _priority;
@@ -40,57 +43,51 @@ internal sealed class FloatingVipInstance : IDisposable
     private IPAddress[] _rivals = [];
     private bool _wasDown;
     private string _seen = "";
-    private TimeSpan _lookUntil;
+    private TimeSpan _lookUntil, _contestedAt;
 
     // In plain VRRP those who wait change first and understand both forms; then the owner changes.
     private static readonly TimeSpan OwnerChangesAfter = TimeSpan.FromSeconds(1);
     private (FloatingVipPlan Plan, TimeSpan At)? _coming;
 
     /// <summary>Starts it: gate shut, addresses of an earlier life removed, and no priority until the first look at the host.</summary>
-    /// <param name="record">Called with an action and a message for the events; from any thread, must be cheap.</param>
+    /// <param name="plain">At a conversion, the instance that this one continues and ends; see <see cref="IsReadyToConvert"/>.</param>
     /// <exception cref="KernelException">The kernel refused.</exception>
     /// <exception cref="ArgumentException">The configuration does not fit this node; names the field and the remedy.</exception>
-    public FloatingVipInstance(
-        FloatingVipPlan plan, string nodeId,
-        Func<string, Func<IReadOnlyList<IPAddress>>, Func<IReadOnlyList<IPAddress>>, ILeaseStore> store, VipNotifier notifier,
-        HostView host, GateDispatcher dispatcher,
-        Action<FloatingVipInstance, string, string> record, TimeProvider time, ILogger logger, IPromisePeers? peers = null,
-        FenceWatchdog? watchdog = null)
+    public FloatingVipInstance(FloatingVipPlan plan, VipServices services, HostView host, FloatingVipInstance? plain = null)
     {
-        (Plan, _states, _record, _time) = (plan, new VipStateReporter(notifier), record, time);
-        _priority = (0, "the tracked interfaces, processes and checks have no result yet");
-        _tracker = new VipTracker(plan.Vips, time);
+        (Plan, _services, _record, _time) = (plan, services, services.Record, services.Time);
+        _states = plain?._states ?? new VipStateReporter(services.Notifier);
+        _takeover = plain?._takeover ?? new TakeoverPrograms(_time);
+        _priority = plain?._priority ?? (0, "the tracked interfaces, processes and checks have no result yet");
+        _tracker = plain?._tracker ?? new VipTracker(plan.Vips, _time);
         _interfaces = [.. plan.Gate.Interfaces.Select(
             name => host.Link(name)?.Index ?? throw new KernelException($"interface {name}", 19, "there is no such interface"))];
+        ImmutableArray<VrrpMember> members = [.. plan.Members.Select(member => member with { InitialPriority = _priority.Priority })];
+        var store = services.Leases.For(plan.Set, Sources, Addresses);
+        _claim = new LeaseClaim(cancel => FirstLease.AcquireAsync(FenceOf(Plan), _priority.Priority, store, cancel));
         if (!plan.Fenced)
         {
-            _plain = new VrrpRunner([.. plan.Members], logger, null, HearRouters);
-            _newSettings = true;
+            _plain = new VrrpRunner(members, services.Logger, null, HearRouters);
             return;
         }
         var gates = new List<IFenceGate>();
         try
         {
-            if (watchdog is not null)
+            var (config, lease) = (FenceOf(plan), plain?._claim.Lease);
+            if (services.Watchdog is { } watchdog)
             {
                 watchdog.Probe();
                 gates.Add(watchdog.Gate(plan.Set));
             }
-            gates.Add(_gate = new KernelGate(GateOf(plan), dispatcher));
+            gates.Add(_gate = new KernelGate(GateOf(plan), services.Dispatcher, lease?.Deadline(config.Timing) ?? TimeSpan.Zero));
             UpdateFallbackAlarm();
-            _fenced = new FencedVip(
-                new FenceConfig
-                {
-                    VipSet = plan.Set,
-                    Node = nodeId,
-                    Timing = FloatingVipPlanner.TimingOf(plan.First.Profile),
-                    Policy = (StoreLossPolicy)plan.First.StoreLoss,
-                    Preempt = plan.First.Preempt,
-                    PreemptDelay = TimeSpan.FromMilliseconds(plan.First.PreemptDelayMs),
-                    Peers = [.. plan.Peers],
-                },
-                priority: 0, [.. plan.Members], new CombinedGate(gates), store(plan.Set, Sources, Addresses), logger, peers,
-                observer: HearRouters, told: HearFence);
+            // A master without the lease hands over. Any other router ends silently, and its addresses stay where they are.
+            if (lease is null && plain?.Holds == true)
+                plain._plain!.Dispose();
+            else
+                plain?._plain!.Leave();
+            _fenced = new FencedVip(config, _priority.Priority, members, new CombinedGate(gates), store, services.Logger, services.Peers,
+                observer: HearRouters, told: HearFence, adopted: lease);
         }
         catch
         {
@@ -120,14 +117,23 @@ internal sealed class FloatingVipInstance : IDisposable
     public IReadOnlyList<string> Alarms => Volatile.Read(ref _alarms).ConvertAll(alarm => alarm.Text);
 
     /// <summary>Whether this node answers for the addresses.</summary>
-    public bool Holds => _fenced is { } fenced ? fenced.Node.State is FenceState.Holder or FenceState.Unfenced
-        : Routers()[0].State == VrrpState.Active;
+    public bool Holds => Routers()[0].State == VrrpState.Active
+        && (_fenced?.Node is not { State: FenceState.Holder } node || BootClock.Now < node.Deadline);
 
     /// <summary>Why the takeover program of a floating VIP has not succeeded on this holder; null: it has, or has not failed yet.</summary>
-    public string? TakeoverFailure(string vipId) => null;
+    public string? TakeoverFailure(string vipId) => _takeover.Failure(vipId);
 
     /// <summary>The state in one word.</summary>
     public string State => (_fenced is { } fenced ? fenced.Node.State.ToString() : Routers()[0].State.ToString()).ToLowerInvariant();
+
+    /// <summary>Whether the plan is the fenced form of what runs here as plain VRRP, with the same addresses and tracks.</summary>
+    public bool ConvertsTo(FloatingVipPlan plan) => plan.Fenced && !Plan.Fenced
+        && plan.Vips.Select(vip => (vip.Id, vip.Interface)).SequenceEqual(Plan.Vips.Select(vip => (vip.Id, vip.Interface)))
+        && plan.Gate.Addresses.SequenceEqual(Plan.Gate.Addresses)
+        && plan.Vips.SelectMany(Tracked).SequenceEqual(Plan.Vips.SelectMany(Tracked));
+
+    /// <summary>False while it is still open whether this node gets the first lease.</summary>
+    public bool IsReadyToConvert() => _claim.Finish(Holds);
 
     /// <summary>Takes a plan with the same fingerprint: settings change where the VIP is.</summary>
     public void Update(FloatingVipPlan plan)
@@ -166,6 +172,17 @@ internal sealed class FloatingVipInstance : IDisposable
 
     private static IEnumerable<(VipTrack Track, string? User)> Tracked(FloatingVip vip) =>
         vip.Tracks.Select(track => (track, vip.ScriptUser));
+
+    private FenceConfig FenceOf(FloatingVipPlan plan) => new()
+    {
+        VipSet = plan.Set,
+        Node = _services.NodeId,
+        Timing = FloatingVipPlanner.TimingOf(plan.First.Profile),
+        Policy = (StoreLossPolicy)plan.First.StoreLoss,
+        Preempt = plan.First.Preempt,
+        PreemptDelay = TimeSpan.FromMilliseconds(plan.First.PreemptDelayMs),
+        Peers = [.. plan.Peers],
+    };
 
     private static FenceGateConfig GateOf(FloatingVipPlan plan) => plan.Gate with
     {
@@ -212,6 +229,9 @@ internal sealed class FloatingVipInstance : IDisposable
             _record(this, "priority", $"priority is now {next.Priority}: {next.Reason}");
         _priority = next;
         _states.Observed(Plan.Vips, next.Priority, _tracker.IsPending);
+        _takeover.Reconcile(Plan.Vips, CurrentTenure(), (action, message) => _record(this, action, message));
+        if (Plan.Converting && _coming is null && next.Priority > 0 && Holds)
+            _claim.Continue();
         if (same && !_newSettings)
             return true;
         _newSettings = false;
@@ -220,6 +240,21 @@ internal sealed class FloatingVipInstance : IDisposable
         else
             _plain!.Post(null, new VrrpInput.PriorityChanged(next.Priority, next.Reason));
         return true;
+    }
+
+    // Without a lease, only a master advertises. Another one may have moved the address at the cloud provider, so it is moved back.
+    private Tenure? CurrentTenure()
+    {
+        if (!Holds)
+            return null;
+        var routers = Routers();
+        if (_fenced?.Node is { State: FenceState.Holder } node)
+            return new Tenure(routers[0].LastTransitionAt, node.Version.ToString());
+        var rivals = routers.SelectMany(router => router.Heard.Values.Where(heard => heard.Advertisement.Refusal == VrrpPacketError.None
+            && (router.Config.UnicastPeers.Count == 0 || router.Config.UnicastPeers.Contains(heard.Advertisement.Source))));
+        // Routers forget whom they have heard, which is no reason to run again.
+        _contestedAt = rivals.Select(heard => heard.At).Append(routers[0].LastTransitionAt).Append(_contestedAt).Max();
+        return new Tenure(_contestedAt, "-");
     }
 
     /// <summary>Restores what somebody removed of the gate.</summary>
@@ -329,6 +364,8 @@ internal sealed class FloatingVipInstance : IDisposable
     /// <param name="keepLease">See <see cref="FencedVip.Leave"/>. Plain VRRP knows nobody's return, so it hands over.</param>
     public void End(bool keepLease)
     {
+        // First: a call that is still on its way must not undo the next holder's.
+        _takeover.Dispose();
         if (keepLease)
             _fenced?.Leave();
         else

@@ -20,7 +20,7 @@ namespace OverlayNet.Daemon.FloatingVips;
 /// </summary>
 internal sealed partial class FloatingVipRunner : IDisposable
 {
-    private const string Name = "floating vips", SysctlOwner = "floating-vips", MacvlanMark = "overlaynet:vip:";
+    private const string Name = "floating vips";
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(200), RetryAfter = TimeSpan.FromSeconds(2);
 
     // Notifications make the repair of gates prompt; without any it happens this often.
@@ -40,7 +40,8 @@ internal sealed partial class FloatingVipRunner : IDisposable
     private readonly PromisePeers? _peers;
     private readonly FenceWatchdog? _watchdog;
     private readonly StaleTables _staleTables;
-    private readonly HostSysctls _sysctls;
+    private readonly VipFootprint _footprint;
+    private readonly VipServices _services;
     private readonly GateDispatcher _dispatcher;
     private NetlinkMonitor? _monitor;
     private ChangeListener[] _listeners = [];
@@ -62,7 +63,6 @@ internal sealed partial class FloatingVipRunner : IDisposable
         (_nodeId, _follower, _events, _time, _peers) = (nodeId, follower, events, time, peers);
         _logger = loggers.CreateLogger<FloatingVipRunner>();
         _journal = new VipJournal(stateDirectory);
-        _sysctls = sysctls;
         _dispatcher = new GateDispatcher(ObjectNames.ShortId(nodeId));
         _staleTables = new StaleTables(ObjectNames.ShortId(nodeId));
         _store = new RegistryLeaseStore(client, nodeId, loggers.CreateLogger<RegistryLeaseStore>());
@@ -70,13 +70,19 @@ internal sealed partial class FloatingVipRunner : IDisposable
         if (watchdog is not null)
             _watchdog = new FenceWatchdog(() => new WatchdogDevice(watchdog, FenceWatchdog.Timeout), () => BootClock.Now, time,
                 text => Log.Watchdog(_logger, text));
+        _footprint = new VipFootprint(_journal, sysctls, _dispatcher, _logger);
+        _services = new VipServices(nodeId, _store, _notifier, _dispatcher, Record, time, _logger, peers, _watchdog);
     }
+
+    /// <summary>Whether the managers say that this node is not a member; the result is null while they do not answer.</summary>
+    public required Func<bool?> IsNodeRemoved { get; init; }
 
     /// <summary>The instance of a set; null: not on this node, or refused.</summary>
     public FloatingVipInstance? Instance(string set) => _instances.GetValueOrDefault(set);
 
     /// <summary>Why a set does not run although this node takes part in it; null: it does.</summary>
-    public string? Refusal(string set) => _refused.TryGetValue(set, out var refused) ? refused.Reason : null;
+    public string? Refusal(string set) => _journal.RemovedNode == _nodeId ? "this node was removed from the cluster"
+        : _refused.TryGetValue(set, out var refused) ? refused.Reason : null;
 
     /// <summary>The highest epoch of a set this node has seen.</summary>
     public LeaseVersion Seen(string set)
@@ -92,12 +98,12 @@ internal sealed partial class FloatingVipRunner : IDisposable
     /// <summary>Raised on any thread when a state, a takeover program's result or <see cref="Sources"/> may have changed.</summary>
     public event Action? Changed;
 
-    /// <summary>The addresses that this node's unicast advertisements come from; null: not known yet.</summary>
+    /// <summary>The addresses that this node's advertisements come from; null: not known yet.</summary>
     public IReadOnlyList<VrrpSource>? Sources { get; private set; }
 
     public void Start()
     {
-        RemoveStaleAddresses();
+        _footprint.RemoveStale();
         _monitor = new NetlinkMonitor(null, RouteGroups.Links | RouteGroups.Routes | RouteGroups.Addresses, Notice, HostChanged);
         _listeners = [ChangeListener.OfNfTables(HostChanged), ChangeListener.OfTrafficControl(HostChanged)];
         Supervisor.Guard(Name, "", RemoveStaleTables);
@@ -140,7 +146,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     public void Remove()
     {
         foreach (var entry in _journal.Entries.ToList())
-            Clean(entry);
+            _footprint.Clean(entry);
         Supervisor.Guard(Name, "", _dispatcher.Prune);
         _dispatcher.Dispose();
         using var staleTables = new StaleTables(ObjectNames.ShortId(_nodeId));
@@ -201,21 +207,54 @@ internal sealed partial class FloatingVipRunner : IDisposable
         {
             _repairedAt = _time.GetTimestamp();
             Supervisor.Guard(Name, "", RemoveStaleTables);
+            lock (_journal)
+                _journal.SaveIfChanged();
         }
         if (Idle(snapshot))
+        {
+            if (_follower.Synced)
+                ReportSources();
             return;
+        }
+        FollowMembership();
         var host = HostView.Read(socket);
         if (repair)
             RepairGates(host, snapshot);
         if (!ReferenceEquals(snapshot, _planned))
         {
-            _plans = FloatingVipPlanner.Plan(snapshot, _nodeId);
+            _plans = _journal.RemovedNode == _nodeId ? [] : FloatingVipPlanner.Plan(snapshot, _nodeId);
             SeeEpochs(snapshot);
             End(_plans, socket);
             _planned = snapshot;
         }
         foreach (var plan in _plans)
             Supervisor.Guard(Name, plan.Set, () => Keep(plan, snapshot, host, socket));
+        ReportSources();
+    }
+
+    // A node that was removed while it was off still finds itself in its cached snapshot, and never gets a newer one.
+    private void FollowMembership()
+    {
+        if (IsNodeRemoved() is not { } removed || removed == (_journal.RemovedNode == _nodeId))
+            return;
+        lock (_journal)
+            _journal.SetRemovedNode(removed ? _nodeId : null);
+        _planned = null;
+    }
+
+    private void ReportSources()
+    {
+        List<VrrpSource> sources =
+        [
+            .. _instances.Values.SelectMany(instance => instance.Plan.Members.Zip(instance.Routers()))
+                .Where(router => !router.Second.LocalAddress.Equals(IPAddress.Any))
+                .Select(router => new VrrpSource(router.First.Interface, router.Second.LocalAddress)).Distinct()
+                .OrderBy(source => $"{source.Interface} {source.Address}", StringComparer.Ordinal),
+        ];
+        if (Sources?.SequenceEqual(sources) == true)
+            return;
+        Sources = sources;
+        Changed?.Invoke();
     }
 
     // The tables of a VIP in the journal that does not run yet may be all that fences an earlier process's connections.
@@ -268,14 +307,18 @@ internal sealed partial class FloatingVipRunner : IDisposable
                 instance.Update(plan);
                 continue;
             }
+            if (plan is not null && instance.ConvertsTo(plan))
+                continue;
             instance.Dispose();
             _instances.TryRemove(set, out _);
+            if (plan?.Gate.Interfaces.SequenceEqual(instance.Plan.Gate.Interfaces) == false)
+                _journal.Entries.Where(entry => entry.Set == set).ToList().ForEach(_footprint.Clean);
         }
         foreach (var set in _refused.Keys.Where(set => plans.All(plan => plan.Set != set)).ToList())
             _refused.TryRemove(set, out _);
         foreach (var entry in _journal.Entries.Where(
             entry => !_instances.ContainsKey(entry.Set) && plans.All(plan => plan.Set != entry.Set)).ToList())
-            Clean(entry);
+            _footprint.Clean(entry);
     }
 
     private void Keep(FloatingVipPlan plan, Snapshot snapshot, HostView host, NetlinkSocket socket)
@@ -285,35 +328,44 @@ internal sealed partial class FloatingVipRunner : IDisposable
             if (instance.Failure is null && instance.Observe(host))
             {
                 instance.JudgePeers(Legitimate(plan, snapshot));
-                ForgetAddresses(instance.Newest, host);
+                _footprint.ForgetAddresses(instance.Newest, host);
+                if (instance.ConvertsTo(plan) && instance.IsReadyToConvert())
+                    Start(plan, snapshot, host, socket, instance);
                 return;
             }
             Log.Restarted(_logger, plan.Set, instance.Failure?.Message ?? "the interface was recreated", snapshot.Revision);
             instance.Dispose();
             _instances.TryRemove(plan.Set, out _);
         }
-        if (_refused.TryGetValue(plan.Set, out var before)
-            && before.Fingerprint == plan.Fingerprint && _time.GetElapsedTime(before.At) < RetryAfter)
-            return;
+        if (!_refused.TryGetValue(plan.Set, out var before)
+            || before.Fingerprint != plan.Fingerprint || _time.GetElapsedTime(before.At) >= RetryAfter)
+            Start(plan, snapshot, host, socket, plain: null);
+    }
+
+    /// <param name="plain">The instance that it replaces at a conversion.</param>
+    private void Start(FloatingVipPlan plan, Snapshot snapshot, HostView host, NetlinkSocket socket, FloatingVipInstance? plain)
+    {
         try
         {
-            RefuseOwnAddresses(plan, socket);
-            lock (_journal)
-                _journal.Write(Entry(plan, _journal.Entries.FirstOrDefault(entry => entry.Set == plan.Set)));
-            MakeMacvlans(plan, socket);
+            _footprint.Record(plan, socket);
+            _footprint.MakeMacvlans(plan, socket);
             if (plan.First.StoreLoss == StoreLoss.HoldAll)
                 _peers?.Listen(set => Instance(set)?.Fenced);
             if (!plan.Fenced)
                 KernelGate.Remove(plan.Gate.Name, _dispatcher);
-            instance = new FloatingVipInstance(plan, _nodeId, _store.For, _notifier, host, _dispatcher, Record, _time, _logger, _peers,
-                _watchdog);
-            _instances[plan.Set] = instance;
+            var instance = _instances[plan.Set] = new FloatingVipInstance(plan, _services, host, plain);
             _refused.TryRemove(plan.Set, out _);
             instance.Observe(host);
         }
         catch (Exception e) when (e is KernelException or ArgumentException or IOException)
         {
-            if (before.Reason != e.Reason())
+            if (plain is not null && _instances.TryRemove(KeyValuePair.Create(plan.Set, plain)))
+            {
+                plain.Dispose();
+                foreach (var entry in _journal.Entries.Where(entry => entry.Set == plan.Set))
+                    VipFootprint.RemoveAddresses(entry, socket);
+            }
+            if (_refused.GetValueOrDefault(plan.Set).Reason != e.Reason())
             {
                 Log.Refused(_logger, plan.Set, snapshot.Revision, e.Reason());
                 foreach (var vip in plan.Vips)
@@ -330,9 +382,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
             return true;
         try
         {
-            RefuseOwnAddresses(plan, socket);
-            lock (_journal)
-                _journal.Write(Entry(plan, _journal.Entries.FirstOrDefault(entry => entry.Set == plan.Set)));
+            _footprint.Record(plan, socket);
             return true;
         }
         catch (Exception e) when (e is KernelException or ArgumentException or IOException)
@@ -341,138 +391,22 @@ internal sealed partial class FloatingVipRunner : IDisposable
         }
     }
 
-    // An address that the VIP no longer has may become the node's own.
-    private void ForgetAddresses(FloatingVipPlan plan, HostView host)
-    {
-        lock (_journal)
-        {
-            var (now, wanted) = (_journal.Entries.FirstOrDefault(entry => entry.Set == plan.Set), Entry(plan, null).Addresses);
-            if (now is not null && now.Addresses.Sum(link => link.Value.Count) != wanted.Sum(link => link.Value.Count)
-                && now.Addresses.All(
-                    link => link.Value.Except(wanted.GetValueOrDefault(link.Key, []))
-                        .All(text => !host.HasAddress(link.Key, VirtualAddress.Parse(text).Address))))
-                _journal.Write(now with { Addresses = wanted });
-        }
-    }
-
-    // An address that is there and that no earlier life of ours put there is the node's own: it must stay as it is.
-    private void RefuseOwnAddresses(FloatingVipPlan plan, NetlinkSocket socket)
-    {
-        var left = _journal.Entries.SelectMany(entry => entry.Addresses.Values).SelectMany(list => list)
-            .Select(text => VirtualAddress.Parse(text).Address).ToHashSet();
-        // A link-local one is another one on every link.
-        var links = new RouteLinks(socket);
-        var ours = plan.Gate.Interfaces.Select(name => links.Get(name)?.Index).ToHashSet();
-        var there = new RouteAddresses(socket).Dump().Where(address => !address.Address.IsIPv6LinkLocal || ours.Contains(address.Interface))
-            .Select(address => address.Address).ToHashSet();
-        if (plan.Gate.Addresses.FirstOrDefault(address => there.Contains(address) && !left.Contains(address)) is { } own)
-            throw new ArgumentException($"addresses: {own} is this node's own address; choose an unused address on the subnet");
-    }
-
-    // Who may advertise: in fenced mode the holder, in plain VRRP the nodes that take part.
-    private HashSet<IPAddress> Legitimate(FloatingVipPlan plan, Snapshot snapshot) => plan.Fenced
-        ? [.. snapshot.VipHolders.GetValueOrDefault(plan.Set)?.Sources ?? []]
-        : [.. plan.Peers.Select(peer => snapshot.Nodes.GetValueOrDefault(peer)?.Address).OfType<IPAddress>()];
+    // Who may advertise in fenced mode: the holder.
+    private static IReadOnlyList<IPAddress> Legitimate(FloatingVipPlan plan, Snapshot snapshot) =>
+        snapshot.VipHolders.GetValueOrDefault(plan.Set)?.Sources ?? [];
 
     private void Record(FloatingVipInstance instance, string action, string message)
     {
         var revision = _follower.Current.Revision;
         Changed?.Invoke();
-        var level = action == "alarm" ? LogLevel.Warning : LogLevel.Information;
+        _wake.Set();
+        var level = action is "alarm" or TakeoverPrograms.Failed ? LogLevel.Warning : LogLevel.Information;
         foreach (var vip in instance.Plan.Vips)
         {
             Log.Happened(_logger, level, vip.Name, vip.Id, action, message, revision);
             // Off the routers' thread: an event goes to a file.
             ThreadPool.UnsafeQueueUserWorkItem(
                 _ => Supervisor.Guard(Name, vip.Name, () => _events("vip", action, vip.Name, message, revision)), null);
-        }
-    }
-
-    private static JournalEntry Entry(FloatingVipPlan plan, JournalEntry? before)
-    {
-        var addresses = plan.Members.GroupBy(member => member.AddressInterface ?? member.Interface)
-            .ToDictionary(group => group.Key,
-                group => (IReadOnlyList<string>)[.. group.SelectMany(member => member.Config.Owned).Select(address => address.ToString())]);
-        foreach (var (link, list) in before?.Addresses ?? new Dictionary<string, IReadOnlyList<string>>())
-            addresses[link] = [.. addresses.GetValueOrDefault(link, []).Union(list)];
-        return new JournalEntry
-        {
-            Set = plan.Set,
-            Gate = plan.Gate.Name,
-            Addresses = addresses,
-            Macvlans = [.. plan.Macvlans.Select(macvlan => macvlan.Name).Union(before?.Macvlans ?? [])],
-        };
-    }
-
-    private void MakeMacvlans(FloatingVipPlan plan, NetlinkSocket socket)
-    {
-        var links = new RouteLinks(socket);
-        foreach (var macvlan in plan.Macvlans)
-        {
-            if (links.Get(macvlan.Name) is null)
-            {
-                var parent = links.Require(macvlan.Parent);
-                links.Add(new MacvlanSpec { Name = macvlan.Name, Parent = parent.Index, Mac = new MacAddress(macvlan.Mac) });
-            }
-            links.Set(macvlan.Name, new LinkChange { Alias = MacvlanMark + plan.Set });
-            // The kernel takes the higher one of this and 'all': 2 (any way back will do) lets in what 1 there would drop, as the way back
-            // is the parent's.
-            Sysctl.Write($"net/ipv4/conf/{macvlan.Name}/rp_filter", "2");
-        }
-        ApplySysctls(socket);
-    }
-
-    /// <summary>A parent would answer ARP for its macvlan's addresses with its own MAC. keepalived sets the same for use_vmac.</summary>
-    private void ApplySysctls(NetlinkSocket socket)
-    {
-        var links = new RouteLinks(socket).Dump();
-        var parents = links.Where(link => link.Alias?.StartsWith(MacvlanMark, StringComparison.Ordinal) == true).Select(link => link.Parent)
-            .ToHashSet();
-        var wanted = links.Where(link => parents.Contains(link.Index)).Select(link => ($"net/ipv4/conf/{link.Name}/arp_ignore", "1"));
-        _sysctls.Plan(SysctlOwner, [.. wanted]).ForEach(_sysctls.Apply);
-    }
-
-    private void RemoveStaleAddresses()
-    {
-        using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
-        foreach (var entry in _journal.Entries)
-            RemoveAddresses(entry, socket);
-        // Without an entry there was no VIP to have any.
-        if (_journal.Entries.Count > 0)
-            VirtualRouting.RemoveAll(socket);
-    }
-
-    private void Clean(JournalEntry entry)
-    {
-        try
-        {
-            using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
-            RemoveAddresses(entry, socket);
-            var links = new RouteLinks(socket);
-            foreach (var macvlan in entry.Macvlans.Where(macvlan => links.Get(macvlan) is not null))
-                links.Delete(macvlan);
-            ApplySysctls(socket);
-            // Only now, without addresses, may the gate go.
-            KernelGate.Remove(entry.Gate, _dispatcher);
-            lock (_journal)
-                _journal.Forget(entry.Set);
-        }
-        catch (KernelException e)
-        {
-            Log.NotCleaned(_logger, entry.Set, e.Message);
-        }
-    }
-
-    private static void RemoveAddresses(JournalEntry entry, NetlinkSocket socket)
-    {
-        var (links, addresses) = (new RouteLinks(socket), new RouteAddresses(socket));
-        foreach (var (name, list) in entry.Addresses)
-        {
-            if (links.Get(name) is not { } link)
-                continue;
-            var ours = list.Select(text => VirtualAddress.Parse(text).Address).ToHashSet();
-            foreach (var address in addresses.Dump().Where(address => address.Interface == link.Index && ours.Contains(address.Address)))
-                addresses.DeleteIfThere(address);
         }
     }
 
@@ -488,10 +422,6 @@ internal sealed partial class FloatingVipRunner : IDisposable
             "floating VIP {Set}: ignoring outdated lease number {Epoch} in cluster state revision {Revision}; " +
             "this node has already seen the newer lease number {Seen}")]
         public static partial void StaleEpoch(ILogger logger, string set, string epoch, string seen, long revision);
-
-        [LoggerMessage(5, LogLevel.Error,
-            "floating VIP {Set}: cannot remove leftover addresses, routes or filters from the kernel: {Reason}")]
-        public static partial void NotCleaned(ILogger logger, string set, string reason);
 
         [LoggerMessage(8, LogLevel.Information, "removed {Table}, which no floating VIP uses any more")]
         public static partial void StaleTable(ILogger logger, NfTable table);

@@ -30,6 +30,10 @@ public sealed record JournalContent
     public int Format { get; set; } = VipJournal.Format;
     public IReadOnlyList<JournalEntry> Entries { get; set; } = [];
     public IReadOnlyList<SeenEpoch> Seen { get; set; } = [];
+
+    /// <summary>The id of this node, if the managers last said that it is not a member.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? RemovedNode { get; set; }
 }
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
@@ -38,7 +42,8 @@ internal sealed partial class JournalJson : JsonSerializerContext;
 
 /// <summary>
 /// A file that says which addresses and gates of floating VIPs this node may have left in the kernel, so that a successor removes
-/// exactly these after a kill, also of VIPs that were removed meanwhile; and which epochs it has seen. Not thread-safe.
+/// exactly these after a kill, also of VIPs that were removed meanwhile; and which epochs it has seen. When the disk refuses
+/// a change, the change stays in memory until <see cref="SaveIfChanged"/> succeeds. Not thread-safe.
 /// </summary>
 public sealed class VipJournal
 {
@@ -47,6 +52,7 @@ public sealed class VipJournal
     private readonly string _path;
     private readonly Dictionary<string, JournalEntry> _entries;
     private readonly Dictionary<string, LeaseVersion> _seen;
+    private bool _unsaved;
 
     public VipJournal(string stateDirectory, TimeProvider? time = null)
     {
@@ -54,6 +60,7 @@ public sealed class VipJournal
         var content = Load(time ?? TimeProvider.System);
         _entries = content.Entries.ToDictionary(entry => entry.Set);
         _seen = content.Seen.ToDictionary(seen => seen.Set, seen => seen.Version);
+        RemovedNode = content.RemovedNode;
     }
 
     /// <summary>
@@ -63,6 +70,24 @@ public sealed class VipJournal
     public string? Damage { get; private set; }
 
     public IReadOnlyCollection<JournalEntry> Entries => _entries.Values;
+
+    /// <inheritdoc cref="JournalContent.RemovedNode"/>
+    public string? RemovedNode { get; private set; }
+
+    public void SetRemovedNode(string? nodeId)
+    {
+        if (nodeId == RemovedNode)
+            return;
+        RemovedNode = nodeId;
+        Save();
+    }
+
+    /// <summary>Writes the changes that the disk has refused so far.</summary>
+    public void SaveIfChanged()
+    {
+        if (_unsaved)
+            Save();
+    }
 
     /// <summary>The highest version seen; the default when none was.</summary>
     public LeaseVersion Seen(string set) => _seen.GetValueOrDefault(set);
@@ -108,9 +133,22 @@ public sealed class VipJournal
         }
     }
 
-    private void Save() => StateFile.Replace(_path, new JournalContent
+    private void Save()
     {
-        Entries = [.. _entries.Values],
-        Seen = [.. _seen.Select(seen => new SeenEpoch(seen.Key, seen.Value.Incarnation, seen.Value.Epoch))],
-    }, JournalJson.Default.JournalContent);
+        try
+        {
+            StateFile.Replace(_path, new JournalContent
+            {
+                Entries = [.. _entries.Values],
+                Seen = [.. _seen.Select(seen => new SeenEpoch(seen.Key, seen.Value.Incarnation, seen.Value.Epoch))],
+                RemovedNode = RemovedNode,
+            }, JournalJson.Default.JournalContent);
+            _unsaved = false;
+        }
+        catch (IOException)
+        {
+            // A full or read-only disk must not cost the floating VIP. The doctor reports such a disk.
+            _unsaved = true;
+        }
+    }
 }

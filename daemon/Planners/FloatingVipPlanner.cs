@@ -42,6 +42,9 @@ public sealed record FloatingVipPlan
     /// <summary>Why this node must not hold it whatever is tracked; null: nothing.</summary>
     public string? Unfit { get; init; }
 
+    /// <summary>It is being converted to fenced, and runs plain VRRP until its master has acquired the first lease.</summary>
+    public bool Converting { get; init; }
+
     public FloatingVip First => Vips[0];
     public bool Fenced => First.Mode == FloatingVipMode.Fenced;
 }
@@ -83,14 +86,16 @@ public static class FloatingVipPlanner
 
     private static FloatingVipPlan PlanSet(Snapshot snapshot, Node node, string set)
     {
-        List<FloatingVip> vips = [.. FloatingVipRules.OfSet(snapshot, set).Select(vip => vip with { Interface = vip.InterfaceOn(node) })];
+        var stored = FloatingVipRules.OfSet(snapshot, set);
+        var converting = stored.Any(vip => vip.Converted) && !snapshot.VipHolders.ContainsKey(set);
+        List<FloatingVip> vips =
+            [.. stored.Select(vip => vip with { Interface = vip.InterfaceOn(node), Mode = converting ? FloatingVipMode.Vrrp : vip.Mode })];
         var peers = FloatingVipRules.Members(snapshot, vips[0]);
+        var others = peers.Where(peer => peer.Id != node.Id).ToList();
         var priority = FloatingVipRules.PriorityOf(vips[0], node);
         var macvlans = vips.Where(vip => vip.Macvlan).SelectMany(Macvlans).ToList();
-        IReadOnlyList<IPAddress> unicast = vips.Any(vip => vip.Unicast)
-            ? [.. peers.Where(peer => peer.Id != node.Id).Select(peer => peer.Address)]
-            : [];
-        var members = vips.SelectMany(vip => MembersOf(vip, priority, unicast, node.Address)).ToList();
+        var announcesYield = vips.Any(vip => vip.OnTakeover is not null);
+        var members = stored.SelectMany(vip => MembersOf(vip, node, others, priority, announcesYield)).ToList();
         return new FloatingVipPlan
         {
             Set = set,
@@ -108,12 +113,14 @@ public static class FloatingVipPlanner
                 Advertisements = [.. members.Select(member => GuardedAdvertisement.Of(member.Config))],
             },
             Unfit = Unfit(snapshot, node, vips),
+            Converting = converting,
             Fingerprint = string.Join('\n', vips.Select(vip => JsonSerializer.Serialize(Fixed(vip), OverlayNetJson.Default.FloatingVip))),
             Settings = string.Join('\n',
             [
                 .. vips.Select(vip => JsonSerializer.Serialize(vip, OverlayNetJson.Default.FloatingVip)),
                 priority.ToString(CultureInfo.InvariantCulture),
-                .. unicast.Select(address => address.ToString()),
+                .. members.Select(member =>
+                    $"{member.Config.UsesVirtualMac} {member.Config.PreferredSource} {string.Join(' ', member.Config.UnicastPeers)}"),
                 .. vips[0].StoreLoss == StoreLoss.HoldAll ? peers.Select(peer => peer.Id) : [],
             ]),
         };
@@ -154,8 +161,10 @@ public static class FloatingVipPlanner
         return null;
     }
 
-    private static IEnumerable<VrrpMember> MembersOf(FloatingVip vip, int priority, IReadOnlyList<IPAddress> unicast, IPAddress self)
+    private static IEnumerable<VrrpMember> MembersOf(FloatingVip vip, Node self, List<Node> others, int priority, bool announcesYield)
     {
+        // Earlier releases report no source addresses, and their masters do not hear advertisements from the virtual MAC address.
+        var allUpgraded = others.Append(self).All(node => node.Features.Contains(NewCapabilities.VipMigrationFeature));
         // They need no virtual router of their family, and neither do routes: the VIP's routers move together.
         IReadOnlyList<VirtualAddress> excluded = [.. vip.Excluded.Select(VirtualAddress.Parse)];
         IReadOnlyList<VirtualRoute> routes = [.. vip.Routes.Select(VirtualRoute.Parse)];
@@ -176,7 +185,8 @@ public static class FloatingVipPlanner
                             IPAddress.Parse(string.Create(CultureInfo.InvariantCulture, $"fe80::200:5eff:fe00:{0x200 + vip.Vrid:x}")), 64));
             }
 
-            yield return new VrrpMember(vip.Interface, new VrrpConfig
+            var unicast = UnicastPeers(vip, family.Key, others, allUpgraded);
+            yield return new VrrpMember(vip.InterfaceOn(self), new VrrpConfig
             {
                 VirtualRouterId = (byte)vip.Vrid,
                 Version = (VrrpVersion)vip.Version,
@@ -188,9 +198,12 @@ public static class FloatingVipPlanner
                 Rules = rules,
                 Preempt = vip.Preempt,
                 PreemptDelay = TimeSpan.FromMilliseconds(vip.PreemptDelayMs),
-                UnicastPeers = vip.Unicast ? [.. unicast.Concat(vip.Partners).Where(address => address.AddressFamily == family.Key)] : [],
-                // The others know this node by the address that the registry has.
-                PreferredSource = vip.Unicast ? self : null,
+                UnicastPeers = unicast,
+                // Peers that have no report of this node's source address assume its node address.
+                PreferredSource = unicast.Count > 0 ? self.Address : null,
+                UsesVirtualMac = vip.Macvlan && allUpgraded,
+                AllowsEqualPriority = vip.EqualPriorities,
+                AnnouncesYield = announcesYield,
                 Password = vip.AuthPass,
                 Checksum = vip.MessageChecksum ? VrrpChecksumCoverage.MessageOnly : VrrpChecksumCoverage.PseudoHeader,
                 StartupDelay = TimeSpan.FromMilliseconds(vip.StartupDelayMs),
@@ -198,6 +211,21 @@ public static class FloatingVipPlanner
             }, vip.Macvlan ? MacvlanName(vip, family.Key) : null);
             (excluded, routes, rules) = ([], [], []);
         }
+    }
+
+    /// <returns>Empty: multicast.</returns>
+    private static List<IPAddress> UnicastPeers(FloatingVip vip, AddressFamily family, List<Node> others, bool allUpgraded)
+    {
+        if (!vip.Unicast)
+            return [];
+        var partners = vip.Partners.Where(address => address.AddressFamily == family).ToList();
+        // Partners without an address in this family are reached by multicast, unless the node addresses make it unicast anyway.
+        var usesSources = allUpgraded && (partners.Count > 0 || vip.Partners.Count == 0);
+        return [.. others.SelectMany(AddressesOf).Concat(partners).Distinct()];
+
+        IEnumerable<IPAddress> AddressesOf(Node node) => (usesSources ? node.VrrpSources ?? [] : [])
+            .Where(source => source.Interface == vip.InterfaceOn(node) && source.Address.AddressFamily == family)
+            .Select(source => source.Address).DefaultIfEmpty(node.Address).Where(address => address.AddressFamily == family);
     }
 
     private static IEnumerable<MacvlanPlan> Macvlans(FloatingVip vip) => vip.Addresses.Select(VirtualAddress.Parse)

@@ -1,0 +1,157 @@
+using OverlayNet.Daemon.Planners;
+using OverlayNet.Kernel;
+using OverlayNet.Kernel.Netlink;
+using OverlayNet.Vip.Fence;
+using OverlayNet.Vip.Vrrp;
+
+namespace OverlayNet.Daemon.FloatingVips;
+
+/// <summary>
+/// What floating VIPs leave on the host: addresses, routes, macvlans, sysctls and gates. Records them in the journal before they are
+/// added, and removes them afterwards.
+/// </summary>
+internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysctls, GateDispatcher dispatcher, ILogger logger)
+{
+    private const string SysctlOwner = "floating-vips", MacvlanMark = "overlaynet:vip:";
+
+    /// <summary>Records what a plan will add.</summary>
+    /// <exception cref="ArgumentException">One of its addresses is the node's own.</exception>
+    public void Record(FloatingVipPlan plan, NetlinkSocket socket)
+    {
+        RefuseOwnAddresses(plan, socket);
+        lock (journal)
+            journal.Write(Entry(plan, journal.Entries.FirstOrDefault(entry => entry.Set == plan.Set)));
+    }
+
+    /// <summary>An address that the VIP no longer has may become the node's own.</summary>
+    public void ForgetAddresses(FloatingVipPlan plan, HostView host)
+    {
+        lock (journal)
+        {
+            var (now, wanted) = (journal.Entries.FirstOrDefault(entry => entry.Set == plan.Set), Entry(plan, null).Addresses);
+            if (now is not null && now.Addresses.Sum(link => link.Value.Count) != wanted.Sum(link => link.Value.Count)
+                && now.Addresses.All(
+                    link => link.Value.Except(wanted.GetValueOrDefault(link.Key, []))
+                        .All(text => !host.HasAddress(link.Key, VirtualAddress.Parse(text).Address))))
+                journal.Write(now with { Addresses = wanted });
+        }
+    }
+
+    // An address that is there and that no earlier life of ours put there is the node's own: it must stay as it is.
+    private void RefuseOwnAddresses(FloatingVipPlan plan, NetlinkSocket socket)
+    {
+        var left = journal.Entries.SelectMany(entry => entry.Addresses.Values).SelectMany(list => list)
+            .Select(text => VirtualAddress.Parse(text).Address).ToHashSet();
+        // A link-local one is another one on every link.
+        var links = new RouteLinks(socket);
+        var ours = plan.Gate.Interfaces.Select(name => links.Get(name)?.Index).ToHashSet();
+        var there = new RouteAddresses(socket).Dump().Where(address => !address.Address.IsIPv6LinkLocal || ours.Contains(address.Interface))
+            .Select(address => address.Address).ToHashSet();
+        if (plan.Gate.Addresses.FirstOrDefault(address => there.Contains(address) && !left.Contains(address)) is { } own)
+            throw new ArgumentException($"addresses: {own} is this node's own address; choose an unused address on the subnet");
+    }
+
+    private static JournalEntry Entry(FloatingVipPlan plan, JournalEntry? before)
+    {
+        var addresses = plan.Members.GroupBy(member => member.AddressInterface ?? member.Interface)
+            .ToDictionary(group => group.Key,
+                group => (IReadOnlyList<string>)[.. group.SelectMany(member => member.Config.Owned).Select(address => address.ToString())]);
+        foreach (var (link, list) in before?.Addresses ?? new Dictionary<string, IReadOnlyList<string>>())
+            addresses[link] = [.. addresses.GetValueOrDefault(link, []).Union(list)];
+        return new JournalEntry
+        {
+            Set = plan.Set,
+            Gate = plan.Gate.Name,
+            Addresses = addresses,
+            Macvlans = [.. plan.Macvlans.Select(macvlan => macvlan.Name).Union(before?.Macvlans ?? [])],
+        };
+    }
+
+    public void MakeMacvlans(FloatingVipPlan plan, NetlinkSocket socket)
+    {
+        var links = new RouteLinks(socket);
+        foreach (var macvlan in plan.Macvlans)
+        {
+            if (links.Get(macvlan.Name) is null)
+            {
+                var parent = links.Require(macvlan.Parent);
+                links.Add(new MacvlanSpec { Name = macvlan.Name, Parent = parent.Index, Mac = new MacAddress(macvlan.Mac) });
+            }
+            links.Set(macvlan.Name, new LinkChange { Alias = MacvlanMark + plan.Set });
+            // The kernel takes the higher one of this and 'all': 2 (loose) accepts what 1 would drop, because the return route
+            // is on the parent.
+            Sysctl.Write($"net/ipv4/conf/{macvlan.Name}/rp_filter", "2");
+        }
+        ApplySysctls(socket);
+    }
+
+    /// <summary>A parent would answer ARP for its macvlan's addresses with its own MAC. keepalived sets the same for use_vmac.</summary>
+    private void ApplySysctls(NetlinkSocket socket)
+    {
+        var links = new RouteLinks(socket).Dump();
+        var parents = links.Where(IsOurMacvlan).Select(link => link.Parent).ToHashSet();
+        var wanted = links.Where(link => parents.Contains(link.Index)).Select(link => ($"net/ipv4/conf/{link.Name}/arp_ignore", "1"));
+        sysctls.Plan(SysctlOwner, [.. wanted]).ForEach(sysctls.Apply);
+    }
+
+    /// <summary>Removes the addresses, routes and macvlans of an earlier process. Its gates stay.</summary>
+    public void RemoveStale()
+    {
+        using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
+        foreach (var entry in journal.Entries)
+            RemoveAddresses(entry, socket);
+        // On a full disk the journal may lack them.
+        var (addresses, links) = (new RouteAddresses(socket), new RouteLinks(socket));
+        var unlisted = addresses.Dump().FindAll(address => address.Protocol == VrrpInterface.VirtualProtocol);
+        unlisted.ForEach(address => addresses.DeleteIfThere(address));
+        if (journal.Entries.Count == 0 && unlisted.Count == 0)
+            return;
+        VirtualRouting.RemoveAll(socket);
+        // They may have another parent by now, or the mode that an earlier release gave them.
+        foreach (var macvlan in links.Dump().Where(IsOurMacvlan))
+            links.Delete(macvlan.Name);
+    }
+
+    public void Clean(JournalEntry entry)
+    {
+        try
+        {
+            using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
+            RemoveAddresses(entry, socket);
+            var links = new RouteLinks(socket);
+            foreach (var macvlan in entry.Macvlans.Where(macvlan => links.Get(macvlan) is not null))
+                links.Delete(macvlan);
+            ApplySysctls(socket);
+            // Only now, without addresses, may the gate go.
+            KernelGate.Remove(entry.Gate, dispatcher);
+            lock (journal)
+                journal.Forget(entry.Set);
+        }
+        catch (KernelException e)
+        {
+            Log.NotCleaned(logger, entry.Set, e.Message);
+        }
+    }
+
+    public static void RemoveAddresses(JournalEntry entry, NetlinkSocket socket)
+    {
+        var (links, addresses) = (new RouteLinks(socket), new RouteAddresses(socket));
+        foreach (var (name, list) in entry.Addresses)
+        {
+            if (links.Get(name) is not { } link)
+                continue;
+            var ours = list.Select(text => VirtualAddress.Parse(text).Address).ToHashSet();
+            foreach (var address in addresses.Dump().Where(address => address.Interface == link.Index && ours.Contains(address.Address)))
+                addresses.DeleteIfThere(address);
+        }
+    }
+
+    private static bool IsOurMacvlan(Link link) => link.Alias?.StartsWith(MacvlanMark, StringComparison.Ordinal) == true;
+
+    private static partial class Log
+    {
+        [LoggerMessage(5, LogLevel.Error,
+            "floating VIP {Set}: cannot remove leftover addresses, routes or filters from the kernel: {Reason}")]
+        public static partial void NotCleaned(ILogger logger, string set, string reason);
+    }
+}

@@ -1,0 +1,9 @@
+using OverlayNet.Vip.Fence;
+
+namespace OverlayNet.Daemon.FloatingVips;
+
+/// <summary>What all floating VIPs of a node share.</summary>
+/// <param name="Record">Takes an action and a message for the events; called from any thread, and must be cheap.</param>
+internal sealed record VipServices(
+    string NodeId, RegistryLeaseStore Leases, VipNotifier Notifier, GateDispatcher Dispatcher,
+    Action<FloatingVipInstance, string, string> Record, TimeProvider Time, ILogger Logger, IPromisePeers? Peers, FenceWatchdog? Watchdog);

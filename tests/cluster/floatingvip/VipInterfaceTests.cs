@@ -1,0 +1,120 @@
+using OverlayNet.ClusterTests.Harness;
+using static OverlayNet.ClusterTests.FloatingVip.VipBed;
+
+namespace OverlayNet.ClusterTests.FloatingVip;
+
+/// <summary>Floating VIPs on other interfaces than the one with the node addresses, and on macvlans.</summary>
+public sealed class VipInterfaceTests
+{
+    private const string Far4 = "203.0.113.100", Far6 = "2001:db8:9::100";
+
+    [Theory]
+    [InlineData("vrrp")]
+    [InlineData("fenced")]
+    public void Unicast_works_in_both_families_on_a_second_link_with_a_different_name_on_each_node(string mode)
+    {
+        using var bed = new VipBed();
+        Ip(bed.First, "link", "add", "lan1", "type", "veth", "peer", "name", "enp7", "netns", bed.Second.Netns);
+        foreach (var (node, link) in new[] { (bed.First, "lan1"), (bed.Second, "enp7") })
+        {
+            Ip(node, "addr", "add", $"203.0.113.{node.Index}/24", "dev", link);
+            Ip(node, "link", "set", link, "up");
+        }
+
+        bed.Manager.Cli("vip", "create", "--mode", mode, "--unicast", "--address", $"{Far4}/24", "--address", $"{Far6}/64", "--vrid", "51",
+            "--interface", "lan1", "--node-interface", "node3=enp7", "--priority", "node2=150", "--priority", "node3=100", "front");
+        AwaitSoleOwner(bed.First, bed.Second, "203.0.113.2");
+
+        using (var capture = Capture.Start(bed.Second.Netns, "enp7", "proto 112"))
+        {
+            // As after a new DHCP lease.
+            Ip(bed.First, "addr", "add", "198.18.0.2/24", "dev", "lan1");
+            Ip(bed.Second, "addr", "add", "198.18.0.3/24", "dev", "enp7");
+            Ip(bed.First, "addr", "del", "203.0.113.2/24", "dev", "lan1");
+            AwaitSoleOwner(bed.First, bed.Second, "198.18.0.2");
+            Thread.Sleep(4000);
+            Assert.False(Has(bed.Second, Far4));
+            Assert.Empty(capture.Finish("ip.dst == 224.0.0.18 || ipv6.dst == ff02::12", "frame.number"));
+        }
+        Assert.Empty(Alarms(bed.Second));
+
+        bed.First.Stop();
+        bed.AwaitOwner(bed.Second, Far4);
+        Assert.Contains(Far6, Ip(bed.Second, "addr", "show", "enp7"), StringComparison.Ordinal);
+
+        void AwaitSoleOwner(ClusterNode owner, ClusterNode other, string source)
+        {
+            Wait.Until("the standby hears the owner", () => $"{Explain(other)?["peers"]}".Contains(source, StringComparison.Ordinal));
+            bed.AwaitOwner(owner, Far4);
+            bed.AwaitOwner(owner, Far6);
+        }
+    }
+
+    [Fact]
+    public void A_macvlan_follows_a_change_of_the_nodes_interface()
+    {
+        using var bed = new VipBed();
+        Ip(bed.First, "link", "add", "lan1", "type", "veth", "peer", "name", "lan2");
+        Ip(bed.First, "addr", "add", "203.0.113.2/24", "dev", "lan1");
+        Ip(bed.First, "link", "set", "lan1", "up");
+        Ip(bed.First, "link", "set", "lan2", "up");
+        bed.Create("fenced", "--macvlan", "--node-interface", "node2=lan1");
+        bed.AwaitOwner(bed.First);
+
+        bed.Manager.Cli("vip", "update", "--node-interface", "", "front");
+
+        Wait.Until("the macvlan is on eth0",
+            () => Ip(bed.First, "-br", "link", "show", "type", "macvlan").Contains("@eth0", StringComparison.Ordinal));
+        bed.AwaitOwner(bed.First);
+        Assert.Equal(0, Commands.In(bed.Cluster.Outside, "ping", "-c", "1", "-W", "3", Vip4).Code);
+        Assert.Equal("0", Commands.AsRootIn(bed.First.Netns, "sysctl", "-n", "net.ipv4.conf.lan1.arp_ignore").Text);
+    }
+
+    [Theory]
+    [InlineData("vrrp")]
+    [InlineData("fenced")]
+    public void Advertisements_come_from_the_virtual_MAC_and_announcements_have_the_router_flag(string mode)
+    {
+        using var bed = new VipBed();
+        using var capture = Capture.Start(bed.Cluster.Outside, "eth0", "proto 112 or icmp6");
+        bed.Create(mode, "--macvlan", "--address", $"{Vip6}/64");
+        bed.AwaitOwner(bed.First, Vip6);
+        Wait.Until("the standby hears both families", () => Explain(bed.Second)?["peers"]?.AsArray().Count >= 2);
+
+        Assert.Equal(["00:00:5e:00:01:33\t1", "00:00:5e:00:02:33\t1"],
+            capture.Finish("vrrp", "eth.src", "vrrp.checksum.status").Distinct().Order(StringComparer.Ordinal));
+        Assert.Single(capture.Finish($"icmpv6.nd.na.target_address == {Vip6} && icmpv6.nd.na.flag.r == 1", "eth.src").Distinct());
+        Assert.Empty(Alarms(bed.Second));
+    }
+
+    [Fact]
+    public void Two_masters_with_the_virtual_MAC_hear_each_other()
+    {
+        using var bed = new VipBed();
+        bed.Create("vrrp", "--macvlan", "--address", $"{Vip6}/64");
+        bed.AwaitOwner(bed.First);
+        bed.Separate(true);
+        Wait.Until("there are two masters", () => Has(bed.Second));
+
+        bed.Separate(false);
+
+        bed.AwaitOwner(bed.First);
+        bed.AwaitOwner(bed.First, Vip6);
+    }
+
+    [Fact]
+    public void The_switch_keeps_the_virtual_MAC_of_a_unicast_router()
+    {
+        using var bed = new VipBed();
+        bed.Create("vrrp", "--macvlan", "--unicast");
+        bed.AwaitOwner(bed.First);
+
+        // Announcements would teach it the address twice at most.
+        for (var i = 0; i < 4; i++)
+        {
+            Wait.Until("the switch knows the port", () => Commands.AsRootIn(bed.Cluster.Lan, "bridge", "fdb", "show", "dev", "n2").Output
+                .Contains("00:00:5e:00:01:33", StringComparison.Ordinal));
+            Commands.AsRootIn(bed.Cluster.Lan, "bridge", "fdb", "del", "00:00:5e:00:01:33", "dev", "n2", "master").Succeeded();
+        }
+    }
+}
