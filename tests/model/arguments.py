@@ -8,7 +8,7 @@ import tempfile
 import textwrap
 from pathlib import Path
 
-from .catalog import CHECKS, NEED_DOCKER, NEED_IPVS, OFF_BY_DEFAULT, OFF_BY_PROFILE, OPERATIONS
+from .catalog import CHECKS, FLOATING, NEED_DOCKER, NEED_IPVS, OFF_BY_DEFAULT, OFF_BY_PROFILE, OPERATIONS
 from .cluster import TREE
 from .generator import runnable
 from .sequence import Recording
@@ -49,6 +49,7 @@ def _parser():
     add('--min-count', type=_number(int, 1), metavar='N', help='fail unless every enabled operation ran N times, over all seeds')
     add('--enable', action='append', default=[], metavar='NAME', help='switch an operation or check on (repeatable)')
     add('--disable', action='append', default=[], metavar='NAME', help='switch an operation or check off (repeatable)')
+    add('--floating-vips', action='store_true', help='switch the operations on floating VIPs on')
     add('--profile', action='append', default=[], choices=OFF_BY_PROFILE, help='host profile of tools/lib/cluster.sh (repeatable)')
     add('--programs', type=Path, default=os.environ.get('OVERLAYNET_OUT') or TREE / 'out', metavar='DIR',
         help='where overlaynet and overlaynetd are (default: OVERLAYNET_OUT, else out/)')
@@ -103,6 +104,10 @@ def _select(options):
     recording = options.recording
     options.profiles = list(dict.fromkeys([*(recording.profiles if recording else []), *options.profile]))
     enabled = {*OPERATIONS, *recording.checks} if recording else known - set(OFF_BY_DEFAULT) - NEED_IPVS
+    if options.floating_vips and recording:
+        raise ValueError('--floating-vips has no effect on recorded steps')
+    if not options.floating_vips and not recording:
+        enabled -= FLOATING
     enabled = enabled.difference(*(OFF_BY_PROFILE.get(profile, ()) for profile in options.profiles))
     if 'docker' not in options.profiles:
         if wanted := NEED_DOCKER & set(options.enable):

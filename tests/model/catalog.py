@@ -4,7 +4,8 @@ from typing import NamedTuple
 
 from . import routes
 from .checks import cleanliness, continuity, convergence, dns, isolation, ownership, readiness, routing, truthfulness, udp_flows
-from .operations import containers, daemons, docker, firewall, networks, services
+from .checks.floating_vips import Holders
+from .operations import containers, daemons, docker, firewall, floating_vips, networks, services
 from .operations.base import Operation
 
 
@@ -56,6 +57,14 @@ OPERATIONS = {
     'docker-reload-signal': Entry(4, docker.Signal('HUP')),
     'docker-network-prune': Entry(3, docker.Prune()),
     'service-balancer-ipvs': Entry(25, services.Setting('balancer', ('ipvs',))),
+    'floating-create': Entry(8, floating_vips.Create('fenced')),
+    'floating-create-plain': Entry(16, floating_vips.Create('vrrp')),
+    'floating-remove': Entry(4, floating_vips.Remove()),
+    'floating-priorities': Entry(8, floating_vips.SetPriorities()),
+    'floating-convert': Entry(15, floating_vips.Convert()),
+    'floating-unicast': Entry(8, floating_vips.ToggleUnicast()),
+    'floating-check-fails': Entry(5, floating_vips.SetCheck(passes=False)),
+    'floating-check-passes': Entry(10, floating_vips.SetCheck(passes=True)),
 }
 
 # Operations whose precondition rarely holds, and the operation that can bring it about.
@@ -68,10 +77,15 @@ PREPARED_BY = {
     'endpoint-remove-offline': 'daemon-outage',
     'activate': 'drain',
     'docker-unpause': 'docker-pause',
+    'floating-create': 'floating-remove',
+    'floating-convert': 'floating-remove',
 }
 
 # They are on only with the host profile `docker`.
 NEED_DOCKER = {name for name in OPERATIONS if name.startswith('docker-')}
+
+# They are on only with --floating-vips.
+FLOATING = {name for name in OPERATIONS if name.startswith('floating-')}
 
 # They are on only with --enable, on a kernel that has IPVS.
 NEED_IPVS = {'service-balancer-ipvs'}
@@ -95,6 +109,8 @@ CHECKS = {
         partial(routing.Reachability, routes_of=partial(routes.vip_routes, external_via_second_network=True)),
     'removed-vips': routing.RemovedVips,
     'published-ports': partial(routing.Reachability, routes_of=routes.published_routes),
+    'floating-vips': Holders,
+    'floating-ports': partial(routing.Reachability, routes_of=routes.floating_routes),
     'weights': partial(routing.Weights, scheduler='wrr'),
     'weights-rr': partial(routing.Weights, scheduler='rr'),
     'udp-failover': udp_flows.Failover,

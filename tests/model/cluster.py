@@ -58,6 +58,9 @@ class Cluster:
     def try_cli(self, node, *words):
         return run(self._programs / 'overlaynet', '--socket', self.node_file(node, 'api.sock'), *words, '--json')
 
+    def text(self, node, *words):
+        return run(self._programs / 'overlaynet', '--socket', self.node_file(node, 'api.sock'), *words).stdout
+
     def cli(self, node, *words):
         """Runs a command that the model holds valid, once, and returns its JSON output."""
         result = self.try_cli(node, *words)

@@ -64,7 +64,8 @@ def with_cleanup(steps):
         yield step
     if not model.settled:
         yield CHECK
-    if model.networks:
+    if model.networks or model.floating_vips:
+        yield from (Step('floating-remove', {'vip': vip}) for vip in model.floating_vips)
         yield from (Step('detach', {'container': container, 'network': network}) for container, network in model.endpoints)
         yield from (Step('network-remove', {'network': network}) for network in model.networks)
         yield CHECK

@@ -111,6 +111,14 @@ def _published_port(model, node, service, port):
         yield Route('published port', client, address, port.published, port.protocol, port.target, *pool, service, node)
 
 
+def floating_routes(model):
+    """Published ports also answer on the floating VIPs of a node."""
+    for route in published_routes(model):
+        for vip in model.floating_vips.values():
+            if route.client == OUTSIDE and route.address == node_address(model.holder(vip)):
+                yield replace(route, address=vip.address)
+
+
 def _must_choose_udp_source(model, backend, family):
     """Whether the manual requires this backend to answer from the address at which it received a request, which the agent does not do."""
     services = [model.services[name] for name in backend.services]

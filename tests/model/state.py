@@ -19,6 +19,7 @@ FIXED_HOSTS = (200, 201)
 PROTOCOLS = ('tcp', 'udp')
 TARGET_PORTS = (80, 81)
 PUBLISHED_PORTS = (8080, 8081, 8082)
+FLOATING_VIPS = ('f0', 'f1')
 DOCKER_RESOLVER = '127.0.0.11'
 EXTERNAL_BACKENDS = ('198.51.100.11', '198.51.100.12')
 
@@ -124,12 +125,31 @@ class Endpoint:
 
 
 @dataclass
+class FloatingVip:
+    name: str
+    # Its VRID, and the last part of its address.
+    number: int
+    mode: str
+    # By node; 0: the node does not take part.
+    priorities: dict[int, int]
+    unicast: bool
+
+    @property
+    def address(self):
+        return node_address(self.number)
+
+
+@dataclass
 class Model:
     networks: dict[str, Network] = field(default_factory=dict)
     services: dict[str, Service] = field(default_factory=dict)
     containers: dict[str, Container] = field(default_factory=dict)
     endpoints: dict[tuple[str, str], Endpoint] = field(default_factory=dict)
+    floating_vips: dict[str, FloatingVip] = field(default_factory=dict)
     containers_created: int = 0
+    floating_vips_created: int = 0
+    # Nodes on which the script that the floating VIPs track fails.
+    failing_nodes: set[int] = field(default_factory=set)
     stopped_nodes: set[int] = field(default_factory=set)
     # Endpoints whose removal no command has waited for. Their names and addresses count as taken until the next check.
     departing: list[Endpoint] = field(default_factory=list)
@@ -164,6 +184,11 @@ class Model:
 
     def has_egress(self, container, family=4):
         return bool(self.uplinks(container, family))
+
+    def holder(self, vip):
+        """None if no node is eligible."""
+        return max((node for node in NODES if vip.priorities[node] and node not in self.failing_nodes),
+                   key=vip.priorities.get, default=None)
 
     def host_is_free(self, network, host):
         owners = [*self.endpoints.values(), *self.departing, *self.services.values()]

@@ -26,6 +26,19 @@ public sealed class ModelTests(ITestOutputHelper output)
         Assert.All(operations, operation => Assert.Contains($" docker-{operation} ", steps, StringComparison.Ordinal));
     }
 
+    [Fact]
+    public void A_sequence_with_every_floating_VIP_operation_agrees_with_the_model()
+    {
+        var steps = Run(TimeSpan.FromMinutes(10), "--floating-vips", "--seed", "47", "--steps", "50");
+        string[] operations = ["create", "create-plain", "remove", "priorities", "convert", "unicast", "check-fails", "check-passes"];
+        Assert.All(operations, operation => Assert.Contains($" floating-{operation} ", steps, StringComparison.Ordinal));
+    }
+
+    [Fact]
+    [Trait("Category", "Soak")]
+    public void Half_an_hour_with_floating_VIPs_agrees_with_the_model() =>
+        Run(TimeSpan.FromMinutes(45), "--floating-vips", "--duration", "1800", "--min-count", "5", "--quiet");
+
     [Theory]
     [InlineData("14")]
     [InlineData("15")]

@@ -86,14 +86,14 @@ class Leftovers(Check):
 
 
 class HostsRestored(Check):
-    """Without networks, the nodes have nothing that they did not have in the new cluster."""
+    """Without networks and floating VIPs, the nodes have nothing that they did not have in the new cluster."""
 
     def __init__(self, cluster, model):
         super().__init__(cluster, model)
         self._initial = None
 
     def differences(self):
-        if self.model.networks:
+        if self.model.networks or self.model.floating_vips:
             return
         current = concurrently(self._read, NODES)
         self._initial = self._initial or current
@@ -102,5 +102,5 @@ class HostsRestored(Check):
 
     def _read(self, node):
         name = self.cluster.prefix + node_namespace(node)
-        sysctls = run('nsenter', f'--net=/run/netns/{name}', 'sysctl', '-a', '-r', r'\.forwarding$|\.accept_ra$|ip_forward$')
+        sysctls = run('nsenter', f'--net=/run/netns/{name}', 'sysctl', '-a', '-r', r'\.forwarding$|\.accept_ra$|\.arp_ignore$|ip_forward$')
         return {*read_namespace(name).lines(), *sysctls.stdout.splitlines()}
