@@ -22,6 +22,9 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
     /// <summary>The addresses of the links between the networks and their host.</summary>
     public static readonly IReadOnlyList<System.Net.IPNetwork> TransitRanges = [TransitAddresses.Range4, TransitAddresses.Range6];
 
+    /// <summary>A node's table on the host. A change or repair of its rules replaces the whole table.</summary>
+    public static Kernel.Netlink.NfTable HostTableOf(string nodeShortId) => HostTable.Name(nodeShortId);
+
     private readonly HostFirewall _firewall = new(sysctls ?? new HostSysctls());
     private readonly BackgroundCloser _closer = new();
     private readonly Dictionary<string, LingeringSocket> _nftSockets = [];

@@ -26,6 +26,7 @@ internal static class BalancerFactory
                 Reserved = NodeResolver.Reserved(options.ResolverAddresses),
                 TransitPrefix = ObjectNames.TransitPrefix + ObjectNames.ShortId(membership.NodeId),
                 TransitRanges = Overlay.Overlay.TransitRanges,
+                MasqueradeTable = Overlay.Overlay.HostTableOf(ObjectNames.ShortId(membership.NodeId)),
             }, time),
         new FlowReconciler(BalancerNames.Nft, time));
 }

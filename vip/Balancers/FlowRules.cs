@@ -32,7 +32,7 @@ internal sealed class FlowRules(VipNetwork initial)
 
     // VIPs that have gone since the flows were read last.
     private readonly HashSet<IPAddress> _removed = [];
-    private HashSet<IPAddress>? _kept;
+    private HashSet<IPAddress>? _kept, _answersDirectly;
 
     internal VipNetwork Network { get; private set; } = initial with { Services = [], OtherServices = [] };
 
@@ -58,7 +58,9 @@ internal sealed class FlowRules(VipNetwork initial)
             }
             foreach (var (vip, old) in gone)
                 scope = Max(scope, Changed(vip, old, null, now));
-            (Network, _kept) = (next, null);
+            if (next.Entrance?.Protocol == VipPort.Udp && MasqueradesMore(next))
+                scope = Max(scope, FlowScope.Network);
+            (Network, _kept, _answersDirectly) = (next, null, null);
         }
         return Expire(now) ? FlowScope.Connections : scope;
     }
@@ -91,8 +93,7 @@ internal sealed class FlowRules(VipNetwork initial)
             return target.IsTranslated || (task is null ? isFromOutside && Network.HostAccess : !task.Has(asked.Source));
         return !target.Servers[server].Any(one => one.KeepsDatagrams(server.AddressFamily)
             && (asked.IsIcmp || target.Service.TargetOf(asked.Protocol, asked.DestinationPort, one) == flow.Reply.SourcePort)
-            // The address may have moved to another node, whose replies return only to a translated source.
-            && (one.Local || flow.HasSourceNat || !isFromOutside));
+            && (flow.HasSourceNat || !isFromOutside || AnswersDirectly(one, server)));
     }
 
     /// <summary>Every namespace has been read: what only mattered for that is forgotten.</summary>
@@ -112,6 +113,19 @@ internal sealed class FlowRules(VipNetwork initial)
         && (target.Servers.Contains(server)
             ? !target.Servers[server].Any(one => one.KeepsDatagrams(server.AddressFamily))
             : !Network.Tasks.Any(task => task.Has(server)));
+
+    /// <summary>
+    /// Whether a backend can answer an outside client that is not masqueraded. It cannot from another node, or from a published UDP port
+    /// if its default route is on another network; the view's task then lacks the address.
+    /// </summary>
+    private bool AnswersDirectly(RealServer server, IPAddress address) => server.Local && (Network.Entrance?.Protocol != VipPort.Udp
+        || (_answersDirectly ??= [.. Network.Tasks.SelectMany(AddressesOf)]).Contains(address));
+
+    /// <summary>Whether a container that stays has lost an address in the view, so that its clients are now masqueraded.</summary>
+    private bool MasqueradesMore(VipNetwork next) => Network.Tasks.Join(next.Tasks, task => task.EndpointId, task => task.EndpointId,
+        (old, task) => !AddressesOf(old).All(task.Has)).Contains(true);
+
+    private static IEnumerable<IPAddress> AddressesOf(VipTask task) => new[] { task.Address4, task.Address6 }.OfType<IPAddress>();
 
     /// <summary>Tells a flow to a former VIP from a DNS redirect, and from a container's own port forwarding.</summary>
     private bool WasBalanced(TrackedFlow flow, VipTask? task) =>

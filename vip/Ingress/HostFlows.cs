@@ -6,7 +6,8 @@ namespace OverlayNet.Vip.Ingress;
 
 /// <summary>
 /// Deletes the host's UDP conntrack entries that disagree with the published ports: those that began before their port was published,
-/// and those of a port that has gone, leads elsewhere, or no longer allows their client.
+/// and those of a port that has gone, is suspended, leads elsewhere, or no longer allows their client. Also deletes the UDP and ICMP
+/// entries that began while the host's masquerade rules were missing, because their replies never return.
 /// </summary>
 internal static class HostFlows
 {
@@ -22,7 +23,16 @@ internal static class HostFlows
             .Where(port => port.Protocol == VipPort.Udp).Select(port => port.Published).ToHashSet();
         var egress = new EgressFlows(config);
         using var conntrack = Conntrack.Open(netns);
-        return conntrack.Delete(conntrack.ListConnectionless().FindAll(flow => flow.Original.Protocol == VipPort.Udp && IsStale(flow)));
+        return conntrack.Delete(conntrack.ListConnectionless()
+            .FindAll(flow => LacksMasquerade(flow) || (flow.Original.Protocol == VipPort.Udp && IsStale(flow))));
+
+        // Whatever the host forwards from a network is masqueraded, and so is what it sends there from a loopback address.
+        bool LacksMasquerade(TrackedFlow flow)
+        {
+            var (client, server) = (flow.Original.Source, flow.Reply.Source);
+            return KeepsSource(flow) && !IsOwn(server)
+                && (IPAddress.IsLoopback(client) ? IsTransit(server) : IsTransit(client) && !IsOwn(client));
+        }
 
         // A backend's late reply, after its flow was deleted, begins an entry in the other direction that takes the client's packets too.
         bool IsStale(TrackedFlow flow) => Disagrees(flow, flow.Original, flow.Reply)
@@ -32,7 +42,7 @@ internal static class HostFlows
         bool Disagrees(TrackedFlow flow, FlowTuple request, FlowTuple answer)
         {
             var (source, destination, _, _, port) = request;
-            var forward = (own.Contains(destination) || IPAddress.IsLoopback(destination))
+            var forward = IsOwn(destination)
                 && !host.Reserved.Contains(new IPEndPoint(destination, port))
                     ? ordered.Find(one => one.Inside.AddressFamily == destination.AddressFamily && one.Ports.Covers(port)
                         && one.Ports.Covers(destination))
@@ -41,15 +51,20 @@ internal static class HostFlows
                 return false;
             if (forward is null)
                 return flow.HasDestinationNat && IsTransit(flow.Reply.Source);
-            return !forward.Target(port).Equals(new IPEndPoint(answer.Source, answer.SourcePort))
-                // It began while the network's link was missing, so it was not masqueraded.
-                || (!flow.HasSourceNat && (IPAddress.IsLoopback(source) || (IsTransit(source) && !own.Contains(source))))
-                || (forward.Publication.Service.AllowFrom is { Count: > 0 } allowed && !own.Contains(source)
-                    && !IPAddress.IsLoopback(source)
+            return forward.IsSuspended || !forward.Target(port).Equals(new IPEndPoint(answer.Source, answer.SourcePort))
+                // An outside client whose address lies in the subnet is masqueraded too.
+                || (KeepsSource(flow) && config.Networks.Any(network => network.IsInSubnet(source)
+                    && network.Services.Any(service => service.Id == forward.Publication.Service.Id)))
+                || (forward.Publication.Service.AllowFrom is { Count: > 0 } allowed && !IsOwn(source)
                     && !allowed.Any(clients => clients.Contains(IsTransit(source) ? destination : source)));
         }
 
+        bool IsOwn(IPAddress address) => own.Contains(address) || IPAddress.IsLoopback(address);
+
         bool IsTransit(IPAddress address) => host.TransitRanges.Any(range => range.Contains(address));
+
+        // Not HasSourceNat, which is also set where the kernel has only changed the port to avoid a clash.
+        static bool KeepsSource(TrackedFlow flow) => flow.Reply.Destination.Equals(flow.Original.Source);
     }
 
     /// <summary>Deletes all UDP entries of some ports on the host's own addresses.</summary>

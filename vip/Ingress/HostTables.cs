@@ -25,6 +25,9 @@ internal sealed class HostTables(IngressHost host, TimeProvider time)
     private HashSet<IPAddress>? _sweptWith;
     private DateTimeOffset? _secondSweepAt;
 
+    // Of IngressHost.MasqueradeTable when the flows were last checked. The kernel never gives a handle to a second table.
+    private ulong _masqueradeHandle;
+
     /// <summary>
     /// Call before the balancers change. The host's table decides who reaches a port of the uplink, and the balancer which service
     /// answers there; no transaction covers both. So where such a port passes to another service, the ports whose rules change are
@@ -71,7 +74,8 @@ internal sealed class HostTables(IngressHost host, TimeProvider time)
         var sockets = new HostSockets(netns, host.Reserved);
         // A table of the right name may be a saved copy, so after any transaction all of them are compared.
         var generation = nft.Generation();
-        var there = nft.Tables().Select(info => info.Table).ToHashSet();
+        var handles = nft.Tables().ToDictionary(info => info.Table, info => info.Handle);
+        var there = handles.Keys.ToHashSet();
         foreach (var wanted in tables.Where(table => !config.Settled.Contains(table.Network.Vni) || generation != _generation))
         {
             var name = NameOf(wanted);
@@ -107,6 +111,9 @@ internal sealed class HostTables(IngressHost host, TimeProvider time)
             _written.Remove(table);
             _sweptWith = null;
         }
+        var masqueradeHandle = host.MasqueradeTable is { } masquerade ? handles.GetValueOrDefault(masquerade) : 0;
+        if (masqueradeHandle != _masqueradeHandle)
+            (_sweptWith, _masqueradeHandle) = (null, masqueradeHandle);
         SweepFlows(config, netns, sockets, changes);
         _generation = generation;
     }

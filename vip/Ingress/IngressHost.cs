@@ -1,4 +1,5 @@
 using System.Net;
+using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Vip.Ingress;
 
@@ -17,4 +18,7 @@ public sealed record IngressHost(string Owner)
 
     /// <summary>The addresses of those links.</summary>
     public IReadOnlyList<IPNetwork> TransitRanges { get; init; } = [];
+
+    /// <summary>The host's table that masquerades the traffic of those links. Flows are checked whenever it has been replaced.</summary>
+    public NfTable? MasqueradeTable { get; init; }
 }

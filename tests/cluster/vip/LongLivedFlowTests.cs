@@ -105,6 +105,60 @@ public sealed class LongLivedFlowTests : IDisposable
         Follows(sender, "near");
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Flows_that_began_without_the_hosts_masquerade_rules_recover(bool restart)
+    {
+        _lab.Do("service create --network app --port 8080:80/udp web");
+        _lab.Backend("web1", _lab.One, "web");
+        var client = _lab.Cluster.Attach("client", _lab.Two, "app").Netns;
+        (string Netns, string To)[] routes =
+        [
+            (_lab.Two.Netns, "127.0.0.1:8080"),
+            (client, $"{_lab.Two.Address}:8080"), (client, $"[{_lab.Two.Address6}]:8080"),
+            (client, $"{_lab.One.Address}:8080"), (client, $"[{_lab.One.Address6}]:8080"),
+        ];
+        foreach (var (netns, to) in routes)
+            Follows(_lab.Open(netns, to, udp: true), "web1");
+
+        var table = $"overlaynet-{_lab.Two.Id[..6]}";
+        Signal("STOP");
+        Commands.AsRootIn(_lab.Two.Netns, "nft", "flush", "chain", "inet", table, "postrouting").Succeeded();
+        var senders = Array.ConvertAll(routes, route => _lab.Open(route.Netns, route.To, udp: true));
+        Assert.All(senders, sender => Assert.Equal("", Ask(sender)[0]));
+        if (restart)
+        {
+            _lab.Two.Kill();
+            _lab.Two.Start();
+        }
+        else
+        {
+            Signal("CONT");
+        }
+
+        Array.ForEach(senders, sender => Follows(sender, "web1"));
+
+        void Signal(string name) => Commands.Run("kill", $"-{name}", $"{_lab.Two.Pid}").Succeeded();
+    }
+
+    [Fact]
+    public void A_flow_is_masqueraded_once_its_backend_on_a_second_network_no_longer_has_to_see_the_client()
+    {
+        _lab.Do("network create --subnet 10.66.0.0/24 --subnet6 fd00:66::/64 second");
+        _lab.Do("service create --network second --publish-policy local --port 8080:80/udp web");
+        var backend = Serve(_lab.Cluster.Attach("web1", _lab.One, "app"));
+        _lab.Do($"attach --network second --netns {backend.Netns} --name web1 --interface eth1 --service web");
+        var senders = Array.ConvertAll([$"{_lab.One.Address}:8080", $"[{_lab.One.Address6}]:8080"],
+            to => _lab.Open(_lab.Cluster.Outside, to, udp: true));
+        _lab.Do("service wait web --healthy 1");
+        Assert.All(senders, sender => Assert.Equal("", Ask(sender)[0]));
+
+        _lab.Do("service update --publish-policy cluster web");
+
+        Array.ForEach(senders, sender => Follows(sender, "web1"));
+    }
+
     [Fact]
     public void A_flow_that_began_with_the_backends_packet_follows_the_service_too()
     {
