@@ -25,6 +25,10 @@ internal sealed record HostForward(PortRange Ports, IPEndPoint Inside, Publicati
     internal bool HasSameRules(HostForward other) => Ports == other.Ports && Inside.Equals(other.Inside)
         && Publication.Service.AllowFrom.SequenceEqual(other.Publication.Service.AllowFrom);
 
+    /// <summary>Whether both lead to the same service by the same ports of the uplink, whichever clients they let through.</summary>
+    internal bool HasSameService(HostForward other) => Ports == other.Ports && Inside.Equals(other.Inside)
+        && Publication.Service.Id == other.Publication.Service.Id;
+
     /// <summary>Whether both use a port of the uplink, for different services.</summary>
     internal bool Contests(HostForward other) => Ports.Protocol == other.Ports.Protocol
         && Inside.Port < other.Inside.Port + other.Ports.Count && other.Inside.Port < Inside.Port + Ports.Count

@@ -31,7 +31,7 @@ internal sealed class HostTables(IngressHost host, TimeProvider time)
     /// <summary>
     /// Call before the balancers change. The host's table decides who reaches a port of the uplink, and the balancer which service
     /// answers there; no transaction covers both. So where such a port passes to another service, the ports whose rules change are
-    /// suspended until <see cref="Reconcile"/>.
+    /// suspended until <see cref="Reconcile"/> finds the balancer written.
     /// </summary>
     /// <exception cref="KernelException">The kernel refused.</exception>
     internal void Suspend(IEnumerable<WantedTable> tables)
@@ -46,28 +46,25 @@ internal sealed class HostTables(IngressHost host, TimeProvider time)
         {
             var (name, builder) = (NameOf(wanted), new IngressTables(host, wanted.Inside));
             var free = _grants.Free(Granted(nft, name), wanted.Forwards, sockets, wanted.Network.Name, []);
-            Func<HostForward, bool> stays;
-            if (_written.TryGetValue(name, out var old))
-            {
-                var known = old.ToLookup(forward => forward.Ports);
-                stays = forward => known[forward.Ports].Any(forward.HasSameRules);
-            }
-            else
-            {
-                // An earlier daemon's table does not name its services, so any change that involves more than plain ports counts.
-                if ((IngressTables.ReadRules(nft, name).Count == 0 && !free.Exists(forward => forward.IsRestricted))
-                    || builder.Build(wanted.Network.Vni, free).IsIn(nft))
-                    continue;
-                var plain = IngressTables.ReadSets(nft, name).ToHashSet();
-                stays = forward => IngressTables.IsInSet(forward) && plain.Contains(forward.Ports);
-            }
-            builder.Build(wanted.Network.Vni, free.ConvertAll(forward => forward with { IsSuspended = !stays(forward) })).Replace(nft);
+            // Where an earlier daemon's table and the next one have only plain ports, nobody can gain access to anything.
+            if (!_written.ContainsKey(name) && IngressTables.ReadRules(nft, name).Count == 0 && !free.Exists(one => one.IsRestricted))
+                continue;
+            var table = builder.Build(wanted.Network.Vni, SuspendChanged(nft, wanted, free, (old, next) => old.HasSameRules(next)));
+            if (table.IsIn(nft))
+                continue;
+            _sweptWith = null;
+            table.Replace(nft);
         }
     }
 
+    /// <param name="unwritten">
+    /// The namespaces whose balancer could not be written. It still has the old services, so ports that it does not serve yet stay
+    /// suspended.
+    /// </param>
     /// <param name="write">False: only report the differences.</param>
     /// <exception cref="KernelException">The kernel refused.</exception>
-    internal void Reconcile(VipConfig config, List<WantedTable> tables, bool write, List<VipChange> changes, List<VipError> errors)
+    internal void Reconcile(VipConfig config, List<WantedTable> tables, HashSet<string> unwritten, bool write, List<VipChange> changes,
+        List<VipError> errors)
     {
         using var netns = NetworkNamespace.Open(host.Netns);
         using var nft = NfTables.Open(netns);
@@ -81,6 +78,8 @@ internal sealed class HostTables(IngressHost host, TimeProvider time)
             var name = NameOf(wanted);
             var free = _grants.Free(there.Contains(name) || _written.ContainsKey(name) ? Granted(nft, name) : [], wanted.Forwards, sockets,
                 wanted.Network.Name, errors);
+            if (unwritten.Contains(wanted.Network.Netns))
+                free = SuspendChanged(nft, wanted, free, (old, next) => old.HasSameService(next));
             var table = new IngressTables(host, wanted.Inside).Build(wanted.Network.Vni, free);
             var differs = !table.IsIn(nft);
             if (differs)
@@ -122,6 +121,24 @@ internal sealed class HostTables(IngressHost host, TimeProvider time)
     {
         var next = wanted.ToLookup(forward => forward.Ports);
         return old.Exists(forward => !next[forward.Ports].Any(forward.HasSameRules) && wanted.Any(forward.Contests));
+    }
+
+    /// <summary>The wanted ports, all suspended except those that are open already.</summary>
+    /// <param name="continues">Whether an open port, as it was written, may become the wanted one.</param>
+    private List<HostForward> SuspendChanged(NfTables nft, WantedTable wanted, List<HostForward> free,
+        Func<HostForward, HostForward, bool> continues)
+    {
+        var name = NameOf(wanted);
+        if (_written.TryGetValue(name, out var written))
+        {
+            var open = written.Where(old => !old.IsSuspended).ToLookup(old => old.Ports);
+            return free.ConvertAll(next => next with { IsSuspended = !open[next.Ports].Any(old => continues(old, next)) });
+        }
+        // An earlier daemon's table does not name its services, so after any change only its plain ports stay open.
+        if (new IngressTables(host, wanted.Inside).Build(wanted.Network.Vni, free).IsIn(nft))
+            return free;
+        var plain = OwnedTable.Exists(nft, name) ? IngressTables.ReadSets(nft, name).ToHashSet() : [];
+        return free.ConvertAll(next => next with { IsSuspended = !(IngressTables.IsInSet(next) && plain.Contains(next.Ports)) });
     }
 
     /// <summary>What a table publishes so far. One that this process has not written is an earlier daemon's.</summary>

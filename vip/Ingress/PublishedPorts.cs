@@ -72,7 +72,8 @@ public sealed class PublishedPorts(IngressHost host, TimeProvider time) : IIngre
             OnHost(() => _host.Suspend(changed), errors);
         var report = write ? _balancer.Apply(views) : _balancer.Observe(views);
         errors.RemoveAll(error => error.Service is null && report.Errors.Any(other => other.Where == error.Where));
-        OnHost(() => _host.Reconcile(config, [.. plans.Values.SelectMany(plan => plan.Tables)], write, changes, errors), errors);
+        var unwritten = report.Errors.Select(error => error.Where).ToHashSet();
+        OnHost(() => _host.Reconcile(config, [.. plans.Values.SelectMany(plan => plan.Tables)], unwritten, write, changes, errors), errors);
         report = report.Then(new BalancerReport { Changes = changes, Errors = errors });
         if (!write)
             return report;

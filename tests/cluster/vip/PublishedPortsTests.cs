@@ -1,5 +1,7 @@
+using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
+using OverlayNet.ClusterTests.Harness;
 using OverlayNet.Kernel;
 using OverlayNet.Vip;
 using OverlayNet.Vip.Ingress;
@@ -140,6 +142,49 @@ public sealed class PublishedPortsTests : IDisposable
         Assert.DoesNotContain("9090", _host.Run("nft", "list", "ruleset"), StringComparison.Ordinal);
         using var connection = VipTraffic.Connect(_world, Outside(false), 8080);
         Assert.Equal("only", connection.Server);
+    }
+
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    public void A_port_that_passes_to_another_service_stays_closed_while_its_balancer_cannot_be_written(bool v6, bool restart)
+    {
+        var (old, next) = (_net.AddContainer("old"), _net.AddContainer("next"));
+        Serve(v6, old, next);
+        var successor = Service(next.AsServer(8)) with { Id = "s2", Name = "successor" };
+        var bystander = successor with { Id = "s3", Name = "bystander", Ports = [new VipPort(VipPort.Tcp, 80, 80, Published: 9090)] };
+        Apply(Service(old.AsServer(8)) with { AllowFrom = [IPNetwork.Parse("198.51.100.0/24")] }, bystander);
+        var ingress = restart ? NewIngress() : _ingress;
+        var config = _net.Config(successor, bystander);
+
+        // The balancer's transaction deletes unknown tables with its prefix, which the kernel refuses while a socket owns one.
+        using (var owner = Process.Start(new ProcessStartInfo("nsenter", [$"--net={_net.Network.Path}", "nft", "-i"])
+        {
+            RedirectStandardInput = true,
+            RedirectStandardOutput = true,
+        })!)
+        {
+            owner.StandardInput.WriteLine("add table ip overlaynet-ingress-owned { flags owner; }");
+            Wait.Until("the table exists", () => _net.Network.Run("nft", "list", "tables").Contains("owned", StringComparison.Ordinal));
+            for (var attempt = 0; attempt < 2; attempt++)
+            {
+                Assert.NotEmpty(ingress.Apply(config).Errors);
+                Assert.ThrowsAny<OperationCanceledException>(() => Answer(8080));
+                Assert.Equal("next", Answer(9090));
+            }
+            owner.StandardInput.Close();
+            owner.WaitForExit();
+        }
+
+        Assert.Empty(ingress.Apply(config).Errors);
+        Assert.Equal("next", Answer(8080));
+
+        string Answer(int port)
+        {
+            using var connection = VipTraffic.Connect(_world, Outside(v6), port);
+            return connection.Server;
+        }
     }
 
     [Fact]
