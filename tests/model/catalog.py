@@ -58,6 +58,18 @@ OPERATIONS = {
     'service-balancer-ipvs': Entry(25, services.Setting('balancer', ('ipvs',))),
 }
 
+# Operations whose precondition rarely holds, and the operation that can bring it about.
+PREPARED_BY = {
+    'network-create': 'network-remove',
+    'network-create-ipv6': 'network-remove',
+    'network-create-internal': 'network-remove',
+    'service-publish-mode-without-ports': 'service-remove',
+    'external-remove': 'external-add',
+    'endpoint-remove-offline': 'daemon-outage',
+    'activate': 'drain',
+    'docker-unpause': 'docker-pause',
+}
+
 # They are on only with the host profile `docker`.
 NEED_DOCKER = {name for name in OPERATIONS if name.startswith('docker-')}
 

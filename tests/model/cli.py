@@ -52,9 +52,9 @@ def _run_seeds(options, settings):
 
 
 def _generated_steps(options, seed):
-    steps = generate(seed, options.operations)
     if options.duration is None:
-        return itertools.islice(steps, options.steps)
+        return itertools.islice(generate(seed, options.operations), options.steps)
+    steps = generate(seed, options.operations, options.min_count or 0)
     deadline = time.monotonic() + options.duration
     return itertools.takewhile(lambda _: time.monotonic() < deadline, steps)
 

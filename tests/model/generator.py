@@ -1,12 +1,15 @@
 """Makes sequences of steps from a seed and the model alone, so that timing cannot change them."""
 import random
+from collections import Counter
 
-from .catalog import OPERATIONS
+from .catalog import OPERATIONS, PREPARED_BY
 from .sequence import CHECK, Step
 from .state import Model
 
 DRAWS_PER_OPERATION = 20
 MAX_OPERATIONS_TRIED = 1000
+# With a minimum count, an operation is overdue unless it has run once for every so many steps.
+STEPS_PER_RUN = 70
 
 
 def advance(model, step):
@@ -16,17 +19,35 @@ def advance(model, step):
     return subject
 
 
-def generate(seed, operations):
-    """Yields steps with the named operations until none of them is possible any more."""
-    rng, model = random.Random(seed), Model()
+def generate(seed, operations, min_count=0):
+    """Yields steps with the named operations until none is possible any more. Prefers rare ones until they have run `min_count` times."""
+    rng, model, counts = random.Random(seed), Model(), Counter()
     names = [name for name in OPERATIONS if name in operations]
-    while names and (step := _draw(rng, model, names)):
+    while names:
+        overdue = [name for name in names if counts[name] < min(min_count, counts.total() // STEPS_PER_RUN)]
+        step = _catch_up(rng, model, names, overdue) or _draw(rng, model, names)
+        if step is None:
+            return
         advance(model, step)
+        counts[step.operation] += 1
         yield step
 
 
+def _catch_up(rng, model, names, overdue):
+    """Leaves most steps to the ordinary draw, so that checks still come between the overdue operations."""
+    if not overdue or rng.random() < 0.5:
+        return None
+    overdue = rng.sample(overdue, len(overdue))
+    preparing = [PREPARED_BY[name] for name in overdue if PREPARED_BY.get(name) in names and rng.random() < 0.3]
+    return _first_allowed(rng, model, overdue + preparing)
+
+
 def _draw(rng, model, names):
-    for name in rng.choices(names, [OPERATIONS[name].frequency for name in names], k=MAX_OPERATIONS_TRIED):
+    return _first_allowed(rng, model, rng.choices(names, [OPERATIONS[name].frequency for name in names], k=MAX_OPERATIONS_TRIED))
+
+
+def _first_allowed(rng, model, names):
+    for name in names:
         operation = OPERATIONS[name].operation
         for _ in range(DRAWS_PER_OPERATION):
             arguments = operation.draw(model, rng)

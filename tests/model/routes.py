@@ -99,12 +99,23 @@ def published_routes(model):
 
 
 def _published_port(model, node, service, port):
-    entrances = [(OUTSIDE, node_address(node, family), family) for family in service.network.families]
-    entrances.append((node_namespace(node), '127.0.0.1', 4))
-    entrances += [(c.namespace, node_address(node), 4) for c in model.containers.values() if model.has_egress(c)]
-    for client, address, family in entrances:
+    entrances = [(OUTSIDE, None, node_address(node, family), family) for family in service.network.families]
+    entrances.append((node_namespace(node), node, '127.0.0.1', 4))
+    entrances += [(c.namespace, c.node, node_address(node), 4) for c in model.containers.values() if model.has_egress(c)]
+    for client, client_node, address, family in entrances:
+        # The node's own clients are masqueraded, so any backend can answer them.
+        if port.protocol == 'udp' and client_node != node and any(
+                e.container.node == node and _must_choose_udp_source(model, e, family) for e in model.members(service)):
+            continue
         pool = _pool(model, service, family, None if service.publish == 'ingress' else node)
         yield Route('published port', client, address, port.published, port.protocol, port.target, *pool, service, node)
+
+
+def _must_choose_udp_source(model, backend, family):
+    """Whether the manual requires this backend to answer from the address at which it received a request, which the agent does not do."""
+    services = [model.services[name] for name in backend.services]
+    return (model.uplinks(backend.container, family)[0] is not backend
+            and any(s.publish == 'local' and port.protocol == 'udp' for s in services for port in s.published))
 
 
 def all_routes(model):

@@ -120,8 +120,12 @@ class Weights(Check):
         for route, outcomes in zip(routes, self.traffic.run(sample_call(route, count=WEIGHT_SAMPLES) for route in routes)):
             if wrong := list(wrong_answers(route, outcomes)):
                 yield from wrong
-            elif not proportional(counts := _connections_by_server(outcomes), route.backends):
-                yield f'{route}: the weights are {route.backends}, but the connections went to {dict(counts)}'
+            elif not proportional(counts := _connections_by_server(outcomes), shares := self._shares(route)):
+                yield f'{route}: the shares are {shares}, but the connections went to {dict(counts)}'
+
+    def _shares(self, route):
+        # As in IPVS, only `wrr` is weighted.
+        return dict.fromkeys(route.backends, 1) if self._scheduler == 'rr' else route.backends
 
 
 def proportional(counts, weights):
