@@ -72,12 +72,27 @@ public sealed class FaultMatrixTests(ITestOutputHelper output)
     /// </summary>
     [Fact]
     [Trait("Category", "Soak")]
-    public void Hundreds_of_random_faults_show_no_moment_of_two_owners()
+    public void Hundreds_of_random_faults_show_no_moment_of_two_owners() =>
+        Soak(new Setup("floating-vip-faults", 1, "fast", FaultPlan.OfAny));
+
+    /// <summary>Takes the same variables. Both members of the VIP are managers, as in a pair of hosts with a witness.</summary>
+    [Fact]
+    [Trait("Category", "Soak")]
+    public void With_three_managers_forced_failovers_show_no_moment_of_two_owners()
+    {
+        var runs = Soak(new Setup("floating-vip-faults-three-managers", 3, "default", FaultPlan.OfThreeManagers));
+        Assert.True(runs.Count(run => run.Plan.ForcesFailover && run.Moves > 0) * 2 > runs.Count, "most runs force a failover");
+    }
+
+    /// <param name="Name">Of the report's file.</param>
+    private sealed record Setup(string Name, int Managers, string Profile, Func<int, FaultPlan> PlanOf);
+
+    private ConcurrentBag<FaultRun> Soak(Setup setup)
     {
         var count = Number("OVERLAYNET_SOAK_RUNS", 600);
         var worlds = Number("OVERLAYNET_SOAK_WORLDS", 3);
         var until = DateTime.UtcNow + TimeSpan.FromMinutes(Number("OVERLAYNET_SOAK_MINUTES", 600));
-        var (runs, broken) = Earlier();
+        var (runs, broken) = Earlier(setup);
         var next = Number("OVERLAYNET_SOAK_SEED", 1000);
         var last = next + count;
         var threads = Enumerable.Range(0, worlds).Select(_ => new Thread(() =>
@@ -89,18 +104,18 @@ public sealed class FaultMatrixTests(ITestOutputHelper output)
                 {
                     try
                     {
-                        world ??= new FaultWorld();
-                        var run = world.Run(FaultPlan.OfAny(seed));
+                        world ??= new FaultWorld(setup.Managers, setup.Profile);
+                        var run = world.Run(setup.PlanOf(seed));
                         runs.Add(run);
-                        Keep(JsonSerializer.Serialize(run));
-                        Report(runs, broken);
+                        Keep(setup, JsonSerializer.Serialize(run));
+                        Report(setup, runs, broken);
                     }
                     catch (Exception e) when (e is TimeoutException or InvalidOperationException)
                     {
                         // The world is no good any more; that it had no owner in time is a finding of its own.
                         var lost = $"seed {seed}: {e.Message}";
                         broken.Add(lost);
-                        Keep(JsonSerializer.Serialize(lost));
+                        Keep(setup, JsonSerializer.Serialize(lost));
                         world?.Dispose();
                         world = null;
                     }
@@ -113,53 +128,61 @@ public sealed class FaultMatrixTests(ITestOutputHelper output)
         })).ToList();
         threads.ForEach(thread => thread.Start());
         threads.ForEach(thread => thread.Join());
-        output.WriteLine(Report(runs, broken));
+        output.WriteLine(Report(setup, runs, broken));
         Assert.All(runs, run => Assert.Null(run.Violation));
         Assert.Empty(broken);
+        return runs;
     }
 
     private static readonly Lock Gate = new();
 
-    private static string? SoakFile => Environment.GetEnvironmentVariable("OVERLAYNET_SOAK_FILE");
+    private static string? SoakFile(Setup setup) => Environment.GetEnvironmentVariable("OVERLAYNET_SOAK_FILE") is { } file
+        ? setup.Managers == 1 ? file : $"{file}.{Cluster.Number(setup.Managers)}-managers"
+        : null;
 
     // A line each: a run, or a text for a world that was given up.
-    private static (ConcurrentBag<FaultRun> Runs, ConcurrentBag<string> Broken) Earlier()
+    private static (ConcurrentBag<FaultRun> Runs, ConcurrentBag<string> Broken) Earlier(Setup setup)
     {
-        var lines = SoakFile is { } file && File.Exists(file) ? File.ReadAllLines(file) : [];
+        var lines = SoakFile(setup) is { } file && File.Exists(file) ? File.ReadAllLines(file) : [];
         return ([.. lines.Where(line => line[0] == '{').Select(line => JsonSerializer.Deserialize<FaultRun>(line)!)],
             [.. lines.Where(line => line[0] != '{').Select(line => JsonSerializer.Deserialize<string>(line)!)]);
     }
 
-    private static void Keep(string line)
+    private static void Keep(Setup setup, string line)
     {
-        if (SoakFile is not { } file)
+        if (SoakFile(setup) is not { } file)
             return;
         lock (Gate)
             File.AppendAllLines(file, [line]);
     }
 
-    private static string Report(IReadOnlyCollection<FaultRun> runs, IReadOnlyCollection<string> broken)
+    private static string Report(Setup setup, IReadOnlyCollection<FaultRun> runs, IReadOnlyCollection<string> broken)
     {
         var text = new StringBuilder();
         text.AppendLine("# Floating VIPs: the fault matrix").AppendLine();
         text.AppendLine(CultureInfo.InvariantCulture,
             $"{DateTime.UtcNow:yyyy-MM-dd HH:mm} UTC, {Environment.OSVersion.VersionString}, {Environment.ProcessorCount} processors. " +
-                $"Real daemons in namespaces, profile fast (T 700 ms), `--no-preempt`, one manager; made by `./tools/test soak " +
-                    $"FaultMatrix`.").AppendLine();
+                $"Real daemons in namespaces, profile {setup.Profile}, `--no-preempt`, managers: {setup.Managers}; " +
+                    $"made by `./tools/test soak FaultMatrix`.").AppendLine();
         text.AppendLine(CultureInfo.InvariantCulture,
             $"- runs: {runs.Count}, seeds {(runs.Count == 0 ? 0 : runs.Min(r => r.Plan.Seed))} to {(runs.Count == 0 ? 0 : runs.Max(r => r.Plan.Seed))}");
         text.AppendLine(CultureInfo.InvariantCulture, $"- moments of two owners, epochs backwards, or a last announcement that was not " +
             $"the newest holder's: {runs.Count(r => r.Violation is not null)}");
         text.AppendLine(CultureInfo.InvariantCulture,
             $"- worlds given up (a daemon that did not start, or no owner in time): {broken.Count}");
+        text.AppendLine(CultureInfo.InvariantCulture, $"- forced failovers: {runs.Count(r => r.Plan.ForcesFailover)}");
+        text.AppendLine(CultureInfo.InvariantCulture,
+            $"- lost traffic: {string.Join(", ", runs.CountBy(r => r.Plan.Path).OrderBy(p => p.Key).Select(p => $"{p.Key} {p.Value}"))}");
         text.AppendLine(CultureInfo.InvariantCulture, $"- moves in a run: " +
             $"none {runs.Count(r => r.Moves <= 0)}, one {runs.Count(r => r.Moves == 1)}, two {runs.Count(r => r.Moves == 2)}, more {runs.Count(r => r.Moves > 2)}").AppendLine();
         text.AppendLine("Faults struck holders and candidates, with and without lost paths to managers and other nodes.").AppendLine();
-        text.AppendLine("| fault | runs | two owners | moves > 1 | longest silence, ms | longest until an owner is back after the heal, " +
-            "ms |").AppendLine("|---|---|---|---|---|---|");
+        text.AppendLine("| fault | runs | forced failovers | two owners | moves > 1 | longest silence, ms | " +
+            "longest until an owner is back after the heal, ms |").AppendLine("|---|---|---|---|---|---|---|");
         foreach (var group in runs.GroupBy(r => $"{r.Plan.Process}").OrderBy(g => g.Key, StringComparer.Ordinal))
             text.AppendLine(CultureInfo.InvariantCulture,
-                $"| {group.Key} | {group.Count()} | {group.Count(r => r.Violation is not null)} | {group.Count(r => r.Moves > 1)} | {group.Max(r => r.SilentMs):0} | {group.Max(r => r.RecoveredMs):0} |");
+                $"| {group.Key} | {group.Count()} | {group.Count(r => r.Plan.ForcesFailover)} | " +
+                    $"{group.Count(r => r.Violation is not null)} | {group.Count(r => r.Moves > 1)} | " +
+                    $"{group.Max(r => r.SilentMs):0} | {group.Max(r => r.RecoveredMs):0} |");
         foreach (var run in runs.Where(r => r.Violation is not null))
             text.AppendLine().AppendLine(CultureInfo.InvariantCulture, $"VIOLATION {run.Plan}: {run.Violation}");
         foreach (var line in broken)
@@ -168,7 +191,7 @@ public sealed class FaultMatrixTests(ITestOutputHelper output)
         {
             var directory = Path.Combine(Tree.Root, "out", "tests");
             Directory.CreateDirectory(directory);
-            File.WriteAllText(Path.Combine(directory, "floating-vip-faults.md"), text.ToString());
+            File.WriteAllText(Path.Combine(directory, $"{setup.Name}.md"), text.ToString());
         }
         return text.ToString();
     }

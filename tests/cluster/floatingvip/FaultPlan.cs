@@ -8,7 +8,7 @@ public enum LostPath
     /// <summary>VRRP, ARP, neighbour discovery and everything to and from the VIP.</summary>
     Data,
 
-    /// <summary>Between the victim and the manager.</summary>
+    /// <summary>Between the victim and the managers, including etcd's own traffic.</summary>
     Store,
     Both,
 }
@@ -29,6 +29,8 @@ public enum ProcessFault
     Killed,
     Starved,
     InterfaceDown,
+
+    // Of several managers the etcd leader, with its etcd.
     ManagerFrozen,
     ManagerKilled,
 
@@ -45,6 +47,26 @@ public sealed record FaultPlan(int Seed, LostPath Path, LostDirection Direction,
     int HoldMs, int SecondAfterMs)
 {
     private const int Changes = ProcessFault.VipUpdated - ProcessFault.VipRemoved + 1;
+
+    /// <summary>The holder cannot keep its lease, and the fault lasts until the other node has answered for <see cref="HoldMs"/>.</summary>
+    public bool ForcesFailover { get; init; }
+
+    /// <summary>For three managers and the default profile: any fault, and in most plans the holder loses its lease as well.</summary>
+    public static FaultPlan OfThreeManagers(int seed)
+    {
+        var (plan, random) = (OfAny(seed), new Random(~seed));
+        // Without the leader and the holder no majority is left, so nobody could take over.
+        if (plan.Process is ProcessFault.ManagerFrozen or ProcessFault.ManagerKilled || random.Next(8) == 0)
+            return plan with { HoldMs = plan.HoldMs * 4 };
+        var endsLease = plan.Path is LostPath.Store or LostPath.Both
+            || plan.Process is ProcessFault.Frozen or ProcessFault.Killed or ProcessFault.InterfaceDown;
+        return plan with
+        {
+            ForcesFailover = true,
+            VictimHolds = true,
+            Path = endsLease ? plan.Path : plan.Path == LostPath.Data ? LostPath.Both : LostPath.Store,
+        };
+    }
 
     /// <summary>Of all faults: one in three is a change of the interface or of the VIP.</summary>
     public static FaultPlan OfAny(int seed) => seed % 3 == 0 ? OfChange(seed / 3) with { Seed = seed } : Of(seed);

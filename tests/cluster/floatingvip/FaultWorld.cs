@@ -1,7 +1,9 @@
 using System.Globalization;
 using System.Net;
+using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using OverlayNet.ClusterTests.Harness;
+using OverlayNet.ClusterTests.Managers;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
 using Stopwatch = System.Diagnostics.Stopwatch;
@@ -9,27 +11,37 @@ using Stopwatch = System.Diagnostics.Stopwatch;
 namespace OverlayNet.ClusterTests.FloatingVip;
 
 /// <summary>
-/// Three real daemons (node 1 the manager, nodes 2 and 3 take part in a fenced VIP of both families), a switch that can lose traffic, and
-/// the judge. Runs faults one after the other and holds every run against the invariants.
+/// Three real daemons (node 1 or all three are managers; nodes 2 and 3 take part in a fenced VIP of both families), a switch that can lose
+/// traffic, and the judge. Runs faults one after the other and holds every run against the invariants.
 /// </summary>
 public sealed partial class FaultWorld : IDisposable
 {
     private const string Vip4 = "192.0.2.100", Vip6 = "2001:db8:2::100";
-    private const int ApiPort = 7373;
+    private const string StorePorts = "{ 7373, 7379, 7380 }";
 
     // A loaded machine may take so long to start a daemon; the VIP's own budget is measured by the failover benchmark.
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60), Settle = TimeSpan.FromSeconds(5);
     private readonly Cluster _cluster;
     private readonly UnderlayJudge _judge;
+    private readonly int _managers;
     private long _judgedEpoch;
     private double _judgedUntil;
     private int _updates;
 
-    public FaultWorld(string profile = "fast", params string[] more)
+    public FaultWorld(string profile = "fast", params string[] more) : this(1, profile, more)
     {
-        _cluster = Cluster.Start(3);
+    }
+
+    public FaultWorld(int managers, string profile, params string[] more)
+    {
+        (_cluster, _managers) = (Cluster.Start(3), managers);
         try
         {
+            foreach (var node in _cluster.Nodes.Take(managers).Skip(1))
+            {
+                Manager.Cli("node", "promote", node.Name);
+                ManagersCluster.UntilVoters(Manager, node.Index, 2 * Patience);
+            }
             foreach (var node in _cluster.Nodes)
                 Commands.In(node.Netns, "sysctl", "-q", "-w", "net.ipv6.conf.eth0.keep_addr_on_down=1").Succeeded();
             string[] create = ["vip", "create", "--address", $"{Vip4}/24", "--address", $"{Vip6}/64", "--vrid", "51", "--interface", "eth0",
@@ -69,6 +81,9 @@ public sealed partial class FaultWorld : IDisposable
     /// <summary>Runs one fault to its end and judges it.</summary>
     public FaultRun Run(FaultPlan plan)
     {
+        if (_managers > 1)
+            ManagersCluster.UntilVoters(Manager, _managers);
+        var leader = AwaitLeader();
         var owner = AwaitOwner($"an owner before {plan}");
         var other = owner == "n2" ? "n3" : "n2";
         var victim = plan.VictimHolds ? owner : other;
@@ -82,7 +97,9 @@ public sealed partial class FaultWorld : IDisposable
                 Lose(plan, victim, undo);
             if (plan.Path != LostPath.None && plan.Process != ProcessFault.None)
                 Thread.Sleep(plan.SecondAfterMs);
-            Harm(plan.Process, victim, undo);
+            Harm(plan.Process, victim, leader, undo);
+            if (plan.ForcesFailover)
+                Wait.Until($"the other node takes over during {plan}", () => _judge.Owner() == other, Patience, Describe);
             Thread.Sleep(plan.HoldMs);
         }
         finally
@@ -122,7 +139,8 @@ public sealed partial class FaultWorld : IDisposable
     public SortedDictionary<long, (string Node, double At)> Epochs()
     {
         var epochs = new SortedDictionary<long, (string Node, double At)>();
-        foreach (var recorded in EventLog.ReadFrom(Manager.State).Where(e => e is { Kind: "vip", Action: "acquire" }))
+        foreach (var recorded in _cluster.Nodes.Take(_managers).SelectMany(manager => EventLog.ReadFrom(manager.State))
+            .Where(e => e is { Kind: "vip", Action: "acquire" }))
         {
             if (EpochInEvent().Match(recorded.Message) is { Success: true } match)
                 epochs[long.Parse(match.Groups[2].Value, CultureInfo.InvariantCulture)] = ($"n{match.Groups[1].Value}",
@@ -210,7 +228,7 @@ public sealed partial class FaultWorld : IDisposable
                 rules.Add($"add rule netdev fault {hook} meta l4proto 112 drop");
             }
             if (plan.Path is LostPath.Store or LostPath.Both)
-                rules.Add($"add rule netdev fault {hook} tcp {(hook == "ingress" ? "dport" : "sport")} {Cluster.Number(ApiPort)} drop");
+                rules.AddRange(((string[])["dport", "sport"]).Select(end => $"add rule netdev fault {hook} tcp {end} {StorePorts} drop"));
         }
         Nft(["add table netdev fault", .. rules]);
         undo.Push(() => Nft(["delete table netdev fault"]));
@@ -218,25 +236,41 @@ public sealed partial class FaultWorld : IDisposable
 
     private void Nft(IEnumerable<string> commands) => Commands.In(_cluster.Lan, "nft", string.Join("; ", commands)).Succeeded();
 
-    private void Harm(ProcessFault fault, string victim, Stack<Action> undo)
+    private ClusterNode AwaitLeader()
+    {
+        var name = _managers == 1 ? Manager.Name : null;
+        Wait.Until("the managers have a leader", () => (name ??= LeaderName()) is not null, Patience, Describe);
+        return _cluster.Nodes.Single(node => node.Name == name);
+    }
+
+    private string? LeaderName() => Manager.TryCli("node", "ls", "--managers", "--json") is { Code: 0 } answer
+        ? (string?)JsonNode.Parse(answer.Output)!["managers"]!.AsArray().FirstOrDefault(manager => (bool)manager!["leader"]!)?["name"]
+        : null;
+
+    private void Harm(ProcessFault fault, string victim, ClusterNode leader, Stack<Action> undo)
     {
         var node = NodeOf(victim);
         void In(params string[] arguments) => Commands.Run("ip", ["-n", node.Netns, .. arguments]).Succeeded();
         switch (fault)
         {
             case ProcessFault.Frozen:
-                Freeze(node, undo);
+                Freeze(node.Pid, undo);
                 break;
             case ProcessFault.ManagerFrozen:
-                Freeze(Manager, undo);
+                Freeze(leader.Pid, undo);
+                if (_managers > 1)
+                    Freeze(ManagersCluster.EtcdPid(leader), undo);
                 break;
             case ProcessFault.Killed:
                 node.Kill();
                 undo.Push(node.Start);
                 break;
             case ProcessFault.ManagerKilled:
-                Manager.Kill();
-                undo.Push(Manager.Start);
+                if (_managers > 1)
+                    ManagersCluster.KillManager(leader);
+                else
+                    leader.Kill();
+                undo.Push(leader.Start);
                 break;
             case ProcessFault.InterfaceDown:
                 // At the switch's end: the node loses the carrier.
@@ -268,6 +302,8 @@ public sealed partial class FaultWorld : IDisposable
                 undo.Push(() => In("link", "set", "renamed0", "name", "eth0"));
                 break;
             case ProcessFault.VipUpdated:
+                // The victim may have been the leader, and is cut off.
+                AwaitLeader();
                 // Another one each time: an address that a VIP has given up rests.
                 Manager.Cli("vip", "update", "--address", $"{Vip4}/24", "--address", $"{Vip6}/64", "--address",
                     $"192.0.2.{Cluster.Number(110 + _updates++ % 80)}/24", "front");
@@ -281,9 +317,9 @@ public sealed partial class FaultWorld : IDisposable
         }
     }
 
-    private static void Freeze(ClusterNode node, Stack<Action> undo)
+    private static void Freeze(int process, Stack<Action> undo)
     {
-        var pid = Cluster.Number(node.Pid);
+        var pid = Cluster.Number(process);
         Commands.Run("kill", "-STOP", pid).Succeeded();
         undo.Push(() => Commands.Run("kill", "-CONT", pid));
     }
