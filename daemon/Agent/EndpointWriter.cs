@@ -25,6 +25,8 @@ internal sealed partial class EndpointWriter(string nodeId, RegistryClient regis
     /// <summary>A container that ran on this node before gets addresses from the reserve if no manager gives it any.</summary>
     public async Task<(Endpoint Endpoint, long Revision)> CreateAsync(EndpointCreateRequest request, CancellationToken cancellation)
     {
+        if (follower.Current.Nodes.TryGetValue(nodeId, out var node))
+            WitnessRules.RefuseContainers(node);
         var isRestart = registry.Session is not { IsCopy: true } && reserve.IsRestart(request);
         // A fixed address comes straight from the reserve, so that it belongs to this node at every moment.
         var isFixed = isRestart && (request.Ip ?? request.Ip6) is not null && HasAddresses(request);

@@ -160,6 +160,9 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     public Membership Membership { get; set; }
     /// <summary>What to say of this node's certificate and the CAs it trusts; null: nothing.</summary>
     public Func<NodeTrust>? Trust { get; set; }
+    /// <summary>Gives <see cref="Node.Store"/>.</summary>
+    public Func<string?>? StoreState { get; set; }
+    public bool IsWitness => Follower.Current.Nodes.GetValueOrDefault(Membership.NodeId)?.Witness == true;
     public TimeProvider Time => _time;
     public EventLog Events { get; }
     public RegistryClient Registry { get; }
@@ -311,6 +314,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
             HostNetworks = _options.HostNetworks,
             NameServers = _host.NameServers,
             VrrpSources = FloatingVips.Sources,
+            VipReports = OwnVipReports.Of(FloatingVips, Follower.Current) is [_, ..] reports ? reports : null,
+            Store = StoreState?.Invoke(),
             UnderlayMtu = _host.Mtu,
             Features = [.. Features.Where(feature => feature.Present).Select(feature => feature.Name)],
             Version = Protocol.Release,

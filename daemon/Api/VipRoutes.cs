@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Microsoft.AspNetCore.Http.Features;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Diagnosis;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
 using static OverlayNet.Contracts.OverlayNetJson;
@@ -24,6 +25,12 @@ internal static class VipRoutes
         new("DELETE", "/v1/vips/{ref}", Access.Manage, "Remove a floating VIP", RemoveAsync, null, Default.FloatingVip),
         new("POST", "/v1/vips/{ref}/move", Access.Manage, "Move a floating VIP to another node", MoveAsync,
             Default.VipMoveRequest, Default.FloatingVip),
+        new("GET", "/v1/vips/{ref}/risks", Access.Read, "List the single nodes whose loss would drop a floating VIP",
+            call =>
+            {
+                var snapshot = call.Current;
+                return call.AnswerAsync(VipRisks.Of(snapshot, Resolve.Vip(snapshot, call.Route("ref"))), Default.ListVipRisk);
+            }, null, Default.ListVipRisk),
 
         new("GET", "/v1/vip-holders", Access.Read, "List the node that holds each floating VIP, with the lease number",
             call => call.AnswerAsync([.. call.Current.VipHolders.Values.OrderBy(holder => holder.Set, StringComparer.Ordinal)],

@@ -107,6 +107,7 @@ namespace OverlayNet.Contracts;
 [JsonSerializable(typeof(VipBid))]
 [JsonSerializable(typeof(VipLeaseEvent))]
 [JsonSerializable(typeof(List<VipExplanation>))]
+[JsonSerializable(typeof(List<VipRisk>))]
 public sealed partial class OverlayNetJson : JsonSerializerContext;
 
 /// <summary>Enums as camelCase words.</summary>

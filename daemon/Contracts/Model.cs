@@ -132,6 +132,14 @@ public sealed record Node
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Witness { get; init; }
 
+    /// <summary>What the node last said about its floating VIPs; null: nothing to report, or its heartbeats have stopped.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public IReadOnlyList<VipMemberReport>? VipReports { get; init; }
+
+    /// <summary>One of <see cref="ManagerStores"/>; null: a worker, or a manager that serves the cluster's own database.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? Store { get; init; }
+
     /// <summary>What its kernel and its daemon can do, by name, as found at its start.</summary>
     public IReadOnlyList<string> Features { get; set; } = [];
     public string Version { get; set; } = "";
@@ -150,6 +158,22 @@ public sealed record Node
     /// <inheritdoc cref="UnreadFields"/>
     [JsonExtensionData]
     public UnreadFields? Unread { get; set; }
+
+    /// <summary>Whether a VRRP advertisement from that address is this node's.</summary>
+    public bool AdvertisesFrom(IPAddress source) =>
+        Address.Equals(source)
+        // By bytes: the scope id of a link-local address differs between hosts.
+        || VrrpSources?.Any(own => own.Address.GetAddressBytes().AsSpan().SequenceEqual(source.GetAddressBytes())) == true;
+}
+
+/// <summary>The values of <see cref="Node.Store"/>.</summary>
+public static class ManagerStores
+{
+    /// <summary>The manager has not opened the database, so it does not vote.</summary>
+    public const string Closed = "closed";
+
+    /// <summary>The manager uses an etcd that the operator runs, so the cluster needs no majority of the managers.</summary>
+    public const string External = "external";
 }
 
 /// <summary>One run of a node's daemon. Of machines that have copies of one state directory only one has the node's session.</summary>

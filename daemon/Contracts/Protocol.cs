@@ -45,4 +45,7 @@ public static class Protocol
 
     /// <summary>The name of the peer that a request is for: a manager passes it on.</summary>
     public const string DcHeader = "X-OverlayNet-Dc";
+
+    /// <summary>In the answer to <c>GET /v1/ca</c>: the manager knows witnesses, and would not take one for an ordinary manager.</summary>
+    public const string WitnessHeader = "X-OverlayNet-Witness";
 }

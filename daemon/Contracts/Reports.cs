@@ -1,4 +1,5 @@
 using System.Net;
+using System.Text.Json.Serialization;
 
 namespace OverlayNet.Contracts;
 
@@ -16,6 +17,10 @@ public sealed record StatusReport
     /// <summary>Ids of the endpoints that are gone from this node, and whose removal waits for a manager; null: none.</summary>
     public IReadOnlyList<string>? PendingRemovals { get; init; }
     public NodeRole? Role { get; init; }
+
+    /// <inheritdoc cref="Node.Witness"/>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Witness { get; init; }
 
     /// <summary>The newest revision this node has heard of, and the one its kernel reflects.</summary>
     public long RegistryRevision { get; init; }
@@ -61,6 +66,10 @@ public sealed record NodeLag
     public required string Name { get; init; }
     public NodeState State { get; init; }
     public NodeRole Role { get; init; }
+
+    /// <inheritdoc cref="Node.Witness"/>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Witness { get; init; }
     public required IPAddress Address { get; init; }
     public long AppliedRevision { get; init; }
     public long Lag { get; init; }

@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Net;
+using System.Text.Json.Serialization;
 
 namespace OverlayNet.Contracts;
 
@@ -177,6 +178,12 @@ public sealed record HeartbeatRequest
 
     /// <summary>Null: not known yet, or the node's release does not report them.</summary>
     public IReadOnlyList<VrrpSource>? VrrpSources { get; init; }
+
+    /// <summary>Null: nothing to report.</summary>
+    public IReadOnlyList<VipMemberReport>? VipReports { get; init; }
+
+    /// <inheritdoc cref="Node.Store"/>
+    public string? Store { get; init; }
     public int UnderlayMtu { get; init; }
     public IReadOnlyList<string>? Features { get; init; }
     public string Version { get; set; } = "";
@@ -245,6 +252,9 @@ public sealed record JoinRequest
 
     /// <summary>The machine can run a member of the store, as managers do.</summary>
     public bool HasEtcd { get; init; }
+
+    /// <inheritdoc cref="JoinClusterRequest.Witness"/>
+    public bool Witness { get; init; }
 }
 
 public sealed record JoinResponse
@@ -284,6 +294,10 @@ public sealed record JoinClusterRequest
     public required string Host { get; init; }
     public IPAddress? Address { get; init; }
     public string? NodeName { get; init; }
+
+    /// <summary>Join as a manager that only votes; needs a manager token.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Witness { get; init; }
 }
 
 /// <summary>A further join token, which ends by itself.</summary>

@@ -14,6 +14,10 @@ public sealed record VipPeer
     public double SecondsAgo { get; init; }
 }
 
+/// <summary>Nodes of which the loss of any single one would drop a floating VIP.</summary>
+/// <param name="Message">Names the nodes and gives the reason.</param>
+public sealed record VipRisk(IReadOnlyList<string> Nodes, string Message, string Remedy);
+
 /// <summary>What <c>overlaynet vip explain</c> shows of one VIP on one node.</summary>
 public sealed record VipExplanation
 {
@@ -36,6 +40,9 @@ public sealed record VipExplanation
 
     /// <summary>The holder as the registry has it.</summary>
     public string? Holder { get; init; }
+
+    /// <summary>Null: the daemon is of an earlier release.</summary>
+    public VipOwnership? Ownership { get; init; }
     public long Incarnation { get; init; }
     public long Epoch { get; init; }
 
@@ -55,6 +62,14 @@ public sealed record VipExplanation
     public StoreLoss StoreLoss { get; init; }
     public string? SyncGroup { get; init; }
     public string? Service { get; init; }
+
+    /// <summary>As <c>--node-interface</c> takes them; <see cref="Interface"/> is this node's.</summary>
+    public IReadOnlyList<string> NodeInterfaces { get; set; } = [];
+    public bool EqualPriorities { get; init; }
+    public string? OnTakeover { get; init; }
+
+    /// <summary>Single points of failure; each is also one of <see cref="Remarks"/>.</summary>
+    public IReadOnlyList<VipRisk> Risks { get; set; } = [];
     public IReadOnlyList<VipPeer> Peers { get; set; } = [];
 
     /// <summary>What an operator must mend or know, newest last.</summary>

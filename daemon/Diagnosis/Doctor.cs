@@ -83,7 +83,7 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
     }
 
     private IEnumerable<Finding> Features() => agent.Features
-        .Where(feature => feature is { Required: true, Present: false })
+        .Where(feature => feature is { Required: true, Present: false } && !agent.IsWitness)
         .Select(feature => new Finding
         {
             Severity = "error",
@@ -185,7 +185,7 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
         var mtu = HostFacts.MtuOf(socket, agent.Membership.Address);
         foreach (var network in agent.Follower.Current.Networks.Values.Where(
-            network => network.Mtu > OverlayMtu.Of(agent.Membership.Address, mtu, network.Encrypted)))
+            network => !agent.IsWitness && network.Mtu > OverlayMtu.Of(agent.Membership.Address, mtu, network.Encrypted)))
         {
             yield return new Finding
             {

@@ -11,13 +11,13 @@ namespace OverlayNet.Daemon.Diagnosis;
 internal static class FirewallNeeds
 {
     /// <param name="address">The node's cluster address; null: it is not known before the node has joined.</param>
-    public static FirewallReport Of(DaemonOptions options, IPAddress? address, Snapshot? snapshot) => new()
+    public static FirewallReport Of(DaemonOptions options, IPAddress? address, Snapshot? snapshot, bool isWitness) => new()
     {
         ClusterInterface = address is null ? null : OnlyLink(address, snapshot?.Nodes.Values ?? []),
-        Ports =
+        Ports = isWitness ? [ApiPort(options, snapshot), .. EtcdPorts(options)] :
         [
             new("udp", options.VxlanPort, "VXLAN", ClusterOnly: true),
-            new("tcp", options.ApiPort, "API", ClusterOnly: snapshot?.Peers.IsEmpty != false),
+            ApiPort(options, snapshot),
             new("tcp", DaemonOptions.HoldAllPort(options.ApiPort), "floating VIP leases", ClusterOnly: true),
             .. EtcdPorts(options),
             new("udp", options.TunnelPort, "WireGuard", ClusterOnly: false),
@@ -25,6 +25,9 @@ internal static class FirewallNeeds
         ],
         ResolverAddresses = [.. options.ResolverAddresses.Select(resolver => resolver.ToString())],
     };
+
+    private static FirewallPort ApiPort(DaemonOptions options, Snapshot? snapshot) =>
+        new("tcp", options.ApiPort, "API", ClusterOnly: snapshot?.Peers.IsEmpty != false);
 
     private static FirewallPort[] EtcdPorts(DaemonOptions options) => options.Store.Count > 0
         ? []

@@ -17,6 +17,8 @@ internal static class VipExplainer
     // Longer than any hand-over takes.
     private const double NobodyAfterSeconds = 6;
 
+    private static readonly TimeSpan ManagerSilence = TimeSpan.FromSeconds(5);
+
     /// <param name="reference">Name or id; null: all.</param>
     /// <exception cref="RegistryException">There is no such VIP.</exception>
     public static List<VipExplanation> Explain(NodeAgent agent, string? reference)
@@ -25,7 +27,7 @@ internal static class VipExplainer
         IEnumerable<FloatingVip> vips = reference is null
             ? snapshot.Vips.Values.OrderBy(vip => vip.Name, StringComparer.Ordinal)
             : [Resolve.Vip(snapshot, reference)];
-        return [.. vips.Select(vip => Explain(agent, snapshot, vip))];
+        return [.. vips.Select(vip => WithClusterView(Explain(agent, snapshot, vip), agent, snapshot, vip))];
     }
 
     /// <summary>One line of <c>overlaynet status</c>.</summary>
@@ -45,6 +47,23 @@ internal static class VipExplainer
         };
     }
 
+    /// <summary>Adds what concerns other nodes, which <c>status</c> does not need.</summary>
+    private static VipExplanation WithClusterView(VipExplanation explanation, NodeAgent agent, Snapshot snapshot, FloatingVip vip)
+    {
+        var ownership = VipOwnershipView.Of(snapshot, vip, agent.Membership.NodeId, OwnVipReports.Of(agent.FloatingVips, vip),
+            explanation.Holder, !agent.Follower.Stale && agent.Follower.SinceContact < ManagerSilence);
+        var risks = VipRisks.Of(snapshot, vip);
+        var remarks = risks.ConvertAll(risk => $"{risk.Message}; {risk.Remedy}");
+        return explanation with
+        {
+            Ownership = ownership,
+            Holder = explanation.Holder ?? (ownership.Holders is [var first, ..] ? first : null),
+            Risks = risks,
+            Remarks = [.. remarks, .. explanation.Remarks],
+            Alarms = [.. remarks, .. explanation.Alarms],
+        };
+    }
+
     private static VipExplanation Explain(NodeAgent agent, Snapshot snapshot, FloatingVip vip)
     {
         var runner = agent.FloatingVips;
@@ -52,7 +71,7 @@ internal static class VipExplainer
         var node = snapshot.Nodes.GetValueOrDefault(agent.Membership.NodeId);
         var holder = snapshot.VipHolders.GetValueOrDefault(set);
         var seen = runner.Seen(set);
-        List<string> remarks = [.. Standing(snapshot, vip)];
+        List<string> remarks = [.. Standing(vip)];
         if (agent.Follower.Stale && vip.Mode == FloatingVipMode.Fenced)
             remarks.Add("the managers have no majority, so the holder shown is the last known one; its lease cannot be renewed");
         var explanation = new VipExplanation
@@ -61,11 +80,15 @@ internal static class VipExplainer
             Id = vip.Id,
             Addresses = vip.AllAddresses,
             Vrid = vip.Vrid,
-            Interface = vip.Interface,
+            Interface = node is null ? vip.Interface : vip.InterfaceOn(node),
+            NodeInterfaces = [.. FloatingVipRules.InterfaceSpecs(snapshot, vip)],
+            EqualPriorities = vip.EqualPriorities,
+            OnTakeover = vip.OnTakeover,
             Mode = vip.Mode,
             Node = agent.Membership.NodeName,
             State = "absent",
-            Reason = node is null || FloatingVipRules.PriorityOf(vip, node) == 0
+            Reason = node is { Witness: true } ? "this node is a witness, which holds no floating VIPs"
+                : node is null || FloatingVipRules.PriorityOf(vip, node) == 0
                 ? "this node is not a candidate for the floating VIP: it has no priority or lacks the required labels"
                 : "the floating VIP is starting on this node",
             Holder = holder?.NodeId is { } id ? snapshot.Nodes.GetValueOrDefault(id)?.Name ?? id : null,
@@ -93,12 +116,13 @@ internal static class VipExplainer
             Alarms = [.. explanation.Alarms, .. instance.Alarms],
         };
         explanation = instance.Fenced is { } fenced ? OfFence(explanation, fenced, now) : OfRouter(explanation, instance.Routers()[0], now);
-        return explanation with { Failure = FailureOf(explanation, instance) };
+        return explanation with { Failure = FailureOf(explanation, instance, vip) };
     }
 
-    private static string? FailureOf(VipExplanation explanation, FloatingVipInstance instance) =>
+    private static string? FailureOf(VipExplanation explanation, FloatingVipInstance instance, FloatingVip vip) =>
         instance.CurrentRivals is [var rival, ..]
             ? $"{rival} also advertises this floating VIP, so two hosts may answer for it: find that host, and stop it or change its VRID"
+        : instance.TakeoverFailure(vip.Id) is { } reason ? new VipTakeoverFailure(explanation.Node, reason).ToString()
         : explanation.Holder is null && explanation.SecondsInState > NobodyAfterSeconds
             ? "no node holds this floating VIP; this node does not take it because: " +
                 (explanation.Priority == 0 ? explanation.PriorityReason
@@ -152,22 +176,17 @@ internal static class VipExplainer
     }
 
     private static string? NodeAt(Snapshot snapshot, VipHolder? holder, IPAddress source) =>
-        snapshot.Nodes.Values.FirstOrDefault(node => node.Address.Equals(source))?.Name
+        snapshot.Nodes.Values.FirstOrDefault(node => node.AdvertisesFrom(source))?.Name
         ?? (holder?.NodeId is { } id && holder.Sources.Contains(source) ? snapshot.Nodes.GetValueOrDefault(id)?.Name : null);
 
     // What the configuration itself costs, said where an operator looks.
-    private static IEnumerable<string> Standing(Snapshot snapshot, FloatingVip vip)
+    private static IEnumerable<string> Standing(FloatingVip vip)
     {
         if (vip.Mode == FloatingVipMode.Vrrp)
         {
             yield return "plain VRRP mode: a network partition or a frozen node can leave two nodes holding the floating VIP (split brain)";
             yield break;
         }
-        if (snapshot.Nodes.Values.Count(node => node.Role == NodeRole.Manager) == 1)
-            yield return "the only manager is a single point of failure: while it is unreachable, " +
-                (vip.StoreLoss == StoreLoss.Release
-                    ? "the floating VIP goes down when its lease expires"
-                    : $"the floating VIP follows its --store-loss policy, {(vip.StoreLoss == StoreLoss.HoldAll ? "hold-all" : "vrrp")}");
         if (vip.StoreLoss == StoreLoss.Vrrp)
             yield return "while the managers are unreachable, the floating VIP falls back to plain VRRP, and two nodes may hold it";
         if (vip is { Profile: FenceProfile.Fast, StoreLoss: StoreLoss.Release })

@@ -76,7 +76,7 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
 
     /// <summary>The first manager that is heard does it. Two at once do no harm.</summary>
     private bool IsThisManagersTurn() => !registry.IsStale && !registry.Current.Nodes.Values.Any(node =>
-        node.Role == NodeRole.Manager && string.CompareOrdinal(node.Id, nodeId) < 0
+        node.Role == NodeRole.Manager && WitnessRules.DutyOrder.Compare(node, registry.Current.Nodes.GetValueOrDefault(nodeId)) < 0
             && registry.Heartbeats.SinceHeard(node.Id) < ManagerSilent);
 
     private async Task AskAsync(Peer peer, CancellationToken stop)

@@ -12,7 +12,7 @@ internal static class ExternalProbers
 
     /// <summary>The same nodes as long as they are ready, and others for each backend, so that the work is spread.</summary>
     public static IEnumerable<Node> Of(Snapshot snapshot, Backend server) =>
-        snapshot.Nodes.Values.Where(node => node.State == NodeState.Ready)
+        snapshot.DataNodes.Where(node => node.State == NodeState.Ready)
             .OrderBy(node => CheckSchedule.First($"{server.Id}/{node.Id}", TimeSpan.FromDays(1))).ThenBy(node => node.Id,
                 StringComparer.Ordinal).Take(Count);
 

@@ -64,6 +64,10 @@ internal sealed partial class Member : IAsyncDisposable
             _identity);
         Agent.Follower.Twin = () => Registry?.Current;
         Agent.Trust = () => new NodeTrust(TrustInEffect, _identity.Current.Issuer);
+        Agent.StoreState = () => _manager is not { } manager ? null
+            : manager.Registry is null ? ManagerStores.Closed
+            : manager.Store.IsExternal ? ManagerStores.External
+            : null;
         Agent.Heartbeat.Answered += answer =>
         {
             var before = Interlocked.Exchange(ref _told, answer);

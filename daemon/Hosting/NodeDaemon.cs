@@ -108,7 +108,8 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     public DoctorReport Doctor() =>
         new Doctor(RequireAgent(), options, time, _member?.Docker, _dockerPluginError, _member?.Podman, ListenerFailures).Examine();
 
-    public FirewallReport Firewall() => FirewallNeeds.Of(options, _member?.Agent.Membership.Address ?? options.NodeAddress, Known);
+    public FirewallReport Firewall() =>
+        FirewallNeeds.Of(options, _member?.Agent.Membership.Address ?? options.NodeAddress, Known, _member?.Agent.IsWitness == true);
 
     public async Task InitAsync(InitRequest request, CancellationToken cancellation)
     {
@@ -173,6 +174,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
                 Address = request.Address ?? options.NodeAddress,
                 ApiPort = options.ApiPort,
                 Dc = options.Dc,
+                Witness = request.Witness,
             }, cancellation);
             await StartMemberAsync(identity, null);
             if (_member?.Manager is { } manager)

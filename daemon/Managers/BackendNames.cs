@@ -83,11 +83,11 @@ internal sealed class BackendNames(ClusterRegistry registry, string nodeId, Func
         return IsTurn(snapshot) ? [.. hosts.Where(host => !_dueAt.TryGetValue(host, out var due) || due <= now)] : [];
     }
 
-    /// <summary>One manager asks for all: the first by id that is heard.</summary>
+    /// <summary>One manager asks for all: the first by id that is heard. A witness may see other DNS servers, so it is last.</summary>
     private bool IsTurn(Snapshot snapshot) => snapshot.Nodes.Values
         .Where(node => node.Role == NodeRole.Manager
             && (node.Id == nodeId || (registry.Heartbeats.SinceHeard(node.Id) is { } silence && silence < SilentAfter)))
-        .MinBy(node => node.Id, StringComparer.Ordinal)?.Id == nodeId;
+        .Order(WitnessRules.DutyOrder).FirstOrDefault()?.Id == nodeId;
 
     /// <returns>In an order that does not depend on the answer's.</returns>
     private async Task<(IReadOnlyList<IPAddress> Addresses, TimeSpan Ttl, string? Problem)> ResolveAsync(string host)

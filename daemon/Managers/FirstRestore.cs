@@ -43,7 +43,7 @@ internal static class FirstRestore
         foreach (var file in Directory.EnumerateFiles(options.State, ManagerStore.DatabaseFile + "*"))
             File.Delete(file);
         var restored = await CreateAsync(store, identity,
-            ManagerStore.WithWaiting(backup.Content, before.Nodes.Keys.Append(node.Id).Distinct()), cancel);
+            ManagerStore.WithWaiting(backup.Content, before.DataNodes.Select(one => one.Id).Append(node.Id).Distinct()), cancel);
         var secrets = new ClusterSecrets(restored, time);
         using var authority = await secrets.AuthorityAsync(cancel);
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);

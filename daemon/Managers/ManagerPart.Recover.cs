@@ -85,7 +85,7 @@ internal sealed partial class ManagerPart
         var kept = Keep("before-recover", backup);
         Step($"saved a backup of the current cluster state to {kept}");
         var lost = others.Where(n => request.Destroyed.Contains(n.Name)).Select(n => n.Id).ToHashSet();
-        var waiting = snapshot.Nodes.Keys.Where(id => !lost.Contains(id)).ToList();
+        var waiting = snapshot.DataNodes.Select(node => node.Id).Where(id => !lost.Contains(id)).ToList();
         var identity = new StoreIdentity(backup.Header.ClusterId,
             StoreIdentity.Next(Math.Max(backup.Header.Incarnation, snapshot.Incarnation), _time.GetUtcNow()));
         return await ReplaceRegistryAsync(identity, backup.Content, waiting, kept, steps, Step, cancel);
@@ -133,7 +133,8 @@ internal sealed partial class ManagerPart
         var known = Math.Max(backup.Header.Incarnation, Math.Max(Snapshot.Incarnation, Store.Switch?.Identity.Incarnation ?? 0));
         var identity = new StoreIdentity(backup.Header.ClusterId, StoreIdentity.Next(known, _time.GetUtcNow()));
         var self = Snapshot.Nodes.GetValueOrDefault(NodeId);
-        var report = await ReplaceRegistryAsync(identity, backup.Content, nodes.Keys.Append(NodeId).Distinct(), kept, steps, Step, cancel);
+        var waiting = restored.DataNodes.Select(node => node.Id).Append(NodeId).Distinct();
+        var report = await ReplaceRegistryAsync(identity, backup.Content, waiting, kept, steps, Step, cancel);
         if (self is not null && !nodes.ContainsKey(NodeId))
         {
             await Registry!.Nodes.RegisterAsync(self, "restore", cancel);

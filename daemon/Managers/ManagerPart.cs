@@ -274,7 +274,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
                 HealthViews = desk,
                 PeerRoutes = () => _agent.PeerProber.Ways,
                 Flows = _agent.Plane.ReadFlows,
-                PortHolder = ports => HostSockets.HolderOnThisHost(ports, NodeResolver.Reserved(_options.ResolverAddresses)),
+                PortHolder = ports => _agent.IsWitness ? null
+                    : HostSockets.HolderOnThisHost(ports, NodeResolver.Reserved(_options.ResolverAddresses)),
                 Time = _time,
                 Logger = logger,
             });

@@ -29,7 +29,7 @@ public static class IngressNodes
     private static readonly byte[] Prefix6 = ObjectNames.IngressNodes6.BaseAddress.GetAddressBytes();
 
     public static bool IsOne(Snapshot snapshot, string nodeId) =>
-        snapshot.Nodes.TryGetValue(nodeId, out var node) && node.Features.Contains(Feature);
+        snapshot.Nodes.TryGetValue(nodeId, out var node) && IsOne(node);
 
     /// <summary>By the node's id.</summary>
     public static IReadOnlyDictionary<string, IngressNode> Of(Snapshot snapshot)
@@ -42,11 +42,13 @@ public static class IngressNodes
             var number = BinaryPrimitives.ReadUInt32BigEndian(SHA256.HashData(Encoding.UTF8.GetBytes(node.Id))) & Last;
             while (!taken.Add(number))
                 number = (number + 1) & Last;
-            if (node.Features.Contains(Feature))
+            if (IsOne(node))
                 nodes[node.Id] = At(number);
         }
         return nodes;
     }
+
+    private static bool IsOne(Node node) => !node.Witness && node.Features.Contains(Feature);
 
     private static IngressNode At(uint number)
     {

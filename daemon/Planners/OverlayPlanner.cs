@@ -63,7 +63,7 @@ public static class OverlayPlanner
         && Equals(was.Address4, now.Address4) && Equals(was.Address6, now.Address6) && was.Served().SequenceEqual(now.Served());
 
     private static ClusterMembers MembersOf(Snapshot snapshot, NodeFacts node) =>
-        new(snapshot.Nodes.Values.Where(other => other.Id != node.NodeId).Select(other => other.Address).ToHashSet(),
+        new(snapshot.DataNodes.Where(other => other.Id != node.NodeId).Select(other => other.Address).ToHashSet(),
             !snapshot.Peers.IsEmpty);
 
     private static OverlayConfig Plan(Snapshot snapshot, NodeFacts node, TunnelConfig? tunnel, Func<Network, OverlayNetwork> plan) => new()

@@ -21,6 +21,7 @@ public sealed record JoinDetails
     public int ApiPort { get; init; } = HostPort.DefaultPort;
     public int UnderlayMtu { get; init; } = 1500;
     public string? Dc { get; init; }
+    public bool Witness { get; init; }
 }
 
 /// <summary>The joining node's side of a join.</summary>
@@ -49,7 +50,8 @@ public static class JoinClient
         timeout.CancelAfter(Patience);
         try
         {
-            using var authority = await ShakeAsync(() => FetchAuthorityAsync(manager, parsed, timeout.Token), timeout.Token);
+            using var authority = await ShakeAsync(
+                () => FetchAuthorityAsync(manager, parsed, details.Witness, timeout.Token), timeout.Token);
             using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
             var address = details.Address ?? await AddressTowardsAsync(manager, timeout.Token);
             var request = new JoinRequest
@@ -62,6 +64,7 @@ public static class JoinClient
                 Dc = details.Dc,
                 Csr = NodeKeys.CreateRequest(key, details.NodeName),
                 HasEtcd = Tool.Etcd.IsInstalled,
+                Witness = details.Witness,
             };
             var answer = await ShakeAsync(() => PostAsync(manager, authority, request, timeout.Token), timeout.Token);
             Check(answer, key);
@@ -125,7 +128,8 @@ public static class JoinClient
         }
     }
 
-    private static async Task<X509Certificate2> FetchAuthorityAsync(HostPort manager, JoinToken token, CancellationToken cancel)
+    private static async Task<X509Certificate2> FetchAuthorityAsync(
+        HostPort manager, JoinToken token, bool asWitness, CancellationToken cancel)
     {
         using var http = new HttpClient(Patient(ClusterTls.CreateUnverifiedHandler()));
         using var response = await http.GetAsync(new Uri(manager.ToUri(), "/v1/ca"), cancel);
@@ -136,7 +140,11 @@ public static class JoinClient
             if (TrustBundle.Parse(pem).FirstOrDefault(
                 ca => CryptographicOperations.FixedTimeEquals(ca.GetCertHash(HashAlgorithmName.SHA256),
                     token.Fingerprint)) is { } authority)
-                return authority;
+                return !asWitness || response.Headers.Contains(Protocol.WitnessHeader)
+                    ? authority
+                    : throw Refuse.Conflict("node-too-old", "host", manager.ToString(),
+                        "the manager runs an earlier release, which would add this host as an ordinary manager",
+                        "upgrade every node first, or leave --witness out");
         }
         catch (CryptographicException)
         {

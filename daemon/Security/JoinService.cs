@@ -27,6 +27,8 @@ public sealed partial class JoinService(
         var verdict = await secrets.JudgeAsync(request.Token, cancel);
         if (verdict.Role is not { } role)
             throw Refused(request, from, verdict.Problem);
+        if (request.Witness)
+            WitnessRules.CheckJoin(registry.Current, role, hasOwnStore: needsEtcd);
         if (role == NodeRole.Manager && !acceptManagers)
             throw Refuse.Conflict("one-manager", "token", "manager",
                 "cannot add another manager: etcd is not installed on the existing manager",
@@ -42,6 +44,7 @@ public sealed partial class JoinService(
             Name = request.NodeName,
             Dc = request.Dc ?? registry.Dc,
             Role = role,
+            Witness = request.Witness,
             Address = request.Address,
             ApiPort = request.ApiPort,
             UnderlayMtu = request.UnderlayMtu,

@@ -40,6 +40,7 @@ internal static class EndpointPlans
         isNew = false;
         if (!draft.Snapshot.Nodes.TryGetValue(template.NodeId, out var node))
             throw Refuse.NodeUnknown(template.NodeId);
+        WitnessRules.RefuseContainers(node);
         var network = Resolve.Network(draft.Snapshot, networkReference);
         if (draft.Snapshot.Endpoints.TryGetValue(template.Id, out var existing))
         {
@@ -93,6 +94,7 @@ internal static class EndpointPlans
     public static Endpoint Commit(Draft draft, Endpoint endpoint)
     {
         var node = draft.Snapshot.Nodes.GetValueOrDefault(endpoint.NodeId) ?? throw Refuse.NodeUnknown(endpoint.NodeId);
+        WitnessRules.RefuseContainers(node);
         var network = draft.Snapshot.Networks.GetValueOrDefault(endpoint.NetworkId)
             ?? throw Refuse.Conflict("network-gone", "network", endpoint.NetworkId, "the network no longer exists in the cluster",
                 "start the container on another network");

@@ -103,7 +103,7 @@ public sealed class NetworkRegistry(RegistryCore core)
                 SubnetAllocation.CheckOverlap(draft.Snapshot, subnet.Value, wanted.AllowOverlap);
         }
         if (wanted.Encrypted)
-            EncryptionRules.RequireTunnels(draft.Snapshot.Nodes.Values, "encrypted", "true", wanted.Subnet6 is not null);
+            EncryptionRules.RequireTunnels(draft.Snapshot.DataNodes, "encrypted", "true", wanted.Subnet6 is not null);
         CheckMtu(draft.Snapshot, wanted.Mtu, wanted.Encrypted);
         NetworkOptions.Set.CheckRanges(wanted);
         var vni = ChooseVni(draft, wanted.Vni == 0 ? null : wanted.Vni);
@@ -173,7 +173,7 @@ public sealed class NetworkRegistry(RegistryCore core)
 
     private static void CheckMtu(Snapshot snapshot, int mtu, bool encrypted)
     {
-        foreach (var node in snapshot.Nodes.Values)
+        foreach (var node in snapshot.DataNodes)
         {
             var most = OverlayMtu.Of(node.Address, node.UnderlayMtu, encrypted);
             if (mtu > most)
@@ -186,7 +186,7 @@ public sealed class NetworkRegistry(RegistryCore core)
 
     private static void CheckEncryption(Draft draft, Network network)
     {
-        var (nodes, value) = (draft.Snapshot.Nodes.Values, network.Encrypted ? "true" : "false");
+        var (nodes, value) = (draft.Snapshot.DataNodes, network.Encrypted ? "true" : "false");
         if (network.Encrypted)
             EncryptionRules.RequireTunnels(nodes, "encrypted", value, network.Subnet6 is not null);
         CheckMtu(draft.Snapshot, network.Mtu, network.Encrypted);

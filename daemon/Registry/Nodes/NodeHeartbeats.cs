@@ -7,6 +7,8 @@ namespace OverlayNet.Daemon.Registry;
 /// <summary>Takes the nodes' heartbeats, and records when they stop.</summary>
 public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liveness)
 {
+    private readonly NodeReports _reports = new(core, liveness);
+
     /// <summary>Takes a heartbeat; the registry is written to only when it changes something that others have to know.</summary>
     /// <param name="from">Where it came from, for people.</param>
     /// <exception cref="RegistryException">410 <c>node-unknown</c>: not (or no longer) a member; 409: another daemon speaks for the
@@ -15,6 +17,8 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
     {
         if (!core.Current.Nodes.TryGetValue(heartbeat.NodeId, out var node))
             throw Refuse.NodeUnknown(heartbeat.NodeId);
+        if (node.Witness)
+            heartbeat = WitnessRules.WithoutDataPlane(heartbeat);
         var isNext = Judge(node, heartbeat, from) == SessionVerdict.Next;
         // Nobody is to be taken for the node before that is written down, which needs a majority.
         if (isNext && core.Replica.IsStale)
@@ -23,7 +27,10 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
             liveness.Heard(heartbeat);
         string? problem = null;
         if (!isNext && ReferenceEquals(WithNews(node, heartbeat, isNext), node) && !NodeIdentityClaims.IsElsewhere(node, heartbeat))
+        {
+            await _reports.TakeAsync(heartbeat, cancel);
             return Answer(node, heartbeat, core.Current.Revision);
+        }
         var written = await core.WriteAsync(
             draft =>
             {
@@ -49,6 +56,7 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
             core.Record(Kinds.Node, "ready", node.Name, node.Name, written.Revision);
         }
         WarnOfRoutes(written.Value, node);
+        await _reports.TakeAsync(heartbeat, cancel);
         return Answer(written.Value, heartbeat, written.Revision) with { Problem = problem };
     }
 
@@ -137,6 +145,7 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
                 Name = node.Name,
                 State = node.State,
                 Role = node.Role,
+                Witness = node.Witness,
                 Address = node.Address,
                 AppliedRevision = applied,
                 Lag = Math.Max(0, current.Revision - applied),
@@ -207,6 +216,7 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
             }
             foreach (var (node, silence) in liveness.Silent(core.Current.Nodes.Values.Where(n => n.State == NodeState.Ready)))
                 await MarkUnmanagedAsync(node, silence, stop);
+            await _reports.ExpireAsync(stop);
         }
     }
 

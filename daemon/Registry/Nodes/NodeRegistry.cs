@@ -22,10 +22,15 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
     {
         var id = Resolve.Node(core.Current, reference).Id;
         var written = await core.WriteAsync(
-            draft => Change(draft, id, reference, node => node with
+            draft => Change(draft, id, reference, node =>
             {
-                Availability = request.Availability ?? node.Availability,
-                Labels = request.Labels is null ? node.Labels : Names.UserLabels(request.Labels),
+                if (request.Labels?.GetValueOrDefault(Peer.GatewayLabel) == "true")
+                    WitnessRules.RefuseWitness(node, "forwards no traffic to peer clusters", $"set {Peer.GatewayLabel} on another node");
+                return node with
+                {
+                    Availability = request.Availability ?? node.Availability,
+                    Labels = request.Labels is null ? node.Labels : Names.UserLabels(request.Labels),
+                };
             }), cancel);
         core.Record(Kinds.Node, "update", written.Value.Name, by, written.Revision, $"{written.Value.Availability}".ToLowerInvariant());
         return written;
@@ -43,6 +48,8 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
                 changes = before.Role != role;
                 if (!changes)
                     return before;
+                WitnessRules.RefuseWitness(before, "cannot be a worker",
+                    $"remove it with 'overlaynet leave' on {before.Name}; it can then join again with a worker token");
                 if (role == NodeRole.Worker && draft.Snapshot.Nodes.Values.Count(n => n.Role == NodeRole.Manager) == 1)
                     throw Refuse.Conflict("last-manager", "node", before.Name, "this node is the only manager",
                         "promote another node first: overlaynet node promote NODE");
@@ -65,6 +72,7 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
         var written = await core.WriteAsync(
             draft => Change(draft, id, reference, node =>
             {
+                WitnessRules.RefuseWitness(node, "has no WireGuard tunnel", "name another node, or use --all");
                 EncryptionRules.RequireTunnels([node], "node", node.Name);
                 return node with { RetiredKey = node.Tunnel!.Active.PublicKey };
             }), cancel);
@@ -113,6 +121,7 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
     {
         if (draft.Snapshot.Nodes.TryGetValue(node.Id, out var before))
         {
+            WitnessRules.CheckRejoin(before, node);
             var after = node with { Availability = before.Availability, Labels = before.Labels };
             if (after.Name != before.Name)
                 NodeIdentityClaims.Rename(draft, before, after);

@@ -91,6 +91,12 @@ internal static class NewCapabilities
                 .Select(service => $"service {service.Name}").Order(StringComparer.Ordinal),
             Stores = ["Service.allAddresses"],
         },
+        new("Witnesses (join --witness)", "run 'overlaynet leave' on the witness")
+        {
+            UsedBy = snapshot => snapshot.Nodes.Values.Where(node => node.Witness).Select(node => $"node {node.Name}")
+                .Order(StringComparer.Ordinal),
+            Stores = ["Node.witness"],
+        },
         new("Encrypted networks", "overlaynet network update --encrypted=false NETWORK")
         {
             UsedBy = snapshot => snapshot.Networks.Values.Where(network => network.Encrypted)
@@ -108,7 +114,7 @@ internal static class NewCapabilities
     public static IReadOnlyList<string> Harmless { get; } =
         ["Endpoint.missingIpVersions", "Endpoint.restartName", "Node.hostNetworks", "Node.nameServers", "Node.vrrpSources",
             "Node.retiredKey", "Node.session", "Node.tunnel", "Network.vniGiven", "Service.formerlyPublished", "Service.publishMode",
-            .. NewVipSetting.Harmless];
+            "Node.store", "Node.vipReports", .. NewVipSetting.Harmless];
 
     /// <summary>What is in use of <paramref name="capabilities"/>.</summary>
     public static DowngradeReport Obstacles(IEnumerable<NewCapability> capabilities, Snapshot snapshot) => new()

@@ -23,7 +23,7 @@ internal static class PeeringRules
                 $"choose another name, or run 'overlaynet peer rm {name}' first");
         Limits.Check("peers", snapshot.Peers.Count + 1, Slots, "peers");
         Limits.Check("nodes", snapshot.Nodes.Count, MostNodes, "nodes in a cluster with peers");
-        EncryptionRules.RequireTunnels(snapshot.Nodes.Values, "peer", name, withIp6: true);
+        EncryptionRules.RequireTunnels(snapshot.DataNodes, "peer", name, withIp6: true);
     }
 
     public static Peer Named(Snapshot snapshot, string name) => snapshot.PeerNamed(name) ?? throw Refuse.NotFound(Kinds.Peer, name);

@@ -63,6 +63,9 @@ public sealed partial class Snapshot
 
     public ImmutableDictionary<string, Node> Nodes => All(Kinds.Node);
 
+    /// <summary>The nodes that carry traffic: all but witnesses.</summary>
+    public IEnumerable<Node> DataNodes => Nodes.Values.Where(node => !node.Witness);
+
     public ImmutableDictionary<string, Network> Networks => All(Kinds.Network);
 
     public ImmutableDictionary<string, Service> Services => All(Kinds.Service);

@@ -32,7 +32,7 @@ internal sealed class NetworkUsers(
 
     /// <returns>Why the network has to stay; null: no container uses it.</returns>
     public async Task<string?> InUseAsync(Network network, CancellationToken cancellation) =>
-        (await Task.WhenAll(agent.Follower.Current.Nodes.Values.Select(node => InUseOnAsync(node, network, cancellation))))
+        (await Task.WhenAll(agent.Follower.Current.DataNodes.Select(node => InUseOnAsync(node, network, cancellation))))
             .FirstOrDefault(reason => reason is not null);
 
     private async Task<string?> InUseOnAsync(Node node, Network network, CancellationToken cancellation)

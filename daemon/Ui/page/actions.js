@@ -50,4 +50,5 @@ export const moveAction = ({ name }, holder) =>
   action('Move', name,
     'The floating VIP will move to the selected node and stay there regardless of priorities. Open connections are closed.',
     node => ['vip', 'move', name, node],
-    () => choice('Target node', 'value', cluster.snapshot.nodes.filter(node => node.name !== holder).map(node => [node.name, node.name])));
+    () => choice('Target node', 'value',
+      cluster.snapshot.nodes.filter(node => node.name !== holder && !node.witness).map(node => [node.name, node.name])));

@@ -51,7 +51,8 @@ export function overview() {
     h('h2', {}, 'Nodes'),
     table('Nodes', faultsFirst(snapshot.nodes, node => node.state !== 'ready'), {
       Name: node => link('nodes', node), State: node => badge(node.state), Availability: node => badge(node.availability),
-      Role: node => node.role, Address: addresses, Version: node => node.version, Labels: labels, Actions: nodeAction,
+      Role: node => node.witness ? 'witness' : node.role, Address: addresses, Version: node => node.version, Labels: labels,
+      Actions: node => !node.witness && nodeAction(node),
     }),
   ];
 }
@@ -109,11 +110,14 @@ export function service(one) {
 
 export function vips() {
   const here = vip => cluster.explained.find(({ id }) => id === vip.id) ?? {};
+  const holders = vip => here(vip).ownership?.holders;
   return [
     h('h1', {}, 'Floating VIPs'),
     table('Floating VIPs', cluster.snapshot.vips, {
       Name: vip => vip.name, Addresses: addresses, Mode: vip => vip.mode,
-      Holder: vip => here(vip).holder ? badge(here(vip).holder, 'good') : here(vip).mode === 'fenced' ? badge('none') : null,
+      Holder: vip => holders(vip)?.length > 0 ? badge(holders(vip).join(', '), holders(vip).length > 1 ? 'bad' : 'good')
+        : holders(vip) ? badge('none') : null,
+      Takeover: vip => long(list(here(vip).ownership?.takeoverFailures.map(({ node, reason }) => `failing on ${node}: ${reason}`))),
       Epoch: vip => here(vip).epoch,
       'Lease expires in': vip => here(vip).leaseLeftMs && `${(here(vip).leaseLeftMs / 1000).toFixed(1)} s`,
       [`State on ${cluster.status.nodeName}`]: vip => long(list(here(vip).state, here(vip).reason, here(vip).alarms)),

@@ -33,20 +33,26 @@ public sealed partial class FaultWorld : IDisposable
     }
 
     public FaultWorld(int managers, string profile, params string[] more)
+        : this(Cluster.Start(3), managers, ["--no-preempt", "--advert", "100", "--profile", profile, .. more])
     {
-        (_cluster, _managers) = (Cluster.Start(3), managers);
+    }
+
+    /// <param name="cluster">Three nodes; disposed with this.</param>
+    /// <param name="managers">So many of the first nodes are promoted, unless they are managers already.</param>
+    /// <param name="options">Of <c>vip create</c>, beside addresses and priorities.</param>
+    public FaultWorld(Cluster cluster, int managers, string[] options)
+    {
+        (_cluster, _managers) = (cluster, managers);
         try
         {
             foreach (var node in _cluster.Nodes.Take(managers).Skip(1))
-            {
                 Manager.Cli("node", "promote", node.Name);
-                ManagersCluster.UntilVoters(Manager, node.Index, 2 * Patience);
-            }
+            if (managers > 1)
+                ManagersCluster.UntilVoters(Manager, managers, 2 * Patience);
             foreach (var node in _cluster.Nodes)
                 Commands.In(node.Netns, "sysctl", "-q", "-w", "net.ipv6.conf.eth0.keep_addr_on_down=1").Succeeded();
             string[] create = ["vip", "create", "--address", $"{Vip4}/24", "--address", $"{Vip6}/64", "--vrid", "51", "--interface", "eth0",
-                "--priority", "node2=150", "--priority", "node3=100", "--no-preempt", "--advert", "100", "--profile", profile, .. more,
-                "front"];
+                "--priority", "node2=150", "--priority", "node3=100", .. options, "front"];
             _cluster.Nodes[0].Cli(create);
             _judge = new UnderlayJudge(_cluster.Lan, _cluster.Outside, IPAddress.Parse(Vip4), IPAddress.Parse("192.0.2.254"),
                 IPAddress.Parse(Vip6), IPAddress.Parse("2001:db8:2::fe"));
@@ -87,11 +93,7 @@ public sealed partial class FaultWorld : IDisposable
         var owner = AwaitOwner($"an owner before {plan}");
         var other = owner == "n2" ? "n3" : "n2";
         var victim = plan.VictimHolds ? owner : other;
-        // From where the last run was judged to: no moment goes unseen.
-        var begin = _judgedUntil;
-        Thread.Sleep(plan.BeforeMs);
-        var undo = new Stack<Action>();
-        try
+        return Run(plan, undo =>
         {
             if (plan.Path != LostPath.None)
                 Lose(plan, victim, undo);
@@ -100,6 +102,20 @@ public sealed partial class FaultWorld : IDisposable
             Harm(plan.Process, victim, leader, undo);
             if (plan.ForcesFailover)
                 Wait.Until($"the other node takes over during {plan}", () => _judge.Owner() == other, Patience, Describe);
+        });
+    }
+
+    /// <summary>Runs a fault of the caller's own, with the plan's times, and judges it.</summary>
+    /// <param name="strike">Pushes what heals the fault.</param>
+    public FaultRun Run(FaultPlan plan, Action<Stack<Action>> strike)
+    {
+        // From where the last run was judged to: no moment goes unseen.
+        var begin = _judgedUntil;
+        Thread.Sleep(plan.BeforeMs);
+        var undo = new Stack<Action>();
+        try
+        {
+            strike(undo);
             Thread.Sleep(plan.HoldMs);
         }
         finally
@@ -236,7 +252,7 @@ public sealed partial class FaultWorld : IDisposable
 
     private void Nft(IEnumerable<string> commands) => Commands.In(_cluster.Lan, "nft", string.Join("; ", commands)).Succeeded();
 
-    private ClusterNode AwaitLeader()
+    public ClusterNode AwaitLeader()
     {
         var name = _managers == 1 ? Manager.Name : null;
         Wait.Until("the managers have a leader", () => (name ??= LeaderName()) is not null, Patience, Describe);
@@ -317,7 +333,7 @@ public sealed partial class FaultWorld : IDisposable
         }
     }
 
-    private static void Freeze(int process, Stack<Action> undo)
+    public static void Freeze(int process, Stack<Action> undo)
     {
         var pid = Cluster.Number(process);
         Commands.Run("kill", "-STOP", pid).Succeeded();

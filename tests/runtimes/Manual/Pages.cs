@@ -134,6 +134,7 @@ internal static class Pages
             [
                 ("apt-get install", "takes the internet; the hosts have the package"),
                 ("join --token TOKEN", "the hosts are a cluster already: docs/install.md"),
+                ("# for the witness", "takes a pair of hosts and a third that has not joined: WitnessTests"),
                 ("restore --name", "takes an empty host: ManagerTests"),
                 ("# the lost managers", "takes an empty host: ManagerTests"),
                 ("etcdctl", "needs an etcd of the reader's own: ExternalStoreTests"),

@@ -79,7 +79,7 @@ internal sealed class CaptureOnNodes(ApiClient api, RegistrySnapshot registry, s
     private List<Node> Nodes(IReadOnlyCollection<string> names)
     {
         if (names.Contains(Every))
-            return [.. registry.Nodes.OrderBy(node => node.Name, StringComparer.Ordinal)];
+            return [.. registry.Nodes.Where(node => !node.Witness).OrderBy(node => node.Name, StringComparer.Ordinal)];
         return [.. names.Select(
             name => registry.Nodes.FirstOrDefault(node => node.Name == name)
                 ?? registry.Nodes.FirstOrDefault(node => node.Id.StartsWith(name, StringComparison.Ordinal))

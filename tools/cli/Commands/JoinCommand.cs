@@ -28,10 +28,15 @@ internal static class JoinCommand
                 "the manager.");
         var name = Inputs.Text("--name",
             "Name of this node (a single DNS label). Default: the node.name setting, or the host name.", "NAME");
-        var command = new CliCommand("join", "Join this host to an existing cluster.", "join --token ONTKN-… 192.0.2.1",
-            "join --token ONTKN-… --address 192.0.2.2 '[2001:db8::1]:7373'")
+        var witness = new Option<bool>("--witness")
         {
-            token, address, name, host,
+            Description = "Join as a manager that only votes, and carries no containers, published ports or floating VIPs. Needs a " +
+                "manager token and etcd. Like any manager, a witness holds the cluster's CA key.",
+        };
+        var command = new CliCommand("join", "Join this host to an existing cluster.", "join --token ONTKN-… 192.0.2.1",
+            "join --token ONTKN-… --address 192.0.2.2 '[2001:db8::1]:7373'", "join --witness --token ONTKN-… 192.0.2.1")
+        {
+            token, address, name, witness, host,
         };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
@@ -41,18 +46,27 @@ internal static class JoinCommand
                 Host = parsed.GetValue(host)!,
                 Address = parsed.GetValue(address) is { } given ? IPAddress.Parse(given) : null,
                 NodeName = parsed.GetValue(name),
+                Witness = parsed.GetValue(witness),
             }, OverlayNetJson.Default.JoinClusterRequest, cancellation);
             var output = parsed.InvocationConfiguration.Output;
-            if (shell.WantsJson(parsed))
-            {
-                Shell.WriteJson(output, body);
-                return;
-            }
             var status = ApiClient.Parse(body, OverlayNetJson.Default.StatusReport);
-            output.WriteLine($"Node {status.NodeName} ({status.NodeId}) joined cluster {status.ClusterId} as " +
-                $"a {Text.Word(status.Role ?? NodeRole.Worker)}.");
+            if (shell.WantsJson(parsed))
+                Shell.WriteJson(output, body);
+            else
+                output.WriteLine($"Node {status.NodeName} ({status.NodeId}) joined cluster {status.ClusterId} as " +
+                    $"a {Text.Role(status.Role ?? NodeRole.Worker, parsed.GetValue(witness))}.");
+            if (parsed.GetValue(witness))
+                WarnOfWitness(parsed.InvocationConfiguration.Error, status);
         });
         return command;
+    }
+
+    private static void WarnOfWitness(TextWriter error, StatusReport status)
+    {
+        error.WriteLine("overlaynet: warning: like any manager, this witness holds the cluster's CA key; protect the host accordingly");
+        if (status.Nodes.Count(node => node.Role == NodeRole.Manager) == 2)
+            error.WriteLine("overlaynet: warning: the cluster now has two managers, and needs both of them\n" +
+                "remedy: make the second host a manager too: overlaynet node promote NODE");
     }
 }
 

@@ -50,8 +50,10 @@ internal static class Objects
 
     /// <summary>Makes a command create an object from a name and declared options.</summary>
     /// <param name="request">A request with only the name.</param>
+    /// <param name="then">Runs after the object's id is printed.</param>
     public static CliCommand Create<T, TRequest>(Shell shell, CliCommand command, string nameHelp, string path, OptionSet<T> options,
-        Func<string, TRequest> request, JsonTypeInfo<TRequest> requestType, JsonTypeInfo<T> type, Func<T, string> id)
+        Func<string, TRequest> request, JsonTypeInfo<TRequest> requestType, JsonTypeInfo<T> type, Func<T, string> id,
+        Func<ParseResult, ApiClient, T, CancellationToken, Task>? then = null)
         where T : class where TRequest : class
     {
         var name = new Argument<string>("NAME") { Description = nameHelp };
@@ -60,14 +62,18 @@ internal static class Objects
         TRequest Read(ParseResult parsed) => flags.Fill(request(parsed.GetValue(name)!), parsed);
         command.Creates = (flags, Read);
         shell.Action(command, async (parsed, api, cancellation) =>
-            shell.WriteId(parsed, await api.PostAsync(path, Read(parsed), requestType, cancellation), type, id));
+        {
+            var body = await api.PostAsync(path, Read(parsed), requestType, cancellation);
+            shell.WriteId(parsed, body, type, id);
+            await (then?.Invoke(parsed, api, ApiClient.Parse(body, type), cancellation) ?? Task.CompletedTask);
+        });
         return command;
     }
 
     /// <summary>Makes a command update an object with declared options.</summary>
     public static CliCommand Update<T, TRequest>(Shell shell, CliCommand command, string noun, string path, IEnumerable<SpecOption> options,
         JsonTypeInfo<TRequest> requestType, JsonTypeInfo<T> type, Func<T, string> id, Option<string?>? network = null,
-        Func<TRequest, T, string?>? warning = null)
+        Func<TRequest, T, string?>? warning = null, Func<ParseResult, ApiClient, T, CancellationToken, Task>? then = null)
         where TRequest : class, new()
     {
         var reference = Reference(noun.Split(' ')[^1].ToUpperInvariant(), noun, path, shell);
@@ -82,6 +88,7 @@ internal static class Objects
             shell.WriteId(parsed, body, type, id);
             if (warning?.Invoke(request, ApiClient.Parse(body, type)) is { } text)
                 await parsed.InvocationConfiguration.Error.WriteLineAsync($"overlaynet: warning: {text}");
+            await (then?.Invoke(parsed, api, ApiClient.Parse(body, type), cancellation) ?? Task.CompletedTask);
         });
         return command;
     }

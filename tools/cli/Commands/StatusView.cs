@@ -13,7 +13,7 @@ internal static class StatusView
             (status.Version.Length > 0 ? $", version {status.Version}" : ""));
         Line(output, "Node", status.NodeId is null
             ? NoNode(status)
-            : $"{status.NodeName} ({status.NodeId}){(status.Role is { } role ? $", {Text.Word(role)}" : "")}");
+            : $"{status.NodeName} ({status.NodeId}){(status.Role is { } role ? $", {Text.Role(role, status.Witness)}" : "")}");
         if (status.NodeId is not null)
         {
             Line(output, "Cluster", Text.Or(status.ClusterId));
@@ -69,8 +69,8 @@ internal static class StatusView
     {
         var table = new Table("NODE", "ROLE", "STATE", "ADDRESS", "REVISION", "LAG", "HEARTBEAT");
         foreach (var node in status.Nodes)
-            table.Add(node.Name, Text.Word(node.Role), Text.Word(node.State), node.Address.ToString(), Text.Number(node.AppliedRevision),
-                Text.Number(node.Lag), Text.Seconds(node.SecondsSinceHeartbeat));
+            table.Add(node.Name, Text.Role(node.Role, node.Witness), Text.Word(node.State), node.Address.ToString(),
+                Text.Number(node.AppliedRevision), Text.Number(node.Lag), Text.Seconds(node.SecondsSinceHeartbeat));
         return table;
     }
 

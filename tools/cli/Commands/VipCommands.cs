@@ -19,7 +19,7 @@ internal static class VipCommands
     {
         Make(shell),
         Update(shell),
-        List(shell),
+        VipListCommand.Create(shell),
         Explain(shell),
         Move(shell),
         Objects.Remove(shell, "floating VIP", ListPath, "Remove floating VIPs and release their addresses.", "vip rm front"),
@@ -35,7 +35,7 @@ internal static class VipCommands
                 "--advert 100 plain"),
         "Name of the floating VIP (a single DNS label).", ListPath, VipOptions.Set,
         name => new VipCreateRequest { Name = name, Vrid = 0, Interface = "" }, OverlayNetJson.Default.VipCreateRequest,
-        OverlayNetJson.Default.FloatingVip, vip => vip.Id);
+        OverlayNetJson.Default.FloatingVip, vip => vip.Id, then: WarnOfRisksAsync);
 
     private static CliCommand Update(Shell shell) => Objects.Update(shell,
         new CliCommand("update",
@@ -43,40 +43,22 @@ internal static class VipCommands
             "vip update --priority node1=100 --priority node2=150 front",
             "vip update --address 192.0.2.100/24 --address 192.0.2.101/24 front", "vip update --track process:haproxy --notify '' front"),
         "floating VIP", ListPath, VipOptions.Set.All, OverlayNetJson.Default.VipUpdateRequest,
-        OverlayNetJson.Default.FloatingVip, vip => vip.Id);
+        OverlayNetJson.Default.FloatingVip, vip => vip.Id, then: WarnOfRisksAsync);
 
-    private static CliCommand List(Shell shell)
+    private static async Task WarnOfRisksAsync(ParseResult parsed, ApiClient api, FloatingVip vip, CancellationToken cancellation)
     {
-        var options = new ListOptions(shell, "ID", "NAME", "ADDRESSES", "VRID", "INTERFACE", "MODE", "HOLDER", "EPOCH");
-        var command = new CliCommand("ls", "List floating VIPs and the node that holds each.", "vip ls", "vip ls --json",
-            "vip ls --format '{{.Name}} {{.Holder}}'");
-        options.AddTo(command);
-        command.Aliases.Add("list");
-        shell.Action(command, async (parsed, api, cancellation) =>
+        var error = parsed.InvocationConfiguration.Error;
+        try
         {
-            var output = parsed.InvocationConfiguration.Output;
-            var body = await api.GetAsync(ListPath, cancellation);
-            if (shell.WantsJson(parsed))
-            {
-                Shell.WriteJson(output, body);
-                return;
-            }
-            var nodes = (await api.GetAsync("/v1/nodes", OverlayNetJson.Default.ListNode, cancellation)).ToDictionary(node => node.Id,
-                node => node.Name);
-            var holders = (await api.GetAsync("/v1/vip-holders", OverlayNetJson.Default.ListVipHolder, cancellation)).ToDictionary(
-                holder => holder.Set);
-            var list = options.List();
-            foreach (var vip in ApiClient.Parse(body, OverlayNetJson.Default.ListFloatingVip))
-            {
-                var holder = holders.GetValueOrDefault(vip.LeaseSet);
-                list.Add(
-                    vip.Id, vip.Name, string.Join(", ", vip.AllAddresses), Text.Number(vip.Vrid), vip.Interface, Text.Word(vip.Mode),
-                    vip.Mode == FloatingVipMode.Vrrp ? "by VRRP" : holder?.NodeId is { } id ? nodes.GetValueOrDefault(id, id) : "nobody",
-                    holder is null ? "-" : Epoch(holder.Incarnation, holder.Epoch));
-            }
-            options.Write(parsed, list);
-        });
-        return command;
+            foreach (var risk in await api.GetAsync($"{ListPath}/{vip.Id}/risks", OverlayNetJson.Default.ListVipRisk, cancellation))
+                await error.WriteLineAsync($"overlaynet: warning: {risk.Message}\nremedy: {risk.Remedy}");
+        }
+        catch (CommandFailure e)
+        {
+            // The change has been made, so the command succeeds.
+            if (!e.IsUnknownRoute)
+                await error.WriteLineAsync($"overlaynet: warning: could not check for single points of failure: {e.Message}");
+        }
     }
 
     private static CliCommand Explain(Shell shell)
@@ -134,8 +116,8 @@ internal static class VipCommands
         output.WriteLine($"{vip.Name} ({string.Join(", ", vip.Addresses)}), VRID {Text.Number(vip.Vrid)} on {vip.Interface}");
         Line("node", $"{vip.Node}: {vip.State}{(vip.SecondsInState is { } seconds ? $" for {Text.Seconds(seconds)}" : "")}");
         Line("because", vip.Reason);
-        Line("holder", vip.Holder is null
-            ? "nobody"
+        Line("holder", vip is { Mode: FloatingVipMode.Vrrp, Ownership: { } ownership } ? VipListCommand.Holders(ownership)
+            : vip.Holder is null ? "nobody"
             : vip.Mode == FloatingVipMode.Vrrp ? vip.Holder : $"{vip.Holder}, lease number {Epoch(vip.Incarnation, vip.Epoch)}");
         if (vip.Mode == FloatingVipMode.Fenced)
         {
@@ -150,6 +132,12 @@ internal static class VipCommands
                     $"{(vip.StoreLoss == StoreLoss.HoldAll ? "hold-all" : Text.Word(vip.StoreLoss))}");
         }
         Line("priority", $"{Text.Number(vip.Priority)}: {Text.Or(vip.PriorityReason)}");
+        if (vip.EqualPriorities)
+            Line("priorities", "nodes may have the same priority (--equal-priorities)");
+        if (vip.NodeInterfaces.Count > 0)
+            Line("interfaces", string.Join(", ", vip.NodeInterfaces));
+        if (vip.OnTakeover is { } program)
+            Line("on takeover", program);
         if (vip.SyncGroup is { } group)
             Line("sync group", group);
         if (vip.Service is { } service)
@@ -159,14 +147,17 @@ internal static class VipCommands
                 $"{peer.Address}{(peer.Node is { } name ? $" ({name})" : "")}: " +
                     $"priority {Text.Number(peer.Priority)}, sends a VRRP advertisement every {Text.Number(peer.AdvertMs)} ms, " +
                     $"last received {Text.Seconds(peer.SecondsAgo)} ago");
-        if (vip.Failure is { } failure)
-            Line("failure", failure);
+        foreach (var failure in (vip.Ownership?.TakeoverFailures ?? []).Select(one => one.ToString()).Prepend(vip.Failure).Distinct())
+        {
+            if (failure is not null)
+                Line("failure", failure);
+        }
         foreach (var alarm in vip.Alarms)
             Line(vip.Remarks.Contains(alarm) ? "remark" : "alarm", alarm);
         output.WriteLine();
     }
 
-    private static string Epoch(long incarnation, long epoch) => string.Create(CultureInfo.InvariantCulture, $"{incarnation}.{epoch}");
+    public static string Epoch(long incarnation, long epoch) => string.Create(CultureInfo.InvariantCulture, $"{incarnation}.{epoch}");
 
     private static string Milliseconds(double value) => string.Create(CultureInfo.InvariantCulture, $"{value:0} ms");
 

@@ -13,6 +13,9 @@ internal sealed record CheckupPart(string Name, Func<CheckupInput, List<DoctorSt
         : this(name, (input, _) => check(input), isSure)
     {
     }
+
+    /// <summary>It is about traffic that a witness neither carries nor needs to reach.</summary>
+    public bool NeedsDataPlane { get; init; }
 }
 
 /// <summary>The checks that can be made without a daemon. None changes anything; one that fails is itself a finding.</summary>
@@ -23,7 +26,7 @@ internal static class Checkup
 
     public static IReadOnlyList<CheckupPart> All { get; } =
     [
-        new("services", ServiceChecks.Run, isSure: true),
+        new("services", ServiceChecks.Run, isSure: true) { NeedsDataPlane = true },
         new("daemon", DaemonChecks.Run),
         new("nodes", NodeChecks.Run, isSure: true),
         new("state", StateChecks.Run),
@@ -38,10 +41,10 @@ internal static class Checkup
         new("balancer", BalancerChecks.Run),
         new("limits", LimitChecks.Run),
         new("paths", PathChecks.Run, isSure: true),
-        new("outside", OutsideChecks.Run, isSure: true),
+        new("outside", OutsideChecks.Run, isSure: true) { NeedsDataPlane = true },
         new("vips", VipChecks.Run),
-        new("dns", DnsChecks.Run, IsSure: true),
-        new("names", NameChecks.Run, isSure: true),
+        new("dns", DnsChecks.Run, IsSure: true) { NeedsDataPlane = true },
+        new("names", NameChecks.Run, isSure: true) { NeedsDataPlane = true },
     ];
 
     /// <param name="stages">Gets what the check asked and how long the answers took.</param>
@@ -49,7 +52,7 @@ internal static class Checkup
     {
         try
         {
-            return [.. part.Check(input, stages)];
+            return part.NeedsDataPlane && input.Node.Self is { Witness: true } ? [] : [.. part.Check(input, stages)];
         }
         catch (Exception e)
         {

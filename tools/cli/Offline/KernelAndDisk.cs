@@ -54,6 +54,7 @@ internal sealed class KernelAndDisk
         NodeId = _identity?.Id,
         NodeName = Self?.Name ?? _identity?.Name,
         Role = Self?.Role,
+        Witness = Self?.Witness == true,
         RegistryRevision = _snapshot?.Revision ?? 0,
         AppliedRevision = _snapshot?.Revision ?? 0,
         Parts =
@@ -76,7 +77,14 @@ internal sealed class KernelAndDisk
             },
         ],
         Nodes = [.. (_snapshot?.Nodes ?? []).Select(
-            node => new NodeLag { Name = node.Name, Role = node.Role, State = node.State, Address = node.Address })],
+            node => new NodeLag
+            {
+                Name = node.Name,
+                Role = node.Role,
+                Witness = node.Witness,
+                State = node.State,
+                Address = node.Address,
+            })],
         Networks = _networks,
         Services = _snapshot is null ? [] : [.. ServiceBackends.OfAll(_snapshot).Select(Describe)],
     };

@@ -63,4 +63,6 @@ internal static class Text
         var present = parameters.Where(p => p.Value is { Length: > 0 }).Select(p => $"{p.Name}={Escape(p.Value!)}").ToArray();
         return present.Length == 0 ? "" : "?" + string.Join('&', present);
     }
+
+    public static string Role(NodeRole role, bool isWitness) => isWitness ? "witness" : Word(role);
 }

@@ -17,7 +17,9 @@ internal static class FirewallChecks
     public static IEnumerable<Diagnosed> Run(CheckupInput input) =>
     [
         .. input is { HostRules: { } rules, Node.Self: { } self }
-            ? Host(input, rules, self).Concat(PublishedFilter.Judge(input.Node.Snapshot, input.Host, rules, self))
+            ? self.Witness
+                ? Api(rules, self, input.Node.Snapshot.Nodes, input.Host.Having(self.Address)?.Name)
+                : Host(input, rules, self).Concat(PublishedFilter.Judge(input.Node.Snapshot, input.Host, rules, self))
             : [],
         .. input.Networks.Where(network => network is { Rules: not null, Reading: not null }).SelectMany(Network),
     ];
@@ -30,8 +32,8 @@ internal static class FirewallChecks
             var (check, what, port) = encrypted && self.Tunnel is { } tunnel
                 ? ("firewall.tunnel", "WireGuard", tunnel.Active.Port)
                 : ("firewall.vxlan", "VXLAN", Port(input));
-            var peers = input.Node.Snapshot.Nodes.Where(node => node.Id != self.Id).OrderBy(node => node.Name, StringComparer.Ordinal)
-                .ToList();
+            var peers = input.Node.Snapshot.Nodes.Where(node => node.Id != self.Id && !node.Witness)
+                .OrderBy(node => node.Name, StringComparer.Ordinal).ToList();
             var incoming = peers.Select(
                 peer => (Way: "from", peer.Name, Refusal: VxlanFilter.StopsFrom(rules, peer.Address, self.Address, port, by, encrypted)));
             var outgoing = peers.Select(
@@ -55,9 +57,9 @@ internal static class FirewallChecks
                 var group = IPAddress.Parse(v6 ? "ff02::12" : "224.0.0.18");
                 var from = IPAddress.Parse(v6 ? "fe80::1" : "192.0.2.255");
                 var mine = v6 ? IPAddress.Parse("fe80::2") : self.Address.AddressFamily == AddressFamily.InterNetwork ? self.Address : from;
-                var stop = RulesetWalk.Stops(rules, new FilteredPacket(from, group, FilteredPacket.Vrrp, Input: vip.Interface),
+                var stop = RulesetWalk.Stops(rules, new FilteredPacket(from, group, FilteredPacket.Vrrp, Input: vip.InterfaceOn(self)),
                     RulesetWalk.Incoming)
-                    ?? RulesetWalk.Stops(rules, new FilteredPacket(mine, group, FilteredPacket.Vrrp, Output: vip.Interface),
+                    ?? RulesetWalk.Stops(rules, new FilteredPacket(mine, group, FilteredPacket.Vrrp, Output: vip.InterfaceOn(self)),
                         RulesetWalk.Outgoing);
                 if (stop is not null)
                     yield return Diagnosed.Error("firewall.vrrp", vip.Name,

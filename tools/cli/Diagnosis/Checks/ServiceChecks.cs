@@ -166,7 +166,7 @@ internal static class ServiceChecks
         where port is { Published: > 0, Mode: PublishMode.Ingress, Protocol: PortProtocol.Tcp, Further: 0 } && service.AllowFrom is null
         from node in snapshot.Nodes
         where port.On?.Contains(node.Address) != false
-        where node is { State: NodeState.Ready, Availability: not NodeAvailability.Drain }
+        where node is { Witness: false, State: NodeState.Ready, Availability: not NodeAvailability.Drain }
         select new PortAttempt(service, port, node);
 
     private static (string, string)? Filter(NetworkView network, BackendAttempt backend) =>

@@ -18,12 +18,35 @@ internal static class VipChecks
 
     public static IEnumerable<Diagnosed> Run(CheckupInput input)
     {
-        var vips = input.Node.Snapshot.Vips;
-        if (vips.Count == 0)
+        if (input.Node.Snapshot.Vips.Count == 0)
             return [];
+        // A witness is on another network, where the same addresses and VRIDs may be somebody else's.
+        if (input.Node.Self is { Witness: true })
+            return Reported(input.Vips);
+        List<FloatingVip> vips =
+            [.. input.Node.Snapshot.Vips.Select(vip => input.Node.Self is { } self ? vip with { Interface = vip.InterfaceOn(self) } : vip)];
         var heard = Listen(input, vips);
         return [.. vips.SelectMany(vip => Addresses(vip, input)), .. Alarms(input.Vips), .. Fallbacks(input.Vips),
-            .. Strangers(vips, input.Node.Snapshot, input.Host, heard)];
+            .. Strangers(vips, input.Node.Snapshot, input.Host, heard), .. Reported(input.Vips)];
+    }
+
+    /// <summary>What any node can tell: failing takeover programs, split brain in plain VRRP, and single points of failure.</summary>
+    public static IEnumerable<Diagnosed> Reported(IEnumerable<VipExplanation> vips)
+    {
+        foreach (var vip in vips)
+        {
+            foreach (var failure in vip.Ownership?.TakeoverFailures ?? [])
+                yield return Diagnosed.Error("vip.takeover", vip.Name,
+                    $"the takeover program is failing on {failure.Node}, so traffic for the floating VIP may not reach that node",
+                    failure.Reason, $"fix {vip.OnTakeover ?? "the program"} on {failure.Node}; the daemon runs it again until it succeeds");
+            if (vip.Ownership?.Holders is [_, _, ..] holders)
+                yield return Diagnosed.Error("vip.two-owners", vip.Name,
+                    $"{string.Join(" and ", holders)} each hold the floating VIP (split brain)", null,
+                    "check that VRRP (IP protocol 112) passes between them; " +
+                        $"'overlaynet vip update --mode fenced {vip.Name}' prevents two holders");
+            foreach (var risk in vip.Risks)
+                yield return Diagnosed.Warning("vip.single-point", vip.Name, risk.Message, null, risk.Remedy);
+        }
     }
 
     /// <summary>The address on a node that is not the holder: two nodes answer for it.</summary>
@@ -81,8 +104,9 @@ internal static class VipChecks
             if (packet is not { Vrrp: { Carp: false } advert, Ip: { } ip }
                 || vips.FirstOrDefault(vip => vip.Vrid == advert.VirtualRouterId && vip.Interface == @interface) is not { } vip)
                 continue;
-            if (snapshot.Nodes.Any(node => node.Address.Equals(ip.Source)) || host.Having(ip.Source) is not null || snapshot.VipHolders.Any(
-                holder => holder.Sources.Contains(ip.Source)) || IsPartner(vip, advert) || !said.Add((vip.Name, ip.Source)))
+            if (snapshot.Nodes.Any(node => node.AdvertisesFrom(ip.Source)) || host.Having(ip.Source) is not null
+                || snapshot.VipHolders.Any(holder => holder.Sources.Contains(ip.Source)) || IsPartner(vip, advert)
+                || !said.Add((vip.Name, ip.Source)))
                 continue;
             // Nodes of the cluster speak from an address that the registry has, or from one that the holder announced.
             yield return Diagnosed.Error("vrrp.foreign", vip.Name,
@@ -101,7 +125,7 @@ internal static class VipChecks
         && vip.Addresses.Any(text => advert.Addresses.Contains(IPAddress.Parse(text.Split('/')[0])));
 
     /// <summary>Adverts on the VIPs' interfaces for a little more than the longest interval.</summary>
-    private static List<(string Interface, DecodedPacket Packet)> Listen(CheckupInput input, IReadOnlyList<FloatingVip> vips)
+    private static List<(string Interface, DecodedPacket Packet)> Listen(CheckupInput input, List<FloatingVip> vips)
     {
         var time = TimeSpan.FromMilliseconds(vips.Max(vip => vip.AdvertMs)) + Margin;
         var handles = new List<PcapHandle>();

@@ -25,7 +25,7 @@ internal static class PublishedFilter
             where port is { Published: > 0, Mode: PublishMode.Ingress } && port.On?.Contains(self.Address) != false
                 && service.AllowFrom is null
             from peer in snapshot.Nodes
-            where peer.Id != self.Id && peer.Address.AddressFamily == self.Address.AddressFamily
+            where peer.Id != self.Id && !peer.Witness && peer.Address.AddressFamily == self.Address.AddressFamily
             let refusal = Stops(snapshot, host, rules, self, peer.Address, service, port)
             where refusal is not null
             select (Name: $"{port.Protocol.ToString().ToUpperInvariant()} {Text.Number(port.Published)}", Port: port, Refusal: refusal!);

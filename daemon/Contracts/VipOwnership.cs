@@ -1,0 +1,35 @@
+namespace OverlayNet.Contracts;
+
+/// <summary>Who holds a floating VIP, as far as the node that answers knows.</summary>
+public sealed record VipOwnership
+{
+    /// <summary>Node names, or the address of a VRRP router outside the cluster. Several: split brain. Null: not known.</summary>
+    public IReadOnlyList<string>? Holders { get; init; }
+    public IReadOnlyList<VipTakeoverFailure> TakeoverFailures { get; set; } = [];
+
+    /// <summary>From the registry alone.</summary>
+    /// <param name="lease">Decides for a fenced floating VIP, whatever the nodes report.</param>
+    public static VipOwnership Of(FloatingVip vip, IEnumerable<Node> nodes, VipHolder? lease)
+    {
+        var holders = nodes
+            .Where(node => vip.Mode == FloatingVipMode.Fenced ? node.Id == lease?.NodeId : VipMemberReport.Of(node, vip)?.Master == true)
+            .OrderBy(node => node.Name, StringComparer.Ordinal).ToList();
+        return new VipOwnership
+        {
+            Holders = holders.ConvertAll(node => node.Name),
+            TakeoverFailures =
+            [
+                .. from node in holders
+                   let reason = VipMemberReport.Of(node, vip)?.TakeoverFailure
+                   where reason is not null
+                   select new VipTakeoverFailure(node.Name, reason),
+            ],
+        };
+    }
+}
+
+/// <summary>A holder whose <c>--on-takeover</c> program has not succeeded yet.</summary>
+public sealed record VipTakeoverFailure(string Node, string Reason)
+{
+    public override string ToString() => $"the takeover program is failing on {Node}: {Reason}";
+}

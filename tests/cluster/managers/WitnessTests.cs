@@ -1,0 +1,71 @@
+using OverlayNet.ClusterTests.Harness;
+
+namespace OverlayNet.ClusterTests.Managers;
+
+/// <summary>A pair of hosts gets a witness on another network.</summary>
+public sealed class WitnessTests
+{
+    [Fact]
+    public void A_witness_votes_carries_nothing_and_ends_the_warnings()
+    {
+        using var cluster = WitnessCluster.StartPair();
+        var (witness, first, second) = (cluster.Nodes[0], cluster.Nodes[1], cluster.Nodes[2]);
+        var created = first.Cli("vip", "create", "--address", "192.0.2.100/24", "--vrid", "51", "--interface", "eth0", "front");
+        Assert.Single(created.Lines);
+        Assert.Contains("node2 is a single point of failure: it is the only manager", created.Error, StringComparison.Ordinal);
+        Assert.Contains("join --witness", created.Error, StringComparison.Ordinal);
+
+        Refused(WitnessCluster.JoinWitness(cluster, "worker"), "token show manager");
+        var joined = WitnessCluster.JoinWitness(cluster).Succeeded();
+        Assert.EndsWith("as a witness.", joined.Text, StringComparison.Ordinal);
+        Assert.Contains("CA key", joined.Error, StringComparison.Ordinal);
+        Assert.Contains("node promote", joined.Error, StringComparison.Ordinal);
+        ManagersCluster.UntilVoters(first, 2);
+        UntilExplained(second, "node1 and node2 are each a single point of failure: two managers");
+        Assert.Contains("warning: vip.single-point front: node1 and node2",
+            Doctor(second, "--only", "vips").Output, StringComparison.Ordinal);
+
+        first.Cli("node", "promote", second.Name);
+        ManagersCluster.UntilVoters(first, 3);
+        Wait.Until("no single point of failure is left", () => first.CliJson("vip", "explain")[0]!["risks"]!.AsArray().Count == 0,
+            seen: () => first.Cli("vip", "explain").Output);
+        Assert.Contains("node1 witness", first.Cli("node", "ls", "--format", "{{.Name}} {{.Role}}").Lines);
+        Assert.True((bool)witness.CliJson("status")["witness"]!);
+
+        // Neither the witness's route nor its MTU restricts the network.
+        first.Cli("network", "create", "--subnet", WitnessCluster.RoutedSubnet, "--mtu", "1450", "app");
+        first.Cli("service", "create", "--network", "app", "--port", "8080:80", "web");
+        cluster.AddBackend("web1", first, "app", "web");
+        CommandResult Fetch(string address) => Commands.In(cluster.Outside, "curl", "-sf", "-m", "2", $"http://{address}:8080/");
+        Wait.Until("the second host publishes the port", () => Fetch(second.Address).Code == 0);
+        var revision = (long)first.CliJson("status")["registryRevision"]!;
+        Wait.Until("the witness has applied the service", () => (long)witness.CliJson("status")["appliedRevision"]! >= revision);
+        Assert.NotEqual(0, Fetch(WitnessCluster.WitnessAddress).Code);
+        Assert.Empty(witness.NetworkNamespaces);
+        Assert.Equal("absent", (string?)witness.CliJson("vip", "explain")[0]!["state"]);
+        foreach (var node in (ClusterNode[])[witness, first])
+            Wait.Until($"doctor finds no error on {node.Name}", () => Doctor(node).Code == 0, seen: () => Doctor(node).ToString());
+
+        var container = cluster.AddContainer("stray", witness);
+        Refused(witness.TryCli("attach", "--network", "app", "--netns", container.NetnsPath), "carries no containers");
+        Refused(first.TryCli("node", "demote", witness.Name), "overlaynet leave");
+        Refused(first.TryCli("vip", "update", "--priority", "node1=200", "front"), "witness");
+        Assert.Contains(first.CliJson("node", "inspect", witness.Name).AsArray(), node => (bool?)node!["witness"] == true);
+
+        witness.Cli("leave");
+        ManagersCluster.UntilVoters(first, 2);
+        UntilExplained(first, "node2 and node3 are each a single point of failure");
+    }
+
+    private static void Refused(CommandResult result, string text)
+    {
+        Assert.True(result.Code == 2, result.ToString());
+        Assert.Contains(text, result.Error, StringComparison.Ordinal);
+    }
+
+    private static CommandResult Doctor(ClusterNode node, params string[] options) =>
+        node.TryCli(["doctor", "--state", node.State, .. options]);
+
+    private static void UntilExplained(ClusterNode node, string text) => Wait.Until($"{node.Name} explains: {text}",
+        () => node.Cli("vip", "explain").Output.Contains(text, StringComparison.Ordinal), seen: () => node.Cli("vip", "explain").Output);
+}

@@ -1,0 +1,89 @@
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Diagnosis;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.UnitTests.Daemon.Registry;
+
+namespace OverlayNet.UnitTests.Daemon.Diagnosis;
+
+/// <summary>From the heartbeats of a floating VIP's members to the holders that other nodes show.</summary>
+public sealed class VipOwnershipTests : IAsyncLifetime
+{
+    private RegistryFixture _fixture = null!;
+    private FloatingVip _vip = null!;
+
+    public async Task InitializeAsync()
+    {
+        _fixture = await RegistryFixture.StartAsync(nodes: 3);
+        _vip = (await _fixture.Registry.Vips.CreateAsync(new VipCreateRequest
+        {
+            Name = "front",
+            Addresses = ["192.0.2.100/24"],
+            Vrid = 51,
+            Interface = "eth0",
+            Mode = FloatingVipMode.Vrrp,
+        })).Value;
+    }
+
+    public async Task DisposeAsync() => await _fixture.DisposeAsync();
+
+    [Fact]
+    public async Task Every_claimant_is_shown_until_it_stops_claiming()
+    {
+        await BeatAsync(2, Master());
+        await BeatAsync(3, Master());
+        Assert.Equal(["n2", "n3"], View().Holders!);
+        var revision = _fixture.Registry.Current.Revision;
+        await BeatAsync(3, Master());
+        Assert.Equal(revision, _fixture.Registry.Current.Revision);
+        Assert.Empty(_fixture.Registry.Current.VipHolders);
+
+        await BeatAsync(2, null);
+        Assert.Equal(["n3"], View().Holders!);
+        await using var restarted = await _fixture.AnotherAsync();
+        Assert.Equal(["n3"], VipOwnership.Of(_vip, restarted.Current.Nodes.Values, null).Holders!);
+    }
+
+    [Fact]
+    public async Task The_claim_of_a_silent_node_expires_and_returns_with_its_heartbeat()
+    {
+        await BeatAsync(2, Master());
+        await Eventually.True(() =>
+        {
+            _fixture.Time.Advance(TimeSpan.FromSeconds(1));
+            return View().Holders is [];
+        });
+        await BeatAsync(2, Master());
+        Assert.Equal(["n2"], View().Holders!);
+    }
+
+    [Fact]
+    public async Task Without_a_majority_only_what_this_node_hears_is_shown()
+    {
+        await BeatAsync(2, Master());
+
+        Assert.Null(View(hasMajority: false).Holders);
+        Assert.Equal(["n3"], View(hasMajority: false, heard: "n3").Holders!);
+        Assert.Equal(["n2"], View(heard: "n2").Holders!);
+    }
+
+    [Fact]
+    public async Task Only_the_lease_decides_who_holds_a_fenced_vip()
+    {
+        await BeatAsync(2, Master() with { TakeoverFailure = "stale" });
+        await BeatAsync(3, new VipMemberReport { VipId = _vip.Id, TakeoverFailure = "exit code 1" });
+        var lease = new VipHolder { Set = _vip.LeaseSet, NodeId = RegistryFixture.Node(3).Id };
+
+        var ownership = VipOwnership.Of(_vip with { Mode = FloatingVipMode.Fenced }, _fixture.Registry.Current.Nodes.Values, lease);
+
+        Assert.Equal(["n3"], ownership.Holders!);
+        Assert.Equal([new VipTakeoverFailure("n3", "exit code 1")], ownership.TakeoverFailures);
+    }
+
+    private VipMemberReport Master() => new() { VipId = _vip.Id, Master = true };
+
+    private VipOwnership View(bool hasMajority = true, string? heard = null) => VipOwnershipView.Of(
+        _fixture.Registry.Current, _vip, RegistryFixture.Node(1).Id, new VipMemberReport { VipId = _vip.Id }, heard, hasMajority);
+
+    private Task<HeartbeatResponse> BeatAsync(int node, VipMemberReport? report) => _fixture.Registry.Heartbeats.ReceiveAsync(
+        new HeartbeatRequest { NodeId = RegistryFixture.Node(node).Id, VipReports = report is null ? null : [report] });
+}
