@@ -7,7 +7,7 @@ namespace OverlayNet.Daemon.Registry;
 /// <summary>Takes the nodes' heartbeats, and records when they stop.</summary>
 public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liveness)
 {
-    private readonly NodeReports _reports = new(core, liveness);
+    private readonly ReportedState _reports = new(core, liveness);
 
     /// <summary>Takes a heartbeat; the registry is written to only when it changes something that others have to know.</summary>
     /// <param name="from">Where it came from, for people.</param>

@@ -48,6 +48,14 @@ public sealed class WitnessTests
 
         var container = cluster.AddContainer("stray", witness);
         Refused(witness.TryCli("attach", "--network", "app", "--netns", container.NetnsPath), "carries no containers");
+        var cni = $$$"""
+            {"command": "ADD", "containerId": "stray", "netns": "{{{container.NetnsPath}}}", "ifName": "eth0",
+             "config": {"cniVersion": "0.4.0", "name": "app", "type": "overlaynet", "network": "app"}}
+            """;
+        Assert.Contains("start the container on another node", Post(witness.Socket, "v1/cni", cni), StringComparison.Ordinal);
+        var docker = $$"""{"PoolID": "network/{{first.CliJson("network", "inspect", "app")[0]!["id"]}}/4", "Address": ""}""";
+        Assert.Contains("start the container on another node",
+            Post($"{witness.Directory}/docker/plugins/overlaynet.sock", "IpamDriver.RequestAddress", docker), StringComparison.Ordinal);
         Refused(first.TryCli("node", "demote", witness.Name), "overlaynet leave");
         Refused(first.TryCli("vip", "update", "--priority", "node1=200", "front"), "witness");
         Assert.Contains(first.CliJson("node", "inspect", witness.Name).AsArray(), node => (bool?)node!["witness"] == true);
@@ -62,6 +70,9 @@ public sealed class WitnessTests
         Assert.True(result.Code == 2, result.ToString());
         Assert.Contains(text, result.Error, StringComparison.Ordinal);
     }
+
+    private static string Post(string socket, string path, string body) =>
+        Commands.Run("curl", "-s", "--unix-socket", socket, "--json", body, $"http://localhost/{path}").Succeeded().Output;
 
     private static CommandResult Doctor(ClusterNode node, params string[] options) =>
         node.TryCli(["doctor", "--state", node.State, .. options]);

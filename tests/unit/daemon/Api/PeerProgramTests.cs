@@ -113,6 +113,7 @@ public sealed class PeerProgramTests : IAsyncLifetime
             () => AttachAsync("db3", "db"),
             () => Registry.Vips.CreateAsync(Vip("new", 53) with { Notify = "/bin/true" }),
             () => Registry.Vips.CreateAsync(Vip("new", 53) with { NotifyStates = new() { ["holder"] = "/bin/true" } }),
+            () => Registry.Vips.CreateAsync(Vip("new", 53) with { OnTakeover = "/bin/true" }),
             () => Registry.Vips.UpdateAsync("plain", new VipUpdateRequest { Tracks = ["script:/bin/true"] }),
             () => Registry.Vips.UpdateAsync("scripted", new VipUpdateRequest { NodeLabels = [] }),
             () => Registry.Copy().Services.UpdateAsync("web", null, new ServiceUpdateRequest { Health = ["exec:id"] }),

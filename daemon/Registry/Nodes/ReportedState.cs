@@ -6,7 +6,7 @@ namespace OverlayNet.Daemon.Registry;
 /// Stores what nodes report for operators (<see cref="Node.VipReports"/>, <see cref="Node.Store"/>). Every heartbeat repeats it, so a write
 /// that fails is made up for by the next one, and never fails the heartbeat.
 /// </summary>
-internal sealed class NodeReports(RegistryCore core, NodeLiveness liveness)
+internal sealed class ReportedState(RegistryCore core, NodeLiveness liveness)
 {
     /// <summary>Five heartbeats. A dead holder must not be listed beside its successor until it counts as unmanaged.</summary>
     private const int ExpirySeconds = 5;
