@@ -49,7 +49,7 @@ public sealed partial class FaultWorld : IDisposable
                 Manager.Cli("node", "promote", node.Name);
             if (managers > 1)
                 ManagersCluster.UntilVoters(Manager, managers, 2 * Patience);
-            foreach (var node in _cluster.Nodes)
+            foreach (var node in _cluster.Nodes.Skip(1))
                 Commands.In(node.Netns, "sysctl", "-q", "-w", "net.ipv6.conf.eth0.keep_addr_on_down=1").Succeeded();
             string[] create = ["vip", "create", "--address", $"{Vip4}/24", "--address", $"{Vip6}/64", "--vrid", "51", "--interface", "eth0",
                 "--priority", "node2=150", "--priority", "node3=100", .. options, "front"];

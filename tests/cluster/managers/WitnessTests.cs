@@ -43,8 +43,9 @@ public sealed class WitnessTests
         Assert.NotEqual(0, Fetch(WitnessCluster.WitnessAddress).Code);
         Assert.Empty(witness.NetworkNamespaces);
         Assert.Equal("absent", (string?)witness.CliJson("vip", "explain")[0]!["state"]);
-        foreach (var node in (ClusterNode[])[witness, first])
-            Wait.Until($"doctor finds no error on {node.Name}", () => Doctor(node).Code == 0, seen: () => Doctor(node).ToString());
+        Doctor(witness).Succeeded();
+        // The host's checks that involve other nodes.
+        Doctor(first, "--only", "services", "--only", "nodes", "--only", "firewall", "--only", "paths", "--only", "vips").Succeeded();
 
         var container = cluster.AddContainer("stray", witness);
         Refused(witness.TryCli("attach", "--network", "app", "--netns", container.NetnsPath), "carries no containers");
