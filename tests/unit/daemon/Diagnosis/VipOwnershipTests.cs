@@ -21,6 +21,7 @@ public sealed class VipOwnershipTests : IAsyncLifetime
             Vrid = 51,
             Interface = "eth0",
             Mode = FloatingVipMode.Vrrp,
+            EqualPriorities = true,
         })).Value;
     }
 
