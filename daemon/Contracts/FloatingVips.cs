@@ -149,6 +149,10 @@ public sealed record FloatingVip
     /// <summary>Programs run when that state is entered, after <see cref="Notify"/> and with the same words.</summary>
     public IReadOnlyDictionary<string, string> NotifyStates { get; set; } = NoLabels.Instance;
 
+    /// <summary>Commands that are run as keepalived's notify scripts; null: none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public IReadOnlyList<VipNotifyScript>? NotifyScripts { get; init; }
+
     /// <summary>Program that a new holder runs until it succeeds, such as a cloud's API call; null: none.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? OnTakeover { get; init; }
@@ -181,6 +185,14 @@ public sealed record FloatingVip
     /// <summary>Its interface on that node.</summary>
     public string InterfaceOn(Node node) =>
         NodeInterfaces?.GetValueOrDefault(node.Id) ?? NodeInterfaces?.GetValueOrDefault(node.Name) ?? Interface;
+
+    /// <summary>As that node runs it: with the node's interface, and without other nodes' tracks and notify scripts.</summary>
+    public FloatingVip On(Node node) => this with
+    {
+        Interface = InterfaceOn(node),
+        Tracks = [.. Tracks.Where(track => (track.Node ?? node.Name) == node.Name)],
+        NotifyScripts = NotifyScripts?.Where(script => (script.Node ?? node.Name) == node.Name).ToList(),
+    };
 
     /// <summary>The ids of the services that its ports lead to.</summary>
     public IEnumerable<string> ServiceIds() => Ports.Select(port => port.ServiceId ?? ServiceId).OfType<string>().Distinct();
@@ -225,6 +237,7 @@ public abstract record VipSpec
     public List<string>? Tracks { get; set; }
     public string? Notify { get; set; }
     public Dictionary<string, string>? NotifyStates { get; set; }
+    public List<string>? NotifyScripts { get; set; }
     public string? OnTakeover { get; set; }
     public string? ScriptUser { get; set; }
     public string? Service { get; set; }

@@ -1,19 +1,25 @@
 using System.Net;
+using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
 using OverlayNet.Vip.Vrrp;
 
 namespace OverlayNet.Daemon.FloatingVips;
 
 /// <summary>What trackers look at: one reading of the host for all of them.</summary>
-internal sealed class HostView(IReadOnlyList<Link> links, Lazy<IReadOnlyList<LinkAddress>> addresses, Lazy<IReadOnlySet<string>> processes,
-    Lazy<IReadOnlySet<IPNetwork>> routes)
+internal sealed class HostView(IReadOnlyList<Link> links, Lazy<IReadOnlyList<LinkAddress>> addresses, Lazy<IReadOnlySet<IPNetwork>> routes)
 {
     private const uint MainTable = 254;
+
+    private readonly Lazy<ILookup<string, int>> _pidsByName =
+        new(() => RunningProcess.All("comm").ToLookup(process => process.Content.TrimEnd('\n'), process => process.Pid));
+
+    // Each word ends in NUL. Zombies and kernel threads have none.
+    private readonly Lazy<List<string>> _commandLines = new(() => [.. RunningProcess.All("cmdline").Select(process => process.Content)]);
 
     public static HostView Read(NetlinkSocket socket) => new(
         new RouteLinks(socket).Dump(),
         new Lazy<IReadOnlyList<LinkAddress>>(() => new RouteAddresses(socket).Dump()),
-        new Lazy<IReadOnlySet<string>>(Processes),
         new Lazy<IReadOnlySet<IPNetwork>>(() => new RouteRoutes(socket).Dump()
             .Where(route => route.Table == MainTable && route.Type == RouteType.Unicast && route.Protocol != VrrpInterface.VirtualProtocol)
             .Select(route => route.Destination).ToHashSet()));
@@ -36,26 +42,16 @@ internal sealed class HostView(IReadOnlyList<Link> links, Lazy<IReadOnlyList<Lin
     public bool HasAddress(string name, IPAddress wanted) =>
         Link(name) is { } link && addresses.Value.Any(address => address.Interface == link.Index && address.Address.Equals(wanted));
 
-    public bool ProcessRuns(string comm) => processes.Value.Contains(comm);
+    /// <summary>The running processes with that name. Zombies do not count.</summary>
+    public int CountProcesses(string comm) => _pidsByName.Value[comm].Count(pid => RunningProcess.StartTime(pid) is not null);
+
+    /// <summary>The running processes with that program and those arguments.</summary>
+    public int CountCommandLines(IReadOnlyList<string> words, VipArgumentMatch match)
+    {
+        var wanted = string.Join('\0', words) + (match == VipArgumentMatch.Initial && words.Count > 1 ? "" : "\0");
+        return _commandLines.Value.Count(
+            line => match == VipArgumentMatch.Exact ? line == wanted : line.StartsWith(wanted, StringComparison.Ordinal));
+    }
 
     public bool HasRoute(IPNetwork prefix) => routes.Value.Contains(prefix);
-
-    private static HashSet<string> Processes()
-    {
-        var names = new HashSet<string>(StringComparer.Ordinal);
-        foreach (var directory in Directory.EnumerateDirectories("/proc"))
-        {
-            if (!char.IsAsciiDigit(Path.GetFileName(directory.AsSpan())[0]))
-                continue;
-            try
-            {
-                names.Add(File.ReadAllText($"{directory}/comm").TrimEnd('\n'));
-            }
-            catch (IOException)
-            {
-                // It ended meanwhile.
-            }
-        }
-        return names;
-    }
 }

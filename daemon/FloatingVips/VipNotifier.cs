@@ -9,23 +9,33 @@ namespace OverlayNet.Daemon.FloatingVips;
 /// <summary>
 /// Runs notify programs, one after the other in the order of the changes: <c>PROGRAM NAME STATE PRIORITY EPOCH</c>. One that does
 /// not end within <see cref="Timeout"/> is killed, so that the newest state is always told in the end.
+/// Notify scripts go to a <see cref="NotifyScriptRunner"/>.
 /// </summary>
-internal sealed partial class VipNotifier(ILogger<VipNotifier> logger) : IDisposable
+internal sealed partial class VipNotifier(ILogger<VipNotifier> logger) : IVipNotifier, IDisposable
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
+
+    // keepalived's child_wait_time.
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(5);
+    private readonly NotifyScriptRunner _scripts = new((call, reason) => Log.Failed(logger, call.Name, call.Command, call.State, reason));
     private readonly Channel<Change> _changes = Channel.CreateUnbounded<Change>(new UnboundedChannelOptions { SingleReader = true });
 
     public void Start() => _ = Supervisor.JobAsync("vip notifications", "", _ => RunAsync(), CancellationToken.None);
 
-    /// <summary>Cheap, from any thread.</summary>
     public void Tell(FloatingVip vip, string state, int priority, string epoch)
     {
         foreach (var program in new[] { vip.Notify, vip.NotifyStates.GetValueOrDefault(state) }.OfType<string>())
             _changes.Writer.TryWrite(new Change(program, vip.ScriptUser, vip.Name, state, priority, epoch));
     }
 
-    /// <summary>Takes no more; what was told already is still run.</summary>
-    public void Dispose() => _changes.Writer.TryComplete();
+    public void Run(string set, IReadOnlyList<NotifyScriptCall> calls) => _scripts.Run(set, calls);
+
+    /// <summary>Takes no more notify programs, and waits for the notify scripts of the state STOP.</summary>
+    public void Dispose()
+    {
+        _changes.Writer.TryComplete();
+        _scripts.Wait(StopTimeout);
+    }
 
     private async Task RunAsync()
     {

@@ -1,26 +1,98 @@
+using System.Globalization;
 using OverlayNet.Contracts;
 
 namespace OverlayNet.Daemon.FloatingVips;
 
-/// <summary>Turns what happens to one set of floating VIPs into calls of their notify programs. Thread-safe and cheap.</summary>
-internal sealed class VipStateReporter(VipNotifier notifier)
+/// <summary>
+/// Turns what happens to one set of floating VIPs into calls of their notify programs and notify scripts. The programs get every
+/// transition; the scripts get keepalived's states, each once. Thread-safe and cheap.
+/// </summary>
+internal sealed class VipStateReporter(IVipNotifier notifier)
 {
+    private readonly Lock _lock = new();
+    private VipNotifyState? _reported;
+    private int _priority;
+    private bool _holds, _hasFault, _isUnfenced;
+
     /// <summary>The virtual router or the fence has entered a state.</summary>
     public void Entered(IReadOnlyList<FloatingVip> vips, string state, int priority, string epoch)
     {
         foreach (var vip in vips)
             notifier.Tell(vip, state, priority, epoch);
+        lock (_lock)
+        {
+            _isUnfenced = state == "unfenced";
+            if (state is not ("unfenced" or "candidate"))
+                Follow(vips, state);
+        }
+    }
+
+    /// <summary>The virtual router below a fence has entered a state. While the fence is off, that router decides who holds.</summary>
+    public void RouterEntered(IReadOnlyList<FloatingVip> vips, string state)
+    {
+        lock (_lock)
+        {
+            if (_isUnfenced)
+                Follow(vips, state);
+        }
     }
 
     /// <summary>The tracks were evaluated; called before the routers are told of the result.</summary>
-    /// <param name="priority">0: a fault, a drain, or a track without its first result.</param>
-    /// <param name="pending">A track has no result yet.</param>
-    public void Observed(IReadOnlyList<FloatingVip> vips, int priority, bool pending)
+    /// <param name="isUnfit">Something else disqualifies the node, such as a drain.</param>
+    public void Observed(IReadOnlyList<FloatingVip> vips, TrackSummary tracks, bool isUnfit)
     {
+        lock (_lock)
+        {
+            (_priority, _hasFault) = (tracks.Priority, tracks.HasFault || isUnfit);
+            // A holder reports its fault when it has given up the addresses.
+            if (_hasFault && !_holds)
+                Report(vips, VipNotifyState.Fault);
+            else if (!_hasFault && !tracks.MayHaveFault && _reported is null or VipNotifyState.Fault)
+                Report(vips, VipNotifyState.Backup);
+        }
     }
 
     /// <summary>The set no longer runs on this node: the daemon stops, the VIP was removed, or the node left it.</summary>
     public void Stopped(IReadOnlyList<FloatingVip> vips)
     {
+        lock (_lock)
+        {
+            Report(vips, VipNotifyState.Stop);
+            (_reported, _holds) = (null, false);
+        }
+    }
+
+    private void Follow(IReadOnlyList<FloatingVip> vips, string state)
+    {
+        _holds = state is "active" or "holder";
+        if (_holds)
+            Report(vips, VipNotifyState.Master);
+        else if (_hasFault)
+            Report(vips, VipNotifyState.Fault);
+        // A router also initializes when it stops, and before a fault is observed.
+        else if (state != "initialize")
+            Report(vips, VipNotifyState.Backup);
+    }
+
+    private void Report(IReadOnlyList<FloatingVip> vips, VipNotifyState state)
+    {
+        if (_reported == state)
+            return;
+        _reported = state;
+        var calls = vips
+            .SelectMany(vip => (vip.NotifyScripts ?? []).Where(script => (script.State ?? state) == state).Select(script => (vip, script)))
+            .Select(due => (Owner: due.script.Group ? null : due.vip.Id, Call: CallOf(due.vip, due.script, state)))
+            .Distinct().Select(due => due.Call).ToList();
+        if (calls.Count > 0)
+            notifier.Run(vips[0].LeaseSet, calls);
+    }
+
+    private NotifyScriptCall CallOf(FloatingVip vip, VipNotifyScript script, VipNotifyState state)
+    {
+        var word = state.ToString().ToUpperInvariant();
+        var (kind, name, priority) = script.Group ? ("GROUP", vip.SyncGroup!, 0) : ("INSTANCE", vip.Name, _priority);
+        string[] appended = script.State is null ? [kind, script.Name ?? name, word, priority.ToString(CultureInfo.InvariantCulture)] : [];
+        return new NotifyScriptCall(name, word, CommandSyntax.Join([.. CommandSyntax.Split(script.Command)!, .. appended]),
+            script.User ?? vip.ScriptUser, script.Secure);
     }
 }

@@ -1,142 +1,58 @@
-using System.Diagnostics;
-using System.Globalization;
-using System.Net;
+using System.Collections.Immutable;
 using OverlayNet.Contracts;
-using OverlayNet.Kernel;
 using OverlayNet.Vip.Vrrp;
 
 namespace OverlayNet.Daemon.FloatingVips;
 
+/// <summary>The tracks as keepalived's notify scripts see them.</summary>
+/// <param name="Priority">The configured priority with the weights of the tracks that have a result; not 0 during a fault.</param>
+/// <param name="HasFault">A track disqualifies the node.</param>
+/// <param name="MayHaveFault">A track without a weight has no result yet.</param>
+internal readonly record struct TrackSummary(int Priority, bool HasFault, bool MayHaveFault);
+
 /// <summary>
-/// The tracked objects of one set of VIPs and the priority that follows. The interfaces the VIPs live on are tracked without being
-/// asked for: a lease is no use to a node whose data path is down.
+/// The tracks of one set of floating VIPs and the priority that follows from them. The interfaces that carry the addresses are always
+/// tracked: a lease is no use to a node whose data path is down.
 /// </summary>
 internal sealed class VipTracker : IDisposable
 {
-    private readonly List<Entry> _entries;
-    private readonly TimeProvider _time;
+    private readonly List<TrackedCondition> _conditions;
 
-    /// <param name="before">What it takes the place of: what is tracked still is as it was; null: nothing.</param>
+    /// <param name="before">
+    /// The tracker that this one replaces; null: none. Its results are kept, and a new track counts as passing until its first result, so
+    /// that an update does not interrupt the holder.
+    /// </param>
     public VipTracker(IReadOnlyList<FloatingVip> vips, TimeProvider time, VipTracker? before = null)
     {
-        _time = time;
-        var own = vips.Select(vip => vip.Interface).Distinct().Select(
-            name => (Track: new VipTrack { Kind = VipTrackKind.Interface, Target = name }, User: (string?)null));
-        _entries = [.. own.Concat(vips.SelectMany(vip => vip.Tracks.Select(track => (Track: track, User: vip.ScriptUser)))).Distinct()
-            .Select(wanted => new Entry(wanted.Track, wanted.User, before?._entries.Find(entry => entry.Track == wanted.Track)?.State))];
+        var own = vips.Select(vip => new VipTrack { Kind = VipTrackKind.Interface, Target = vip.Interface });
+        var tracks = vips.SelectMany(vip => vip.Tracks.Select(
+            track => track with { User = track.RunsProgram() ? track.User ?? vip.ScriptUser : null, Node = null }));
+        _conditions = [.. own.Concat(tracks).Distinct().Select(
+            track => new TrackedCondition(track, time, before?.Predecessor(track), passesUntilResult: before is { IsPending: false }))];
     }
 
     /// <summary>A track has no result yet, so the priority is 0.</summary>
-    public bool IsPending { get; private set; }
+    public bool IsPending => _conditions.Exists(condition => condition.IsPending);
 
-    /// <summary>Looks at everything that is due.</summary>
-    /// <returns>The priority (0: a fault) and why.</returns>
+    /// <summary>As of the last <see cref="Evaluate"/>.</summary>
+    public TrackSummary Summary { get; private set; }
+
+    /// <summary>Checks every track that is due.</summary>
+    /// <returns>The priority (0: a fault, or no result yet) and why.</returns>
     public (int Priority, string Reason) Evaluate(HostView host, int configured)
     {
-        foreach (var entry in _entries)
-        {
-            switch (entry.Track.Kind)
-            {
-                case VipTrackKind.Interface:
-                    entry.Observe(host.InterfaceUp(entry.Track.Target));
-                    break;
-                case VipTrackKind.Process:
-                    entry.Observe(host.ProcessRuns(entry.Track.Target));
-                    break;
-                case VipTrackKind.Route:
-                    entry.Observe(host.HasRoute(IPNetwork.Parse(entry.Track.Target)));
-                    break;
-                case VipTrackKind.File:
-                    entry.ReadFile();
-                    break;
-                case VipTrackKind.Script:
-                    entry.RunScript(_time);
-                    break;
-            }
-        }
-        return VrrpTracking.EffectivePriority((byte)configured, [.. _entries.Select(entry => entry.State)]);
+        _conditions.ForEach(condition => condition.Check(host));
+        ImmutableArray<VrrpTrack> results = [.. _conditions.Select(condition => condition.Result).OfType<VrrpTrack>()];
+        var pending = _conditions.Where(condition => condition.IsPending).Select(condition => condition.Track).ToList();
+        var effective = VrrpTracking.EffectivePriority((byte)configured, results);
+        Summary = new TrackSummary(
+            VrrpTracking.WeightedPriority((byte)configured, results), effective.Priority == 0, pending.Exists(track => track.Weight == 0));
+        return effective.Priority > 0 && pending is [var first, ..] ? (0, $"waiting for the first result of {first.Target}") : effective;
     }
 
-    public void Dispose() => _entries.ForEach(entry => entry.Dispose());
+    public void Dispose() => _conditions.ForEach(condition => condition.Dispose());
 
-    private sealed class Entry(VipTrack track, string? user, VrrpTrack? state) : IDisposable
-    {
-        private Process? _script;
-        private long _startedAt;
-
-        public VipTrack Track => track;
-
-        public VrrpTrack State { get; private set; } = state ?? new()
-        {
-            Name = track.Target,
-            Kind = (VrrpTrackKind)track.Kind,
-            Weight = track.Weight,
-            Rise = track.Rise,
-            Fall = track.Fall,
-        };
-
-        public void Observe(bool good) => State = State.Observe(good);
-
-        // One that is not there, or is just being written, says nothing: it is as it was, at first 0.
-        public void ReadFile()
-        {
-            try
-            {
-                // A pipe, which would hold everything up, has no length.
-                if (new FileInfo(track.Target) is { Exists: true, Length: > 0 and <= 32 } && int.TryParse(
-                    File.ReadAllText(track.Target).Trim(), NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number))
-                    State = State.Read(number);
-            }
-            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-            {
-                // As above.
-            }
-        }
-
-        // One run at a time; one that does not end in time, or before the next is due, is a failure and is killed.
-        public void RunScript(TimeProvider time)
-        {
-            var running = _startedAt == 0 ? double.MaxValue : time.GetElapsedTime(_startedAt).TotalMilliseconds;
-            var due = running >= track.IntervalMs;
-            if (_script is { HasExited: true } ended)
-            {
-                Observe(ended.ExitCode == 0);
-                ended.Dispose();
-                _script = null;
-            }
-            if (_script is not null && (due || (track.TimeoutMs > 0 && running >= track.TimeoutMs)))
-            {
-                Observe(false);
-                Dispose();
-            }
-            if (!due)
-                return;
-            _startedAt = time.GetTimestamp();
-            try
-            {
-                var words = track.Target.Split(' ', StringSplitOptions.RemoveEmptyEntries);
-                _script = Launcher.StartUserProgram(words[0], words[1..], user);
-            }
-            catch (IOException)
-            {
-                Observe(false);
-            }
-        }
-
-        public void Dispose()
-        {
-            if (_script is null)
-                return;
-            try
-            {
-                _script.Kill(entireProcessTree: true);
-            }
-            catch (InvalidOperationException)
-            {
-                // It has ended by itself.
-            }
-            _script.Dispose();
-            _script = null;
-        }
-    }
+    private TrackedCondition? Predecessor(VipTrack track) => _conditions.Find(condition => condition.Track == track)
+        ?? _conditions.Find(condition =>
+            (condition.Track.Kind, condition.Track.Target, condition.Track.Reverse) == (track.Kind, track.Target, track.Reverse));
 }

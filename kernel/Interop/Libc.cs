@@ -45,7 +45,7 @@ internal static unsafe partial class Libc
 
     internal const int CLOCK_BOOTTIME = 7;
     private const int AtCurrentDirectory = -100;
-    private const uint StatxInode = 0x100, StatxChangeTime = 0x80;
+    private const uint StatxInode = 0x100, StatxChangeTime = 0x80, StatxOwner = 0x18;
 
     internal struct PollFd
     {
@@ -198,6 +198,15 @@ internal static unsafe partial class Libc
         return Stat(path, StatxInode, status)
             ? (*(uint*)(status + 136), *(uint*)(status + 140), *(ulong*)(status + 32))
             : throw Failure(path);
+    }
+
+    /// <summary>The user and group that own what a path leads to.</summary>
+    /// <exception cref="KernelException">There is no such path.</exception>
+    internal static (uint User, uint Group) Owner(string path)
+    {
+        // struct statx: stx_uid at 20, stx_gid at 24.
+        var status = stackalloc byte[256];
+        return Stat(path, StatxOwner, status) ? (*(uint*)(status + 20), *(uint*)(status + 24)) : throw Failure(path);
     }
 
     /// <summary>The kernel's own words for an errno value.</summary>

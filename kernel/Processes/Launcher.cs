@@ -24,14 +24,27 @@ public static class Launcher
 
     // The lookup runs in the child: a slow user directory then delays the script, not the daemon. Not runuser, whose PAM session
     // fails without CAP_AUDIT_WRITE and writes two log lines for each run.
-    private const string SwitchUserScript = """
+    private const string LookUpUserScript = """
         account=$("$1" passwd "$3") || { echo "overlaynetd: cannot run $4: there is no user $3 on this host" >&2; exit 126; }
         IFS=: read -r USER _ _ account_group _ HOME SHELL <<END
         $account
         END
         export USER LOGNAME="$USER" HOME SHELL
         setpriv=$2; shift 3
+        """;
+
+    private const string SwitchUserScript = $"""
+        {LookUpUserScript}
         exec "$setpriv" --reuid "$USER" --regid "$account_group" --init-groups -- "$@"
+        """;
+
+    // getent exits with 2 only if the user does not exist. Both exec and setpriv give a file without "#!" to the shell.
+    private const string KeepalivedScript = $$"""
+        getent=$1 setpriv=$2 user=$3 group=$4; shift 4
+        [ -n "$user" ] || { user=keepalived_script; "$getent" passwd $user >/dev/null; [ $? != 2 ] || exec "$@"; }
+        set -- "$getent" "$setpriv" "$user" "$@"
+        {{LookUpUserScript}}
+        exec "$setpriv" --reuid "$USER" --regid "${group:-$account_group}" --clear-groups -- "$@"
         """;
 
     /// <inheritdoc cref="RunAsync"/>
@@ -94,6 +107,20 @@ public static class Launcher
             : new ProcessStartInfo(Tool.Shell.Locate(),
                 ["-c", SwitchUserScript, "sh", Tool.Getent.Locate(), Tool.Setpriv.Locate(), user, path, .. arguments]);
         return Start(pipes ? WithPipes(start) : start);
+    }
+
+    /// <summary>Starts a track or notify script as keepalived does: found in PATH, and without supplementary groups.</summary>
+    /// <param name="account"><c>USER[:GROUP]</c>; null: keepalived_script if the host has that user, else as this process.</param>
+    /// <param name="rootOnly">See <see cref="ProgramFile.Problem"/>.</param>
+    public static Process StartKeepalivedScript(IReadOnlyList<string> command, string? account, bool rootOnly)
+    {
+        if (ProgramFile.Problem(command[0], rootOnly) is { } problem)
+            throw new IOException(problem);
+        var (user, group) = account?.Split(':') is [var name, var groupName] ? (name, groupName) : (account ?? "", "");
+        var start = new ProcessStartInfo(Tool.Shell.Locate(),
+            ["-c", KeepalivedScript, "sh", Tool.Getent.Locate(), Tool.Setpriv.Locate(), user, group, .. command]);
+        start.Environment["PATH"] = string.Join(':', Tool.SearchPath);
+        return Start(start);
     }
 
     private static ProcessStartInfo Clean(ProcessStartInfo start, Tool tool, IEnumerable<(string Name, string Value)>? variables)

@@ -40,11 +40,16 @@ public sealed record VrrpTrack
     internal int Change => Kind == VrrpTrackKind.File ? (int)Math.Clamp((long)Number * Weight, -MaxWeight, MaxWeight)
         : Weight > 0 && Up ? Weight : Weight < 0 && !Up ? Weight : 0;
 
+    internal bool IsFault => !Up && (Weight == 0 || Kind == VrrpTrackKind.File);
+
     /// <summary>Observations in a row that contradict <see cref="Up"/>.</summary>
     public int Against { get; init; }
 
     /// <summary>Takes a file's number in.</summary>
     public VrrpTrack Read(int number) => Observe(Weight == 0 ? number == 0 : (long)number * Weight >= -MaxWeight) with { Number = number };
+
+    /// <summary>Follows the last observation at once, whatever <see cref="Rise"/> and <see cref="Fall"/> say.</summary>
+    public VrrpTrack Settle() => Against == 0 ? this : this with { Up = !Up, Against = 0 };
 
     /// <summary>Takes one observation in.</summary>
     public VrrpTrack Observe(bool good)
@@ -64,16 +69,19 @@ public static class VrrpTracking
     /// </summary>
     public static (int Priority, string Reason) EffectivePriority(byte configured, ImmutableArray<VrrpTrack> tracks)
     {
-        var fault = tracks.FirstOrDefault(t => t is { Up: false, Weight: 0 } or { Up: false, Kind: VrrpTrackKind.File });
+        var fault = tracks.FirstOrDefault(t => t.IsFault);
         if (fault is not null)
             return (0, $"{fault.Kind.ToString().ToLowerInvariant()} {fault.Name} is down");
         if (configured == VrrpPacket.OwnerPriority)
             return (configured, "this node is the VRRP address owner");
-        var delta = tracks.Sum(t => t.Change);
         var down = tracks.Where(t => !t.Up || (t.Kind == VrrpTrackKind.File && t.Change < 0)).Select(t => t.Name).ToArray();
-        return (Math.Clamp(configured + delta, 1, 254),
+        return (WeightedPriority(configured, tracks),
             down.Length == 0
                 ? "all tracked interfaces, processes and checks are up"
                 : $"tracked interfaces, processes or checks are down: {string.Join(", ", down)}");
     }
+
+    /// <summary>The configured priority with the tracks' weights, 1 to 254. Faults are left out.</summary>
+    public static int WeightedPriority(byte configured, ImmutableArray<VrrpTrack> tracks) =>
+        Math.Clamp(configured + tracks.Where(t => !t.IsFault).Sum(t => t.Change), 1, 254);
 }

@@ -59,10 +59,12 @@ public static class VipOptions
             "Time that a node with a higher priority waits before it takes over the floating VIP.")
         { Range = (0, 3_600_000) }.Stored((FloatingVip vip) => vip.PreemptDelayMs, (vip, value) => vip with { PreemptDelayMs = value }),
         new SpecOption("--track", nameof(VipSpec.Tracks), List,
-            "Condition that a node must meet to hold the floating VIP: interface:NAME, process:NAME, script:PATH, route:PREFIX or " +
-            "file:PATH. Append ,weight=N to adjust the node's priority instead of disqualifying the node; ,interval=DURATION " +
-            $"({Track.IntervalMs / 1000}s if omitted) and ,timeout=DURATION to time a script, where a number without a unit is " +
-            $"milliseconds; ,rise=N and ,fall=N for the consecutive results needed ({Track.Rise} if omitted).")
+            "Condition that a node must meet to hold the floating VIP: interface:NAME, process:NAME, cmdline:COMMAND, script:PATH, " +
+            "command:COMMAND (quoted and run as in keepalived), route:PREFIX or file:PATH. Append ,weight=N to adjust the node's " +
+            "priority instead of disqualifying the node; ,reverse to invert the condition; ,node=NAME for one node only; " +
+            $",interval=DURATION ({Track.IntervalMs / 1000}s if omitted) and ,timeout=DURATION to time a script, where a number without " +
+            $"a unit is milliseconds; ,rise=N and ,fall=N for the consecutive results needed ({Track.Rise} if omitted). " +
+            "docs/vip-tracking.md lists the settings of each kind.")
         { ValueName = "KIND:TARGET" }.Stored((FloatingVip vip) => vip.Tracks.Select(track => track.Spec()).ToList()),
         new SpecOption("--notify", nameof(VipSpec.Notify), List,
             "Program to run on every state change of the floating VIP, or with STATE= only on entering that state. The program receives " +
@@ -71,12 +73,19 @@ public static class VipOptions
             .Stored((FloatingVip vip) => vip.Notify)
             .Converted<VipSpec, List<string>>(SetNotify, spec =>
                 (spec.NotifyStates ?? []).Select(state => $"{state.Key}={state.Value}").Prepend(spec.Notify ?? "").Except([""]).ToList()),
+        new SpecOption("--notify-script", nameof(VipSpec.NotifyScripts), List,
+            "Command to run as keepalived runs a notify script: on every state change with INSTANCE NAME STATE PRIORITY appended, or " +
+            "unchanged on entering the STATE master, backup, fault or stop. Append ,name=NAME to pass another name; ,group to run it " +
+            "once for the sync group; ,user=USER[:GROUP]; ,secure to refuse a program that is writable by others than root; ,node=NAME " +
+            "for one node only.")
+        { ValueName = "[STATE=]COMMAND" }.Stored((FloatingVip vip) => (vip.NotifyScripts ?? []).Select(script => script.Spec()).ToList()),
         new SpecOption("--on-takeover", nameof(VipSpec.OnTakeover), Text,
             "Program to run on the new holder, such as a cloud API call that moves the address. It is run again until it exits with 0 " +
             "or the node loses the floating VIP.")
         { ValueName = "PATH" }.Stored((FloatingVip vip) => vip.OnTakeover, (vip, value) => vip with { OnTakeover = value }),
         new SpecOption("--script-user", nameof(VipSpec.ScriptUser), Text,
-            "User that runs the --track scripts and the --notify and --on-takeover programs.")
+            "User that runs the --track scripts and the --notify, --notify-script and --on-takeover programs. Without it, command: " +
+            "tracks and notify scripts run as keepalived_script on nodes that have this user.")
         { Default = "root" }.Stored((FloatingVip vip) => vip.ScriptUser, (vip, value) => vip with { ScriptUser = value }),
         new("--service", nameof(VipSpec.Service), ServiceName,
             "Load-balance connections to the floating VIP across this service's backends. Requires --port."),

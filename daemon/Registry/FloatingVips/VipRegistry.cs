@@ -51,7 +51,7 @@ public sealed class VipRegistry(RegistryCore core)
                 : Resolve.Service(snapshot, reference, spec.Network is "" ? null : spec.Network).Id);
         if (NewCapabilities.HasNewPorts(vip))
             NewCapabilities.RequireFeature(snapshot, NewCapabilities.PublishingFeature, "ports", "use single ports of one --service");
-        vip = VipMembers.Apply(snapshot, vip, spec, isNew);
+        vip = VipPrograms.ResolveNodes(snapshot, VipMembers.Apply(snapshot, vip, spec, isNew), spec);
         NewCapabilities.Require(snapshot, vip);
         if ((spec.Service ?? vip.ServiceId) is { Length: > 0 } service && (spec.Service ?? (object?)spec.Ports) is not null)
             vip = vip with { ServiceId = Resolve.Service(snapshot, service, spec.Network is "" ? null : spec.Network).Id };

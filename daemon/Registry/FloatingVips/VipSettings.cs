@@ -11,8 +11,6 @@ namespace OverlayNet.Daemon.Registry;
 internal static class VipSettings
 {
     private const int MaxLinkLocalPrefix = 64;
-    private static readonly DurationRange TrackInterval = new("100ms", "1h") { BareUnit = Durations.Millisecond },
-        TrackTimeout = new("10ms", "1h") { BareUnit = Durations.Millisecond };
 
     /// <param name="serviceIdOf">Finds the service that a port names.</param>
     /// <exception cref="RegistryException">Names the field, its value and the remedy.</exception>
@@ -58,11 +56,14 @@ internal static class VipSettings
             Unicast = partners.Count > 0 || (spec.Unicast ?? (before.Unicast && before.Partners.Count == 0)),
             Partners = partners,
             SyncGroup = vip.SyncGroup is null ? null : Names.Label("syncGroup", vip.SyncGroup),
-            Tracks = spec.Tracks?.ConvertAll(Track) ?? before.Tracks,
-            Notify = spec.Notify is "" ? null : Program("notify", spec.Notify ?? before.Notify),
+            Tracks = spec.Tracks?.ConvertAll(VipTrackSpecs.Parse) ?? before.Tracks,
+            Notify = spec.Notify is "" ? null : VipPrograms.Path("notify", spec.Notify ?? before.Notify),
             NotifyStates = spec.NotifyStates is null ? before.NotifyStates : States(vip.Mode, spec.NotifyStates),
-            OnTakeover = Program("onTakeover", vip.OnTakeover),
-            ScriptUser = User(vip.ScriptUser),
+            NotifyScripts = spec.NotifyScripts is []
+                ? null
+                : spec.NotifyScripts?.ConvertAll(text => VipPrograms.NotifyScript(text, vip.SyncGroup)) ?? before.NotifyScripts,
+            OnTakeover = VipPrograms.Path("onTakeover", vip.OnTakeover),
+            ScriptUser = VipPrograms.User(vip.ScriptUser),
             ServiceId = spec.Service is "" ? null : before.ServiceId,
             Ports = spec.Ports?.ConvertAll(text => Port(text, serviceIdOf)) ?? (spec.Service is "" ? [] : before.Ports),
         };
@@ -211,18 +212,6 @@ internal static class VipSettings
         };
     }
 
-    private static string? Program(string field, string? path) => path is null or ['/', ..] ? path : throw Refuse.Invalid(
-        "invalid-program", field, path, "expected an absolute path",
-        "give an absolute path that exists on every node, such as /usr/local/sbin/moved");
-
-    // What useradd takes.
-    private static string? User(string? name) =>
-        name is null || (name.Length <= 32 && (char.IsAsciiLetterLower(name.FirstOrDefault()) || name.FirstOrDefault() == '_')
-            && name.All(c => char.IsAsciiLetterOrDigit(c) || c is '_' or '-' or '.'))
-            ? name
-            : throw Refuse.Invalid("invalid-user", "scriptUser", name, "expected a valid user name",
-                "name a user that exists on every node, such as keepalived_script");
-
     private static Dictionary<string, string> States(FloatingVipMode mode, Dictionary<string, string> programs)
     {
         var states = mode == FloatingVipMode.Fenced ? Enum.GetNames<FenceState>() : Enum.GetNames<VrrpState>();
@@ -232,52 +221,9 @@ internal static class VipSettings
             if (!words.Contains(state))
                 throw Refuse.Invalid("invalid-field", "notifyStates", state, "unknown floating VIP state",
                     $"use one of {string.Join(", ", words)}");
-            Program("notifyStates", path);
+            VipPrograms.Path("notifyStates", path);
         }
         return programs;
-    }
-
-    private static VipTrack Track(string spec)
-    {
-        const string remedy = "write KIND:TARGET[,weight=N][,interval=DURATION][,timeout=DURATION][,rise=N][,fall=N], such as " +
-            "interface:eth1, process:haproxy,weight=-20, script:/usr/bin/check, route:0.0.0.0/0 or file:/run/drain";
-        var colon = spec.IndexOf(':', StringComparison.Ordinal);
-        if (colon < 1 || !Enum.TryParse<VipTrackKind>(spec[..colon], ignoreCase: true, out var kind) || !Enum.IsDefined(kind))
-            throw Refuse.Invalid("invalid-track", "tracks", spec, "expected the prefix interface:, process:, script:, route: or file:",
-                remedy);
-        var parts = spec[(colon + 1)..].Split(',');
-        var track = new VipTrack { Kind = kind, Target = parts[0] };
-        foreach (var part in parts.Skip(1))
-        {
-            var (name, value) = part.Split('=', 2) is [var left, var right] ? (left, right) : (part, "");
-            int? number = int.TryParse(value, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var parsed) ? parsed : null;
-            int Milliseconds(DurationRange range) => (int)Durations.Milliseconds(range.Parse(value)
-                ?? throw Refuse.Invalid("invalid-track", "tracks", spec, $"'{value}' is not a valid {name}", range.Remedy));
-            track = (name, number) switch
-            {
-                ("weight", >= -253 and <= 253) => track with { Weight = parsed },
-                ("interval", _) => track with { IntervalMs = Milliseconds(TrackInterval) },
-                ("timeout", _) when kind == VipTrackKind.Script => track with { TimeoutMs = Milliseconds(TrackTimeout) },
-                ("rise", >= 1 and <= 100) => track with { Rise = parsed },
-                ("fall", >= 1 and <= 100) => track with { Fall = parsed },
-                _ => throw Refuse.Invalid("invalid-track", "tracks", spec, $"'{part}' is unknown or out of range; allowed are weight " +
-                    $"-253 to 253, interval {TrackInterval}, timeout {TrackTimeout} (scripts only), rise and fall 1 to 100", remedy),
-            };
-        }
-        switch (kind)
-        {
-            case VipTrackKind.Interface:
-                Names.Interface(track.Target);
-                break;
-            case VipTrackKind.Script or VipTrackKind.File:
-                Program("tracks", track.Target);
-                break;
-            case VipTrackKind.Route when Prefixes.Parse(track.Target) is null:
-                throw Refuse.Invalid("invalid-track", "tracks", spec, $"'{track.Target}' is not a prefix in CIDR form", remedy);
-            case VipTrackKind.Process when track.Target.Length is 0 or > 15:
-                throw Refuse.Invalid("invalid-track", "tracks", spec, "a process name must have 1 to 15 characters", remedy);
-        }
-        return track;
     }
 
     private static string Word(StoreLoss value) => value == StoreLoss.HoldAll ? "hold-all" : value.ToString().ToLowerInvariant();

@@ -12,11 +12,11 @@ internal sealed record NewVipSetting(string Name, string Option, string Field, F
     public NewCapability Capability => new($"{Name} ({Option})", $"remove the floating VIP, and create it without {Option.Split(' ')[0]}")
     {
         UsedBy = snapshot => snapshot.Vips.Values.Where(Uses).Select(vip => $"vip {vip.Name}").Order(StringComparer.Ordinal),
-        Stores = [Stores ?? $"{nameof(FloatingVip)}.{Field}"],
+        Stores = [.. Stores ?? [$"{nameof(FloatingVip)}.{Field}"]],
     };
 
     /// <summary>Where it is no field of its own.</summary>
-    public string? Stores { get; init; }
+    public IReadOnlyList<string>? Stores { get; init; }
 
     /// <summary>Among <see cref="Node.Features"/> of the nodes that know the setting.</summary>
     public string Feature { get; init; } = NewCapabilities.VipSettingsFeature;
@@ -40,10 +40,26 @@ internal sealed record NewVipSetting(string Name, string Option, string Field, F
         new("Tracked files", "--track file:PATH", "tracks", vip => vip.Tracks.Any(track => track.Kind == VipTrackKind.File),
             vip => $"file:{vip.Tracks.First(track => track.Kind == VipTrackKind.File).Target}")
         {
-            Stores = "VipTrack.kind=file",
+            Stores = ["VipTrack.kind=file"],
         },
         new("A different floating VIP interface per node", "--node-interface", "nodeInterfaces", vip => vip.NodeInterfaces is not null,
             vip => string.Join(", ", vip.NodeInterfaces!.Values))
+        {
+            Feature = NewCapabilities.VipMigrationFeature,
+        },
+        new("Tracks with keepalived's semantics", "--track with these settings", "tracks", vip => vip.Tracks.Any(IsNew),
+            vip => vip.Tracks.First(IsNew).Spec())
+        {
+            Feature = NewCapabilities.VipMigrationFeature,
+            Stores =
+            [
+                "VipTrack.kind=command", "VipTrack.kind=cmdline", "VipTrack.reverse", "VipTrack.node", "VipTrack.user", "VipTrack.optional",
+                "VipTrack.secure", "VipTrack.quorum", "VipTrack.quorumMax", "VipTrack.forkDelayMs", "VipTrack.terminateDelayMs",
+                "VipTrack.match", "VipTrack.default",
+            ],
+        },
+        new("Notify scripts with keepalived's arguments", "--notify-script", "notifyScripts", vip => vip.NotifyScripts is not null,
+            vip => vip.NotifyScripts![0].Spec())
         {
             Feature = NewCapabilities.VipMigrationFeature,
         },
@@ -57,4 +73,10 @@ internal sealed record NewVipSetting(string Name, string Option, string Field, F
     public static IReadOnlyList<string> Harmless { get; } =
         ["FloatingVip.announceMs", "FloatingVip.converted", "FloatingVip.equalPriorities", "FloatingVip.givenUp",
             "FloatingVip.startupDelayMs", "VipTrack.timeoutMs"];
+
+    private static bool IsNew(VipTrack track) => track is not
+    {
+        Kind: not (VipTrackKind.Command or VipTrackKind.Cmdline), Reverse: false, Node: null, Quorum: null, QuorumMax: null, ForkDelayMs: 0,
+        TerminateDelayMs: 0, Default: null,
+    };
 }

@@ -75,7 +75,8 @@ internal static class PeerProgramPolicy
     }
 
     private static bool RunsPrograms(FloatingVip vip) =>
-        vip.Notify is not null || vip.NotifyStates.Count > 0 || vip.Tracks.Any(track => track.Kind == VipTrackKind.Script);
+        vip.Notify is not null || vip.NotifyStates.Count > 0 || vip.NotifyScripts is not null || vip.OnTakeover is not null
+        || vip.Tracks.Any(track => track.RunsProgram());
 
     /// <returns>Null: it is not an exec check.</returns>
     private static string? ExecJson(HealthCheck? check) =>

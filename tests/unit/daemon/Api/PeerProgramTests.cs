@@ -21,7 +21,7 @@ public sealed class PeerProgramTests : IAsyncLifetime
         {
             NodeId = _api.Identity.Membership.NodeId,
             UnderlayMtu = 1500,
-            Features = [NodeTunnel.Feature, NewCapabilities.VipSettingsFeature],
+            Features = [NodeTunnel.Feature, NewCapabilities.VipSettingsFeature, NewCapabilities.VipMigrationFeature],
             Tunnel = new NodeTunnel { Active = new(1, Convert.ToBase64String(new byte[32]), 7374) },
         });
         var secret = PeerSecrets.New();
@@ -113,6 +113,8 @@ public sealed class PeerProgramTests : IAsyncLifetime
             () => AttachAsync("db3", "db"),
             () => Registry.Vips.CreateAsync(Vip("new", 53) with { Notify = "/bin/true" }),
             () => Registry.Vips.CreateAsync(Vip("new", 53) with { NotifyStates = new() { ["holder"] = "/bin/true" } }),
+            () => Registry.Vips.CreateAsync(Vip("new", 53) with { NotifyScripts = ["/bin/true"] }),
+            () => Registry.Vips.UpdateAsync("plain", new VipUpdateRequest { Tracks = ["command:true"] }),
             () => Registry.Vips.UpdateAsync("plain", new VipUpdateRequest { Tracks = ["script:/bin/true"] }),
             () => Registry.Vips.UpdateAsync("scripted", new VipUpdateRequest { NodeLabels = [] }),
             () => Registry.Copy().Services.UpdateAsync("web", null, new ServiceUpdateRequest { Health = ["exec:id"] }),

@@ -54,6 +54,16 @@ public sealed class FloatingVipTests
         { "rules '192.0.2.100/32,table=100'", Request() with { Rules = ["192.0.2.100/32,table=100"] } },
         { "tracks 'drain'", Request() with { Tracks = ["file:drain"] } },
         { "scriptUser '-u'", Request() with { ScriptUser = "-u" } },
+        { "tracks 'bin/check'", Request() with { Tracks = ["command:bin/check"] } },
+        { "tracks '-b'", Request() with { Tracks = ["command:a,user=-b"] } },
+        { "tracks 'script:/a,user=b'", Request() with { Tracks = ["script:/a,user=b"] } },
+        { "tracks 'process:a,quorum=3,quorum-max=2'", Request() with { Tracks = ["process:a,quorum=3,quorum-max=2"] } },
+        { "tracks 'process:a,match=exact'", Request() with { Tracks = ["process:a,match=exact"] } },
+        { "notifyScripts 'active=/a'", Request() with { NotifyScripts = ["active=/a"] } },
+        { "notifyScripts '/a,group'", Request() with { NotifyScripts = ["/a,group"] } },
+        { "notifyScripts 'master=/a,name=b'", Request() with { NotifyScripts = ["master=/a,name=b"] } },
+        { "notifyScripts '/a,b'", Request() with { NotifyScripts = ["/a,b"] } },
+        { "tracks '\"open'", Request() with { Tracks = ["command:\"open"] } },
         { "tracks 'disk:/'", Request() with { Tracks = ["disk:/"] } },
         { "tracks 'process:x,weight=900'", Request() with { Tracks = ["process:x,weight=900"] } },
         { "service", Request() with { Ports = ["80"] } },
@@ -78,20 +88,24 @@ public sealed class FloatingVipTests
     [InlineData("partners '192.0.2.7': ", "--partner")]
     [InlineData("authPass: ", "--auth-pass")]
     [InlineData("messageChecksum 'true': ", "--checksum message")]
+    [InlineData("notifyScripts 'stop=/bin/down': ", "--notify-script")]
+    [InlineData("tracks 'process:a,reverse': ", "--track with these settings")]
     public async Task What_an_older_daemon_would_do_without_is_refused_while_one_is_there(string says, string option)
     {
         await using var fixture = await RegistryFixture.StartAsync();
         Task Says(int node, params string[] features) =>
             fixture.Registry.Heartbeats.ReceiveAsync(
                 new HeartbeatRequest { NodeId = NodeId(node), Version = "0.1.0", Features = features });
-        await Says(1, "vxlan", NewCapabilities.VipSettingsFeature);
+        await Says(1, "vxlan", NewCapabilities.VipSettingsFeature, NewCapabilities.VipMigrationFeature);
         await Says(2, "vxlan");
         var request = Request() with { Mode = FloatingVipMode.Vrrp, Priorities = ["n1=150"] };
         request = option switch
         {
             "--partner" => request with { Partners = ["192.0.2.7"] },
             "--auth-pass" => request with { AuthPass = "1111", Version = 2 },
-            _ => request with { MessageChecksum = true },
+            "--notify-script" => request with { NotifyScripts = ["stop=/bin/down"] },
+            "--checksum message" => request with { MessageChecksum = true },
+            _ => request with { Tracks = ["process:a,reverse"] },
         };
 
         var refusal = await Assert.ThrowsAsync<RegistryException>(() => fixture.Registry.Vips.CreateAsync(request));

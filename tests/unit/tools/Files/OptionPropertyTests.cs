@@ -66,7 +66,10 @@ public sealed class OptionPropertyTests : IAsyncLifetime
         ["vip --priority"] = "n1=150 n2=120 | n1=150 90 | n2=0 n1=7",
         ["vip --node-label"] = "edge=yes",
         ["vip --sync-group"] = "pair",
-        ["vip --track"] = "interface:eth1 | script:/bin/check,weight=-20,interval=500,timeout=200,rise=2,fall=3 file:/run/x",
+        ["vip --track"] = "interface:eth1 | script:/bin/check,weight=-20,interval=500,timeout=200,rise=2,fall=3 file:/run/x"
+            + " | command:'a,b',user=a:b,secure,optional,reverse,node=n1 file:/run/x,weight=-254,default=0"
+            + " | cmdline:java,match=initial,quorum=2,quorum-max=3,fork-delay=100,terminate-delay=200",
+        ["vip --notify-script"] = "/bin/all,name='a,b',user=a:b,secure | master=up,node=n1 stop=/bin/down",
         ["vip --notify"] = "/bin/moved | /bin/moved holder=/bin/up",
         ["vip --script-user"] = "nobody",
         ["vip --service"] = "front",
