@@ -18,13 +18,13 @@ public sealed class KeepalivedImportTests
         }
         $PREFIX=192.0.2
         vrrp_script alive {
-            script "killall -0 haproxy"
+            script "sh -c 'killall -0 haproxy'"
             interval 2
             weight -30
             fall 2
         }
         vrrp_script deep {
-            script "/usr/local/bin/deep -a b"
+            script "/usr/bin/test -d /run"
             interval 5
         }
         vrrp_instance VI_1
@@ -84,7 +84,7 @@ public sealed class KeepalivedImportTests
             services:
               https:
                 network: lan
-                ports: [443]
+                ports: ["192.0.2.100:443:443"]
                 backends: ["192.0.2.31:8443,weight=2"]
                 scheduler: wlc
                 affinity: 360
@@ -108,11 +108,8 @@ public sealed class KeepalivedImportTests
                 script-user: keepalived_script
                 tracks:
                   - "interface:eth1,weight=-10"
-                  - "process:haproxy,fall=2,weight=-30"
-                  - "script:/usr/local/bin/deep -a b,interval=5000"
-                service: https
-                network: lan
-                ports: [443]
+                  - "command:sh -c 'killall -0 haproxy',weight=-30,interval=2000,fall=2"
+                  - "command:/usr/bin/test -d /run,interval=5000"
 
             """, Written(import));
         Assert.Equal(["lb_kind", "sorry_server", "smtp_alert"],
@@ -251,7 +248,7 @@ public sealed class KeepalivedImportTests
         return lines.Lines.Select(line => line.Text);
     }
 
-    private static Imported Import(params (string Node, string Text)[] hosts)
+    internal static Imported Import(params (string Node, string Text)[] hosts)
     {
         var (import, problems) = (new Imported(), new List<Problem>());
         var reader = new KeepalivedImport(import);

@@ -15,19 +15,24 @@ internal static class BackendCheck
     public static List<Setting?> Of(Statement server, List<Statement> backends, bool isUdp, Imported into)
     {
         var checks = backends.SelectMany(backend => backend.All(Kinds).Select(check => (Backend: backend, Check: check))).ToList();
+        // Defaults for the checks, which may override them or be absent.
+        server.All("delay_loop", "connect_timeout", "retry", "virtualhost");
         if (checks.Count == 0)
             return [];
         var (backend, check) = checks[0];
-        foreach (var other in checks.Skip(1).Where(other => Text(other.Check) != Text(check)))
+        foreach (var other in checks.Skip(1).Where(other => other.Check.Skip().Text != check.Text))
             into.Note(other.Check.Place, "this health check differs from the virtual server's first, and a service can have only one check",
                 "verify that the first check suits all backends, or create a second service");
+        foreach (var other in backends.Where(other => other.All(Kinds).Count == 0))
+            into.Note(other.Place, "this real server has no health check, but a service checks all its backends",
+                "verify that it passes the check of the other real servers");
         var options = new List<string>();
         if (Kind(check, backend, server, isUdp, options, into) is not { } kind)
             return [];
         string? Said(string keyword) => (check.Last(keyword) ?? backend.Last(keyword) ?? server.Last(keyword))?.Value;
         var interval = KeepalivedImport.Milliseconds(Said("delay_loop")) ?? InitialLoop;
         var timeout = Math.Min(interval, KeepalivedImport.Milliseconds(Said("connect_timeout")) ?? InitialTimeout);
-        var retries = int.TryParse(Said("retry"), NumberStyles.None, CultureInfo.InvariantCulture, out var retry)
+        var retries = int.TryParse(Said("nb_get_retry") ?? Said("retry"), NumberStyles.None, CultureInfo.InvariantCulture, out var retry)
             ? retry
             : check.Keyword == "DNS_CHECK" ? 3 : 1;
         return
@@ -46,7 +51,7 @@ internal static class BackendCheck
     {
         var port = check.Last("connect_port")?.Value;
         foreach (var more in check.All("connect_ip", "bindto", "bind_if", "bind_port", "fwmark", "host", "http_protocol"))
-            into.Note(more.Place, $"health check option '{more.Keyword}' is not imported",
+            into.Note(more.Skip().Place, $"health check option '{more.Keyword}' is not imported",
                 "OverlayNet has no equivalent option; verify that each backend passes the check at its own address without this option");
         switch (check.Keyword)
         {
@@ -74,7 +79,7 @@ internal static class BackendCheck
                         : "a TCP connect check is used instead");
                 return isUdp ? "udp" : "tcp";
             default:
-                into.Note(check.Place, $"{check.Keyword} runs on the keepalived host and is not imported",
+                into.Note(check.Skip().Place, $"{check.Keyword} runs on the keepalived host and is not imported",
                     "expose the backend's health over HTTP, and set 'health: http:8080/ready'");
                 return null;
         }
@@ -82,9 +87,9 @@ internal static class BackendCheck
 
     private static string Http(Statement check, Statement backend, Statement server, string? port, List<string> options, Imported into)
     {
-        var urls = check.All("url").ToList();
+        var urls = check.All("url");
         foreach (var url in urls.Skip(1))
-            into.Note(url.Place, "only the first URL of a health check is imported",
+            into.Note(url.Skip().Place, "only the first URL of a health check is imported",
                 "make the first URL fail whenever this URL would fail");
         var first = urls.FirstOrDefault() ?? check;
         foreach (var more in first.All("digest", "regex", "regex_no_match"))
@@ -111,7 +116,4 @@ internal static class BackendCheck
     private static string Hex(Statement line) =>
         string.Concat(line.Words.Skip(1).SelectMany(word => (word.Length % 2 == 0 ? word : "0" + word).Chunk(2))
             .Select(pair => $@"\x{new string(pair)}"));
-
-    private static string Text(Statement statement) =>
-        $"{string.Join(' ', statement.Words)} {{{string.Concat(statement.Block.Select(Text))}}}";
 }

@@ -8,18 +8,6 @@ namespace OverlayNet.Tools.Import.Keepalived;
 /// backends.</summary>
 internal sealed class KeepalivedImport(Imported into)
 {
-    private static readonly string[] Top =
-    [
-        "global_defs", "vrrp_instance", "vrrp_sync_group", "vrrp_script", "vrrp_track_process", "track_process", "track_file",
-        "vrrp_track_file", "virtual_server", "virtual_server_group", "net_namespace", "instance", "SSL",
-    ];
-
-    private static readonly string[] OfGroups =
-    [
-        "group", "track_interface", "track_script", "track_process", "track_file", "notify", "notify_master", "notify_backup",
-        "notify_fault", "notify_stop", "smtp_alert", "global_tracking", "sync_group_tracking_weight",
-    ];
-
     private readonly List<VirtualRouter> _routers = [];
     private readonly List<Statement> _trees = [];
 
@@ -31,20 +19,11 @@ internal sealed class KeepalivedImport(Imported into)
         lines.Read(file, text);
         var tree = Statement.Tree(lines.Lines, problems);
         _trees.Add(tree);
-        foreach (var other in tree.Block.Where(statement => !Top.Contains(statement.Keyword)))
-            into.Note(other.Place, $"'{other.Keyword}' is not imported", Instead(other.Keyword));
-        foreach (var other in tree.In("vrrp_sync_group").Where(statement => !OfGroups.Contains(statement.Keyword)))
-            into.Note(other.Place, $"'{other.Keyword}' of a sync group is not imported", "list the sync group's instances in 'group { }'");
-        var global = new Statement(new Place(file, 1, 1), ["global_defs"], [.. tree.In("global_defs")]);
-        foreach (var instance in tree.All("vrrp_instance"))
+        var host = new HostFile(node, tree);
+        foreach (var instance in tree.All("vrrp_instance").Select(block => HostInstance.Read(block, host, into)).OfType<HostInstance>())
         {
-            var router = VirtualRouter.Read(instance, tree, global, node, into);
-            if (router is null)
-                continue;
-            if (_routers.FirstOrDefault(known => known.IsSame(router)) is { } same)
-                same.Join(router, into);
-            else
-                _routers.Add(router);
+            if (!_routers.Exists(router => router.TryJoin(instance)))
+                _routers.Add(new VirtualRouter(instance, into));
         }
     }
 
@@ -57,19 +36,17 @@ internal sealed class KeepalivedImport(Imported into)
         foreach (var tree in _trees)
             servers.Read(tree);
         servers.Finish(_routers);
-        foreach (var router in _routers)
-            into.Add("vips", into.Name("vips", router.Name), router.Settings());
+        foreach (var (index, router) in _routers.Index())
+        {
+            var (instance, earlier) = (router.First, _routers[..index].ConvertAll(other => other.First));
+            if (earlier.Find(other => (other.Vrid, other.Interface) == (instance.Vrid, instance.Interface)) is { } rival)
+                into.Note(instance.Place, $"instances '{rival.Name}' and '{instance.Name}' have the same VRID on {instance.Interface}",
+                    "list the addresses of both in one floating VIP, which may have IPv4 and IPv6 addresses, or change one VRID");
+            var name = into.Name("vips", instance.Name + (earlier.Exists(other => other.Name == instance.Name) ? $" {index + 1}" : ""));
+            into.Add("vips", name, router.Settings(name, router.Group is null ? router : _routers.First(one => one.Group == router.Group)));
+        }
+        _trees.ForEach(tree => Unsupported.Report(tree, into));
     }
-
-    private static string Instead(string keyword) => keyword switch
-    {
-        "static_ipaddress" or "static_routes" or "static_rules" or "track_group" =>
-            "put static addresses, routes and rules in the host's network configuration",
-        "bfd_instance" => "add a script that queries the BFD daemon to 'tracks'",
-        "interface_up_down_delays" or "linkbeat_interfaces" or "linkbeat_use_polling" => "use 'tracks: [\"interface:NAME,rise=N,fall=N\"]'",
-        "garp_group" => "use 'announce-every' to repeat gratuitous ARP",
-        _ => "OverlayNet has no equivalent setting",
-    };
 
     /// <summary>keepalived's times are seconds with an optional fraction, and never have a unit.</summary>
     public static int? Milliseconds(string? seconds) =>

@@ -23,7 +23,7 @@ internal static class Routing
                 yield return text;
             else
                 into.Note(line.Place, $"the {kind} '{string.Join(' ', line.Words)}' uses syntax that a floating VIP does not support",
-                    $"add the {kind} with 'ip {kind} add' in a script, and list the script in the floating VIP's 'notify' setting");
+                    $"add the {kind} with 'ip {kind} add' in a script, and list the script in the floating VIP's 'notify-scripts'");
         }
     }
 

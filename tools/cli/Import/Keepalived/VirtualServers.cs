@@ -27,14 +27,8 @@ internal sealed class VirtualServers(Imported into, string? network)
         ["6379"] = "redis",
     };
 
-    private static readonly HashSet<string> Known =
-    [
-        "delay_loop", "lb_algo", "lvs_sched", "lb_kind", "lvs_method", "persistence_timeout", "protocol", "virtualhost", "real_server",
-        "alpha", "omega", "warmup", "retry", "delay_before_retry", "connect_timeout", "snmp_name", "ip_family",
-    ];
-
     private readonly List<Front> _fronts = [];
-    private readonly HashSet<string> _seen = [];
+    private readonly Dictionary<string, Statement> _seen = [];
 
     /// <summary>A service, and an address that it is to answer at.</summary>
     private sealed record Front(Place Place, string Name, string Port, bool IsUdp, IPAddress Address, List<Setting?> Settings)
@@ -47,16 +41,24 @@ internal sealed class VirtualServers(Imported into, string? network)
         foreach (var server in tree.All("virtual_server"))
         {
             var protocol = server.Last("protocol")?.Value?.ToUpperInvariant() ?? "TCP";
+            var lines = server.Words is [_, "group", var group, ..]
+                ? tree.Named(group, "virtual_server_group")?.Skip().Block ?? []
+                : [server with { Words = [.. server.Words.Skip(1)] }];
             // Every host of a pair has the same ones.
-            if (!_seen.Add($"{string.Join(' ', server.Words)} {protocol}"))
+            var key = $"{string.Join(' ', lines.SelectMany(line => line.Words))} {protocol}";
+            if (!_seen.TryAdd(key, server))
+            {
+                if (server.Skip().Text != _seen[key].Text)
+                    into.Note(server.Place, $"this virtual server differs from the one at {_seen[key].Place}", "the first one is used");
                 continue;
+            }
             if (protocol is not ("TCP" or "UDP"))
             {
-                into.Note(server.Last("protocol")!.Place, $"services support only TCP and UDP, not {protocol}",
+                into.Note(server.Skip().Last("protocol")!.Place, $"services support only TCP and UDP, not {protocol}",
                     "keep this virtual server in keepalived");
                 continue;
             }
-            Read(server, tree, protocol == "UDP");
+            Read(server, lines, protocol == "UDP");
         }
     }
 
@@ -113,12 +115,9 @@ internal sealed class VirtualServers(Imported into, string? network)
 
     private static string Host(IPAddress address) => address.AddressFamily == AddressFamily.InterNetworkV6 ? $"[{address}]" : $"{address}";
 
-    private void Read(Statement server, Statement tree, bool isUdp)
+    private void Read(Statement server, List<Statement> lines, bool isUdp)
     {
         var addresses = new List<(IPAddress Address, string Port, Place Place)>();
-        var lines = server.Value == "group" && server.Words.Count > 2
-            ? tree.All("virtual_server_group").Where(group => group.Value == server.Words[2]).SelectMany(group => group.Block).ToList()
-            : [server with { Words = [.. server.Words.Skip(1)] }];
         foreach (var line in lines)
         {
             if (line.Words.Count == 0 || line.Keyword == "fwmark")
@@ -128,18 +127,18 @@ internal sealed class VirtualServers(Imported into, string? network)
             else
                 into.Note(line.Place, $"'{line.Keyword}' is not an IP address", "correct the address, and import again");
         }
-        var backends = server.All("real_server").ToList();
+        var backends = server.All("real_server");
         if (addresses.Count == 0 || backends.Count == 0)
         {
-            if (backends.Count == 0)
-                into.Note(server.Place, "this virtual server has no real server", "the virtual server is not imported");
+            into.Note(server.Skip().Place, $"this virtual server has no {(backends.Count == 0 ? "real server" : "usable address")}",
+                "the virtual server is not imported");
             return;
         }
         Remarks(server, backends);
         var check = BackendCheck.Of(server, backends, isUdp, into);
         foreach (var port in addresses.GroupBy(address => address.Port))
         {
-            var name = NameOf(server, port.Key, port.First().Address);
+            var name = NameOf(server, port.Key, isUdp, port.First().Address);
             var settings = new List<Setting?>
             {
                 Imported.Several("backends", backends.Select(Backend).OfType<string>()),
@@ -153,10 +152,11 @@ internal sealed class VirtualServers(Imported into, string? network)
         }
     }
 
-    private string NameOf(Statement server, string port, IPAddress address)
+    private string NameOf(Statement server, string port, bool isUdp, IPAddress address)
     {
         var name = server.Last("virtualhost")?.Value ?? Names.GetValueOrDefault(port) ?? (port == "0" ? "all" : $"port-{port}");
-        return into.Name("services", _fronts.Any(front => front.Name == into.Name("services", name)) ? $"{name} {address}" : name);
+        string[] choices = [name, $"{name} {(isUdp ? "udp" : "tcp")} {port}", $"{name} {address} {port}", $"{name} {_fronts.Count}"];
+        return choices.Select(choice => into.Name("services", choice)).First(free => !_fronts.Exists(front => front.Name == free));
     }
 
     private string? Backend(Statement server)
@@ -170,17 +170,17 @@ internal sealed class VirtualServers(Imported into, string? network)
         return $"{Host(address)}{port}{(server.Last("weight")?.Value is { } weight and not "1" ? $",weight={weight}" : "")}";
     }
 
+    /// <summary>Notes what changes for the real servers.</summary>
     private void Remarks(Statement server, List<Statement> backends)
     {
-        if (server.Last("lb_kind", "lvs_method") is { Value: { } kind } method && !kind.Equals("NAT", StringComparison.OrdinalIgnoreCase))
-            into.Note(method.Place, $"{method.Keyword} {kind} is not imported: OverlayNet forwards to each backend's own address (NAT)",
-                "remove the virtual address from the backends' interfaces after the migration");
-        foreach (var statement in server.Block.Where(statement => !Known.Contains(statement.Keyword)))
-            into.Note(statement.Place, $"'{statement.Keyword}' is not imported", Instead(statement.Keyword));
-        foreach (var statement in backends.SelectMany(
-            backend => backend.All("notify_up", "notify_down", "uthreshold", "lthreshold", "inhibit_on_failure", "smtp_alert",
-                "lvs_method")))
-            into.Note(statement.Place, $"'{statement.Keyword}' is not imported", Instead(statement.Keyword));
+        into.Note(server.Place, "the real servers will see the address of a node instead of the client address",
+            "adapt logs and access rules that use the source address: a rule that trusts the node would admit every client");
+        foreach (var method in backends.Prepend(server).Select(block => block.Last("lb_kind", "lvs_method")).OfType<Statement>()
+            .Where(method => !"NAT".Equals(method.Value, StringComparison.OrdinalIgnoreCase)))
+            into.Note(method.Place,
+                $"{method.Keyword} {method.Value} is not imported: OverlayNet forwards to each backend's own address (NAT), and replies " +
+                    "return through the node",
+                "make the real servers listen on their own addresses, and remove the virtual address from them after the migration");
     }
 
     /// <summary><c>192.0.2.1</c>, <c>192.0.2.1-9</c>, <c>2001:db8::1-f</c>, <c>192.0.2.1-192.0.2.9</c> or <c>192.0.2.8/29</c>.</summary>
@@ -220,19 +220,4 @@ internal sealed class VirtualServers(Imported into, string? network)
         }
         return new IPAddress(bytes);
     }
-
-    private static string Instead(string keyword) => keyword switch
-    {
-        "sorry_server" => "when all backends fail, traffic still goes to all of them; serve the error page from a backend, " +
-            "or give clients a fallback service",
-        "quorum" or "hysteresis" => "use 'health-options: [panic=PERCENT]' " +
-            "to send traffic to all backends when fewer than PERCENT of them are healthy",
-        "quorum_up" or "quorum_down" or "notify_up" or "notify_down" => "use 'overlaynet events --follow' to watch backend state changes",
-        "inhibit_on_failure" => "a failed backend gets no new connections, but its established connections are not closed at once",
-        "uthreshold" or "lthreshold" => "use 'scheduler: lc' to send new connections to the backend with the fewest connections",
-        "smtp_alert" => "use the metrics and alerting rules in docs/metrics.md",
-        "persistence_granularity" or "persistence_engine" => "session affinity ('affinity') always uses the client's full IP address",
-        "ops" => "OverlayNet has no one-packet scheduling: all datagrams of a UDP flow go to the same backend",
-        _ => "OverlayNet has no equivalent setting",
-    };
 }
