@@ -76,6 +76,7 @@ internal static class Pages
                 """,
         },
         new("docs/floating-vips.md"),
+        new("docs/vip-tracking.md"),
         new("docs/moving.md")
         {
             Files = [("name: shop", "/root/compose.yaml", "true"), ("vrrp_instance", "/root/keepalived.conf", "true"),
