@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using OverlayNet.ClusterTests.Harness;
 using Xunit.Abstractions;
+using static OverlayNet.ClusterTests.FloatingVip.KeepalivedScenario;
 
 namespace OverlayNet.ClusterTests.FloatingVip;
 
@@ -10,6 +11,8 @@ namespace OverlayNet.ClusterTests.FloatingVip;
 /// </summary>
 public sealed class KeepalivedDifferentialTests(ITestOutputHelper output)
 {
+    private const string Check = "${DIR}/check", Level = "track_file level {\nfile ${DIR}/level\n}";
+
     // An event that should not move the address is watched for longer than a takeover would need.
     private static readonly TimeSpan Watch = TimeSpan.FromSeconds(6), Patience = TimeSpan.FromSeconds(60);
 
@@ -30,18 +33,95 @@ public sealed class KeepalivedDifferentialTests(ITestOutputHelper output)
         ("A starts again", (a, _) => a.Start()),
     ];
 
-    public static TheoryData<string> Scenarios() => [.. KeepalivedScenario.All.Keys.Except(["state-scripts"])];
+    [Fact]
+    public void A_check_and_notify_scripts_for_each_state() => Compare(With("""
+        notify_master "${DIR}/record master 'two words' a,b"
+        notify_backup "${DIR}/record backup ${LINK}"
+        notify_fault "${DIR}/record fault"
+        notify_stop "${DIR}/record stop"
+        """));
 
     [Fact]
-    public void A_check_and_notify_scripts_behave_as_under_keepalived() => Compare("state-scripts");
+    public void Rise_fall_and_init_fail() => Compare(Script(Check, "rise 2\nfall 3\ninit_fail"));
 
-    [Theory]
-    [MemberData(nameof(Scenarios))]
-    public void An_import_behaves_as_keepalived_does(string scenario) => Compare(scenario);
+    [Fact]
+    public void A_negative_weight() => Compare(Script(Check, "weight -60"));
 
-    private void Compare(string name)
+    [Fact]
+    public void A_positive_weight() => Compare(Script(Check, "weight 60"));
+
+    [Fact]
+    public void A_weight_too_small_to_fail_over() => Compare(Script(Check, "weight -20") with { Owners = IgnoresCheck });
+
+    [Fact]
+    public void A_reversed_script() => Compare(Script("/usr/bin/test ! -e ${DIR}/ok", "weight 0 reverse"));
+
+    [Fact]
+    public void A_reversed_weight() => Compare(Script("/usr/bin/test ! -e ${DIR}/ok", "weight 60 reverse"));
+
+    [Fact]
+    public void Quotes_and_escapes() => Compare(Script("""/bin/sh -c 'test \"$1\" = x && test -e \"$0\"' '${DIR}/ok, really' \\x78"""));
+
+    [Fact]
+    public void Killall_with_signal_0() => Compare(Script("killall -q -0 ${SERVER}"));
+
+    [Fact]
+    public void Pgrep_with_a_pattern() => Compare(Script("/usr/bin/pgrep -f '^${DIR}/srv.* [0-9]+$'"));
+
+    [Fact]
+    public void Pidof() => Compare(Script("pidof ${SERVER}"));
+
+    [Fact]
+    public void A_missing_script() => Compare(Script("${DIR}/missing") with { Owners = IgnoresCheck });
+
+    [Fact]
+    public void Users_and_groups() => Compare(new(FailsOver,
+        "global_defs {\nscript_user nobody\nenable_script_security\n}\n"
+        + Definition("/bin/sh -c 'id | grep -q daemon.*nogroup && ${DIR}/check'", "user daemon nogroup"),
+        Tracked + "\nnotify_master \"${DIR}/record master\" daemon\nnotify_stop \"${DIR}/record stop\" root nogroup"));
+
+    [Fact]
+    public void Nopreempt() => Compare(With("nopreempt") with { Owners = StaysOnB });
+
+    [Fact]
+    public void Nopreempt_with_state_MASTER() => Compare(With("@A state MASTER\n@A nopreempt"));
+
+    [Fact]
+    public void Equal_priorities() => Compare(With("@A priority 100") with { Owners = StaysOnB });
+
+    [Fact]
+    public void A_check_on_one_host_only() => Compare(new(IgnoresCheck, Definition(Check), "track_script {\n@B alive\n}"));
+
+    [Fact]
+    public void A_tracked_interface_with_version_3() => Compare(new(FailsOver, "", "version 3\ntrack_interface {\nwan\n}"));
+
+    [Fact]
+    public void A_weighted_interface() => Compare(new(FailsOver, "", "track_interface {\nwan weight -60\n}"));
+
+    [Fact]
+    public void Different_interface_names() => Compare(With("interface ${LINK}"));
+
+    [Fact]
+    public void A_file_that_causes_a_fault() => Compare(new(FailsOver, Level, "track_file {\nlevel weight -254\n}"));
+
+    [Fact]
+    public void A_file_with_the_default_weight() => Compare(new(IgnoresCheck, Level, "track_file {\nlevel\n}"));
+
+    [Fact]
+    public void Unicast_peers_with_a_prefix_length_and_a_password() =>
+        Compare(With("unicast_peer {\n${PEER}/24\n}\nauthentication {\nauth_type PASS\nauth_pass longer-than-8\n}"));
+
+    [Fact]
+    public void A_sync_group() => Compare(new(FailsOver, Definition(Check) + SyncGroup, Tracked));
+
+    [Fact]
+    public void A_sync_group_ignores_a_weighted_script() =>
+        Compare(new(IgnoresCheck, Definition(Check, "weight -60") + SyncGroup, Tracked));
+
+    private static KeepalivedScenario With(string lines) => new(FailsOver, Definition(Check), $"{Tracked}\n{lines}");
+
+    private void Compare(KeepalivedScenario scenario)
     {
-        var scenario = KeepalivedScenario.All[name];
         using var lan = Cluster.Lay(2);
         using var cluster = Cluster.Start(3);
         using var theirA = new ScenarioHost("A", lan.Nodes[0], lan.Nodes[1], scenario, runsKeepalived: true);
@@ -57,7 +137,7 @@ public sealed class KeepalivedDifferentialTests(ITestOutputHelper output)
             var owner = scenario.Owners[index];
             var since = Stopwatch.StartNew();
             var watch = index > 0 && owner == scenario.Owners[index - 1] ? Watch : TimeSpan.Zero;
-            Wait.Until($"{name}: after '{happening}', {owner} owns the address and the notify calls agree",
+            Wait.Until($"after '{happening}', {owner} owns the address and the notify calls agree",
                 () => since.Elapsed >= watch && State(theirA, theirB) is var theirs
                     && theirs.StartsWith($"owner {owner}\n", StringComparison.Ordinal) && theirs == State(ourA, ourB),
                 Patience, () => $"keepalived: {State(theirA, theirB)}\n\nOverlayNet: {State(ourA, ourB)}\n\n{theirA.Log}\n\n{ourA.Log}");

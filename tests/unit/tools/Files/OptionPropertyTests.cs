@@ -71,6 +71,8 @@ public sealed class OptionPropertyTests : IAsyncLifetime
             + " | cmdline:java,match=initial,quorum=2,quorum-max=3,fork-delay=100,terminate-delay=200",
         ["vip --notify-script"] = "/bin/all,name='a,b',user=a:b,secure | master=up,node=n1 stop=/bin/down",
         ["vip --notify"] = "/bin/moved | /bin/moved holder=/bin/up",
+        ["vip --on-takeover"] = "/bin/assign",
+        ["vip --node-interface"] = "n2=ens18",
         ["vip --script-user"] = "nobody",
         ["vip --service"] = "front",
         ["vip --network"] = "other",
@@ -134,7 +136,7 @@ public sealed class OptionPropertyTests : IAsyncLifetime
             await registry.Nodes.RegisterAsync(RegistryFixture.Node(number) with
             {
                 Features = [NodeTunnel.Feature, NewCapabilities.VipSettingsFeature, NewCapabilities.AllPortsFeature,
-                    NewCapabilities.AllAddressesFeature, NewCapabilities.PublishingFeature],
+                    NewCapabilities.AllAddressesFeature, NewCapabilities.PublishingFeature, NewCapabilities.VipMigrationFeature],
                 Tunnel = new NodeTunnel { Active = new(1, Convert.ToBase64String(new byte[32]), 7374) },
             });
         }

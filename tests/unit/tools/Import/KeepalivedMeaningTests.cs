@@ -31,7 +31,7 @@ public sealed class KeepalivedMeaningTests
     [InlineData("global_defs {; vrrp_version 3; v3_checksum_as_v2 true; }", "", "checksum: message")]
     public void A_directive_is_carried_over_without_a_note(string definitions, string lines, string expected)
     {
-        var import = Import(("one", Configuration(definitions, lines)));
+        var import = Read(("one", Configuration(definitions, lines)));
 
         Assert.Contains(expected, Written(import), StringComparison.Ordinal);
         Assert.Empty(import.Notes);
@@ -56,7 +56,7 @@ public sealed class KeepalivedMeaningTests
     [InlineData("vrrp_sync_group G { group { VI_1 } }", "track_interface { eth1 weight 5 }", "ignores the weight of 'eth1'")]
     [InlineData("virtual_server 10.0.0.1 80 { real_server 10.1.0.1 80 { } }", "", "instead of the client address")]
     public void Any_other_directive_gets_one_note(string definitions, string lines, string expected) => Assert.Contains(
-        expected, Assert.Single(Import(("one", Configuration(definitions, lines))).Notes).Message, StringComparison.Ordinal);
+        expected, Assert.Single(Read(("one", Configuration(definitions, lines))).Notes).Message, StringComparison.Ordinal);
 
     [Theory]
     [InlineData("lb_kind DR; real_server 10.1.0.1 80 { }", "lb_kind DR")]
@@ -65,7 +65,7 @@ public sealed class KeepalivedMeaningTests
     [InlineData("real_server 10.1.0.1 80 { TCP_CHECK { delay_before_retry 3 } }", "'delay_before_retry'")]
     [InlineData("real_server 10.1.0.1 80 { TCP_CHECK { } }; real_server 10.1.0.2 80 { }", "no health check")]
     public void Changes_for_real_servers_get_a_note(string lines, string expected) => Assert.Contains(expected,
-        Assert.Single(Import(("one", Configuration($"virtual_server 10.0.0.1 80 {{; {lines}; }}", ""))).Notes.Skip(1)).Message,
+        Assert.Single(Read(("one", Configuration($"virtual_server 10.0.0.1 80 {{; {lines}; }}", ""))).Notes.Skip(1)).Message,
         StringComparison.Ordinal);
 
     [Theory]
@@ -91,7 +91,9 @@ public sealed class KeepalivedMeaningTests
     public void A_difference_that_nodes_cannot_have_gets_a_note(string two, string expected) =>
         Assert.Contains(expected, Assert.Single(Pair("", two).Notes).Message, StringComparison.Ordinal);
 
-    private static Imported Pair(string one, string two) => Import(("one", Configuration("", one)), ("two", Configuration("", two)));
+    private static Imported Read(params (string Node, string Text)[] hosts) => KeepalivedImportTests.Import(hosts);
+
+    private static Imported Pair(string one, string two) => Read(("one", Configuration("", one)), ("two", Configuration("", two)));
 
     private static string Configuration(string definitions, string lines) =>
         $"{definitions}; vrrp_instance VI_1 {{; interface eth0; virtual_router_id 1; virtual_ipaddress {{ 10.0.0.1 }}; {lines}; }}"
