@@ -41,7 +41,7 @@ internal sealed class FloatingVipInstance : IDisposable
     private readonly Dictionary<IPAddress, TimeSpan> _strangers = [];
     private readonly HashSet<IPAddress> _told = [];
     private IPAddress[] _rivals = [];
-    private bool _wasDown;
+    private bool _wasDown, _hasStarted;
     private string _seen = "";
     private TimeSpan _lookUntil, _contestedAt;
 
@@ -228,7 +228,7 @@ internal sealed class FloatingVipInstance : IDisposable
         if (!same && (_priority.Priority != 0 || next.Priority != Plan.Priority))
             _record(this, "priority", $"priority is now {next.Priority}: {next.Reason}");
         _priority = next;
-        _states.Observed(Plan.Vips, next.Priority, _tracker.IsPending);
+        _states.Observed(Plan.Vips, _tracker.Summary, Plan.Unfit is not null || LacksAddress(routers));
         _takeover.Reconcile(Plan.Vips, CurrentTenure(), (action, message) => _record(this, action, message));
         if (Plan.Converting && _coming is null && next.Priority > 0 && Holds)
             _claim.Continue();
@@ -255,6 +255,13 @@ internal sealed class FloatingVipInstance : IDisposable
         // Routers forget whom they have heard, which is no reason to run again.
         _contestedAt = rivals.Select(heard => heard.At).Append(routers[0].LastTransitionAt).Append(_contestedAt).Max();
         return new Tenure(_contestedAt, "-");
+    }
+
+    // A router that was opened with an address starts a moment later, on its own thread: until then it is not at fault.
+    private bool LacksAddress(ImmutableArray<VrrpRouter> routers)
+    {
+        _hasStarted |= routers.All(router => router.Started);
+        return routers.Any(router => !router.Started && (_hasStarted || router.LocalAddress.Equals(IPAddress.Any)));
     }
 
     /// <summary>Restores what somebody removed of the gate.</summary>
@@ -399,6 +406,9 @@ internal sealed class FloatingVipInstance : IDisposable
                 break;
             case VrrpOutput.Transition transition when _fenced is null && !Plan.Fenced && member == 0:
                 Told(transition.To.ToString(), transition.Reason, "-");
+                break;
+            case VrrpOutput.Transition transition when member == 0:
+                _states.RouterEntered(Plan.Vips, transition.To.ToString().ToLowerInvariant());
                 break;
         }
     }

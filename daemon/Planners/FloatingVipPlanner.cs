@@ -89,7 +89,7 @@ public static class FloatingVipPlanner
         var stored = FloatingVipRules.OfSet(snapshot, set);
         var converting = stored.Any(vip => vip.Converted) && !snapshot.VipHolders.ContainsKey(set);
         List<FloatingVip> vips =
-            [.. stored.Select(vip => vip with { Interface = vip.InterfaceOn(node), Mode = converting ? FloatingVipMode.Vrrp : vip.Mode })];
+            [.. stored.Select(vip => vip.On(node) with { Mode = converting ? FloatingVipMode.Vrrp : vip.Mode })];
         var peers = FloatingVipRules.Members(snapshot, vips[0]);
         var others = peers.Where(peer => peer.Id != node.Id).ToList();
         var priority = FloatingVipRules.PriorityOf(vips[0], node);
