@@ -306,11 +306,13 @@ internal sealed class FloatingVipInstance : IDisposable
         var rivals = Rivals(legitimate).ToList();
         foreach (var gone in _strangers.Keys.Except(rivals.Select(rival => rival.Source)).ToList())
             _strangers.Remove(gone);
-        foreach (var (index, source, priority) in rivals)
+        rivals.ForEach(rival => _strangers.TryAdd(rival.Source, BootClock.Now));
+        // An address that the holder has stopped using is still remembered for some seconds, but is not heard again.
+        var lasting = rivals.FindAll(rival => rival.HeardAt >= _strangers[rival.Source] + StrangerAfter);
+        foreach (var (index, source, priority, _) in lasting)
         {
-            _strangers.TryAdd(source, BootClock.Now);
             // Once: the routers have told of those whose packets do not count, with the cause.
-            if (BootClock.Now < _strangers[source] + StrangerAfter || !Plan.Fenced
+            if (!Plan.Fenced
                 || Routers()[index].Raised.Any(raised => raised.Peer.Equals(source) && raised.Kind != VrrpAlarm.UnfencedPeer)
                 || !_told.Add(source))
                 continue;
@@ -318,14 +320,13 @@ internal sealed class FloatingVipInstance : IDisposable
                 $"on {Plan.Members[index].Interface} by {source} (priority {priority}), "
                 + "which does not hold this floating VIP's lease: stop that router, or give this floating VIP another --vrid");
         }
-        Volatile.Write(ref _rivals,
-            [.. _strangers.Where(stranger => BootClock.Now >= stranger.Value + StrangerAfter).Select(stranger => stranger.Key)]);
+        Volatile.Write(ref _rivals, [.. lasting.Select(rival => rival.Source).Distinct()]);
     }
 
     /// <summary>Who answers for the addresses beside their owner, as it seems: a failure for as long as it lasts.</summary>
     public IReadOnlyList<IPAddress> CurrentRivals => Volatile.Read(ref _rivals);
 
-    private IEnumerable<(int Index, IPAddress Source, int Priority)> Rivals(IReadOnlyCollection<IPAddress> legitimate)
+    private IEnumerable<(int Index, IPAddress Source, int Priority, TimeSpan HeardAt)> Rivals(IReadOnlyCollection<IPAddress> legitimate)
     {
         foreach (var (router, index) in Routers().Select((router, index) => (router, index)))
         {
@@ -340,7 +341,7 @@ internal sealed class FloatingVipInstance : IDisposable
                     ? legitimate.Contains(advertisement.Source)
                     : advertisement.Refusal == VrrpPacketError.None && advertisement.Version == router.Config.Version;
                 if (!partner)
-                    yield return (index, advertisement.Source, advertisement.Priority);
+                    yield return (index, advertisement.Source, advertisement.Priority, heard.At);
             }
         }
     }

@@ -391,9 +391,11 @@ internal sealed partial class FloatingVipRunner : IDisposable
         }
     }
 
-    // Who may advertise in fenced mode: the holder.
-    private static IReadOnlyList<IPAddress> Legitimate(FloatingVipPlan plan, Snapshot snapshot) =>
-        snapshot.VipHolders.GetValueOrDefault(plan.Set)?.Sources ?? [];
+    // Who may advertise in fenced mode: the holder, from its address at the takeover or from its current one.
+    private static List<IPAddress> Legitimate(FloatingVipPlan plan, Snapshot snapshot) =>
+        snapshot.VipHolders.GetValueOrDefault(plan.Set) is { NodeId: { } node } holder
+            ? [.. holder.Sources, .. snapshot.Nodes.GetValueOrDefault(node)?.VrrpSources?.Select(source => source.Address) ?? []]
+            : [];
 
     private void Record(FloatingVipInstance instance, string action, string message)
     {

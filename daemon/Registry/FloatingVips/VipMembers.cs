@@ -20,7 +20,7 @@ internal static class VipMembers
         return vip;
     }
 
-    /// <summary>The floating VIPs that name a node by id, with its name instead: a node that joins under that name takes its place.</summary>
+    /// <summary>The floating VIPs that name a node by id, with its name instead, for a node that joins under that name.</summary>
     public static IEnumerable<FloatingVip> WithoutId(Snapshot snapshot, Node removed) => snapshot.Vips.Values
         .Where(vip => vip.Priorities.ContainsKey(removed.Id) || vip.NodeInterfaces?.ContainsKey(removed.Id) == true)
         .Select(vip => vip with
