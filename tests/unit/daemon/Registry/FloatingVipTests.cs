@@ -114,7 +114,7 @@ public sealed class FloatingVipTests
         Assert.Contains("'n2'", refusal.Message, StringComparison.Ordinal);
         Assert.Equal(("node-too-old", $"upgrade that node first, or leave {option} out"), (refusal.Error.Code, refusal.Error.Remedy));
         Assert.Empty(fixture.Registry.Current.Vips);
-        await Says(2, "vxlan", NewCapabilities.VipSettingsFeature);
+        await Says(2, "vxlan", NewCapabilities.VipSettingsFeature, NewCapabilities.VipMigrationFeature);
         await fixture.Registry.Vips.CreateAsync(request);
     }
 
