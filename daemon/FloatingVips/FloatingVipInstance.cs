@@ -56,7 +56,7 @@ internal sealed class FloatingVipInstance : IDisposable
     public FloatingVipInstance(FloatingVipPlan plan, VipServices services, HostView host, FloatingVipInstance? plain = null)
     {
         (Plan, _services, _record, _time) = (plan, services, services.Record, services.Time);
-        _states = plain?._states ?? new VipStateReporter(services.Notifier);
+        _states = services.States(plan.Set);
         _takeover = plain?._takeover ?? new TakeoverPrograms(_time);
         _priority = plain?._priority ?? (0, "the tracked interfaces, processes and checks have no result yet");
         _tracker = plain?._tracker ?? new VipTracker(plan.Vips, _time);
@@ -156,7 +156,7 @@ internal sealed class FloatingVipInstance : IDisposable
             return;
         if (!plan.Vips.SelectMany(Tracked).SequenceEqual(before.Vips.SelectMany(Tracked)))
         {
-            var tracker = new VipTracker(plan.Vips, _time, _tracker);
+            var tracker = new VipTracker(plan.Vips, _time, _tracker, Holds);
             _tracker.Dispose();
             _tracker = tracker;
         }
@@ -370,8 +370,10 @@ internal sealed class FloatingVipInstance : IDisposable
 
     /// <summary>Ends.</summary>
     /// <param name="keepLease">See <see cref="FencedVip.Leave"/>. Plain VRRP knows nobody's return, so it hands over.</param>
-    public void End(bool keepLease)
+    /// <param name="next">The plan with which the set starts again on this node; null: it does not.</param>
+    public void End(bool keepLease, FloatingVipPlan? next = null)
     {
+        var keepsAddresses = keepLease && _fenced is not null && Holds;
         // First: a call that is still on its way must not undo the next holder's.
         _takeover.Dispose();
         if (keepLease)
@@ -380,7 +382,10 @@ internal sealed class FloatingVipInstance : IDisposable
             _fenced?.Dispose();
         _plain?.Dispose();
         _tracker.Dispose();
-        _states.Stopped(Plan.Vips);
+        if (next is not null)
+            _states.Restarted(Plan.Vips, next.Vips);
+        else if (!keepsAddresses)
+            _states.Stopped(Plan.Vips);
     }
 
     private IReadOnlyList<IPAddress> Sources() => [.. Routers().Select(router => router.LocalAddress)];

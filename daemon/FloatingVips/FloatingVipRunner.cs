@@ -35,6 +35,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     private readonly ILogger _logger;
     private readonly ConcurrentDictionary<string, FloatingVipInstance> _instances = new();
     private readonly ConcurrentDictionary<string, (string Fingerprint, string Reason, long At)> _refused = new();
+    private readonly ConcurrentDictionary<string, VipStateReporter> _states = new();
     private readonly Signal _wake = new();
     private readonly CancellationTokenSource _stop = new();
     private readonly PromisePeers? _peers;
@@ -71,7 +72,8 @@ internal sealed partial class FloatingVipRunner : IDisposable
             _watchdog = new FenceWatchdog(() => new WatchdogDevice(watchdog, FenceWatchdog.Timeout), () => BootClock.Now, time,
                 text => Log.Watchdog(_logger, text));
         _footprint = new VipFootprint(_journal, sysctls, _dispatcher, _logger);
-        _services = new VipServices(nodeId, _store, _notifier, _dispatcher, Record, time, _logger, peers, _watchdog);
+        _services = new VipServices(nodeId, _store, set => _states.GetOrAdd(set, _ => new VipStateReporter(_notifier)), _dispatcher,
+            Record, time, _logger, peers, _watchdog);
     }
 
     /// <summary>Whether the managers say that this node is not a member; the result is null while they do not answer.</summary>
@@ -309,13 +311,16 @@ internal sealed partial class FloatingVipRunner : IDisposable
             }
             if (plan is not null && instance.ConvertsTo(plan))
                 continue;
-            instance.Dispose();
+            instance.End(keepLease: false, plan);
             _instances.TryRemove(set, out _);
             if (plan?.Gate.Interfaces.SequenceEqual(instance.Plan.Gate.Interfaces) == false)
                 _journal.Entries.Where(entry => entry.Set == set).ToList().ForEach(_footprint.Clean);
         }
-        foreach (var set in _refused.Keys.Where(set => plans.All(plan => plan.Set != set)).ToList())
+        foreach (var set in _refused.Keys.Concat(_states.Keys).Where(set => plans.All(plan => plan.Set != set)).ToList())
+        {
             _refused.TryRemove(set, out _);
+            _states.TryRemove(set, out _);
+        }
         foreach (var entry in _journal.Entries.Where(
             entry => !_instances.ContainsKey(entry.Set) && plans.All(plan => plan.Set != entry.Set)).ToList())
             _footprint.Clean(entry);

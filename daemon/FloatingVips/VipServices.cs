@@ -3,7 +3,8 @@ using OverlayNet.Vip.Fence;
 namespace OverlayNet.Daemon.FloatingVips;
 
 /// <summary>What all floating VIPs of a node share.</summary>
+/// <param name="States">Gives a set's reporter, which outlives restarts of its instance.</param>
 /// <param name="Record">Takes an action and a message for the events; called from any thread, and must be cheap.</param>
 internal sealed record VipServices(
-    string NodeId, RegistryLeaseStore Leases, VipNotifier Notifier, GateDispatcher Dispatcher,
+    string NodeId, RegistryLeaseStore Leases, Func<string, VipStateReporter> States, GateDispatcher Dispatcher,
     Action<FloatingVipInstance, string, string> Record, TimeProvider Time, ILogger Logger, IPromisePeers? Peers, FenceWatchdog? Watchdog);

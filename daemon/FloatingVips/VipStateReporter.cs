@@ -10,6 +10,9 @@ namespace OverlayNet.Daemon.FloatingVips;
 internal sealed class VipStateReporter(IVipNotifier notifier)
 {
     private readonly Lock _lock = new();
+
+    // The scripts of these floating VIPs know the reported state, and with the empty id those of the sync group.
+    private readonly HashSet<string> _told = [];
     private VipNotifyState? _reported;
     private int _priority;
     private bool _holds, _hasFault, _isUnfenced;
@@ -49,6 +52,22 @@ internal sealed class VipStateReporter(IVipNotifier notifier)
                 Report(vips, VipNotifyState.Fault);
             else if (!_hasFault && !tracks.MayHaveFault && _reported is null or VipNotifyState.Fault)
                 Report(vips, VipNotifyState.Backup);
+            // For a new member of the sync group.
+            else if (_reported is { } state && !tracks.MayHaveFault)
+                Report(vips, state);
+        }
+    }
+
+    /// <summary>The set has ended, and starts again with other members or interfaces. Only members that are gone get STOP.</summary>
+    public void Restarted(IReadOnlyList<FloatingVip> vips, IReadOnlyList<FloatingVip> next)
+    {
+        lock (_lock)
+        {
+            if (_reported == VipNotifyState.Master)
+                Report(vips, VipNotifyState.Backup);
+            (_holds, _isUnfenced) = (false, false);
+            var gone = vips.ExceptBy(next.Select(vip => vip.Id), vip => vip.Id).ToList();
+            Run(gone, VipNotifyState.Stop, [.. gone.Select(vip => vip.Id)]);
         }
     }
 
@@ -76,13 +95,18 @@ internal sealed class VipStateReporter(IVipNotifier notifier)
 
     private void Report(IReadOnlyList<FloatingVip> vips, VipNotifyState state)
     {
-        if (_reported == state)
-            return;
+        if (_reported != state)
+            _told.Clear();
         _reported = state;
+        Run(vips, state, [.. vips.Select(vip => vip.Id).Append("").Where(_told.Add)]);
+    }
+
+    private void Run(IReadOnlyList<FloatingVip> vips, VipNotifyState state, List<string> owners)
+    {
         var calls = vips
             .SelectMany(vip => (vip.NotifyScripts ?? []).Where(script => (script.State ?? state) == state).Select(script => (vip, script)))
-            .Select(due => (Owner: due.script.Group ? null : due.vip.Id, Call: CallOf(due.vip, due.script, state)))
-            .Distinct().Select(due => due.Call).ToList();
+            .Select(due => (Owner: due.script.Group ? "" : due.vip.Id, due.vip, due.script)).Where(due => owners.Contains(due.Owner))
+            .Select(due => (due.Owner, Call: CallOf(due.vip, due.script, state))).Distinct().Select(due => due.Call).ToList();
         if (calls.Count > 0)
             notifier.Run(vips[0].LeaseSet, calls);
     }

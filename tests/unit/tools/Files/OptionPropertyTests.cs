@@ -160,7 +160,7 @@ public sealed class OptionPropertyTests : IAsyncLifetime
     [MemberData(nameof(AllOptions))]
     public async Task An_option_takes_effect_and_is_the_same_by_create_update_and_file(string kind, string flag)
     {
-        var option = Declared[kind].Single(one => one.Flag == flag);
+        var option = Declared[kind].Single(one => one.Flag == flag && one.Use != OptionUse.UpdateOnly);
         var random = new Random(flag.Sum(character => character));
         var combined = 0;
         for (var round = 0; round < Rounds; round++)
