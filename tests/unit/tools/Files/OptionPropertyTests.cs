@@ -290,7 +290,17 @@ public sealed class OptionPropertyTests : IAsyncLifetime
         // The update command's --network only says where to look for the service, and a file finds its services by network.
         if ((kind, option.Flag) == ("service", "--network"))
             return;
-        Assert.DoesNotContain(CommandOf(kind, "update").Options, flag => flag.Name == option.Flag);
+        // The update command's --mode converts only from vrrp to fenced.
+        if ((kind, option.Flag) == ("vip", "--mode"))
+        {
+            if (changedFile is not null)
+                Assert.Equal("unchangeable",
+                    (await Assert.ThrowsAsync<RegistryException>(() => Update(registry, kind, ["--mode=vrrp"]))).Error.Code);
+        }
+        else
+        {
+            Assert.DoesNotContain(CommandOf(kind, "update").Options, flag => flag.Name == option.Flag);
+        }
         if (changedFile is not null)
             Assert.Equal("unchangeable", Assert.Single((await Apply(registry, changedFile)).Problems).Error.Code);
     }
