@@ -23,12 +23,15 @@ internal sealed class NotifyScriptRunner(Action<NotifyScriptCall, string> failed
             foreach (var finished in _latest.Where(entry => entry.Value.Exited.IsCompleted).Select(entry => entry.Key).ToList())
                 _latest.Remove(finished);
             var previous = _latest.GetValueOrDefault(set).Turn ?? Task.CompletedTask;
-            var started = Task.Run(async () =>
-            {
-                await previous;
-                return calls.Select(call => Supervisor.GuardAsync("vip notify scripts", call.Name, () => RunAsync(call), default)).ToList();
-            });
+            var started = StartAsync(previous);
             _latest[set] = (TurnAsync(started), ExitedAsync(started));
+        }
+
+        async Task<List<Task<bool>>> StartAsync(Task previous)
+        {
+            // The caller may be the VRRP thread, which must not start processes.
+            await previous.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            return [.. calls.Select(call => Supervisor.GuardAsync("vip notify scripts", call.Name, () => RunAsync(call), default))];
         }
 
         static async Task ExitedAsync(Task<List<Task<bool>>> started) => await Task.WhenAll(await started);

@@ -62,7 +62,14 @@ public sealed class GalleryCluster : IDisposable
         Commands.In(node.Netns, Path.Combine(Tree.Out, "overlaynet"),
             ["--socket", node.Socket, "doctor", "--json", "--state", node.State, .. arguments]);
 
-    public static JsonArray Findings(CommandResult result) => JsonNode.Parse(result.Output)!["findings"]!.AsArray();
+    /// <summary>Without the standing warning that node1, the only manager, is a single point of failure for the floating VIP.</summary>
+    public static JsonArray Findings(CommandResult result)
+    {
+        var findings = JsonNode.Parse(result.Output)!["findings"]!.AsArray();
+        findings.RemoveAll(finding => (string)finding!["check"]! == "vip.single-point"
+            && $"{finding["message"]}".Contains("it is the only manager", StringComparison.Ordinal));
+        return findings;
+    }
 
     /// <summary>Nothing is found any more.</summary>
     public static void AwaitHealthy(ClusterNode node)
