@@ -27,7 +27,14 @@ class Convergence(Check):
                 yield f'node{node} has applied revision {status["appliedRevision"]}, and the registry is at {revision}'
             else:
                 yield from (f'node{node}: {part["name"]} failed: {part.get("lastError") or part["detail"]}'
-                            for part in status['parts'] if not part['ok'] and not self._is_about_missing_service(node, part))
+                            for part in status['parts']
+                            if not (part['ok'] or self._is_about_missing_service(node, part) or self._is_about_unheld_vip(part)))
+
+    def _is_about_unheld_vip(self, part):
+        """`status` rightly reports a floating VIP for which no node is eligible."""
+        named = re.match(r'(\w+): no node holds this floating VIP', part.get('lastError') or '')
+        vip = self.model.floating_vips.get(named[1]) if named else None
+        return vip is not None and not self.model.holder(vip)
 
     def _is_about_missing_service(self, node, part):
         """`status` rightly reports a container whose label names a service that none of its networks has."""
