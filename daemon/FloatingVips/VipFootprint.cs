@@ -81,16 +81,25 @@ internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysct
             // The kernel takes the higher one of this and 'all': 2 (loose) accepts what 1 would drop, because the return route
             // is on the parent.
             Sysctl.Write($"net/ipv4/conf/{macvlan.Name}/rp_filter", "2");
+            // The virtual MAC address moves, so it must not be given out for the node's other addresses.
+            Sysctl.Write($"net/ipv4/conf/{macvlan.Name}/arp_ignore", "1");
+            // No addresses or routes from router advertisements, and no link-local address of its own.
+            if (Sysctl.Read($"net/ipv6/conf/{macvlan.Name}/accept_ra") is not null)
+            {
+                Sysctl.Write($"net/ipv6/conf/{macvlan.Name}/accept_ra", "0");
+                Sysctl.Write($"net/ipv6/conf/{macvlan.Name}/addr_gen_mode", "1");
+            }
         }
         ApplySysctls(socket);
     }
 
-    /// <summary>A parent would answer ARP for its macvlan's addresses with its own MAC. keepalived sets the same for use_vmac.</summary>
+    /// <summary>A parent would give out its own MAC address for its macvlan's addresses, in ARP replies and in its own requests.</summary>
     private void ApplySysctls(NetlinkSocket socket)
     {
         var links = new RouteLinks(socket).Dump();
         var parents = links.Where(IsOurMacvlan).Select(link => link.Parent).ToHashSet();
-        var wanted = links.Where(link => parents.Contains(link.Index)).Select(link => ($"net/ipv4/conf/{link.Name}/arp_ignore", "1"));
+        var wanted = links.Where(link => parents.Contains(link.Index)).SelectMany(
+            link => new[] { ($"net/ipv4/conf/{link.Name}/arp_ignore", "1"), ($"net/ipv4/conf/{link.Name}/arp_announce", "2") });
         sysctls.Plan(SysctlOwner, [.. wanted]).ForEach(sysctls.Apply);
     }
 

@@ -88,6 +88,29 @@ public sealed class VipInterfaceTests
     }
 
     [Fact]
+    public void The_virtual_MAC_stands_for_the_floating_VIP_and_for_nothing_else()
+    {
+        using var bed = new VipBed();
+        Commands.AsRootIn(bed.First.Netns, "sysctl", "net.ipv6.conf.default.accept_ra=1").Succeeded();
+        bed.Create("vrrp", "--macvlan");
+        bed.AwaitOwner(bed.First);
+        using var capture = Capture.Start(bed.Cluster.Outside, "eth0", "arp");
+
+        Commands.In(bed.Cluster.Outside, "ping", "-c", "1", "-W", "3", Vip4).Succeeded();
+        Ip(bed.First, "neigh", "flush", "all");
+        // The holder has to ask for the client's MAC address before it can reply.
+        Commands.In(bed.Cluster.Outside, "ping", "-c", "1", "-W", "3", Vip4).Succeeded();
+        Commands.AsRootIn(bed.Cluster.Outside, "ip", "neigh", "flush", "all").Succeeded();
+        Commands.In(bed.Cluster.Outside, "ping", "-c", "1", "-W", "3", bed.First.Address).Succeeded();
+
+        Assert.Equal([$"00:00:5e:00:01:33\t{Vip4}"], capture.Finish(
+            $"arp.src.hw_mac == 00:00:5e:00:01:33 || arp.src.proto_ipv4 == {Vip4}", "arp.src.hw_mac", "arp.src.proto_ipv4").Distinct());
+        var macvlan = Ip(bed.First, "-br", "link", "show", "type", "macvlan").Split('@')[0];
+        Assert.Empty(Ip(bed.First, "-6", "addr", "show", "dev", macvlan));
+        Assert.Equal("0", Commands.AsRootIn(bed.First.Netns, "sysctl", "-n", $"net.ipv6.conf.{macvlan}.accept_ra").Text);
+    }
+
+    [Fact]
     public void Two_masters_with_the_virtual_MAC_hear_each_other()
     {
         using var bed = new VipBed();
