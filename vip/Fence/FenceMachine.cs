@@ -140,7 +140,8 @@ public static partial class FenceMachine
         private void ObserveIncarnation(FenceInput.LeaseObserved observed)
         {
             var first = Node.Incarnation == 0;
-            Node = Node with { Incarnation = observed.Incarnation, IncarnationSeenAt = now, InDoubt = null };
+            var seenAt = Config.KnownIncarnation.Number == observed.Incarnation ? Config.KnownIncarnation.At : now;
+            Node = Node with { Incarnation = observed.Incarnation, IncarnationSeenAt = seenAt, InDoubt = null };
             TakeLease(observed);
             if (first)
                 return;

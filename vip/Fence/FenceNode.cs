@@ -21,6 +21,9 @@ public sealed record FenceConfig
     /// <see cref="StoreLossPolicy.HoldAll"/>.</summary>
     public ImmutableArray<string> Peers { get; init; } = [];
 
+    /// <summary>An incarnation that the node knew before this fence started. The wait for older leases counts from then.</summary>
+    public SeenIncarnation KnownIncarnation { get; init; }
+
     /// <summary>The lease as this node writes it when it is the holder.</summary>
     internal LeaseRecord Record(LeaseVersion version, int priority) => new()
     {
@@ -162,3 +165,6 @@ public sealed record FenceNode
 
     private static TimeSpan Later(TimeSpan a, TimeSpan b) => a > b ? a : b;
 }
+
+/// <summary>An incarnation of the registry, and the boot time at which this node first saw it.</summary>
+public readonly record struct SeenIncarnation(long Number, TimeSpan At);

@@ -233,6 +233,19 @@ public sealed class FenceMachineTests
         Assert.Equal(new LeaseVersion(2, 1), _node.Version);
     }
 
+    [Theory]
+    [InlineData(2, 100)]
+    [InlineData(3, 110.005)]
+    public void The_wait_for_a_new_incarnation_counts_from_when_the_node_first_saw_it(long incarnation, double eligibleAt)
+    {
+        Given(Config with { KnownIncarnation = new SeenIncarnation(2, TimeSpan.FromSeconds(5)) });
+        At(100, new FenceInput.Started());
+
+        See(100, null, incarnation);
+
+        Assert.Equal(eligibleAt, FenceRules.EligibleAt(_node)!.Value.TotalSeconds, precision: 3);
+    }
+
     [Fact]
     public void Losing_the_lease_unexpectedly_shuts_the_gate_and_alarms()
     {
