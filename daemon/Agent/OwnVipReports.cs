@@ -7,11 +7,11 @@ namespace OverlayNet.Daemon.Agent;
 /// <summary>Reads this node's <see cref="VipMemberReport"/>s from the current state of its floating VIPs.</summary>
 internal static class OwnVipReports
 {
-    /// <returns>In a stable order. An eligible standby and a fenced holder without a failure have nothing to report.</returns>
+    /// <returns>In a stable order. An eligible fenced node without a failure has nothing to report.</returns>
     public static List<VipMemberReport> Of(FloatingVipRunner runner, Snapshot snapshot) =>
     [
         .. snapshot.Vips.Values.Select(vip => Of(runner, vip))
-            .Where(report => report.Master || report.Ineligible || report.TakeoverFailure is not null)
+            .Where(report => report.Plain || report.Ineligible || report.TakeoverFailure is not null)
             .OrderBy(report => report.VipId, StringComparer.Ordinal),
     ];
 
@@ -20,6 +20,7 @@ internal static class OwnVipReports
         {
             VipId = vip.Id,
             Master = instance is { Fenced: null, Holds: true },
+            Plain = instance.Fenced is null,
             Ineligible = instance.Priority.Priority == 0,
             TakeoverFailure = instance.TakeoverFailure(vip.Id),
         }

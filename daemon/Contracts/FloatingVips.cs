@@ -129,6 +129,10 @@ public sealed record FloatingVip
     /// <summary>The checksum of version 3 over IPv4 covers the message alone, as RFC 9568 has it, not a pseudo-header as well.</summary>
     public bool MessageChecksum { get; init; }
 
+    /// <summary>An IPv6 virtual router has only the given addresses, as in keepalived, and no generated link-local one.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool NoLinkLocal { get; init; }
+
     /// <summary>Plain VRRP: for so long after its start a node takes over from nobody, in milliseconds.</summary>
     public int StartupDelayMs { get; init; }
 
@@ -251,6 +255,7 @@ public abstract record VipSpec
     public List<string>? Partners { get; set; }
     public string? AuthPass { get; set; }
     public bool? MessageChecksum { get; set; }
+    public bool? NoLinkLocal { get; set; }
     public int? StartupDelayMs { get; set; }
     public int? AnnounceMs { get; set; }
     public Dictionary<string, string>? Labels { get; set; }

@@ -11,6 +11,10 @@ public sealed record VipMemberReport
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Master { get; init; }
 
+    /// <summary>The node runs plain VRRP. This outlasts its heartbeats: a node that misses a conversion goes on without a fence.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Plain { get; init; }
+
     /// <summary>The node is a member that cannot hold the floating VIP now, for example because a track fails.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Ineligible { get; init; }

@@ -7,6 +7,9 @@ public sealed record VipOwnership
     public IReadOnlyList<string>? Holders { get; init; }
     public IReadOnlyList<VipTakeoverFailure> TakeoverFailures { get; set; } = [];
 
+    /// <summary>The nodes that last reported plain VRRP, although the floating VIP has been converted to fenced.</summary>
+    public IReadOnlyList<VipUnconvertedNode> Unconverted { get; set; } = [];
+
     /// <summary>From the registry alone.</summary>
     /// <param name="lease">Decides for a fenced floating VIP, whatever the nodes report.</param>
     public static VipOwnership Of(FloatingVip vip, IEnumerable<Node> nodes, VipHolder? lease)
@@ -17,6 +20,12 @@ public sealed record VipOwnership
         return new VipOwnership
         {
             Holders = holders.ConvertAll(node => node.Name),
+            Unconverted =
+            [
+                .. nodes.Where(node => vip.Mode == FloatingVipMode.Fenced
+                        && node.VipReports?.Any(report => report.VipId == vip.Id && report.Plain) == true)
+                    .Select(node => node.Name).Order(StringComparer.Ordinal).Select(name => new VipUnconvertedNode(name)),
+            ],
             TakeoverFailures =
             [
                 .. from node in holders
@@ -32,4 +41,13 @@ public sealed record VipOwnership
 public sealed record VipTakeoverFailure(string Node, string Reason)
 {
     public override string ToString() => $"the takeover program is failing on {Node}: {Reason}";
+}
+
+/// <summary>A node that has not confirmed the conversion of a floating VIP to fenced.</summary>
+public sealed record VipUnconvertedNode(string Node)
+{
+    public const string Remedy = "restore that node's connection to the managers, or stop its daemon";
+
+    public override string ToString() =>
+        $"{Node} has not confirmed the conversion to fenced and may still run plain VRRP, so two nodes may hold the address";
 }

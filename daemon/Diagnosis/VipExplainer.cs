@@ -53,7 +53,11 @@ internal static class VipExplainer
         var ownership = VipOwnershipView.Of(snapshot, vip, agent.Membership.NodeId, OwnVipReports.Of(agent.FloatingVips, vip),
             explanation.Holder, !agent.Follower.Stale && agent.Follower.SinceContact < ManagerSilence);
         var risks = VipRisks.Of(snapshot, vip);
-        var remarks = risks.ConvertAll(risk => $"{risk.Message}; {risk.Remedy}");
+        List<string> remarks =
+        [
+            .. ownership.Unconverted.Select(node => $"{node}; {VipUnconvertedNode.Remedy}"),
+            .. risks.Select(risk => $"{risk.Message}; {risk.Remedy}"),
+        ];
         return explanation with
         {
             Ownership = ownership,

@@ -19,8 +19,7 @@ internal sealed class FloatingVipInstance : IDisposable
 {
     private const int MaxAlarms = 20;
 
-    // A new holder is heard a moment before the registry's word of it is here.
-    private static readonly TimeSpan StrangerAfter = TimeSpan.FromSeconds(2), LookFor = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan LookFor = TimeSpan.FromSeconds(2);
     private readonly FencedVip? _fenced;
     private readonly KernelGate? _gate;
     private string? _fallbackAlarm;
@@ -38,9 +37,8 @@ internal sealed class FloatingVipInstance : IDisposable
 
     // The routers take the configured priority with other settings, and hear of the one that counts afterwards.
     private bool _newSettings;
-    private readonly Dictionary<IPAddress, TimeSpan> _strangers = [];
-    private readonly HashSet<IPAddress> _told = [];
-    private IPAddress[] _rivals = [];
+    private readonly RivalRouters _rivals = new();
+    private TimeSpan? _resumeBy;
     private bool _wasDown, _hasStarted;
     private string _seen = "";
     private TimeSpan _lookUntil, _contestedAt;
@@ -113,7 +111,7 @@ internal sealed class FloatingVipInstance : IDisposable
 
     public (int Priority, string Reason) Priority => _priority;
 
-    /// <summary>What an operator must mend, the newest last.</summary>
+    /// <summary>What an operator must fix, the newest last.</summary>
     public IReadOnlyList<string> Alarms => Volatile.Read(ref _alarms).ConvertAll(alarm => alarm.Text);
 
     /// <summary>Whether this node answers for the addresses.</summary>
@@ -135,9 +133,14 @@ internal sealed class FloatingVipInstance : IDisposable
     /// <summary>False while it is still open whether this node gets the first lease.</summary>
     public bool IsReadyToConvert() => _claim.Finish(Holds);
 
-    /// <summary>Takes a plan with the same fingerprint: settings change where the VIP is.</summary>
+    /// <summary>Takes a plan with the same fingerprint, or one that it <see cref="ConvertsTo"/>, without moving the floating VIP.</summary>
     public void Update(FloatingVipPlan plan)
     {
+        if (ConvertsTo(plan))
+        {
+            Plan = Plan with { Unfit = plan.Unfit };
+            return;
+        }
         if (_plain is null || plan.Settings == Plan.Settings || Routers().All(router => router.State != VrrpState.Active))
         {
             _coming = null;
@@ -182,6 +185,7 @@ internal sealed class FloatingVipInstance : IDisposable
         Preempt = plan.First.Preempt,
         PreemptDelay = TimeSpan.FromMilliseconds(plan.First.PreemptDelayMs),
         Peers = [.. plan.Peers],
+        KnownIncarnation = _services.Incarnation(),
     };
 
     private static FenceGateConfig GateOf(FloatingVipPlan plan) => plan.Gate with
@@ -214,9 +218,10 @@ internal sealed class FloatingVipInstance : IDisposable
         }
         FollowInterfaces(host);
         var next = _tracker.Evaluate(host, Plan.Priority);
+        var waiting = WithoutAddress(routers);
         if (Plan.Unfit is { } unfit)
             next = (0, unfit);
-        else if (next.Priority > 0 && routers.FirstOrDefault(router => !router.Started) is { } waiting)
+        else if (next.Priority > 0 && waiting is not null)
             next = (0, $"the interface has " +
                 $"no {(waiting.Config.Family == System.Net.Sockets.AddressFamily.InterNetwork ? "IPv4" : "link-local IPv6")} address to " +
                     "send VRRP advertisements from");
@@ -228,8 +233,9 @@ internal sealed class FloatingVipInstance : IDisposable
         if (!same && (_priority.Priority != 0 || next.Priority != Plan.Priority))
             _record(this, "priority", $"priority is now {next.Priority}: {next.Reason}");
         _priority = next;
-        _states.Observed(Plan.Vips, _tracker.Summary, Plan.Unfit is not null || LacksAddress(routers));
-        _takeover.Reconcile(Plan.Vips, CurrentTenure(), (action, message) => _record(this, action, message));
+        _states.Observed(Plan.Vips, _tracker.Summary, Plan.Unfit is not null || waiting is not null, IsResuming());
+        _takeover.Reconcile(Plan.Vips, Plan.Vips.Any(vip => vip.OnTakeover is not null) ? CurrentTenure() : null,
+            (action, message) => _record(this, action, message));
         if (Plan.Converting && _coming is null && next.Priority > 0 && Holds)
             _claim.Continue();
         if (same && !_newSettings)
@@ -258,10 +264,20 @@ internal sealed class FloatingVipInstance : IDisposable
     }
 
     // A router that was opened with an address starts a moment later, on its own thread: until then it is not at fault.
-    private bool LacksAddress(ImmutableArray<VrrpRouter> routers)
+    private VrrpRouter? WithoutAddress(ImmutableArray<VrrpRouter> routers)
     {
         _hasStarted |= routers.All(router => router.Started);
-        return routers.Any(router => !router.Started && (_hasStarted || router.LocalAddress.Equals(IPAddress.Any)));
+        return routers.FirstOrDefault(router => !router.Started && (_hasStarted || router.LocalAddress.Equals(IPAddress.Any)));
+    }
+
+    // After a restart of the daemon, the holder gets one lease time to acquire its own lease again.
+    private bool IsResuming()
+    {
+        if (_fenced is null || !Plan.HasLease)
+            return false;
+        if (_priority.Priority > 0)
+            _resumeBy ??= BootClock.Now + _fenced.Node.Config.Timing.Ttl;
+        return _resumeBy is null || BootClock.Now < _resumeBy;
     }
 
     /// <summary>Restores what somebody removed of the gate.</summary>
@@ -296,55 +312,12 @@ internal sealed class FloatingVipInstance : IDisposable
             _plain!.Look();
     }
 
-    /// <summary>
-    /// Tells once of everybody who advertises on a fenced VRID without being the holder. Plain VRRP has partners that the registry does not
-    /// know; what does not fit in their advertisements the routers say themselves.
-    /// </summary>
-    /// <param name="legitimate">Addresses whose advertisements are right.</param>
-    public void JudgePeers(IReadOnlyCollection<IPAddress> legitimate)
-    {
-        var rivals = Rivals(legitimate).ToList();
-        foreach (var gone in _strangers.Keys.Except(rivals.Select(rival => rival.Source)).ToList())
-            _strangers.Remove(gone);
-        rivals.ForEach(rival => _strangers.TryAdd(rival.Source, BootClock.Now));
-        // An address that the holder has stopped using is still remembered for some seconds, but is not heard again.
-        var lasting = rivals.FindAll(rival => rival.HeardAt >= _strangers[rival.Source] + StrangerAfter);
-        foreach (var (index, source, priority, _) in lasting)
-        {
-            // Once: the routers have told of those whose packets do not count, with the cause.
-            if (!Plan.Fenced
-                || Routers()[index].Raised.Any(raised => raised.Peer.Equals(source) && raised.Kind != VrrpAlarm.UnfencedPeer)
-                || !_told.Add(source))
-                continue;
-            Alarm($"VRID {Plan.Members[index].Config.VirtualRouterId} is in use " +
-                $"on {Plan.Members[index].Interface} by {source} (priority {priority}), "
-                + "which does not hold this floating VIP's lease: stop that router, or give this floating VIP another --vrid");
-        }
-        Volatile.Write(ref _rivals, [.. lasting.Select(rival => rival.Source).Distinct()]);
-    }
+    /// <param name="holder">In fenced mode, the addresses that the lease's holder advertises from.</param>
+    public void CheckRivals(IReadOnlyCollection<IPAddress> holder) =>
+        _rivals.Update(Plan, Routers(), holder).ForEach(text => Alarm(text));
 
-    /// <summary>Who answers for the addresses beside their owner, as it seems: a failure for as long as it lasts.</summary>
-    public IReadOnlyList<IPAddress> CurrentRivals => Volatile.Read(ref _rivals);
-
-    private IEnumerable<(int Index, IPAddress Source, int Priority, TimeSpan HeardAt)> Rivals(IReadOnlyCollection<IPAddress> legitimate)
-    {
-        foreach (var (router, index) in Routers().Select((router, index) => (router, index)))
-        {
-            foreach (var heard in router.Heard.Values)
-            {
-                var advertisement = heard.Advertisement;
-                var silent = BootClock.Now - heard.At > TimeSpan.FromSeconds(3) + 3 * VrrpTimers.FromCentiseconds(advertisement.IntervalCs);
-                if (silent || advertisement.Priority == 0 || advertisement.Source.Equals(router.LocalAddress))
-                    continue;
-                // In plain VRRP only who cannot be understood does not yield, or is not yielded to.
-                var partner = Plan.Fenced
-                    ? legitimate.Contains(advertisement.Source)
-                    : advertisement.Refusal == VrrpPacketError.None && advertisement.Version == router.Config.Version;
-                if (!partner)
-                    yield return (index, advertisement.Source, advertisement.Priority, heard.At);
-            }
-        }
-    }
+    /// <inheritdoc cref="RivalRouters.Current"/>
+    public IReadOnlyList<IPAddress> CurrentRivals => _rivals.Current;
 
     public void Heal(string reason)
     {
@@ -403,7 +376,7 @@ internal sealed class FloatingVipInstance : IDisposable
             case VrrpOutput.Alarm { Kind: VrrpAlarm.AddressesRemoved or VrrpAlarm.RouteMissing } alarm:
                 Alarm(alarm.Detail);
                 break;
-            // That somebody is not the holder takes the registry's word, which may be on its way: JudgePeers.
+            // That somebody is not the holder takes the registry's word, which may be on its way: CheckRivals.
             case VrrpOutput.Alarm { Kind: not VrrpAlarm.UnfencedPeer } alarm:
                 Alarm($"{alarm.Kind} from {alarm.Peer}: {alarm.Detail}", member);
                 break;

@@ -51,6 +51,8 @@ internal sealed partial class FloatingVipRunner : IDisposable
     private Thread? _thread;
     private Task _following = Task.CompletedTask;
     private Snapshot? _planned;
+    private SeenIncarnation _incarnation;
+    private string? _journalFailure;
     private IReadOnlyList<FloatingVipPlan> _plans = [];
     private volatile bool _stopping;
 
@@ -73,7 +75,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
                 text => Log.Watchdog(_logger, text));
         _footprint = new VipFootprint(_journal, sysctls, _dispatcher, _logger);
         _services = new VipServices(nodeId, _store, set => _states.GetOrAdd(set, _ => new VipStateReporter(_notifier)), _dispatcher,
-            Record, time, _logger, peers, _watchdog);
+            Record, time, _logger, peers, _watchdog, () => _incarnation);
     }
 
     /// <summary>Whether the managers say that this node is not a member; the result is null while they do not answer.</summary>
@@ -135,6 +137,8 @@ internal sealed partial class FloatingVipRunner : IDisposable
             listener.Dispose();
         // Together: each waits for its own release.
         Parallel.ForEach(_instances.Values, instance => instance.End(keepLeases));
+        foreach (var states in _states.Values)
+            states.StopIfRefused();
         _dispatcher.Dispose();
         _staleTables.Dispose();
         _watchdog?.Dispose();
@@ -204,18 +208,19 @@ internal sealed partial class FloatingVipRunner : IDisposable
     private void Pass(NetlinkSocket socket)
     {
         var snapshot = _follower.Current;
+        if (snapshot.Incarnation != _incarnation.Number)
+            _incarnation = new SeenIncarnation(snapshot.Incarnation, BootClock.Now);
         var repair = Interlocked.Exchange(ref _hostChanged, false) || _time.GetElapsedTime(_repairedAt) >= RepairEvery;
         if (repair)
         {
             _repairedAt = _time.GetTimestamp();
             Supervisor.Guard(Name, "", RemoveStaleTables);
-            lock (_journal)
-                _journal.SaveIfChanged();
+            SaveJournal();
         }
         if (Idle(snapshot))
         {
             if (_follower.Synced)
-                ReportSources();
+                ReportSources([], snapshot);
             return;
         }
         FollowMembership();
@@ -231,7 +236,17 @@ internal sealed partial class FloatingVipRunner : IDisposable
         }
         foreach (var plan in _plans)
             Supervisor.Guard(Name, plan.Set, () => Keep(plan, snapshot, host, socket));
-        ReportSources();
+        ReportSources(_plans, snapshot);
+    }
+
+    private void SaveJournal()
+    {
+        string? failure;
+        lock (_journal)
+            failure = _journal.SaveIfChanged();
+        if (failure is not null && _journalFailure is null)
+            Log.NotSaved(_logger, VipJournal.FileName, failure);
+        _journalFailure = failure;
     }
 
     // A node that was removed while it was off still finds itself in its cached snapshot, and never gets a newer one.
@@ -244,15 +259,13 @@ internal sealed partial class FloatingVipRunner : IDisposable
         _planned = null;
     }
 
-    private void ReportSources()
+    private void ReportSources(IReadOnlyList<FloatingVipPlan> plans, Snapshot snapshot)
     {
-        List<VrrpSource> sources =
-        [
-            .. _instances.Values.SelectMany(instance => instance.Plan.Members.Zip(instance.Routers()))
-                .Where(router => !router.Second.LocalAddress.Equals(IPAddress.Any))
-                .Select(router => new VrrpSource(router.First.Interface, router.Second.LocalAddress)).Distinct()
-                .OrderBy(source => $"{source.Interface} {source.Address}", StringComparer.Ordinal),
-        ];
+        var running = _instances.Values.SelectMany(instance => instance.Plan.Members.Zip(instance.Routers()))
+            .Where(router => !router.Second.LocalAddress.Equals(IPAddress.Any))
+            .Select(router => new VrrpSource(router.First.Interface, router.Second.LocalAddress));
+        var reported = Sources ?? snapshot.Nodes.GetValueOrDefault(_nodeId)?.VrrpSources ?? [];
+        var sources = FloatingVipPlanner.Sources(plans, [.. running], reported);
         if (Sources?.SequenceEqual(sources) == true)
             return;
         Sources = sources;
@@ -279,7 +292,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
             catch (Exception e) when (e is KernelException or IOException)
             {
                 Log.Restarted(_logger, set, $"the fencing filter could not be repaired: {e.Message}", snapshot.Revision);
-                instance.Dispose();
+                instance.End(keepLease: false, instance.Plan);
                 _instances.TryRemove(set, out _);
             }
         }
@@ -304,13 +317,12 @@ internal sealed partial class FloatingVipRunner : IDisposable
         foreach (var (set, instance) in _instances)
         {
             var plan = plans.FirstOrDefault(plan => plan.Set == set);
-            if (plan is not null && plan.Fingerprint == instance.Plan.Fingerprint && MayHave(plan, instance.Newest, socket))
+            if (plan is not null && (instance.ConvertsTo(plan)
+                || (plan.Fingerprint == instance.Plan.Fingerprint && MayHave(plan, instance.Newest, socket))))
             {
                 instance.Update(plan);
                 continue;
             }
-            if (plan is not null && instance.ConvertsTo(plan))
-                continue;
             instance.End(keepLease: false, plan);
             _instances.TryRemove(set, out _);
             if (plan?.Gate.Interfaces.SequenceEqual(instance.Plan.Gate.Interfaces) == false)
@@ -319,7 +331,8 @@ internal sealed partial class FloatingVipRunner : IDisposable
         foreach (var set in _refused.Keys.Concat(_states.Keys).Where(set => plans.All(plan => plan.Set != set)).ToList())
         {
             _refused.TryRemove(set, out _);
-            _states.TryRemove(set, out _);
+            if (_states.TryRemove(set, out var states))
+                states.StopIfRefused();
         }
         foreach (var entry in _journal.Entries.Where(
             entry => !_instances.ContainsKey(entry.Set) && plans.All(plan => plan.Set != entry.Set)).ToList())
@@ -332,14 +345,14 @@ internal sealed partial class FloatingVipRunner : IDisposable
         {
             if (instance.Failure is null && instance.Observe(host))
             {
-                instance.JudgePeers(Legitimate(plan, snapshot));
+                instance.CheckRivals(Legitimate(plan, snapshot));
                 _footprint.ForgetAddresses(instance.Newest, host);
                 if (instance.ConvertsTo(plan) && instance.IsReadyToConvert())
                     Start(plan, snapshot, host, socket, instance);
                 return;
             }
             Log.Restarted(_logger, plan.Set, instance.Failure?.Message ?? "the interface was recreated", snapshot.Revision);
-            instance.Dispose();
+            instance.End(keepLease: false, plan);
             _instances.TryRemove(plan.Set, out _);
         }
         if (!_refused.TryGetValue(plan.Set, out var before)
@@ -366,7 +379,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
         {
             if (plain is not null && _instances.TryRemove(KeyValuePair.Create(plan.Set, plain)))
             {
-                plain.Dispose();
+                plain.End(keepLease: false, plan);
                 foreach (var entry in _journal.Entries.Where(entry => entry.Set == plan.Set))
                     VipFootprint.RemoveAddresses(entry, socket);
             }
@@ -376,6 +389,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
                 foreach (var vip in plan.Vips)
                     _events("vip", "refused", vip.Name, e.Reason(), snapshot.Revision);
             }
+            _services.States(plan.Set).Refused(plan.Vips, plan.Priority);
             _refused[plan.Set] = (plan.Fingerprint, e.Reason(), _time.GetTimestamp());
         }
     }
@@ -432,6 +446,9 @@ internal sealed partial class FloatingVipRunner : IDisposable
 
         [LoggerMessage(8, LogLevel.Information, "removed {Table}, which no floating VIP uses any more")]
         public static partial void StaleTable(ILogger logger, NfTable table);
+
+        [LoggerMessage(9, LogLevel.Warning, "floating VIPs: cannot write {File}; they go on running, and the write is retried: {Reason}")]
+        public static partial void NotSaved(ILogger logger, string file, string reason);
 
         [LoggerMessage(7, LogLevel.Critical, "floating VIP watchdog: {Text}")]
         public static partial void Watchdog(ILogger logger, string text);

@@ -1,6 +1,7 @@
 using System.Text.Json.Serialization;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
+using OverlayNet.Kernel;
 using OverlayNet.Vip.Fence;
 
 namespace OverlayNet.Daemon.FloatingVips;
@@ -52,7 +53,7 @@ public sealed class VipJournal
     private readonly string _path;
     private readonly Dictionary<string, JournalEntry> _entries;
     private readonly Dictionary<string, LeaseVersion> _seen;
-    private bool _unsaved;
+    private string? _failure;
 
     public VipJournal(string stateDirectory, TimeProvider? time = null)
     {
@@ -83,10 +84,12 @@ public sealed class VipJournal
     }
 
     /// <summary>Writes the changes that the disk has refused so far.</summary>
-    public void SaveIfChanged()
+    /// <returns>Why the disk still refuses them; null: everything is written.</returns>
+    public string? SaveIfChanged()
     {
-        if (_unsaved)
+        if (_failure is not null)
             Save();
+        return _failure;
     }
 
     /// <summary>The highest version seen; the default when none was.</summary>
@@ -143,12 +146,12 @@ public sealed class VipJournal
                 Seen = [.. _seen.Select(seen => new SeenEpoch(seen.Key, seen.Value.Incarnation, seen.Value.Epoch))],
                 RemovedNode = RemovedNode,
             }, JournalJson.Default.JournalContent);
-            _unsaved = false;
+            _failure = null;
         }
-        catch (IOException)
+        catch (IOException e)
         {
             // A full or read-only disk must not cost the floating VIP. The doctor reports such a disk.
-            _unsaved = true;
+            _failure = e.Reason();
         }
     }
 }

@@ -14,6 +14,7 @@ internal sealed class VipStateReporter(IVipNotifier notifier)
     // The scripts of these floating VIPs know the reported state, and with the empty id those of the sync group.
     private readonly HashSet<string> _told = [];
     private VipNotifyState? _reported;
+    private IReadOnlyList<FloatingVip>? _refused;
     private int _priority;
     private bool _holds, _hasFault, _isUnfenced;
 
@@ -42,15 +43,16 @@ internal sealed class VipStateReporter(IVipNotifier notifier)
 
     /// <summary>The tracks were evaluated; called before the routers are told of the result.</summary>
     /// <param name="isUnfit">Something else disqualifies the node, such as a drain.</param>
-    public void Observed(IReadOnlyList<FloatingVip> vips, TrackSummary tracks, bool isUnfit)
+    /// <param name="isResuming">The node held the floating VIP before a restart of the daemon, and is about to hold it again.</param>
+    public void Observed(IReadOnlyList<FloatingVip> vips, TrackSummary tracks, bool isUnfit, bool isResuming)
     {
         lock (_lock)
         {
-            (_priority, _hasFault) = (tracks.Priority, tracks.HasFault || isUnfit);
+            (_priority, _hasFault, _refused) = (tracks.Priority, tracks.HasFault || isUnfit, null);
             // A holder reports its fault when it has given up the addresses.
             if (_hasFault && !_holds)
                 Report(vips, VipNotifyState.Fault);
-            else if (!_hasFault && !tracks.MayHaveFault && _reported is null or VipNotifyState.Fault)
+            else if (!_hasFault && !tracks.MayHaveFault && (_reported is VipNotifyState.Fault || (_reported is null && !isResuming)))
                 Report(vips, VipNotifyState.Backup);
             // For a new member of the sync group.
             else if (_reported is { } state && !tracks.MayHaveFault)
@@ -71,13 +73,33 @@ internal sealed class VipStateReporter(IVipNotifier notifier)
         }
     }
 
+    /// <summary>The set cannot start on this node, for example because its interface is missing.</summary>
+    public void Refused(IReadOnlyList<FloatingVip> vips, int priority)
+    {
+        lock (_lock)
+        {
+            (_priority, _hasFault, _refused) = (priority, true, vips);
+            Report(vips, VipNotifyState.Fault);
+        }
+    }
+
+    /// <summary>Like <see cref="Stopped"/>, for a set that has no instance to call it.</summary>
+    public void StopIfRefused()
+    {
+        lock (_lock)
+        {
+            if (_refused is { } vips)
+                Stopped(vips);
+        }
+    }
+
     /// <summary>The set no longer runs on this node: the daemon stops, the VIP was removed, or the node left it.</summary>
     public void Stopped(IReadOnlyList<FloatingVip> vips)
     {
         lock (_lock)
         {
             Report(vips, VipNotifyState.Stop);
-            (_reported, _holds) = (null, false);
+            (_reported, _holds, _refused) = (null, false, null);
         }
     }
 

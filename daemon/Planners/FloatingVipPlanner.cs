@@ -45,6 +45,9 @@ public sealed record FloatingVipPlan
     /// <summary>It is being converted to fenced, and runs plain VRRP until its master has acquired the first lease.</summary>
     public bool Converting { get; init; }
 
+    /// <summary>The registry names this node as the holder.</summary>
+    public bool HasLease { get; init; }
+
     public FloatingVip First => Vips[0];
     public bool Fenced => First.Mode == FloatingVipMode.Fenced;
 }
@@ -64,6 +67,22 @@ public static class FloatingVipPlanner
                 .Select(vip => vip.LeaseSet).Distinct().Order(StringComparer.Ordinal)
                 .Select(set => PlanSet(snapshot, node, set)),
         ];
+
+    /// <summary>
+    /// The addresses that a node reports as the sources of its advertisements. A router that is not running keeps its last one, so that
+    /// unicast peers hear it when it returns, even if no manager is reachable then.
+    /// </summary>
+    public static List<VrrpSource> Sources(
+        IReadOnlyList<FloatingVipPlan> plans, IReadOnlyList<VrrpSource> running, IReadOnlyList<VrrpSource> reported)
+    {
+        var idle = plans.SelectMany(plan => plan.Members).Select(member => (member.Interface, member.Config.Family))
+            .Except(running.Select(source => (source.Interface, source.Address.AddressFamily)));
+        return
+        [
+            .. running.Union(reported.Where(source => idle.Contains((source.Interface, source.Address.AddressFamily))))
+                .OrderBy(source => $"{source.Interface} {source.Address}", StringComparer.Ordinal),
+        ];
+    }
 
     /// <summary>The lease's times of a profile.</summary>
     public static FenceTiming TimingOf(FenceProfile profile) =>
@@ -114,6 +133,7 @@ public static class FloatingVipPlanner
             },
             Unfit = Unfit(snapshot, node, vips),
             Converting = converting,
+            HasLease = snapshot.VipHolders.GetValueOrDefault(set)?.NodeId == node.Id,
             Fingerprint = string.Join('\n', vips.Select(vip => JsonSerializer.Serialize(Fixed(vip), OverlayNetJson.Default.FloatingVip))),
             Settings = string.Join('\n',
             [
@@ -175,7 +195,7 @@ public static class FloatingVipPlanner
             List<VirtualAddress> addresses = [.. family];
             // The first address of an IPv6 virtual router is link-local (RFC 9568 section 5.2.9): made of its MAC address when none is
             // given.
-            if (family.Key == AddressFamily.InterNetworkV6)
+            if (family.Key == AddressFamily.InterNetworkV6 && !vip.NoLinkLocal)
             {
                 if (addresses.FindIndex(address => address.Address.IsIPv6LinkLocal) is var at and >= 0)
                     (addresses[0], addresses[at]) = (addresses[at], addresses[0]);

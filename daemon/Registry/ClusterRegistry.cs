@@ -20,6 +20,7 @@ public sealed class ClusterRegistry : IAsyncDisposable
         var liveness = new NodeLiveness(options.Time, options.NodeTimeout);
         Nodes = new(_core, liveness);
         Heartbeats = new(_core, liveness);
+        Vips = new(_core, liveness.IsSilent);
         Endpoints = new(_core, (nodeId, seconds) => liveness.IsSilent(nodeId, seconds));
     }
 
@@ -39,7 +40,7 @@ public sealed class ClusterRegistry : IAsyncDisposable
 
     public HealthRegistry Health => new(_core);
 
-    public VipRegistry Vips => new(_core);
+    public VipRegistry Vips { get; }
 
     public VipLeaseRegistry VipLeases => new(_core);
 

@@ -17,6 +17,22 @@ public static class ProgramFile
             : null;
     }
 
+    /// <summary>Whether the file at an absolute path is readable, and is neither an ELF program nor a script with <c>#!</c>.</summary>
+    public static bool LacksInterpreter(string path)
+    {
+        try
+        {
+            if (!Path.IsPathRooted(path) || new FileInfo(path).Length == 0)
+                return false;
+            using var file = File.OpenRead(path);
+            return (file.ReadByte(), file.ReadByte()) is not (('#', '!') or (0x7f, 'E'));
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return false;
+        }
+    }
+
     /// <summary>The file or directory on the path, or behind one of its symbolic links, that others can change.</summary>
     private static string? WritablePart(string path, int linksLeft)
     {

@@ -132,6 +132,9 @@ public static class VipOptions
             "Whether the VRRPv3 checksum over IPv4 includes the IP pseudo-header, as in keepalived, or covers only the VRRP message.")
         { Words = [("pseudo-header", false), ("message", true)] }
             .Stored((FloatingVip vip) => vip.MessageChecksum, (vip, value) => vip with { MessageChecksum = value }),
+        new SpecOption("--no-link-local", nameof(VipSpec.NoLinkLocal), Switch,
+            "Advertise only the given IPv6 addresses, as keepalived does, without the link-local address that RFC 9568 puts first.")
+            .Stored((FloatingVip vip) => vip.NoLinkLocal, (vip, value) => vip with { NoLinkLocal = value }),
         new SpecOption("--startup-delay", nameof(VipSpec.StartupDelayMs), Milliseconds,
             "Time after startup during which a node does not take over the floating VIP. Only for --mode vrrp.")
         { Range = (0, 3_600_000) }.Stored((FloatingVip vip) => vip.StartupDelayMs, (vip, value) => vip with { StartupDelayMs = value }),

@@ -9,7 +9,7 @@ internal static class VipChange
     /// Refuses a change that an unreachable or older node would miss. In plain VRRP that node would become a second master; as the
     /// holder of a fenced floating VIP it would keep a removed address.
     /// </summary>
-    public static void RequireEverybody(Snapshot snapshot, FloatingVip before, FloatingVip after)
+    public static void RequireEverybody(Snapshot snapshot, FloatingVip before, FloatingVip after, Func<Node, bool> isUnreachable)
     {
         if (before.Mode == FloatingVipMode.Fenced)
         {
@@ -24,8 +24,7 @@ internal static class VipChange
             : before.Unicast != after.Unicast ? ("unicast", after.Unicast ? "true" : "false")
             : after.Version == 2 && before.AdvertMs != after.AdvertMs ? ("advertMs", Names.Text(after.AdvertMs))
             : ("", null);
-        if (form.Field.Length > 0 && FloatingVipRules.Members(snapshot, before)
-            .FirstOrDefault(node => node.State != NodeState.Ready) is { } away)
+        if (form.Field.Length > 0 && FloatingVipRules.Members(snapshot, before).FirstOrDefault(isUnreachable) is { } away)
             throw Refuse.Conflict("node-away", form.Field, form.Value,
                 $"node '{away.Name}' is unreachable and would miss this change; " +
                     "it would then reject the other nodes' VRRP advertisements and become a second master",

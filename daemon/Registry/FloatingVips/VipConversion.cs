@@ -10,7 +10,7 @@ internal static class VipConversion
 
     /// <returns>The floating VIP in the mode that an update asks for, before the update's other settings are applied.</returns>
     /// <exception cref="RegistryException">The conversion is not possible, or would not be safe now.</exception>
-    public static FloatingVip Apply(Snapshot snapshot, FloatingVip vip, VipSpec spec)
+    public static FloatingVip Apply(Snapshot snapshot, FloatingVip vip, VipSpec spec, Func<Node, bool> isUnreachable)
     {
         var mode = (spec as VipUpdateRequest)?.Mode ?? (spec as VipCreateRequest)?.Mode ?? vip.Mode;
         if (mode == vip.Mode)
@@ -22,7 +22,7 @@ internal static class VipConversion
             throw Refuse.Conflict("node-too-old", "mode", "fenced",
                 $"node '{older.Name}' runs an earlier release, which would drop the addresses during the conversion",
                 "upgrade that node first");
-        if (FloatingVipRules.Members(snapshot, vip).FirstOrDefault(node => node.State != NodeState.Ready) is { } away)
+        if (FloatingVipRules.Members(snapshot, vip).FirstOrDefault(isUnreachable) is { } away)
             throw Refuse.Conflict("node-away", "mode", "fenced",
                 $"node '{away.Name}' is unreachable and would go on with plain VRRP, so the floating VIP could have two owners",
                 "start the daemon on that node, or remove the node, and try again");
@@ -33,10 +33,10 @@ internal static class VipConversion
     /// <exception cref="RegistryException">It has a setting that only plain VRRP has.</exception>
     public static FloatingVip OfGroupMember(FloatingVip vip)
     {
-        if (VipSettings.PlainSetting(vip) is var (field, option))
+        if (VipSettings.PlainSetting(vip) is var (field, option, empty))
             throw Refuse.Conflict("sync-group-differs", field, vip.Name,
                 $"floating VIP '{vip.Name}' in the same sync group uses {option}, which applies only to plain VRRP",
-                $"clear it first: overlaynet vip update {option} {(field == "startupDelayMs" ? "0" : "''")} {vip.Name}");
+                $"clear it first: overlaynet vip update {option} {empty} {vip.Name}");
         return Fenced(vip, keepsStates: true);
     }
 

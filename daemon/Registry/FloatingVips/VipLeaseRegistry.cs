@@ -62,6 +62,9 @@ public sealed class VipLeaseRegistry(RegistryCore core)
         var lease = request.Lease;
         if (lease.Incarnation > request.GuardIncarnation || request.GuardIncarnation != core.Replica.Store.Identity.Incarnation)
             return new VipLeaseCommitted { Outcome = VipLeaseOutcome.Conflict };
+        // After the restore of a backup from before its conversion, the last holder may still renew.
+        if (vips[0].Mode == FloatingVipMode.Vrrp)
+            return new VipLeaseCommitted { Outcome = VipLeaseOutcome.Conflict };
         if (lease.Holder is { } holder
             && (!snapshot.Nodes.TryGetValue(holder, out var node) || FloatingVipRules.PriorityOf(vips[0], node) == 0))
             throw Refuse.Conflict("not-a-candidate", "holder", holder, "this node is not eligible to hold the floating VIP",

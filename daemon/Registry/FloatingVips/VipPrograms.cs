@@ -73,16 +73,16 @@ internal static class VipPrograms
         RegistryException Invalid(string problem, string remedy) => Refuse.Invalid("invalid-field", ScriptsField, spec, problem, remedy);
     }
 
-    /// <summary>Replaces the <c>node=</c> references in the tracks and notify scripts of a request with the nodes' names.</summary>
-    public static FloatingVip ResolveNodes(Snapshot snapshot, FloatingVip vip, VipSpec spec)
+    /// <summary>Replaces the <c>node=</c> references in the tracks and notify scripts with the nodes' names.</summary>
+    /// <param name="before">The names that it has stay valid, because a removed node may join again.</param>
+    public static FloatingVip ResolveNodes(Snapshot snapshot, FloatingVip vip, FloatingVip before)
     {
-        string? NameOf(string? node) => node is null ? null : Resolve.Node(snapshot, node).Name;
+        var known = before.Tracks.Select(track => track.Node).Concat(before.NotifyScripts?.Select(script => script.Node) ?? []).ToHashSet();
+        string? NameOf(string? node) => node is null || known.Contains(node) ? node : Resolve.Node(snapshot, node).Name;
         return vip with
         {
-            Tracks = spec.Tracks is null ? vip.Tracks : [.. vip.Tracks.Select(track => track with { Node = NameOf(track.Node) })],
-            NotifyScripts = spec.NotifyScripts is null
-                ? vip.NotifyScripts
-                : vip.NotifyScripts?.Select(script => script with { Node = NameOf(script.Node) }).ToList(),
+            Tracks = [.. vip.Tracks.Select(track => track with { Node = NameOf(track.Node) })],
+            NotifyScripts = vip.NotifyScripts?.Select(script => script with { Node = NameOf(script.Node) }).ToList(),
         };
     }
 }

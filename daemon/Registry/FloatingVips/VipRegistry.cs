@@ -4,8 +4,11 @@ using OverlayNet.Daemon.Registry.Store;
 namespace OverlayNet.Daemon.Registry;
 
 /// <summary>Creates, updates and removes floating VIPs. <see cref="VipLeaseRegistry"/> records which node holds each.</summary>
-public sealed class VipRegistry(RegistryCore core)
+/// <param name="isSilent">Whether a node, by id, has sent no heartbeat for that many seconds.</param>
+public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSilent)
 {
+    private const int MinSilenceSeconds = 5;
+
     public async Task<Written<FloatingVip>> CreateAsync(VipCreateRequest request, string by = "local",
         CancellationToken cancel = default)
     {
@@ -41,17 +44,17 @@ public sealed class VipRegistry(RegistryCore core)
     }
 
     /// <param name="start">The stored floating VIP, or a new one with default settings: creating is updating the defaults.</param>
-    private static FloatingVip Plan(Draft draft, FloatingVip start, VipSpec spec)
+    private FloatingVip Plan(Draft draft, FloatingVip start, VipSpec spec)
     {
         var snapshot = draft.Snapshot;
         var isNew = !snapshot.Vips.ContainsKey(start.Id);
-        var vip = VipSettings.Apply(isNew ? start : VipConversion.Apply(snapshot, start, spec), spec, isNew,
+        var vip = VipSettings.Apply(isNew ? start : VipConversion.Apply(snapshot, start, spec, IsUnreachable), spec, isNew,
             reference => reference.Split('.', 2) is [var name, var network]
                 ? Resolve.Service(snapshot, name, network).Id
                 : Resolve.Service(snapshot, reference, spec.Network is "" ? null : spec.Network).Id);
         if (NewCapabilities.HasNewPorts(vip))
             NewCapabilities.RequireFeature(snapshot, NewCapabilities.PublishingFeature, "ports", "use single ports of one --service");
-        vip = VipPrograms.ResolveNodes(snapshot, VipMembers.Apply(snapshot, vip, spec, isNew), spec);
+        vip = VipPrograms.ResolveNodes(snapshot, VipMembers.Apply(snapshot, vip, spec, isNew), start);
         NewCapabilities.Require(snapshot, vip);
         if ((spec.Service ?? vip.ServiceId) is { Length: > 0 } service && (spec.Service ?? (object?)spec.Ports) is not null)
             vip = vip with { ServiceId = Resolve.Service(snapshot, service, spec.Network is "" ? null : spec.Network).Id };
@@ -76,6 +79,10 @@ public sealed class VipRegistry(RegistryCore core)
         return vip;
     }
 
+    // A node stays ready long after its last heartbeat. A cluster with slower heartbeats has a longer timeout.
+    private bool IsUnreachable(Node node) => node.State != NodeState.Ready
+        || isSilent(node.Id, Math.Max(MinSilenceSeconds, (int)core.Options.NodeTimeout.TotalSeconds / 6));
+
     private static void ClaimNew(Draft draft, FloatingVip vip)
     {
         var snapshot = draft.Snapshot;
@@ -92,9 +99,9 @@ public sealed class VipRegistry(RegistryCore core)
         draft.Claim(Keys.VipVrid(vip.Interface, vip.Vrid), vip.Id);
     }
 
-    private static FloatingVip PlanChange(Draft draft, FloatingVip before, FloatingVip after)
+    private FloatingVip PlanChange(Draft draft, FloatingVip before, FloatingVip after)
     {
-        VipChange.RequireEverybody(draft.Snapshot, before, after);
+        VipChange.RequireEverybody(draft.Snapshot, before, after, IsUnreachable);
         after = VipAddressClaims.ChangeAddresses(draft, before, after);
         // The members of a sync group move together, so they share these settings.
         foreach (var other in FloatingVipRules.OfSet(draft.Snapshot, after.LeaseSet).Where(other => other.Id != after.Id))

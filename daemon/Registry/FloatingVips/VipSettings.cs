@@ -67,6 +67,9 @@ internal static class VipSettings
             ServiceId = spec.Service is "" ? null : before.ServiceId,
             Ports = spec.Ports?.ConvertAll(text => Port(text, serviceIdOf)) ?? (spec.Service is "" ? [] : before.Ports),
         };
+        if (vip.NoLinkLocal && addresses.TrueForAll(address => address.Address.AddressFamily != AddressFamily.InterNetworkV6))
+            throw Refuse.Invalid("invalid-field", "noLinkLocal", "true", "the floating VIP has no IPv6 address",
+                "turn the setting off with --no-link-local=false, or add an IPv6 address");
         CheckPlain(vip);
         CheckWire(vip, addresses);
         CheckPorts(vip, hasService: !string.IsNullOrEmpty(spec.Service ?? before.ServiceId));
@@ -137,18 +140,20 @@ internal static class VipSettings
     }
 
     /// <summary>A setting in use that only plain VRRP has: routers outside the cluster cannot take a lease.</summary>
-    public static (string Field, string Option)? PlainSetting(FloatingVip vip) => vip.Partners.Count > 0 ? ("partners", "--partner")
-        : vip.AuthPass is not null ? ("authPass", "--auth-pass")
-        : vip.StartupDelayMs > 0 ? ("startupDelayMs", "--startup-delay")
+    /// <returns>With the argument that clears the option.</returns>
+    public static (string Field, string Option, string Empty)? PlainSetting(FloatingVip vip) =>
+        vip.Partners.Count > 0 ? ("partners", "--partner", "''")
+        : vip.AuthPass is not null ? ("authPass", "--auth-pass", "''")
+        : vip.StartupDelayMs > 0 ? ("startupDelayMs", "--startup-delay", "0")
         : null;
 
     private static void CheckPlain(FloatingVip vip)
     {
-        if (vip.Mode == FloatingVipMode.Fenced && PlainSetting(vip) is var (field, option))
+        if (vip.Mode == FloatingVipMode.Fenced && PlainSetting(vip) is var (field, option, empty))
             throw Refuse.Invalid("invalid-field", field, null,
                 "this setting applies only to plain VRRP; in fenced mode a lease from the managers selects the holder",
                 vip.Converted
-                    ? $"clear it in the same command: {option} {(field == "startupDelayMs" ? "0" : "''")}"
+                    ? $"clear it in the same command: {option} {empty}"
                     : $"leave {option} out, or use --mode vrrp");
     }
 

@@ -28,12 +28,22 @@ internal sealed class ReportedState(RegistryCore core, NodeLiveness liveness)
             : node with { Store = store, VipReports = reports.Count > 0 ? reports : null }, cancel);
     }
 
-    /// <summary>Drops the floating VIP reports of nodes whose heartbeats have stopped.</summary>
+    /// <summary>Drops the floating VIP reports of nodes whose heartbeats have stopped, except that a node runs plain VRRP.</summary>
     public async Task ExpireAsync(CancellationToken cancel)
     {
         foreach (var reporter in core.Current.Nodes.Values.Where(node => node.VipReports is not null))
-            await ChangeAsync(reporter.Id,
-                node => liveness.IsSilent(node.Id, ExpirySeconds) ? node with { VipReports = null } : null, cancel);
+            await ChangeAsync(reporter.Id, node => liveness.IsSilent(node.Id, ExpirySeconds) ? Expired(node) : null, cancel);
+    }
+
+    private Node? Expired(Node node)
+    {
+        var reports = node.VipReports ?? [];
+        List<VipMemberReport> kept =
+        [
+            .. reports.Where(report => report.Plain && core.Current.Vips.ContainsKey(report.VipId))
+                .Select(report => new VipMemberReport { VipId = report.VipId, Plain = true }),
+        ];
+        return kept.SequenceEqual(reports) ? null : node with { VipReports = kept.Count > 0 ? kept : null };
     }
 
     /// <param name="change">Gives null where nothing is to change.</param>

@@ -63,6 +63,10 @@ internal sealed record NewVipSetting(string Name, string Option, string Field, F
         {
             Feature = NewCapabilities.VipMigrationFeature,
         },
+        new("IPv6 floating VIPs without a link-local address", "--no-link-local", "noLinkLocal", vip => vip.NoLinkLocal, _ => "true")
+        {
+            Feature = NewCapabilities.VipMigrationFeature,
+        },
         new("Takeover programs", "--on-takeover", "onTakeover", vip => vip.OnTakeover is not null, vip => vip.OnTakeover!)
         {
             Feature = NewCapabilities.VipMigrationFeature,

@@ -64,4 +64,36 @@ public sealed class BesideKeepalivedTests
                 .Except(explained["remarks"]!.AsArray().Select(remark => $"{remark}")));
         }
     }
+
+    [Fact]
+    public void Keepalived_yields_to_an_imported_IPv6_instance()
+    {
+        using var bed = new VipBed();
+        var file = bed.Script("keepalived.conf", Instance(150));
+        bed.Manager.Cli("apply", "-f", bed.Script("cluster.yaml", bed.Manager.Cli("import", "keepalived", $"node2={file}").Output));
+        using var keepalived = new Keepalived($"/run/netns/{bed.Cluster.Outside}", Instance(50));
+        bed.AwaitOwner(bed.First, VipBed.Vip6);
+
+        bed.First.Stop();
+        Wait.Until("keepalived takes over", KeepalivedHolds);
+        bed.First.Start();
+
+        bed.AwaitOwner(bed.First, VipBed.Vip6);
+        Wait.Until("keepalived yields", () => !KeepalivedHolds(), seen: () => string.Join('\n', keepalived.Log));
+        Assert.Empty(VipBed.Alarms(bed.First));
+
+        bool KeepalivedHolds() =>
+            Commands.Run("ip", "-n", bed.Cluster.Outside, "-br", "addr").Output.Contains($" {VipBed.Vip6}/", StringComparison.Ordinal);
+
+        static string Instance(int priority) => $$"""
+            vrrp_instance front {
+              interface eth0
+              virtual_router_id 51
+              priority {{priority}}
+              virtual_ipaddress {
+                {{VipBed.Vip6}}/64
+              }
+            }
+            """;
+    }
 }

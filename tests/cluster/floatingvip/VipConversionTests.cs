@@ -59,14 +59,21 @@ public sealed class VipConversionTests
         using var bed = new VipBed();
         bed.Create("vrrp");
         bed.AwaitOwner(bed.First);
+        Wait.Until("the manager knows the master",
+            () => bed.Manager.Cli("vip", "ls").Output.Contains("node2", StringComparison.Ordinal));
         bed.First.Kill();
 
-        bed.Manager.Cli("vip", "update", "--mode", "fenced", "front");
+        var converted = bed.Manager.Cli("vip", "update", "--mode", "fenced", "front");
 
+        Assert.Contains("node2 has not confirmed the conversion", converted.Error, StringComparison.Ordinal);
+        Assert.Contains("warning: vip.unconverted front", Doctor(), StringComparison.Ordinal);
         AwaitState(bed.Second, "holder");
         bed.First.Start();
         AwaitState(bed.First, "holder");
         bed.AwaitOwner(bed.First);
+        Wait.Until("the node has confirmed", () => !Doctor().Contains("vip.unconverted", StringComparison.Ordinal));
+
+        string Doctor() => bed.Manager.TryCli("doctor", "--state", bed.Manager.State, "--only", "vips").Output;
     }
 
     [Fact]
@@ -87,5 +94,22 @@ public sealed class VipConversionTests
         AwaitState(bed.Second, "fenced");
         Assert.DoesNotContain("Deleted", monitor.End("TERM"), StringComparison.Ordinal);
         Assert.DoesNotContain("-> Active", bed.Second.Log, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void None_of_many_conversions_loses_its_first_lease()
+    {
+        using var bed = new VipBed();
+        var numbers = Enumerable.Range(110, 16).Select(Cluster.Number).ToList();
+        numbers.ForEach(number => bed.Manager.Cli("vip", "create", "--mode", "vrrp", "--address", $"192.0.2.{number}/24", "--vrid", number,
+            "--interface", "eth0", "--priority", "node2=150", "--priority", "node3=100", $"v{number}"));
+        numbers.ForEach(number => bed.AwaitOwner(bed.First, $"192.0.2.{number}"));
+        using var monitor = BackgroundProcess.InHost("ip", "-n", bed.First.Netns, "monitor", "address");
+
+        numbers.ForEach(number => bed.Manager.Cli("vip", "update", "--mode", "fenced", $"v{number}"));
+
+        Assert.All(bed.First.CliJson("vip", "explain").AsArray(),
+            vip => Assert.Equal(("holder", 1), ((string)vip!["state"]!, (int)vip["epoch"]!)));
+        Assert.DoesNotContain("Deleted", monitor.End("TERM"), StringComparison.Ordinal);
     }
 }

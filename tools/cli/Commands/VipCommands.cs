@@ -11,7 +11,8 @@ namespace OverlayNet.Tools.Commands;
 internal static class VipCommands
 {
     public const string ListPath = "/v1/vips";
-    private static readonly TimeSpan MovePatience = TimeSpan.FromSeconds(15), MoveLook = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan MoveTimeout = TimeSpan.FromSeconds(15), ConversionTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     public static Command Create(Shell shell) => new CliCommand(
         "vip", "Manage floating VIPs: IP addresses that fail over between nodes.",
@@ -43,7 +44,29 @@ internal static class VipCommands
             "vip update --priority node1=100 --priority node2=150 front",
             "vip update --address 192.0.2.100/24 --address 192.0.2.101/24 front", "vip update --track process:haproxy --notify '' front"),
         "floating VIP", ListPath, VipOptions.Set.All, OverlayNetJson.Default.VipUpdateRequest,
-        OverlayNetJson.Default.FloatingVip, vip => vip.Id, then: WarnOfRisksAsync);
+        OverlayNetJson.Default.FloatingVip, vip => vip.Id, then: async (parsed, api, vip, cancellation) =>
+        {
+            if (vip.Converted)
+                await AwaitConversionAsync(parsed.InvocationConfiguration.Error, api, vip, cancellation);
+            await WarnOfRisksAsync(parsed, api, vip, cancellation);
+        });
+
+    private static async Task AwaitConversionAsync(TextWriter error, ApiClient api, FloatingVip vip, CancellationToken cancellation)
+    {
+        using var timeout = new CancellationTokenSource(ConversionTimeout);
+        while (true)
+        {
+            var nodes = await api.GetAsync("/v1/nodes", OverlayNetJson.Default.ListNode, cancellation);
+            var unconverted = VipOwnership.Of(vip, nodes, null).Unconverted;
+            if (unconverted.Count == 0 || timeout.IsCancellationRequested)
+            {
+                foreach (var node in unconverted)
+                    await error.WriteLineAsync($"overlaynet: warning: {node}\nremedy: {VipUnconvertedNode.Remedy}");
+                return;
+            }
+            await Task.Delay(PollInterval, cancellation);
+        }
+    }
 
     private static async Task WarnOfRisksAsync(ParseResult parsed, ApiClient api, FloatingVip vip, CancellationToken cancellation)
     {
@@ -88,8 +111,8 @@ internal static class VipCommands
             var body = await api.PostAsync($"{ListPath}/{Text.Escape(parsed.GetValue(reference)!)}/move",
                 new VipMoveRequest { Node = target.Id }, OverlayNetJson.Default.VipMoveRequest, cancellation);
             var vip = ApiClient.Parse(body, OverlayNetJson.Default.FloatingVip);
-            using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-            patience.CancelAfter(MovePatience);
+            using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+            timeout.CancelAfter(MoveTimeout);
             while (true)
             {
                 var holder = (await api.GetAsync("/v1/vip-holders", OverlayNetJson.Default.ListVipHolder, cancellation)).FirstOrDefault(
@@ -100,11 +123,11 @@ internal static class VipCommands
                         $"{vip.Name} is now held by node {target.Name} (lease number {Epoch(holder.Incarnation, holder.Epoch)})");
                     return;
                 }
-                if (patience.IsCancellationRequested)
+                if (timeout.IsCancellationRequested)
                     throw new CommandFailure(ExitCodes.Failed,
-                        $"node {target.Name} did not take over floating VIP {vip.Name} within {MovePatience.TotalSeconds:0} s",
+                        $"node {target.Name} did not take over floating VIP {vip.Name} within {MoveTimeout.TotalSeconds:0} s",
                         $"run 'overlaynet vip explain {vip.Name}' on {target.Name} and on the current holder");
-                await Task.Delay(MoveLook, cancellation);
+                await Task.Delay(PollInterval, cancellation);
             }
         });
         return command;

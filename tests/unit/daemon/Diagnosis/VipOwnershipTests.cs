@@ -58,6 +58,51 @@ public sealed class VipOwnershipTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_conversion_is_refused_after_five_seconds_of_silence()
+    {
+        _fixture.Time.Advance(TimeSpan.FromSeconds(5));
+        await BeatAsync(1, null);
+        await BeatAsync(3, null);
+
+        var refusal = await Assert.ThrowsAsync<RegistryException>(ConvertAsync);
+
+        Assert.Equal("node-away", refusal.Error.Code);
+        Assert.Contains("'n2'", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_node_that_misses_a_conversion_is_named_until_it_confirms()
+    {
+        await BeatAsync(2, Master() with { Plain = true });
+        Assert.Empty(View().Unconverted);
+        await ConvertAsync();
+        await Eventually.True(() =>
+        {
+            _fixture.Time.Advance(TimeSpan.FromSeconds(1));
+            return _fixture.Registry.Current.Nodes[RegistryFixture.Node(2).Id].State == NodeState.Unmanaged;
+        });
+        Assert.Equal("n2", Assert.Single(View().Unconverted).Node);
+
+        await BeatAsync(2, null);
+
+        Assert.Empty(View().Unconverted);
+    }
+
+    [Fact]
+    public async Task A_plain_floating_VIP_takes_no_lease()
+    {
+        var lease = new VipLease { Holder = RegistryFixture.Node(2).Id, Incarnation = 1, Epoch = 1, TtlMs = 4000, Priority = 100 };
+
+        var answer = await _fixture.Registry.VipLeases.CommitAsync(
+            _vip.LeaseSet, new VipLeaseCommit { Lease = lease, GuardRevision = 0, GuardIncarnation = 1 });
+
+        Assert.Equal(VipLeaseOutcome.Conflict, answer.Outcome);
+    }
+
+    private async Task ConvertAsync() =>
+        _vip = (await _fixture.Registry.Vips.UpdateAsync("front", new VipUpdateRequest { Mode = FloatingVipMode.Fenced })).Value;
+
+    [Fact]
     public async Task Without_a_majority_only_what_this_node_hears_is_shown()
     {
         await BeatAsync(2, Master());

@@ -21,6 +21,11 @@ public sealed class VipNotifyScriptTests
     [InlineData("good backup initialize pending good fenced", "BACKUP")]
     [InlineData("good router-active unfenced", "BACKUP")]
     [InlineData("good unfenced router-active router-backup fenced", "BACKUP MASTER BACKUP")]
+    [InlineData("resuming candidate resuming holder good", "MASTER")]
+    [InlineData("resuming resuming good", "BACKUP")]
+    [InlineData("good active restart good backup end-refused", "BACKUP MASTER BACKUP")]
+    [InlineData("good fault restart refused refused good", "BACKUP FAULT BACKUP")]
+    [InlineData("good active restart refused end-refused end-refused", "BACKUP MASTER BACKUP FAULT STOP")]
     public void Each_of_keepaliveds_states_is_reported_once(string events, string states)
     {
         var calls = Play(events, Vip("front", "/bin/all"));
@@ -74,8 +79,14 @@ public sealed class VipNotifyScriptTests
         var reporter = new VipStateReporter(recorder);
         foreach (var word in events.Split(' '))
         {
-            if (word is "pending" or "good" or "fault" or "drained")
-                reporter.Observed(vips, new TrackSummary(120, word == "fault", word == "pending"), word == "drained");
+            if (word is "pending" or "good" or "fault" or "drained" or "resuming")
+                reporter.Observed(vips, new TrackSummary(120, word == "fault", word == "pending"), word == "drained", word == "resuming");
+            else if (word is "restart")
+                reporter.Restarted(vips, vips);
+            else if (word is "refused")
+                reporter.Refused(vips, 120);
+            else if (word is "end-refused")
+                reporter.StopIfRefused();
             else if (word is "stop")
                 reporter.Stopped(vips);
             else if (word.Split('-') is ["router", var state])

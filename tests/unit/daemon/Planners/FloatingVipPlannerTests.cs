@@ -38,6 +38,23 @@ public sealed class FloatingVipPlannerTests
     }
 
     [Fact]
+    public void Without_a_link_local_address_the_router_has_only_the_given_ones() => Assert.Equal(["2001:db8::100/64"],
+        FloatingVipPlanner.Plan(With(Vip with { NoLinkLocal = true }), TestRegistry.NodeA)[0].Members[1].Config.Addresses
+            .Select(address => address.ToString()));
+
+    [Fact]
+    public void A_router_that_is_not_running_keeps_its_reported_source_address()
+    {
+        var plans = FloatingVipPlanner.Plan(With(Vip), TestRegistry.NodeA);
+        VrrpSource[] reported = [Source("eth0", "10.0.0.1"), Source("eth0", "fe80::1"), Source("eth9", "10.9.0.1")];
+
+        Assert.Equal([Source("eth0", "10.0.0.2"), reported[1]], FloatingVipPlanner.Sources(plans, [Source("eth0", "10.0.0.2")], reported));
+        Assert.Empty(FloatingVipPlanner.Sources([], [], reported));
+
+        static VrrpSource Source(string link, string address) => new(link, IPAddress.Parse(address));
+    }
+
+    [Fact]
     public void Who_takes_part_is_said_by_priorities_and_labels()
     {
         Assert.Equal(100, Assert.Single(FloatingVipPlanner.Plan(With(Vip), TestRegistry.NodeB)).Priority);

@@ -44,6 +44,7 @@ public sealed class FloatingVipTests
         { "priorities '100'", Request() with { Mode = FloatingVipMode.Vrrp } },
         { "node 'nobody'", Request() with { Priorities = ["nobody=10"] } },
         { "interface 'lo'", Request() with { Interface = "lo" } },
+        { "noLinkLocal 'true'", Request() with { NoLinkLocal = true } },
         { "notify 'moved'", Request() with { Notify = "moved" } },
         { "notifyStates 'master'", Request() with { NotifyStates = new() { ["master"] = "/bin/true" } } },
         { "notifyStates 'moved'", Request() with { NotifyStates = new() { ["holder"] = "moved" } } },

@@ -46,6 +46,19 @@ public sealed class VipMembersTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_track_may_go_on_naming_a_removed_node()
+    {
+        await Registry.Vips.CreateAsync(Plain with { Tracks = ["process:a,node=n2"] });
+        await Registry.Nodes.RemoveAsync("n2", force: true);
+
+        var updated = await Registry.Vips.UpdateAsync("front", new VipUpdateRequest { Tracks = ["process:b,node=n2"] });
+
+        Assert.Equal("process:b,node=n2", Assert.Single(updated.Value.Tracks).Spec());
+        await Assert.ThrowsAsync<RegistryException>(
+            () => Registry.Vips.UpdateAsync("front", new VipUpdateRequest { Tracks = ["process:b,node=n7"] }));
+    }
+
+    [Fact]
     public async Task Unicast_goes_to_each_peers_address_on_its_own_interface()
     {
         await Registry.Vips.CreateAsync(Plain with { Unicast = true, NodeInterfaces = ["n2=ens18"] });

@@ -107,6 +107,7 @@ public sealed class OptionPropertyTests : IAsyncLifetime
         ["vip --port"] = "--service=front --port=80",
         ["vip --partner"] = "--mode=vrrp --priority=n1=150",
         ["vip --auth-pass"] = "--mode=vrrp --priority=n1=150 --vrrp-version=2",
+        ["vip --no-link-local"] = "--address=2001:db8::100/64",
         ["vip --startup-delay"] = "--mode=vrrp --priority=n1=150",
     };
 

@@ -29,6 +29,8 @@ public sealed class KeepalivedMeaningTests
     [InlineData("", "unicast_peer { 10.0.0.7/24 }", "partners: [10.0.0.7]")]
     [InlineData("", "version 3; v3_checksum_as_v2", "checksum: message")]
     [InlineData("global_defs {; vrrp_version 3; v3_checksum_as_v2 true; }", "", "checksum: message")]
+    [InlineData("vrrp_script s {; script true; weight -6; }; vrrp_script t {; script true; weight -6; }", "track_script {; s; t; s; }",
+        "[\"command:true,weight=-12\"]")]
     public void A_directive_is_carried_over_without_a_note(string definitions, string lines, string expected)
     {
         var import = Read(("one", Configuration(definitions, lines)));
@@ -54,18 +56,48 @@ public sealed class KeepalivedMeaningTests
     [InlineData("", "virtual_ipaddress { 10.0.0.2 scope link }", "'scope link' of address")]
     [InlineData("", "unicast_peer { 10.0.0.7 min_ttl 250 }", "'min_ttl 250' of peer")]
     [InlineData("vrrp_sync_group G { group { VI_1 } }", "track_interface { eth1 weight 5 }", "ignores the weight of 'eth1'")]
-    [InlineData("virtual_server 10.0.0.1 80 { real_server 10.1.0.1 80 { } }", "", "instead of the client address")]
+    [InlineData("", "virtual_ipaddress { 2001:db8::1 }", "ignores 2001:db8::1, which is not in the address family")]
     public void Any_other_directive_gets_one_note(string definitions, string lines, string expected) => Assert.Contains(
         expected, Assert.Single(Read(("one", Configuration(definitions, lines))).Notes).Message, StringComparison.Ordinal);
 
+    [Fact]
+    public void Every_virtual_server_gets_notes_about_client_addresses_and_input_rules() => Assert.Collection(
+        Read(("one", Configuration("virtual_server 10.0.0.1 80 { real_server 10.1.0.1 80 { } }", ""))).Notes,
+        note => Assert.Contains("instead of the client address", note.Message, StringComparison.Ordinal),
+        note => Assert.Contains("INPUT chain", note.Message, StringComparison.Ordinal));
+
     [Theory]
+    [InlineData("vrrp_script s { script true }", "track_script { s }")]
+    [InlineData("vrrp_track_process s { process nginx }", "track_process { s }")]
+    [InlineData("track_file s { file /run/f }", "track_file { s }")]
+    public void A_definition_after_its_instance_is_not_tracked(string definition, string lines)
+    {
+        var import = Read(("one", $"{Configuration("", lines)}\n{definition}"));
+
+        Assert.DoesNotContain("tracks", Written(import), StringComparison.Ordinal);
+        Assert.Contains("which comes before it", Assert.Single(import.Notes).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_script_without_an_interpreter_line_gets_a_note()
+    {
+        using var directory = new TempDirectory();
+        System.IO.File.WriteAllText(directory.File("notify"), "exit 1\n");
+
+        var import = Read(("one", Configuration("", $"notify {directory.File("notify")}")));
+
+        Assert.Contains("does not begin with '#!'", Assert.Single(import.Notes).Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("real_server 127.0.0.1 80 { }; real_server 10.1.0.1 80 { }", "loopback")]
     [InlineData("lb_kind DR; real_server 10.1.0.1 80 { }", "lb_kind DR")]
     [InlineData("real_server 10.1.0.1 80 { lvs_method TUN }", "lvs_method TUN")]
     [InlineData("alpha; real_server 10.1.0.1 80 { }", "'alpha'")]
     [InlineData("real_server 10.1.0.1 80 { TCP_CHECK { delay_before_retry 3 } }", "'delay_before_retry'")]
     [InlineData("real_server 10.1.0.1 80 { TCP_CHECK { } }; real_server 10.1.0.2 80 { }", "no health check")]
     public void Changes_for_real_servers_get_a_note(string lines, string expected) => Assert.Contains(expected,
-        Assert.Single(Read(("one", Configuration($"virtual_server 10.0.0.1 80 {{; {lines}; }}", ""))).Notes.Skip(1)).Message,
+        Assert.Single(Read(("one", Configuration($"virtual_server 10.0.0.1 80 {{; {lines}; }}", ""))).Notes.Skip(2)).Message,
         StringComparison.Ordinal);
 
     [Theory]

@@ -44,6 +44,8 @@ internal static class VipChecks
                     $"{string.Join(" and ", holders)} each hold the floating VIP (split brain)", null,
                     "check that VRRP (IP protocol 112) passes between them; " +
                         $"'overlaynet vip update --mode fenced {vip.Name}' prevents two holders");
+            foreach (var node in vip.Ownership?.Unconverted ?? [])
+                yield return Diagnosed.Warning("vip.unconverted", vip.Name, node.ToString(), null, VipUnconvertedNode.Remedy);
             foreach (var risk in vip.Risks)
                 yield return Diagnosed.Warning("vip.single-point", vip.Name, risk.Message, null, risk.Remedy);
         }

@@ -92,6 +92,12 @@ internal sealed class HostInstance
         {
             if (AddressOf(line) is null)
                 continue;
+            if (list == Addresses && list is [var first, ..] && IsIPv6(first) != IsIPv6(line.Keyword))
+            {
+                _into.Note(line.Place, $"keepalived ignores {line.Keyword}, which is not in the address family of {first}",
+                    "it is not imported; to use it, add it to 'addresses'");
+                continue;
+            }
             if (list.Contains(line.Keyword))
                 _into.Note(line.Place, $"{line.Keyword} is listed twice", "the duplicate is ignored");
             else
@@ -125,7 +131,7 @@ internal sealed class HostInstance
 
     private void ReadProtocol(bool isStrict)
     {
-        var isSix = Addresses[0].Contains(':', StringComparison.Ordinal);
+        var isSix = IsIPv6(Addresses[0]);
         var isVersion3 = Inherited("version", "vrrp_version")?.Value == "3" || isSix;
         var macvlan = _instance.Last("use_vmac");
         if (macvlan?.Value is not null)
@@ -135,6 +141,7 @@ internal sealed class HostInstance
             isVersion3 ? null : new Setting("vrrp-version", "2"),
             Time("advert", _instance.Last("advert_int"), omitted: 1000),
             Switch("v3_checksum_as_v2", "v3_checksum_as_v2") && isVersion3 && !isSix ? new Setting("checksum", "message") : null,
+            Imported.Switch("no-link-local", isSix),
             Imported.Switch("macvlan", macvlan is not null),
             Time("startup-delay", _host.Global.Last("vrrp_startup_delay")),
             Time("announce-every", Inherited("garp_master_refresh", "vrrp_garp_master_refresh")));
@@ -191,6 +198,8 @@ internal sealed class HostInstance
             _into.Note(line.Place, $"'{line.Keyword}' is not an IP address", "correct the address, and import again");
         return address;
     }
+
+    private static bool IsIPv6(string address) => address.Contains(':', StringComparison.Ordinal);
 
     private Statement? Inherited(string own, string global) => new[] { _host.Global.Last(global), _instance.Last(own) }
         .LastOrDefault(line => line is not null);

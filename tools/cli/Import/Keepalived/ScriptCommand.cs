@@ -36,6 +36,9 @@ internal sealed record ScriptCommand(IReadOnlyList<string> Words, string? User, 
         if (Path.GetFileName(words[0]) is "sudo" or "su")
             into.Note(line.Place, $"{words[0]} cannot gain privileges under the daemon's systemd unit, which sets NoNewPrivileges",
                 "run the command directly, with ',user=root'");
+        if (ProgramFile.LacksInterpreter(words[0]))
+            into.Note(line.Place, $"{words[0]} does not begin with '#!', so keepalived cannot start it",
+                "OverlayNet runs it with /bin/sh; remove it from the cluster file if it should still have no effect");
         return new ScriptCommand(Runnable(words), names.Count == 0 ? null : string.Join(':', names), isSecure && names.Contains("root"));
     }
 

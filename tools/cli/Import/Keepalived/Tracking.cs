@@ -18,8 +18,16 @@ internal sealed class Tracking(HostFile host, Imported into)
         var shared = group is null
             ? []
             : Read(group, ownInterface).Select(entry => isOwner ? entry.Track with { Weight = 0 } : entry.Track);
-        return [.. tracks.OfType<VipTrack>().Union(shared)];
+        return [.. Merged(tracks.OfType<VipTrack>()).Union(Merged(shared))];
     }
+
+    /// <summary>Two definitions with the same settings count twice in keepalived, but would be one track.</summary>
+    private static IEnumerable<VipTrack> Merged(IEnumerable<VipTrack> tracks) => tracks.CountBy(track => track).Select(
+        same => same.Value == 1
+            ? same.Key
+            : same.Key with { Weight = Math.Clamp(same.Key.Weight * same.Value, -MaxWeight, MaxWeight) });
+
+    private int PositionOf(Statement block) => host.Tree.Block.FindIndex(other => ReferenceEquals(other, block));
 
     /// <summary>What keepalived makes of a weight where priorities must not change.</summary>
     private VipTrack? Unweighted(Statement line, VipTrack track, bool isOwner)
@@ -36,7 +44,7 @@ internal sealed class Tracking(HostFile host, Imported into)
 
     private IEnumerable<(Statement Line, VipTrack Track)> Read(Statement from, string ownInterface)
     {
-        foreach (var line in from.In("track_interface").Where(line => line.Keyword != ownInterface))
+        foreach (var line in from.In("track_interface").Where(line => line.Keyword != ownInterface).DistinctBy(line => line.Keyword))
             yield return (line, Weighted(new VipTrack { Kind = VipTrackKind.Interface, Target = line.Keyword }, line, null));
         (string Block, string[] Definitions, Func<Statement, VipTrack?> Convert)[] kinds =
         [
@@ -50,6 +58,9 @@ internal sealed class Tracking(HostFile host, Imported into)
             {
                 if (host.Tree.Named(line.Keyword, definitions) is not { } definition)
                     into.Note(line.Place, $"'{line.Keyword}' is tracked but not defined", "the entry is ignored, as in keepalived");
+                else if (PositionOf(definition) > PositionOf(from))
+                    into.Note(definition.Skip().Place, $"keepalived ignores '{line.Keyword}' in '{from.Value}', which comes before it",
+                        $"to track it, move this definition above '{from.Value}', and import again");
                 else if (convert(definition) is { } track)
                     yield return (line, Weighted(track, line, definition.Last("weight")));
                 else

@@ -166,6 +166,12 @@ internal sealed class VirtualServers(Imported into, string? network)
             into.Note(server.Place, $"'{server.Value}' is not an IP address", "correct the address, and import again");
             return null;
         }
+        if (IPAddress.IsLoopback(address))
+        {
+            into.Note(server.Place, $"the real server {address} is not imported, because a loopback address cannot be a backend",
+                "add each node's own address to 'backends', or let the program listen on the floating VIP");
+            return null;
+        }
         var port = server.Words.Count > 2 && server.Words[2] != "0" ? $":{server.Words[2]}" : "";
         return $"{Host(address)}{port}{(server.Last("weight")?.Value is { } weight and not "1" ? $",weight={weight}" : "")}";
     }
@@ -175,6 +181,8 @@ internal sealed class VirtualServers(Imported into, string? network)
     {
         into.Note(server.Place, "the real servers will see the address of a node instead of the client address",
             "adapt logs and access rules that use the source address: a rule that trusts the node would admit every client");
+        into.Note(server.Place, "firewall rules in the INPUT chain will no longer restrict this virtual server: its traffic is forwarded",
+            "before you apply the file, move such rules to the FORWARD chain, as docs/firewall.md shows for published ports");
         foreach (var method in backends.Prepend(server).Select(block => block.Last("lb_kind", "lvs_method")).OfType<Statement>()
             .Where(method => !"NAT".Equals(method.Value, StringComparison.OrdinalIgnoreCase)))
             into.Note(method.Place,
