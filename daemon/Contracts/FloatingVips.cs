@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using System.Text.Json.Serialization;
 
 namespace OverlayNet.Contracts;
@@ -185,6 +186,10 @@ public sealed record FloatingVip
     /// <inheritdoc cref="UnreadFields"/>
     [JsonExtensionData]
     public UnreadFields? Unread { get; set; }
+
+    /// <summary>Whether it has a virtual router in that address family.</summary>
+    public bool HasFamily(AddressFamily family) =>
+        Addresses.Any(text => text.Contains(':', StringComparison.Ordinal) == (family == AddressFamily.InterNetworkV6));
 
     /// <summary>Its interface on that node.</summary>
     public string InterfaceOn(Node node) =>

@@ -120,14 +120,16 @@ internal static class VipExplainer
             Alarms = [.. explanation.Alarms, .. instance.Alarms],
         };
         explanation = instance.Fenced is { } fenced ? OfFence(explanation, fenced, now) : OfRouter(explanation, instance.Routers()[0], now);
-        return explanation with { Failure = FailureOf(explanation, instance, vip) };
+        var isHeld = snapshot.Nodes.Values.Any(other => other.Id != node?.Id && VipMemberReport.Of(other, vip) is { Master: true });
+        return explanation with { Failure = FailureOf(explanation, instance, vip, isHeld && !agent.Follower.Stale) };
     }
 
-    private static string? FailureOf(VipExplanation explanation, FloatingVipInstance instance, FloatingVip vip) =>
+    /// <param name="isHeld">A node reports that it is the master, which a node whose link is down cannot hear.</param>
+    private static string? FailureOf(VipExplanation explanation, FloatingVipInstance instance, FloatingVip vip, bool isHeld) =>
         instance.CurrentRivals is [var rival, ..]
             ? $"{rival} also advertises this floating VIP, so two hosts may answer for it: find that host, and stop it or change its VRID"
         : instance.TakeoverFailure(vip.Id) is { } reason ? new VipTakeoverFailure(explanation.Node, reason).ToString()
-        : explanation.Holder is null && explanation.SecondsInState > NobodyAfterSeconds
+        : explanation.Holder is null && !isHeld && explanation.SecondsInState > NobodyAfterSeconds
             ? "no node holds this floating VIP; this node does not take it because: " +
                 (explanation.Priority == 0 ? explanation.PriorityReason
                     : explanation.Reason == JustStarted ? "the node has not yet received a lease from the managers"
@@ -151,21 +153,29 @@ internal static class VipExplainer
         };
     }
 
-    private static VipExplanation OfRouter(VipExplanation explanation, VrrpRouter router, TimeSpan now) => explanation with
+    private static VipExplanation OfRouter(VipExplanation explanation, VrrpRouter router, TimeSpan now)
     {
-        Reason = router.LastTransitionReason,
-        SecondsInState = router.LastTransitionAt == TimeSpan.Zero ? null : (now - router.LastTransitionAt).TotalSeconds,
-        Holder = router.State == VrrpState.Active
-            ? explanation.Node
-            : explanation.Peers.FirstOrDefault(peer => peer.Address.Equals(router.ActiveRouter?.Source))?.Node
-                ?? router.ActiveRouter?.Source.ToString(),
-        Gate = "none: plain VRRP has no protection against split brain",
-    };
+        // A router with a fault follows nobody, but still hears the master.
+        var master = router.State != VrrpState.Initialize ? router.ActiveRouter?.Source : router.Heard.Values
+            .Where(heard => heard.Advertisement is { Refusal: VrrpPacketError.None, Priority: > 0 }
+                && now - heard.At < 3.5 * VrrpTimers.FromCentiseconds(heard.Advertisement.IntervalCs))
+            .MaxBy(heard => heard.At)?.Advertisement.Source;
+        return explanation with
+        {
+            Reason = router.LastTransitionReason,
+            SecondsInState = router.LastTransitionAt == TimeSpan.Zero ? null : (now - router.LastTransitionAt).TotalSeconds,
+            Holder = router.State == VrrpState.Active
+                ? explanation.Node
+                : explanation.Peers.FirstOrDefault(peer => peer.Address.Equals(master))?.Node ?? master?.ToString(),
+            Gate = "none: plain VRRP has no protection against split brain",
+        };
+    }
 
     private static IEnumerable<VipPeer> Peers(Snapshot snapshot, FloatingVip vip, FloatingVipInstance instance, TimeSpan now)
     {
         var holder = snapshot.VipHolders.GetValueOrDefault(vip.LeaseSet);
-        foreach (var (source, heard) in instance.Routers().Where(router => router.Config.VirtualRouterId == vip.Vrid)
+        foreach (var (source, heard) in instance.Routers().Where(router => router.Config.VirtualRouterId == vip.Vrid
+                && vip.HasFamily(router.Config.Family))
             .SelectMany(router => router.Heard).OrderBy(heard => heard.Key.ToString(), StringComparer.Ordinal))
         {
             yield return new VipPeer

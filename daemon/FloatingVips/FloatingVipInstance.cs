@@ -19,7 +19,10 @@ internal sealed class FloatingVipInstance : IDisposable
 {
     private const int MaxAlarms = 20;
 
-    private static readonly TimeSpan LookFor = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan LookFor = TimeSpan.FromSeconds(2), CheckRoutesEvery = TimeSpan.FromSeconds(1);
+
+    // Before Linux 5.18 an address does not tell who added it, and the host may have been read just before this node released it.
+    private static readonly TimeSpan ReleaseTime = TimeSpan.FromSeconds(1);
     private readonly FencedVip? _fenced;
     private readonly KernelGate? _gate;
     private string? _fallbackAlarm;
@@ -32,6 +35,8 @@ internal sealed class FloatingVipInstance : IDisposable
     private readonly TakeoverPrograms _takeover;
     private readonly LeaseClaim _claim;
     private readonly ImmutableArray<int> _interfaces;
+    private readonly ImmutableArray<int?> _macvlans;
+    private readonly bool _resumes;
     private ImmutableList<(string Text, int? Member)> _alarms = [];
     private (int Priority, string Reason) _priority;
 
@@ -41,7 +46,7 @@ internal sealed class FloatingVipInstance : IDisposable
     private TimeSpan? _resumeBy;
     private bool _wasDown, _hasStarted;
     private string _seen = "";
-    private TimeSpan _lookUntil, _contestedAt;
+    private TimeSpan _lookUntil, _lookedAt, _contestedAt;
 
     // In plain VRRP those who wait change first and understand both forms; then the owner changes.
     private static readonly TimeSpan OwnerChangesAfter = TimeSpan.FromSeconds(1);
@@ -49,17 +54,20 @@ internal sealed class FloatingVipInstance : IDisposable
 
     /// <summary>Starts it: gate shut, addresses of an earlier life removed, and no priority until the first look at the host.</summary>
     /// <param name="plain">At a conversion, the instance that this one continues and ends; see <see cref="IsReadyToConvert"/>.</param>
+    /// <param name="resumes">The daemon has restarted within this node's lease.</param>
     /// <exception cref="KernelException">The kernel refused.</exception>
     /// <exception cref="ArgumentException">The configuration does not fit this node; names the field and the remedy.</exception>
-    public FloatingVipInstance(FloatingVipPlan plan, VipServices services, HostView host, FloatingVipInstance? plain = null)
+    public FloatingVipInstance(FloatingVipPlan plan, VipServices services, HostView host, FloatingVipInstance? plain, bool resumes)
     {
         (Plan, _services, _record, _time) = (plan, services, services.Record, services.Time);
         _states = services.States(plan.Set);
         _takeover = plain?._takeover ?? new TakeoverPrograms(_time);
         _priority = plain?._priority ?? (0, "the tracked interfaces, processes and checks have no result yet");
-        _tracker = plain?._tracker ?? new VipTracker(plan.Vips, _time);
+        _tracker = plain?._tracker ?? new VipTracker(plan.Vips, _time, isHolder: resumes);
+        _resumes = resumes;
         _interfaces = [.. plan.Gate.Interfaces.Select(
             name => host.Link(name)?.Index ?? throw new KernelException($"interface {name}", 19, "there is no such interface"))];
+        _macvlans = [.. plan.Gate.Macvlans.Select(name => host.Link(name)?.Index)];
         ImmutableArray<VrrpMember> members = [.. plan.Members.Select(member => member with { InitialPriority = _priority.Priority })];
         var store = services.Leases.For(plan.Set, Sources, Addresses);
         _claim = new LeaseClaim(cancel => FirstLease.AcquireAsync(FenceOf(Plan), _priority.Priority, store, cancel));
@@ -208,7 +216,8 @@ internal sealed class FloatingVipInstance : IDisposable
     /// <returns>False when an interface was made anew under its name: then sockets and programs are on the old one.</returns>
     public bool Observe(HostView host)
     {
-        if (!Plan.Gate.Interfaces.Select((name, i) => host.Link(name)?.Index is not { } index || index == _interfaces[i]).All(same => same))
+        if (!Plan.Gate.Interfaces.Select((name, i) => host.Link(name)?.Index is not { } index || index == _interfaces[i]).All(same => same)
+            || !Plan.Gate.Macvlans.Select(name => host.Link(name)?.Index).SequenceEqual(_macvlans))
             return false;
         var routers = Routers();
         if (_coming is { } coming && (BootClock.Now >= coming.At || routers.All(router => router.State != VrrpState.Active)))
@@ -273,12 +282,18 @@ internal sealed class FloatingVipInstance : IDisposable
     // After a restart of the daemon, the holder gets one lease time to acquire its own lease again.
     private bool IsResuming()
     {
-        if (_fenced is null || !Plan.HasLease)
+        if (_fenced is null || !_resumes)
             return false;
         if (_priority.Priority > 0)
             _resumeBy ??= BootClock.Now + _fenced.Node.Config.Timing.Ttl;
         return _resumeBy is null || BootClock.Now < _resumeBy;
     }
+
+    /// <summary>Whether another program on this host, such as keepalived, holds an address while this node is a backup.</summary>
+    public bool SeesForeignAddress(HostView host) => _plain is not null
+        && Routers().All(router => router.State != VrrpState.Active && BootClock.Now > router.LastTransitionAt + ReleaseTime)
+        && host.Addresses.Any(address => address is { Protocol: not VrrpInterface.VirtualProtocol, Address.IsIPv6LinkLocal: false }
+            && Plan.Gate.Addresses.Contains(address.Address));
 
     /// <summary>Restores what somebody removed of the gate.</summary>
     /// <exception cref="KernelException">The gate is incomplete: this instance must end.</exception>
@@ -304,8 +319,11 @@ internal sealed class FloatingVipInstance : IDisposable
         var seen = string.Join('\n', Plan.Gate.Interfaces.Concat(Plan.Gate.Macvlans).Select(host.Describe));
         if (seen != _seen)
             (_seen, _lookUntil) = (seen, BootClock.Now + LookFor);
-        if (BootClock.Now > _lookUntil)
+        // Routes and rules also go with other interfaces, and when a network manager reloads.
+        var routesAreDue = BootClock.Now >= _lookedAt + CheckRoutesEvery && Plan.Vips.Any(vip => vip.Routes.Count + vip.Rules.Count > 0);
+        if (BootClock.Now > _lookUntil && !routesAreDue)
             return;
+        _lookedAt = BootClock.Now;
         if (_fenced is not null)
             _fenced.Look();
         else

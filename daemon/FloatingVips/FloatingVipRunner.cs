@@ -53,6 +53,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     private Snapshot? _planned;
     private SeenIncarnation _incarnation;
     private string? _journalFailure;
+    private HashSet<IPAddress> _heldAtStart = [];
     private IReadOnlyList<FloatingVipPlan> _plans = [];
     private volatile bool _stopping;
 
@@ -107,7 +108,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
 
     public void Start()
     {
-        _footprint.RemoveStale();
+        _heldAtStart = _footprint.RemoveStale();
         _monitor = new NetlinkMonitor(null, RouteGroups.Links | RouteGroups.Routes | RouteGroups.Addresses, Notice, HostChanged);
         _listeners = [ChangeListener.OfNfTables(HostChanged), ChangeListener.OfTrafficControl(HostChanged)];
         Supervisor.Guard(Name, "", RemoveStaleTables);
@@ -343,7 +344,8 @@ internal sealed partial class FloatingVipRunner : IDisposable
     {
         if (_instances.TryGetValue(plan.Set, out var instance))
         {
-            if (instance.Failure is null && instance.Observe(host))
+            var isShared = !plan.Fenced && (instance.SeesForeignAddress(host) || VipFootprint.ForeignMacvlan(plan, host) is not null);
+            if (!isShared && instance.Failure is null && instance.Observe(host))
             {
                 instance.CheckRivals(Legitimate(plan, snapshot));
                 _footprint.ForgetAddresses(instance.Newest, host);
@@ -351,9 +353,12 @@ internal sealed partial class FloatingVipRunner : IDisposable
                     Start(plan, snapshot, host, socket, instance);
                 return;
             }
-            Log.Restarted(_logger, plan.Set, instance.Failure?.Message ?? "the interface was recreated", snapshot.Revision);
+            var reason = isShared ? "another program on this host runs the virtual router" : "the interface was recreated";
+            Log.Restarted(_logger, plan.Set, instance.Failure?.Message ?? reason, snapshot.Revision);
             instance.End(keepLease: false, plan);
             _instances.TryRemove(plan.Set, out _);
+            if (isShared)
+                _footprint.Disown(plan.Set);
         }
         if (!_refused.TryGetValue(plan.Set, out var before)
             || before.Fingerprint != plan.Fingerprint || _time.GetElapsedTime(before.At) >= RetryAfter)
@@ -365,13 +370,19 @@ internal sealed partial class FloatingVipRunner : IDisposable
     {
         try
         {
+            if ((!plan.Fenced || plan.Macvlans.Count > 0) && VipFootprint.ForeignMacvlan(plan, host) is { } link)
+                throw new ArgumentException($"vrid: interface {link} has this virtual router's MAC address; choose another VRID. " +
+                    "If it belongs to keepalived, this node takes part once keepalived has stopped");
             _footprint.Record(plan, socket);
             _footprint.MakeMacvlans(plan, socket);
+            if (plan.Macvlans.Count > 0)
+                host = HostView.Read(socket);
             if (plan.First.StoreLoss == StoreLoss.HoldAll)
                 _peers?.Listen(set => Instance(set)?.Fenced);
             if (!plan.Fenced)
                 KernelGate.Remove(plan.Gate.Name, _dispatcher);
-            var instance = _instances[plan.Set] = new FloatingVipInstance(plan, _services, host, plain);
+            var resumes = plan is { Fenced: true, HasLease: true } && plan.Gate.Addresses.Count(_heldAtStart.Remove) > 0;
+            var instance = _instances[plan.Set] = new FloatingVipInstance(plan, _services, host, plain, resumes);
             _refused.TryRemove(plan.Set, out _);
             instance.Observe(host);
         }
@@ -389,7 +400,11 @@ internal sealed partial class FloatingVipRunner : IDisposable
                 foreach (var vip in plan.Vips)
                     _events("vip", "refused", vip.Name, e.Reason(), snapshot.Revision);
             }
-            _services.States(plan.Set).Refused(plan.Vips, plan.Priority);
+            // With a conflict, keepalived may still run here, and the same scripts with it.
+            if (e is ArgumentException)
+                _states.TryRemove(plan.Set, out _);
+            else
+                _services.States(plan.Set).Refused(plan.Vips, plan.Priority);
             _refused[plan.Set] = (plan.Fingerprint, e.Reason(), _time.GetTimestamp());
         }
     }

@@ -33,10 +33,10 @@ internal sealed class HostView(IReadOnlyList<Link> links, Lazy<IReadOnlyList<Lin
     /// <summary>Up, and the other end of the cable is there.</summary>
     public bool InterfaceUp(string name) => Link(name) is { IsUp: true } link && (link.Flags & LinkFlags.LowerUp) != 0;
 
-    /// <summary>What somebody may change at an interface, for comparison: its MAC address and its addresses.</summary>
+    /// <summary>What somebody may change at an interface, for comparison: its MAC address, its state and its addresses.</summary>
     public string Describe(string name) => Link(name) is not { } link ? name
         : string.Join(
-            ' ', [name, $"{link.Mac}", .. addresses.Value.Where(address => address.Interface == link.Index)
+            ' ', [name, $"{link.Mac} {link.IsUp}", .. addresses.Value.Where(address => address.Interface == link.Index)
                 .Select(address => $"{address.Address}").Order(StringComparer.Ordinal)]);
 
     public bool HasAddress(string name, IPAddress wanted) =>

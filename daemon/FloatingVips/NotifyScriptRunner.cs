@@ -12,6 +12,7 @@ namespace OverlayNet.Daemon.FloatingVips;
 internal sealed class NotifyScriptRunner(Action<NotifyScriptCall, string> failed)
 {
     private static readonly TimeSpan HeadStart = TimeSpan.FromSeconds(1);
+    private static readonly string[] CgroupRoots = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified"];
 
     // For each set's latest state change: when the next one's scripts may start, and when its own have all exited.
     private readonly Dictionary<string, (Task Turn, Task Exited)> _latest = [];
@@ -48,11 +49,32 @@ internal sealed class NotifyScriptRunner(Action<NotifyScriptCall, string> failed
         Task.WaitAll(running, timeout);
     }
 
+    /// <summary>
+    /// When the daemon stops, its unit ends everything in the service's own control group. What a script has started, such as HAProxy,
+    /// must go on running, as it does under keepalived.
+    /// </summary>
+    /// <returns>Null: the daemon does not run as its systemd service, or cannot create the group.</returns>
+    private static string? OwnCgroup()
+    {
+        var service = File.ReadLines("/proc/self/cgroup").FirstOrDefault(
+            line => line.StartsWith("0::", StringComparison.Ordinal) && line.EndsWith("/overlaynetd.service", StringComparison.Ordinal));
+        try
+        {
+            return service is not null && CgroupRoots.Select(root => root + service[3..]).FirstOrDefault(Directory.Exists) is { } parent
+                ? Directory.CreateDirectory($"{parent}/notify-scripts").FullName
+                : null;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return null;
+        }
+    }
+
     private async Task RunAsync(NotifyScriptCall call)
     {
         try
         {
-            using var process = Launcher.StartKeepalivedScript(CommandSyntax.Split(call.Command)!, call.User, call.Secure);
+            using var process = Launcher.StartKeepalivedScript(CommandSyntax.Split(call.Command)!, call.User, call.Secure, OwnCgroup());
             await process.WaitForExitAsync();
             if (process.ExitCode != 0)
                 failed(call, $"exit code {process.ExitCode}");

@@ -1,3 +1,4 @@
+using System.Net;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
@@ -15,7 +16,7 @@ internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysct
     private const string SysctlOwner = "floating-vips", MacvlanMark = "overlaynet:vip:";
 
     /// <summary>Records what a plan will add.</summary>
-    /// <exception cref="ArgumentException">One of its addresses is the node's own.</exception>
+    /// <exception cref="ArgumentException">One of its addresses is the node's own, or another program's.</exception>
     public void Record(FloatingVipPlan plan, NetlinkSocket socket)
     {
         RefuseOwnAddresses(plan, socket);
@@ -48,7 +49,24 @@ internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysct
         var there = new RouteAddresses(socket).Dump().Where(address => !address.Address.IsIPv6LinkLocal || ours.Contains(address.Interface))
             .Select(address => address.Address).ToHashSet();
         if (plan.Gate.Addresses.FirstOrDefault(address => there.Contains(address) && !left.Contains(address)) is { } own)
-            throw new ArgumentException($"addresses: {own} is this node's own address; choose an unused address on the subnet");
+            throw new ArgumentException($"addresses: {own} is this node's own address; choose an unused address on the subnet" +
+                (plan.Fenced ? "" : ". If keepalived holds it, this node takes part once keepalived has released it"));
+    }
+
+    /// <summary>Another program's interface with the virtual MAC address, which takes the advertisements for itself; null: none.</summary>
+    public static string? ForeignMacvlan(FloatingVipPlan plan, HostView host) => host.Links.FirstOrDefault(
+        link => link.Kind == "macvlan" && !IsOurMacvlan(link) && plan.Members.Any(
+            member => link.Mac == new MacAddress(FloatingVipPlanner.VirtualMac(member.Config.Family, member.Config.VirtualRouterId))
+                && link.Parent == host.Link(member.Interface)?.Index && link.Name != member.AddressInterface))?.Name;
+
+    /// <summary>The addresses of a set that has ended belong to another program now, and must never be removed.</summary>
+    public void Disown(string set)
+    {
+        lock (journal)
+        {
+            if (journal.Entries.FirstOrDefault(entry => entry.Set == set) is { } entry)
+                journal.Write(entry with { Addresses = new Dictionary<string, IReadOnlyList<string>>() });
+        }
     }
 
     private static JournalEntry Entry(FloatingVipPlan plan, JournalEntry? before)
@@ -83,6 +101,7 @@ internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysct
             Sysctl.Write($"net/ipv4/conf/{macvlan.Name}/rp_filter", "2");
             // The virtual MAC address moves, so it must not be given out for the node's other addresses.
             Sysctl.Write($"net/ipv4/conf/{macvlan.Name}/arp_ignore", "1");
+            Sysctl.Write($"net/ipv4/conf/{macvlan.Name}/promote_secondaries", "1");
             // No addresses or routes from router advertisements, and no link-local address of its own.
             if (Sysctl.Read($"net/ipv6/conf/{macvlan.Name}/accept_ra") is not null)
             {
@@ -104,9 +123,11 @@ internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysct
     }
 
     /// <summary>Removes the addresses, routes and macvlans of an earlier process. Its gates stay.</summary>
-    public void RemoveStale()
+    /// <returns>The addresses that the host had. Those of a fenced floating VIP expire with its lease.</returns>
+    public HashSet<IPAddress> RemoveStale()
     {
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
+        var found = new RouteAddresses(socket).Dump().Select(address => address.Address).ToHashSet();
         foreach (var entry in journal.Entries)
             RemoveAddresses(entry, socket);
         // On a full disk the journal may lack them.
@@ -114,11 +135,12 @@ internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysct
         var unlisted = addresses.Dump().FindAll(address => address.Protocol == VrrpInterface.VirtualProtocol);
         unlisted.ForEach(address => addresses.DeleteIfThere(address));
         if (journal.Entries.Count == 0 && unlisted.Count == 0)
-            return;
+            return found;
         VirtualRouting.RemoveAll(socket);
         // They may have another parent by now, or the mode that an earlier release gave them.
         foreach (var macvlan in links.Dump().Where(IsOurMacvlan))
             links.Delete(macvlan.Name);
+        return found;
     }
 
     public void Clean(JournalEntry entry)

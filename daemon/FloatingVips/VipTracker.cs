@@ -19,14 +19,14 @@ internal sealed class VipTracker : IDisposable
     private readonly List<TrackedCondition> _conditions;
 
     /// <param name="before">The tracker that this one replaces, whose results are kept; null: none.</param>
-    /// <param name="isHolder">A new track then passes until its first result, so that an update does not interrupt it.</param>
+    /// <param name="isHolder">A new track then passes until its first result, so that an update or restart does not interrupt it.</param>
     public VipTracker(IReadOnlyList<FloatingVip> vips, TimeProvider time, VipTracker? before = null, bool isHolder = false)
     {
         var own = vips.Select(vip => new VipTrack { Kind = VipTrackKind.Interface, Target = vip.Interface });
         var tracks = vips.SelectMany(vip => vip.Tracks.Select(
             track => track with { User = track.RunsProgram() ? track.User ?? vip.ScriptUser : null, Node = null }));
         _conditions = [.. own.Concat(tracks).Distinct().Select(
-            track => new TrackedCondition(track, time, before?.Predecessor(track), isHolder && before is { IsPending: false }))];
+            track => new TrackedCondition(track, time, before?.Predecessor(track), isHolder && before is not { IsPending: true }))];
     }
 
     /// <summary>A track has no result yet, so the priority is 0.</summary>

@@ -6,6 +6,7 @@ namespace OverlayNet.Daemon.Hosting;
 /// <summary>
 /// The unit's ExecStopPost: stops what the daemon left in its service (etcd, wireguard-go) with SIGTERM, so that an etcd leader hands
 /// over. systemd itself would send them the daemon's signal, and SIGQUIT or SIGABRT makes a Go program crash.
+/// Notify scripts have a control group of their own below the service's, and are left running.
 /// </summary>
 internal static class ServiceChildren
 {

@@ -251,7 +251,11 @@ public static class FloatingVipPlanner
     private static IEnumerable<MacvlanPlan> Macvlans(FloatingVip vip) => vip.Addresses.Select(VirtualAddress.Parse)
         .Select(address => address.Address.AddressFamily).Distinct()
         .Select(family => new MacvlanPlan(MacvlanName(vip, family), vip.Interface,
-            (family == AddressFamily.InterNetwork ? VirtualMac4 : VirtualMac6) + (ulong)vip.Vrid));
+            VirtualMac(family, vip.Vrid)));
+
+    /// <summary>A virtual router's MAC address, 48 bits.</summary>
+    public static ulong VirtualMac(AddressFamily family, int vrid) =>
+        (family == AddressFamily.InterNetwork ? VirtualMac4 : VirtualMac6) + (ulong)vrid;
 
     // 15 octets fit a link name; the VIP's id tells two interfaces' equal VRIDs apart.
     private static string MacvlanName(FloatingVip vip, AddressFamily family) =>

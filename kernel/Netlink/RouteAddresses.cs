@@ -40,6 +40,9 @@ public sealed record LinkAddress
     /// <summary>Who made it, IFAPROT_* or a number of one's own (Linux 5.18; older kernels do not keep it); 0: nobody said.</summary>
     public byte Protocol { get; init; }
 
+    /// <summary>Of the route to its prefix; 0: the default. Only written, not read.</summary>
+    public uint RouteMetric { get; init; }
+
     /// <summary>How long the address may be used; null: for ever. The kernel counts whole seconds.</summary>
     public TimeSpan? ValidLifetime { get; init; }
 
@@ -52,7 +55,7 @@ public sealed record LinkAddress
 /// <summary>Addresses of links by rtnetlink (linux/if_addr.h), both families.</summary>
 public sealed class RouteAddresses(NetlinkSocket socket)
 {
-    private const ushort AttrAddress = 1, AttrLocal = 2, AttrCacheInfo = 6, AttrFlags = 8, AttrProtocol = 11;
+    private const ushort AttrAddress = 1, AttrLocal = 2, AttrCacheInfo = 6, AttrFlags = 8, AttrRouteMetric = 9, AttrProtocol = 11;
     private const uint Forever = uint.MaxValue;
 
     /// <exception cref="NetlinkException">The kernel refused.</exception>
@@ -115,6 +118,8 @@ public sealed class RouteAddresses(NetlinkSocket socket)
             if (type == RouteMessageType.DelAddr)
                 return;
             writer.U32(AttrFlags, (uint)address.Flags);
+            if (address.RouteMetric != 0)
+                writer.U32(AttrRouteMetric, address.RouteMetric);
             if (address.Protocol != 0)
                 writer.U8(AttrProtocol, address.Protocol);
             if (address.ValidLifetime is not null || address.PreferredLifetime is not null)

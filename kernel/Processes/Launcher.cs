@@ -40,7 +40,8 @@ public static class Launcher
 
     // getent exits with 2 only if the user does not exist. Both exec and setpriv give a file without "#!" to the shell.
     private const string KeepalivedScript = $$"""
-        getent=$1 setpriv=$2 user=$3 group=$4; shift 4
+        getent=$1 setpriv=$2 user=$3 group=$4 cgroup=$5; shift 5
+        [ -z "$cgroup" ] || echo $$ >"$cgroup/cgroup.procs"
         [ -n "$user" ] || { user=keepalived_script; "$getent" passwd $user >/dev/null; [ $? != 2 ] || exec "$@"; }
         set -- "$getent" "$setpriv" "$user" "$@"
         {{LookUpUserScript}}
@@ -112,13 +113,14 @@ public static class Launcher
     /// <summary>Starts a track or notify script as keepalived does: found in PATH, and without supplementary groups.</summary>
     /// <param name="account"><c>USER[:GROUP]</c>; null: keepalived_script if the host has that user, else as this process.</param>
     /// <param name="rootOnly">See <see cref="ProgramFile.Problem"/>.</param>
-    public static Process StartKeepalivedScript(IReadOnlyList<string> command, string? account, bool rootOnly)
+    /// <param name="cgroup">Directory of the control group to run it in; null: this process's.</param>
+    public static Process StartKeepalivedScript(IReadOnlyList<string> command, string? account, bool rootOnly, string? cgroup = null)
     {
         if (ProgramFile.Problem(command[0], rootOnly) is { } problem)
             throw new IOException(problem);
         var (user, group) = account?.Split(':') is [var name, var groupName] ? (name, groupName) : (account ?? "", "");
         var start = new ProcessStartInfo(Tool.Shell.Locate(),
-            ["-c", KeepalivedScript, "sh", Tool.Getent.Locate(), Tool.Setpriv.Locate(), user, group, .. command]);
+            ["-c", KeepalivedScript, "sh", Tool.Getent.Locate(), Tool.Setpriv.Locate(), user, group, cgroup ?? "", .. command]);
         start.Environment["PATH"] = string.Join(':', Tool.SearchPath);
         return Start(start);
     }

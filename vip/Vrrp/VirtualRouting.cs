@@ -1,3 +1,4 @@
+using System.Net;
 using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Vip.Vrrp;
@@ -11,13 +12,14 @@ public sealed class VirtualRouting
     private readonly RouteRoutes _routes;
     private readonly RouteRules _rules;
     private readonly RouteLinks _links;
+    private readonly RouteAddresses _addresses;
     private readonly int _link;
     private readonly HashSet<Route> _ownRoutes = [];
     private readonly HashSet<RoutingRule> _ownRules = [];
 
     /// <param name="link">Index of the link of routes that name none.</param>
-    internal VirtualRouting(NetlinkSocket socket, int link) =>
-        (_routes, _rules, _links, _link) = (new RouteRoutes(socket), new RouteRules(socket), new RouteLinks(socket), link);
+    internal VirtualRouting(NetlinkSocket socket, int link) => (_routes, _rules, _links, _addresses, _link) =
+        (new RouteRoutes(socket), new RouteRules(socket), new RouteLinks(socket), new RouteAddresses(socket), link);
 
     /// <summary>Makes these there, and no others of this router.</summary>
     /// <returns>What cannot be there, and what to do about it.</returns>
@@ -120,8 +122,14 @@ public sealed class VirtualRouting
         }
     }
 
+    // 0: the kernel finds the interface of a gateway that is in none of this one's subnets.
+    private int? LinkOf(VirtualRoute route) => route.Interface is { } name ? _links.Get(name)?.Index
+        : route.Gateway is not { IsIPv6LinkLocal: false } gateway || _addresses.Dump().Exists(address =>
+            address.Interface == _link && new IPNetwork(address.Address, address.PrefixLength).Contains(gateway)) ? _link
+        : 0;
+
     private Route? Of(VirtualRoute route) =>
-        (route.Interface is null ? _link : _links.Get(route.Interface)?.Index) is not { } link ? null : new()
+        LinkOf(route) is not { } link ? null : new()
         {
             Destination = route.Destination,
             Gateway = route.Gateway,

@@ -7,7 +7,7 @@ namespace OverlayNet.Vip.Vrrp;
 
 /// <summary>What others may have changed at a virtual router's interface.</summary>
 /// <param name="Primary">Where advertisements come from; null: the interface has no such address.</param>
-/// <param name="Missing">Virtual addresses that are not there.</param>
+/// <param name="Missing">Virtual addresses that are not there, or whose macvlan is down.</param>
 public readonly record struct InterfaceView(IPAddress? Primary, IReadOnlyList<VirtualAddress> Missing, MacAddress? Mac);
 
 /// <summary>
@@ -19,6 +19,9 @@ public sealed class VrrpInterface : IDisposable
     // Kept with the addresses by Linux 5.18 and later (IFA_PROTO): ours, and RTPROT_KEEPALIVED of linux/rtnetlink.h.
     public const byte VirtualProtocol = VrrpPacket.ProtocolNumber;
     private const byte KeepalivedProtocol = 18;
+
+    // A macvlan's route to the subnet is used only if its parent has none. Above NetworkManager's highest metrics, which are near 20000.
+    private const uint MacvlanMetric = 65000;
     private readonly NetlinkSocket _route;
     private readonly RouteAddresses _addresses;
     private readonly PacketSender _frames;
@@ -81,10 +84,12 @@ public sealed class VrrpInterface : IDisposable
     public InterfaceView Look(IReadOnlyCollection<VirtualAddress> virtualAddresses, IPAddress current)
     {
         var there = _addresses.Dump();
+        var link = _links.Get(_addressLink.Index);
+        var usable = OnMacvlan && link is { IsUp: false } ? [] : there.FindAll(a => a.Interface == _addressLink.Index);
         return new InterfaceView(
             Primary(there, virtualAddresses, current),
-            [.. virtualAddresses.Where(wanted => !there.Any(a => a.Interface == _addressLink.Index && a.Address.Equals(wanted.Address)))],
-            _links.Get(_addressLink.Index)?.Mac);
+            [.. virtualAddresses.Where(wanted => !usable.Exists(a => a.Address.Equals(wanted.Address)))],
+            link?.Mac);
     }
 
     /// <summary>All addresses that a virtual one must not be among; a link-local one is another one on every link.</summary>
@@ -164,8 +169,8 @@ public sealed class VrrpInterface : IDisposable
     {
         Interface = _addressLink.Index,
         Address = address.Address,
-        // On a macvlan the subnet's route stays the interface's.
-        PrefixLength = !OnMacvlan ? address.PrefixLength : Ip6(address) ? 128 : 32,
+        PrefixLength = address.PrefixLength,
+        RouteMetric = OnMacvlan ? MacvlanMetric : 0,
         Flags = Ip6(address) ? AddressFlags.NoDad : AddressFlags.None,
         Protocol = VirtualProtocol,
     };

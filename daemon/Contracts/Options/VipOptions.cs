@@ -18,7 +18,7 @@ public static class VipOptions
             "Additional IPv4 or IPv6 address that moves with the floating VIP but is not listed in VRRP advertisements.")
         { ValueName = "ADDRESS/PREFIX" }.Stored((FloatingVip vip) => vip.Excluded.ToList()),
         new SpecOption("--vrid", nameof(VipCreateRequest.Vrid), Number,
-            "VRRP virtual router ID, which must be unique on the network segment.")
+            "VRRP virtual router ID, which must be unique on the network segment within each address family.")
         { Use = OptionUse.CreateOnly, ValueName = "VRID", Range = (1, 255), Required = true }
             .Stored((FloatingVip vip) => vip.Vrid, (vip, value) => vip with { Vrid = value }),
         new SpecOption("--interface", nameof(VipCreateRequest.Interface), Text,
@@ -97,7 +97,8 @@ public static class VipOptions
             .Stored((FloatingVip vip) => vip.Ports.Select(port => port.Spec()).ToList()),
         new SpecOption("--route", nameof(VipSpec.Routes), List,
             "Route to install on the node that holds the floating VIP. Append any of ,via=ADDRESS ,interface=NAME ,source=ADDRESS " +
-            ",table=N ,metric=N. Without interface=, the route uses the floating VIP's interface.")
+            ",table=N ,metric=N. Without interface=, the route uses the floating VIP's interface, " +
+            "or the one that reaches its gateway.")
         { ValueName = "PREFIX" }.Stored((FloatingVip vip) => vip.Routes.ToList()),
         new SpecOption("--rule", nameof(VipSpec.Rules), List,
             "Policy routing rule to install on the node that holds the floating VIP: from:PREFIX,table=N or to:PREFIX,table=N. Append " +

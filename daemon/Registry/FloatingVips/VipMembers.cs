@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using OverlayNet.Contracts;
 
 namespace OverlayNet.Daemon.Registry;
@@ -97,10 +98,15 @@ internal static class VipMembers
         return vip with { NodeInterfaces = own.Count == 0 ? null : own };
     }
 
+    /// <summary>Whether two floating VIPs have a virtual router with the same VRID. IPv4 and IPv6 each have their own VRIDs.</summary>
+    public static bool ShareVrid(FloatingVip one, FloatingVip other) => one.Id != other.Id && one.Vrid == other.Vrid
+        && new[] { AddressFamily.InterNetwork, AddressFamily.InterNetworkV6 }.Any(
+            family => one.HasFamily(family) && other.HasFamily(family));
+
     // Floating VIPs with the same --interface are compared when the VRID is claimed.
     private static void CheckVrid(Snapshot snapshot, FloatingVip vip)
     {
-        foreach (var other in snapshot.Vips.Values.Where(other => other.Vrid == vip.Vrid && other.Interface != vip.Interface))
+        foreach (var other in snapshot.Vips.Values.Where(other => ShareVrid(vip, other) && other.Interface != vip.Interface))
         {
             if (FloatingVipRules.Members(snapshot, vip).Intersect(FloatingVipRules.Members(snapshot, other))
                 .FirstOrDefault(node => vip.InterfaceOn(node) == other.InterfaceOn(node)) is { } node)

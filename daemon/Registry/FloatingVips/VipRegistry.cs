@@ -88,20 +88,29 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
         var snapshot = draft.Snapshot;
         if (snapshot.Find(Kinds.Vip, vip.Name).Candidates.Any(other => other.Name == vip.Name))
             throw Refuse.Conflict("name-taken", "name", vip.Name, "a floating VIP with this name already exists", "choose another name");
-        if (snapshot.Vips.Values.FirstOrDefault(other => other.Interface == vip.Interface && other.Vrid == vip.Vrid) is { } rival)
-            throw Refuse.Conflict("vrid-taken", "vrid", Names.Text(vip.Vrid),
-                $"floating VIP '{rival.Name}' already uses this VRID on {vip.Interface}",
-                "choose another --vrid");
+        ClaimVrid(draft, vip);
         foreach (var address in VipAddressClaims.AddressesOf(vip))
             VipAddressClaims.ClaimAddress(draft, vip, address);
         CheckGroup(snapshot, vip);
         draft.Claim(Keys.VipName(vip.Name), vip.Id);
-        draft.Claim(Keys.VipVrid(vip.Interface, vip.Vrid), vip.Id);
+    }
+
+    // An IPv4 and an IPv6 floating VIP share the key, so it is guarded like a sync group's.
+    private static void ClaimVrid(Draft draft, FloatingVip vip)
+    {
+        if (draft.Snapshot.Vips.Values.FirstOrDefault(other => other.Interface == vip.Interface && VipMembers.ShareVrid(vip, other))
+            is { } rival)
+            throw Refuse.Conflict("vrid-taken", "vrid", Names.Text(vip.Vrid),
+                $"floating VIP '{rival.Name}' already uses this VRID on {vip.Interface}", "choose another --vrid");
+        draft.GuardUnchanged(Keys.VipVrid(vip.Interface, vip.Vrid));
+        draft.Mark(Keys.VipVrid(vip.Interface, vip.Vrid), vip.Id);
     }
 
     private FloatingVip PlanChange(Draft draft, FloatingVip before, FloatingVip after)
     {
         VipChange.RequireEverybody(draft.Snapshot, before, after, IsUnreachable);
+        if (!before.Addresses.SequenceEqual(after.Addresses))
+            ClaimVrid(draft, after);
         after = VipAddressClaims.ChangeAddresses(draft, before, after);
         // The members of a sync group move together, so they share these settings.
         foreach (var other in FloatingVipRules.OfSet(draft.Snapshot, after.LeaseSet).Where(other => other.Id != after.Id))
@@ -163,7 +172,9 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
         var lease = draft.State.Leases.Leases.GetValueOrDefault(vip.LeaseSet);
         VipAddressClaims.Release(draft, vip, VipAddressClaims.AddressesOf(vip), mayBeHeld: lease.Value?.Holder is not null);
         draft.Release(Keys.VipName(vip.Name));
-        draft.Release(Keys.VipVrid(vip.Interface, vip.Vrid));
+        draft.GuardUnchanged(Keys.VipVrid(vip.Interface, vip.Vrid));
+        if (!draft.Snapshot.Vips.Values.Any(other => other.Id != id && (other.Interface, other.Vrid) == (vip.Interface, vip.Vrid)))
+            draft.Release(Keys.VipVrid(vip.Interface, vip.Vrid));
         draft.Delete(Kinds.Vip.Key(id));
         if (vip.SyncGroup is { } group)
         {

@@ -96,4 +96,53 @@ public sealed class BesideKeepalivedTests
             }
             """;
     }
+
+    [Theory]
+    [InlineData("")]
+    [InlineData("use_vmac")]
+    public void On_keepaliveds_own_hosts_a_node_takes_part_only_where_keepalived_leaves_room(string setting)
+    {
+        using var bed = new VipBed();
+        var calls = bed.Script("calls", "");
+        using var master = new Keepalived($"/run/netns/{bed.First.Netns}", Instance(150));
+        bed.AwaitOwner(bed.First);
+        using var backup = new Keepalived($"/run/netns/{bed.Second.Netns}", Instance(140));
+        Wait.Until("keepalived's backup runs", () => backup.Log.Any(line => line.Contains("BACKUP", StringComparison.Ordinal)));
+
+        bed.Manager.Cli(["vip", "create", "--mode", "vrrp", "--vrrp-version", "2", "--vrid", "51", "--interface", "eth0", "--address",
+            $"{Vip}/24", "--priority", "node2=20", "--priority", "node3=10", "--notify-script", $"sh -c 'echo $2 >>{calls}',user=root",
+            .. setting.Length > 0 ? ["--macvlan"] : Array.Empty<string>(), "front"]);
+        AwaitWaiting(bed.First);
+        VipBed.AwaitState(bed.Second, setting.Length > 0 ? "refused" : "backup");
+        Assert.True(VipBed.Has(bed.First));
+
+        // keepalived's own backup takes over, and the node on that host must leave its address alone.
+        using var monitor = BackgroundProcess.InHost("ip", "-n", bed.Second.Netns, "monitor", "address");
+        master.Dispose();
+        AwaitWaiting(bed.Second);
+        Wait.Until("the first node hears keepalived", () => VipBed.Explain(bed.First)?["peers"]?.AsArray().Count > 0);
+        bed.AwaitOwner(bed.Second);
+        Assert.DoesNotContain("Deleted", monitor.End("TERM"), StringComparison.Ordinal);
+        Assert.All(File.ReadAllLines(calls), state => Assert.Equal("BACKUP", state));
+
+        backup.Dispose();
+        bed.AwaitOwner(bed.First);
+        VipBed.AwaitState(bed.Second, "backup");
+        Assert.Equal(0, Commands.In(bed.Cluster.Outside, "ping", "-c", "1", "-W", "2", Vip).Code);
+
+        static void AwaitWaiting(ClusterNode node) => Wait.Until($"{node.Name} waits for keepalived",
+            () => $"{VipBed.Explain(node)?["reason"]}".Contains("once keepalived has", StringComparison.Ordinal), seen: () => node.Log);
+
+        string Instance(int priority) => $$"""
+            vrrp_instance front {
+              interface eth0
+              virtual_router_id 51
+              priority {{priority}}
+              {{setting}}
+              virtual_ipaddress {
+                {{Vip}}/24
+              }
+            }
+            """;
+    }
 }

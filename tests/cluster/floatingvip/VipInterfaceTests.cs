@@ -140,4 +140,83 @@ public sealed class VipInterfaceTests
             Commands.AsRootIn(bed.Cluster.Lan, "bridge", "fdb", "del", "00:00:5e:00:01:33", "dev", "n2", "master").Succeeded();
         }
     }
+
+    [Theory]
+    [InlineData("vrrp")]
+    [InlineData("fenced")]
+    public void A_macvlan_serves_a_subnet_that_the_node_does_not_have_and_leaves_the_nodes_own_to_the_parent(string mode)
+    {
+        using var bed = new VipBed();
+        Commands.AsRootIn(bed.Cluster.Outside, "ip", "addr", "add", "203.0.113.9/24", "dev", "eth0").Succeeded();
+        Commands.AsRootIn(bed.Cluster.Outside, "ip", "addr", "add", "2001:db8:9::9/64", "dev", "eth0", "nodad").Succeeded();
+
+        bed.Create(mode, "--macvlan", "--address", $"{Far4}/24", "--address", $"{Far6}/64", "--address", $"{Vip6}/64",
+            "--route", "198.18.0.0/16,via=203.0.113.9");
+
+        bed.AwaitOwner(bed.First, Far6);
+        Assert.All([Far4, Far6, Vip4, Vip6],
+            address => Commands.In(bed.Cluster.Outside, "ping", "-c", "1", "-W", "3", address).Succeeded());
+        Assert.Contains("dev vrrp4-", Ip(bed.First, "route", "get", "198.18.0.1"), StringComparison.Ordinal);
+        Assert.All([bed.Manager.Address, bed.Manager.Address6],
+            address => Assert.Contains("dev eth0", Ip(bed.First, "route", "get", address), StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData("vrrp")]
+    [InlineData("fenced")]
+    public void A_route_through_another_interface_and_a_rule_come_back_when_they_are_lost(string mode)
+    {
+        using var bed = new VipBed();
+        Ip(bed.First, "link", "add", "lan1", "up", "type", "veth", "peer", "name", "lan2");
+        Ip(bed.First, "link", "set", "lan2", "up");
+        Ip(bed.First, "addr", "add", "203.0.113.2/24", "dev", "lan1");
+        bed.Create(mode, "--route", "198.18.0.0/16,via=203.0.113.9", "--rule", $"from:{Vip4}/32,table=77");
+        AwaitBoth();
+
+        Ip(bed.First, "link", "set", "lan1", "down");
+        Ip(bed.First, "rule", "del", "table", "77");
+        Ip(bed.First, "link", "set", "lan1", "up");
+        AwaitBoth();
+
+        bed.Manager.Cli("node", "drain", "node2");
+        Wait.Until("the route is gone", () => Ip(bed.First, "route", "show", "198.18.0.0/16").Length == 0);
+
+        void AwaitBoth() => Wait.Until("the route and the rule are there",
+            () => Ip(bed.First, "route", "show", "198.18.0.0/16").Contains("dev lan1", StringComparison.Ordinal)
+                && Ip(bed.First, "rule").Contains("lookup 77", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void An_IPv4_and_an_IPv6_floating_VIP_share_a_VRID_and_have_their_own_holders()
+    {
+        using var bed = new VipBed();
+        bed.Manager.Cli("vip", "create", "--mode", "vrrp", "--vrrp-version", "2", "--address", $"{Vip4}/24", "--vrid", "51",
+            "--interface", "eth0", "--priority", "node2=150", "--priority", "node3=100", "front");
+
+        bed.Manager.Cli("vip", "create", "--address", $"{Vip6}/64", "--vrid", "51", "--interface", "eth0", "--priority", "node2=100",
+            "--priority", "node3=150", "six");
+
+        bed.AwaitOwner(bed.First);
+        bed.AwaitOwner(bed.Second, Vip6);
+        Assert.All([Vip4, Vip6], address => Commands.In(bed.Cluster.Outside, "ping", "-c", "1", "-W", "3", address).Succeeded());
+        Assert.Equal(0, bed.First.TryCli("doctor", "--state", bed.First.State, "--only", "vips").Code);
+    }
+
+    [Theory]
+    [InlineData("vrrp")]
+    [InlineData("fenced")]
+    public void A_macvlan_that_is_set_down_or_deleted_is_restored(string mode)
+    {
+        using var bed = new VipBed();
+        bed.Create(mode, "--macvlan");
+        bed.AwaitOwner(bed.First);
+        var macvlan = Ip(bed.First, "-br", "link", "show", "type", "macvlan").Split('@')[0];
+
+        foreach (var damage in new[] { new[] { "set", macvlan, "down" }, ["del", macvlan] })
+        {
+            Ip(bed.First, ["link", .. damage]);
+            Wait.Until("the floating VIP answers", () => Commands.In(bed.Cluster.Outside, "ping", "-c", "1", "-W", "1", Vip4).Code == 0);
+            bed.AwaitOwner(bed.First);
+        }
+    }
 }

@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using OverlayNet.ClusterTests.Harness;
 using static OverlayNet.ClusterTests.FloatingVip.VipBed;
 
@@ -47,6 +48,41 @@ public sealed class VipMembershipTests
         Thread.Sleep(1500);
 
         Assert.DoesNotContain("-> Active", bed.First.Log[logged..], StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_node_with_a_fault_names_the_master_and_reports_no_failure()
+    {
+        using var bed = new VipBed();
+        bed.Create("vrrp", "--track", "process:no-such-process,node=node2");
+        bed.AwaitOwner(bed.Second);
+        bed.Manager.Stop();
+
+        Wait.Until("it hears the master", () => (double?)Explain(bed.First)?["peers"]?.AsArray().FirstOrDefault()?["secondsAgo"] < 0.5);
+
+        Assert.Contains("holder      node3", bed.First.TryCli("vip", "explain", "front").Output, StringComparison.Ordinal);
+        Assert.Null(Explain(bed.First)!["failure"]);
+    }
+
+    [Fact]
+    public void A_fenced_holder_keeps_it_through_a_restart_while_its_check_has_no_result_yet()
+    {
+        using var bed = new VipBed();
+        var (slow, done) = ($"{bed.Cluster.Directory}/slow", $"{bed.Cluster.Directory}/done");
+        var check = bed.Script("check", $"#!/bin/sh\n[ -e {slow} ] || exit 0\nwhile [ ! -e {done} ]; do sleep 0.1; done\nexit 1\n");
+        bed.Create("fenced", "--track", $"command:{check},timeout=1m,user=root,node=node2");
+        AwaitState(bed.First, "holder");
+        var epoch = (int)Explain(bed.First)!["epoch"]!;
+        Wait.Until("it has cached its lease", () => JsonNode.Parse(File.ReadAllText($"{bed.First.State}/snapshot.json"))!.ToJsonString()
+            .Contains($"\"epoch\":{Cluster.Number(epoch)}", StringComparison.Ordinal));
+        File.WriteAllText(slow, "");
+
+        bed.First.Kill();
+        bed.First.Start();
+
+        AwaitState(bed.First, "holder");
+        File.WriteAllText(done, "");
+        bed.AwaitOwner(bed.Second);
     }
 
     [Fact]

@@ -21,6 +21,7 @@ public sealed class SystemdUnitTests
         UntilBothVote(machine);
 
         ScriptRunsAsItsUser(machine);
+        var started = StartFromNotifyScript(machine);
 
         foreach (var action in new[] { "systemctl restart overlaynetd", "systemctl stop overlaynetd && systemctl start overlaynetd",
             "systemctl kill --kill-whom=main --signal=ABRT overlaynetd" })
@@ -32,6 +33,7 @@ public sealed class SystemdUnitTests
             UntilBothVote(machine);
             Assert.True(Stops(machine) > stops, $"{action}: {machine.Run("tail", "-n", "20", EtcdLog)}");
         }
+        Assert.Equal(started, machine.Run("pgrep", "-fx", "sleep 4321").Text);
         Assert.DoesNotContain("goroutine ", machine.Run("cat", EtcdLog).Output, StringComparison.Ordinal);
         Assert.DoesNotContain("(etcd) with signal SIGKILL", Journal(machine, "debug"), StringComparison.Ordinal);
         Assert.Equal(2, machine.Run("overlaynetd", "stop-children").Code);
@@ -54,6 +56,16 @@ public sealed class SystemdUnitTests
         Wait.Until("the script has run", () => machine.Run("test", "-e", "/tmp/seen").Code == 0, seen: () => Journal(machine, "info"));
         Assert.Equal("checks checks adm checks /srv/checks /run/overlaynet CapEff: 0000000000000000", machine.Run("cat", "/tmp/seen").Text);
         machine.Run("overlaynet", "vip", "rm", "front").Succeeded();
+    }
+
+    /// <returns>The pid of a program that a notify script has left running.</returns>
+    private static string StartFromNotifyScript(SystemdMachine machine)
+    {
+        machine.Run("overlaynet", "vip", "create", "--address", "192.0.2.101/24", "--vrid", "8", "--interface", "eth0", "--mode", "vrrp",
+            "--priority", "node2=100", "--notify-script", "backup=setsid -f sleep 4321", "starter").Succeeded();
+        Wait.Until("the program runs", () => machine.Run("pgrep", "-fx", "sleep 4321").Code == 0, seen: () => Journal(machine, "info"));
+        machine.Run("overlaynet", "vip", "rm", "starter").Succeeded();
+        return machine.Run("pgrep", "-fx", "sleep 4321").Text;
     }
 
     private static void UntilBothVote(SystemdMachine machine) => Wait.Until("both managers vote",

@@ -59,6 +59,23 @@ public sealed class VipMembersTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Each_address_family_has_its_own_VRIDs()
+    {
+        var (four, six) = (Plain with { Addresses = ["192.0.2.100/24"] }, Plain with { Name = "six", Addresses = ["2001:db8::100/64"] });
+        await Registry.Vips.CreateAsync(four);
+        await Registry.Vips.CreateAsync(six);
+        await RefusedAsync(Registry.Vips.UpdateAsync("front", new VipUpdateRequest { Addresses = ["192.0.2.100/24", "2001:db8::7/64"] }));
+
+        await Registry.Vips.RemoveAsync("front");
+
+        await RefusedAsync(Registry.Vips.CreateAsync(six with { Name = "other", Addresses = ["2001:db8::7/64"] }));
+        await Registry.Vips.CreateAsync(four with { Addresses = ["192.0.2.101/24"] });
+
+        static async Task RefusedAsync(Task change) =>
+            Assert.Equal("vrid-taken", (await Assert.ThrowsAsync<RegistryException>(() => change)).Error.Code);
+    }
+
+    [Fact]
     public async Task Unicast_goes_to_each_peers_address_on_its_own_interface()
     {
         await Registry.Vips.CreateAsync(Plain with { Unicast = true, NodeInterfaces = ["n2=ens18"] });

@@ -31,6 +31,10 @@ public sealed class KeepalivedMeaningTests
     [InlineData("global_defs {; vrrp_version 3; v3_checksum_as_v2 true; }", "", "checksum: message")]
     [InlineData("vrrp_script s {; script true; weight -6; }; vrrp_script t {; script true; weight -6; }", "track_script {; s; t; s; }",
         "[\"command:true,weight=-12\"]")]
+    [InlineData("", "virtual_routes {; 10.9.0.0/16 via 10.1.0.1 dev eth1; 10.8.0.0/16 dev eth0; }", "tracks: [interface:eth1]")]
+    [InlineData("vrrp_instance six {; interface eth0; virtual_router_id 1; virtual_ipaddress { 2001:db8::1 }; }", "",
+        "no-link-local: true")]
+    [InlineData("global_defs { vrrp_strict }", "version 3; accept", "mode: vrrp")]
     public void A_directive_is_carried_over_without_a_note(string definitions, string lines, string expected)
     {
         var import = Read(("one", Configuration(definitions, lines)));
@@ -53,6 +57,7 @@ public sealed class KeepalivedMeaningTests
     [InlineData("", "notify_master /bin/x MASTER", "not a valid user")]
     [InlineData("", "state MASTER; nopreempt", "ignores 'nopreempt'")]
     [InlineData("", "no_accept", "does not answer")]
+    [InlineData("global_defs { vrrp_strict }", "accept", "does not answer")]
     [InlineData("", "virtual_ipaddress { 10.0.0.2 scope link }", "'scope link' of address")]
     [InlineData("", "unicast_peer { 10.0.0.7 min_ttl 250 }", "'min_ttl 250' of peer")]
     [InlineData("vrrp_sync_group G { group { VI_1 } }", "track_interface { eth1 weight 5 }", "ignores the weight of 'eth1'")]

@@ -104,7 +104,8 @@ internal static class VipChecks
         foreach (var (@interface, packet) in heard)
         {
             if (packet is not { Vrrp: { Carp: false } advert, Ip: { } ip }
-                || vips.FirstOrDefault(vip => vip.Vrid == advert.VirtualRouterId && vip.Interface == @interface) is not { } vip)
+                || vips.FirstOrDefault(vip => vip.Vrid == advert.VirtualRouterId && vip.Interface == @interface
+                    && vip.HasFamily(ip.Source.AddressFamily)) is not { } vip)
                 continue;
             if (snapshot.Nodes.Any(node => node.AdvertisesFrom(ip.Source)) || host.Having(ip.Source) is not null
                 || snapshot.VipHolders.Any(holder => holder.Sources.Contains(ip.Source)) || IsPartner(vip, advert)

@@ -27,6 +27,7 @@ internal sealed class HostInstance
 
     /// <summary>With their prefix lengths.</summary>
     public List<string> Addresses { get; } = [];
+    public bool IsIPv6 => IsIPv6Address(Addresses[0]);
     public List<string> Excluded { get; } = [];
     public List<IPAddress> Peers { get; } = [];
 
@@ -42,6 +43,8 @@ internal sealed class HostInstance
     public List<Setting?> Routes { get; } = [];
     public List<VipTrack> Tracks { get; } = [];
     public List<VipNotifyScript> Scripts { get; } = [];
+
+    private bool IsVersion3 => Inherited("version", "vrrp_version")?.Value == "3" || IsIPv6;
 
     /// <returns>Null: it cannot become a floating VIP, which has been noted.</returns>
     public static HostInstance? Read(Statement instance, HostFile host, Imported into)
@@ -74,7 +77,8 @@ internal sealed class HostInstance
         ReadPreemption(isStrict);
         ReadPeers();
         var accept = _instance.Last("accept", "no_accept");
-        DropsPackets = !isOwner && (accept is null ? isStrict : accept.Keyword == "no_accept");
+        // VRRP version 2 has no accept mode, so strict mode overrides 'accept' there.
+        DropsPackets = !isOwner && (accept?.Keyword == "no_accept" || (isStrict && (accept is null || !IsVersion3)));
         if (DropsPackets)
             _into.Note(accept?.Place ?? Place, $"with no_accept or vrrp_strict, the host does not answer on the addresses of '{Name}'",
                 "the nft commands in 'notify-scripts' keep it so; remove them if programs on the node are to answer there");
@@ -82,7 +86,11 @@ internal sealed class HostInstance
         Group = group is null ? null : group.Value ?? "group";
         Tracks.AddRange(new Tracking(_host, _into).Of(_instance, group, Interface, isOwner));
         Scripts.AddRange(new[] { _instance, group }.OfType<Statement>().SelectMany(owner => Notifications.Of(owner, _host, _into)));
-        Routes.Add(Imported.Several("routes", Routing.Routes(_instance, _into)));
+        var routes = Routing.Routes(_instance, _into).ToList();
+        // keepalived tracks the interface of each route.
+        Tracks.AddRange([.. Routing.Interfaces(routes).Except([Interface])
+            .Select(link => new VipTrack { Kind = VipTrackKind.Interface, Target = link }).Except(Tracks)]);
+        Routes.Add(Imported.Several("routes", routes));
         Routes.Add(Imported.Several("rules", Routing.Rules(_instance, _into)));
     }
 
@@ -92,7 +100,7 @@ internal sealed class HostInstance
         {
             if (AddressOf(line) is null)
                 continue;
-            if (list == Addresses && list is [var first, ..] && IsIPv6(first) != IsIPv6(line.Keyword))
+            if (list == Addresses && list is [var first, ..] && IsIPv6Address(first) != IsIPv6Address(line.Keyword))
             {
                 _into.Note(line.Place, $"keepalived ignores {line.Keyword}, which is not in the address family of {first}",
                     "it is not imported; to use it, add it to 'addresses'");
@@ -105,7 +113,8 @@ internal sealed class HostInstance
             var device = line.After("dev");
             if (device is not null && device != Interface)
                 _into.Note(line.Place, $"{line.Keyword} is on interface {device}, but a floating VIP has only one interface ({Interface})",
-                    $"create a separate floating VIP with 'interface: {device}' and the same 'sync-group'");
+                    $"the file puts it on {Interface}; before you apply it, set 'interface: {device}', or move the address to a " +
+                    "separate floating VIP with that interface and the same 'sync-group'");
             if (line.Words.Skip(1).Where(word => word != "dev" && word != device).ToList() is { Count: > 0 } options)
                 _into.Note(line.Place, $"'{string.Join(' ', options)}' of address {line.Keyword} is not imported",
                     "the address is imported without these options");
@@ -131,24 +140,22 @@ internal sealed class HostInstance
 
     private void ReadProtocol(bool isStrict)
     {
-        var isSix = IsIPv6(Addresses[0]);
-        var isVersion3 = Inherited("version", "vrrp_version")?.Value == "3" || isSix;
         var macvlan = _instance.Last("use_vmac");
         if (macvlan?.Value is not null)
             _into.Note(macvlan.Place, "the interface name and MAC address of 'use_vmac' are not imported",
                 "the macvlan is named vrrp4-VRID-ID or vrrp6-VRID-ID and has the standard MAC address; adapt firewall rules that name it");
         Protocol.AddRange(
-            isVersion3 ? null : new Setting("vrrp-version", "2"),
+            IsVersion3 ? null : new Setting("vrrp-version", "2"),
             Time("advert", _instance.Last("advert_int"), omitted: 1000),
-            Switch("v3_checksum_as_v2", "v3_checksum_as_v2") && isVersion3 && !isSix ? new Setting("checksum", "message") : null,
-            Imported.Switch("no-link-local", isSix),
+            Switch("v3_checksum_as_v2", "v3_checksum_as_v2") && IsVersion3 && !IsIPv6 ? new Setting("checksum", "message") : null,
+            Imported.Switch("no-link-local", IsIPv6),
             Imported.Switch("macvlan", macvlan is not null),
             Time("startup-delay", _host.Global.Last("vrrp_startup_delay")),
             Time("announce-every", Inherited("garp_master_refresh", "vrrp_garp_master_refresh")));
         if (_instance.Last("authentication") is not { } authentication)
             return;
         var (type, password) = (authentication.Last("auth_type"), authentication.Last("auth_pass")?.Value);
-        if (isVersion3 || isStrict || type is null)
+        if (IsVersion3 || isStrict || type is null)
             _into.Note(authentication.Place, "keepalived ignores authentication with VRRP version 3, in strict mode and without auth_type",
                 "it is not imported");
         else if (type.Value != "PASS")
@@ -199,7 +206,7 @@ internal sealed class HostInstance
         return address;
     }
 
-    private static bool IsIPv6(string address) => address.Contains(':', StringComparison.Ordinal);
+    private static bool IsIPv6Address(string address) => address.Contains(':', StringComparison.Ordinal);
 
     private Statement? Inherited(string own, string global) => new[] { _host.Global.Last(global), _instance.Last(own) }
         .LastOrDefault(line => line is not null);

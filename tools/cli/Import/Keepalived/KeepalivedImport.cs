@@ -39,9 +39,10 @@ internal sealed class KeepalivedImport(Imported into)
         foreach (var (index, router) in _routers.Index())
         {
             var (instance, earlier) = (router.First, _routers[..index].ConvertAll(other => other.First));
-            if (earlier.Find(other => (other.Vrid, other.Interface) == (instance.Vrid, instance.Interface)) is { } rival)
+            if (earlier.Find(other => (other.Vrid, other.Interface, other.IsIPv6) == (instance.Vrid, instance.Interface, instance.IsIPv6))
+                is { } rival)
                 into.Note(instance.Place, $"instances '{rival.Name}' and '{instance.Name}' have the same VRID on {instance.Interface}",
-                    "list the addresses of both in one floating VIP, which may have IPv4 and IPv6 addresses, or change one VRID");
+                    "list the addresses of both in one floating VIP, or change one VRID");
             var name = into.Name("vips", instance.Name + (earlier.Exists(other => other.Name == instance.Name) ? $" {index + 1}" : ""));
             into.Add("vips", name, router.Settings(name, router.Group is null ? router : _routers.First(one => one.Group == router.Group)));
         }

@@ -13,6 +13,10 @@ internal static class Routing
     public static IEnumerable<string> Routes(Statement instance, Imported into) =>
         Carried(instance.In("virtual_routes"), "route", Route, into);
 
+    /// <summary>The interfaces that converted routes name.</summary>
+    public static IEnumerable<string> Interfaces(IEnumerable<string> routes) => routes.SelectMany(route => route.Split(','))
+        .Select(setting => setting.Split('=', 2) is ["interface", var name] ? name : null).OfType<string>();
+
     public static IEnumerable<string> Rules(Statement instance, Imported into) => Carried(instance.In("virtual_rules"), "rule", Rule, into);
 
     private static IEnumerable<string> Carried(IEnumerable<Statement> lines, string kind, Func<Statement, string?> convert, Imported into)

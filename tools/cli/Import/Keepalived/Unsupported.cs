@@ -20,12 +20,13 @@ internal static class Unsupported
             or "script_user" or "enable_script_security" => "nothing that is imported uses it",
         "notify" or "notify_master" or "notify_backup" or "notify_fault" or "notify_stop" =>
             "only the first of its kind in an imported instance or sync group counts, as in keepalived",
-        "router_id" or "debug" or "snmp_name" or "ip_family" or "native_ipv6" or "promote_secondaries" or "max_auto_priority"
+        "router_id" or "debug" or "snmp_name" or "ip_family" or "native_ipv6" or "max_auto_priority"
             or "kernel_rx_buf_size" or "vmac_xmit_base" or "linkbeat_use_polling" => "it is not needed",
         "static_ipaddress" or "static_routes" or "static_rules" or "track_group" =>
             "put static addresses, routes and rules in the host's network configuration",
         "bfd_instance" or "track_bfd" => "add a script that queries the BFD daemon to 'tracks'",
         "interface_up_down_delays" or "linkbeat_interfaces" => "use 'tracks: [\"interface:NAME,rise=N,fall=N\"]'",
+        "promote_secondaries" => "set the sysctl net.ipv4.conf.all.promote_secondaries=1 on the nodes",
         "net_namespace" => "floating VIPs are in the daemon's network namespace",
         "notify_deleted" => "the notify scripts for the state STOP run when a floating VIP is removed",
         "notify_master_rx_lower_pri" or "notify_priority_changes" or "notify_fifo" or "vrrp_notify_fifo" or "notify_fifo_script"
