@@ -1,18 +1,15 @@
 """The client side of an agent. An outcome is a server's answer, or a text that starts with '!' and says why there was none."""
-import contextlib
 import errno
 import itertools
 import os
 import socket
 import struct
-import threading
-import time
 from collections import Counter
 
 from . import dnswire
+from .senders import Senders
 from .server import open_socket
 
-SEND_INTERVAL = 0.1
 # Below the kernel's ephemeral ports.
 UDP_SOURCE_PORTS = range(10000, 32000)
 
@@ -29,33 +26,10 @@ def _exchange(connection, size=1):
         return _failure(error)
 
 
-class Sender(threading.Thread):
-    """Sends datagrams from one socket for as long as it lives, as a syslog or statsd client does."""
-
-    def __init__(self, address, port):
-        super().__init__(daemon=True)
-        self.destination = address, port
-        self.stopped = False
-        self.answer = None
-        self.answered = threading.Event()
-
-    def run(self):
-        with open_socket(self.destination[0], 'udp') as sender:
-            sender.setblocking(False)
-            while not self.stopped:
-                with contextlib.suppress(OSError):
-                    sender.sendto(b'\n', self.destination)
-                time.sleep(SEND_INTERVAL)
-                with contextlib.suppress(OSError):
-                    while True:
-                        self.answer = sender.recv(256).decode()
-                        self.answered.set()
-
-
 class Client:
     def __init__(self):
         self._connections = {}
-        self._senders = {}
+        self._senders = Senders()
         self._counter = itertools.count(os.getpid() * 997)
 
     def _connect(self, address, port, protocol, timeout):
@@ -118,14 +92,11 @@ class Client:
         self._connections.pop(handle).close()
 
     def start_sender(self, handle, address, port):
-        self._senders[handle] = Sender(address, port)
-        self._senders[handle].start()
+        self._senders.start(handle, address, port)
 
     def await_sender(self, handle, timeout):
         """Returns the next answer that the sender receives."""
-        sender = self._senders[handle]
-        sender.answered.clear()
-        return sender.answer if sender.answered.wait(timeout) else '!timeout'
+        return self._senders.next_answer(handle, timeout) or '!timeout'
 
     def stop_sender(self, handle):
-        self._senders.pop(handle).stopped = True
+        self._senders.stop(handle)

@@ -57,8 +57,10 @@ class Server:
                     key.data(key.fileobj)
 
     def _accept(self, identity, listener):
-        connection, peer = listener.accept()
-        self._watch(connection, partial(self._answer_stream, _answer(identity, peer)))
+        # Ends with BlockingIOError when the queue is empty. A connection left there would wait for another batch of datagrams.
+        while True:
+            connection, peer = listener.accept()
+            self._watch(connection, partial(self._answer_stream, _answer(identity, peer)))
 
     def _answer_stream(self, answer, connection):
         with contextlib.suppress(OSError):
