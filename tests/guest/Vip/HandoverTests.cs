@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using OverlayNet.ClusterTests.Harness;
 using OverlayNet.ClusterTests.Vip;
 using OverlayNet.GuestTests.Framework;
 using static OverlayNet.ClusterTests.Vip.ServiceCluster;
@@ -56,5 +57,25 @@ public sealed class HandoverTests : IDisposable
         _lab.Reaches(client, "[fd00:65::200]:80", "far");
         Assert.All(Enumerable.Range(0, 8), _ => Assert.Equal("near", _lab.Ask(client, Web)[0]));
         Assert.Equal("far", Ask(held)[0]);
+    }
+
+    [Fact]
+    public void A_backend_that_calls_its_own_service_keeps_its_connections_and_its_address_when_the_service_leaves_IPVS()
+    {
+        _lab.Do($"{Create} --port 80 web");
+        var (caller, _) = (_lab.Backend("web1", _lab.One, "web").Netns, _lab.Backend("web2", _lab.One, "web"));
+        _lab.Reaches(caller, Web, "web1");
+        _lab.Reaches(caller, Web, "web2");
+        var held = Enumerable.Range(0, 8).Select(_ => _lab.Open(caller, Web)).ToDictionary(socket => socket, Ask);
+        Assert.Equal(["web1", "web2"], held.Values.Select(answer => answer[0]).Distinct().Order(StringComparer.Ordinal));
+        var address = held.Values.First(answer => answer[0] == "web2")[1];
+
+        _lab.Do("service update --balancer nft web");
+
+        Wait.Until("the nft balancer has the service",
+            () => Commands.AsRootIn(caller, "nft", "list", "ruleset").Output.Contains("overlaynet-vip", StringComparison.Ordinal));
+        Assert.All(held, connection => Assert.Equal(connection.Value, Ask(connection.Key)));
+        Assert.Equal([address], Enumerable.Range(0, 40).Select(_ => _lab.Ask(caller, Web)).Where(answer => answer[0] != "web1")
+            .Select(answer => answer[1]).Distinct());
     }
 }

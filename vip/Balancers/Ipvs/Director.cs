@@ -91,12 +91,12 @@ internal sealed class Director
             return settings;
         });
         foreach (var (name, value) in different)
-            findings.Changed(network, network.Netns, $"sysctl {name} = {value}", _applied is not null);
+            findings.Changed(network, network.Netns, $"sysctl {name} = {value}", _applied is { Services.Count: > 0 });
         if (table.Timeouts() != DirectorSettings.Timeouts)
         {
             var wanted = DirectorSettings.Timeouts;
             Change(findings, network, $"IPVS timeouts set to {wanted.Tcp} (tcp), {wanted.TcpFin} (tcp fin), {wanted.Udp} (udp)",
-                () => table.SetTimeouts(wanted), _applied is not null);
+                () => table.SetTimeouts(wanted), _applied is { Services.Count: > 0 });
         }
     }
 

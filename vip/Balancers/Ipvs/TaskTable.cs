@@ -94,6 +94,13 @@ internal static class TaskTable
         where wanted.Contains(NfElement.Of(Vips(vip.Length == 4 ? NfProtocol.IPv4 : NfProtocol.IPv6), vip))
         select NfElement.Of(Older, Port(flow.Original.SourcePort));
 
+    /// <summary>
+    /// Only these are kept for draining connections. A VIP that stayed untracked would keep the nft balancer from translating the task's
+    /// own connections.
+    /// </summary>
+    internal static bool IsTranslation(NfElement element) =>
+        !IsOlderConnection(element) && element.Set != Vips(NfProtocol.IPv4) && element.Set != Vips(NfProtocol.IPv6);
+
     internal static bool IsOlderConnection(NfElement element) => element.Set == Older;
 
     /// <summary>An element for a person: what is translated, and to which port.</summary>

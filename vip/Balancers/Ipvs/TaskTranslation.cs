@@ -45,7 +45,7 @@ internal sealed class TaskTranslation
         {
             keep = [.. wanted];
             older = OlderConnections(netns, task, wanted, there);
-            foreach (var element in (there ?? _applied).Except(wanted).Where(element => !TaskTable.IsOlderConnection(element)))
+            foreach (var element in (there ?? _applied).Except(wanted).Where(TaskTable.IsTranslation))
             {
                 // The same port of the VIP with another target, or after its time: out.
                 if (!wanted.Any(other => other.Set == element.Set && other.Key == element.Key)
