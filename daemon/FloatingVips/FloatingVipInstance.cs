@@ -367,6 +367,8 @@ internal sealed class FloatingVipInstance : IDisposable
         var keepsAddresses = keepLease && _fenced is not null && Holds;
         // First: a call that is still on its way must not undo the next holder's.
         _takeover.Dispose();
+        if (next is null)
+            _states.Stopping();
         if (keepLease)
             _fenced?.Leave();
         else

@@ -221,7 +221,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
         if (Idle(snapshot))
         {
             if (_follower.Synced)
-                ReportSources([], snapshot);
+                ReportSources([], [], snapshot);
             return;
         }
         FollowMembership();
@@ -237,7 +237,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
         }
         foreach (var plan in _plans)
             Supervisor.Guard(Name, plan.Set, () => Keep(plan, snapshot, host, socket));
-        ReportSources(_plans, snapshot);
+        ReportSources(_plans, [.. _plans.SelectMany(plan => SourcesOf(plan, host))], snapshot);
     }
 
     private void SaveJournal()
@@ -260,13 +260,20 @@ internal sealed partial class FloatingVipRunner : IDisposable
         _planned = null;
     }
 
-    private void ReportSources(IReadOnlyList<FloatingVipPlan> plans, Snapshot snapshot)
+    // Also without an instance: keepalived on this host advertises from the same address, and unicast peers must accept that.
+    private IEnumerable<VrrpSource> SourcesOf(FloatingVipPlan plan, HostView host)
     {
-        var running = _instances.Values.SelectMany(instance => instance.Plan.Members.Zip(instance.Routers()))
-            .Where(router => !router.Second.LocalAddress.Equals(IPAddress.Any))
-            .Select(router => new VrrpSource(router.First.Interface, router.Second.LocalAddress));
-        var reported = Sources ?? snapshot.Nodes.GetValueOrDefault(_nodeId)?.VrrpSources ?? [];
-        var sources = FloatingVipPlanner.Sources(plans, [.. running], reported);
+        var addresses = Instance(plan.Set) is { } instance
+            ? instance.Routers().Select(router => (IPAddress?)router.LocalAddress)
+            : plan.Members.Select(
+                member => VrrpInterface.SourceFor(member.Config, host.Link(member.Interface)?.Index ?? 0, host.Addresses));
+        return plan.Members.Zip(addresses).Where(member => member.Second?.Equals(IPAddress.Any) == false)
+            .Select(member => new VrrpSource(member.First.Interface, member.Second!));
+    }
+
+    private void ReportSources(IReadOnlyList<FloatingVipPlan> plans, IReadOnlyList<VrrpSource> current, Snapshot snapshot)
+    {
+        var sources = FloatingVipPlanner.Sources(plans, current, Sources ?? snapshot.Nodes.GetValueOrDefault(_nodeId)?.VrrpSources ?? []);
         if (Sources?.SequenceEqual(sources) == true)
             return;
         Sources = sources;

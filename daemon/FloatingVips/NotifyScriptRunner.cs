@@ -58,16 +58,18 @@ internal sealed class NotifyScriptRunner(Action<NotifyScriptCall, string> failed
     {
         var service = File.ReadLines("/proc/self/cgroup").FirstOrDefault(
             line => line.StartsWith("0::", StringComparison.Ordinal) && line.EndsWith("/overlaynetd.service", StringComparison.Ordinal));
+        if (service is null || CgroupRoots.Select(root => root + service[3..]).FirstOrDefault(Directory.Exists) is not { } parent)
+            return null;
+        var group = $"{parent}/notify-scripts";
         try
         {
-            return service is not null && CgroupRoots.Select(root => root + service[3..]).FirstOrDefault(Directory.Exists) is { } parent
-                ? Directory.CreateDirectory($"{parent}/notify-scripts").FullName
-                : null;
+            FileOps.CreateDirectory(group, FileOps.PublicDirectory);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return null;
+            // Also after it was created: the cgroup file system cannot be synced.
         }
+        return Directory.Exists(group) ? group : null;
     }
 
     private async Task RunAsync(NotifyScriptCall call)

@@ -14,6 +14,7 @@ namespace OverlayNet.Daemon.FloatingVips;
 internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysctls, GateDispatcher dispatcher, ILogger logger)
 {
     private const string SysctlOwner = "floating-vips", MacvlanMark = "overlaynet:vip:";
+    private static readonly Version FirstKernelWithMarks = new(5, 18);
 
     /// <summary>Records what a plan will add.</summary>
     /// <exception cref="ArgumentException">One of its addresses is the node's own, or another program's.</exception>
@@ -41,14 +42,12 @@ internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysct
     // An address that is there and that no earlier life of ours put there is the node's own: it must stay as it is.
     private void RefuseOwnAddresses(FloatingVipPlan plan, NetlinkSocket socket)
     {
-        var left = journal.Entries.SelectMany(entry => entry.Addresses.Values).SelectMany(list => list)
-            .Select(text => VirtualAddress.Parse(text).Address).ToHashSet();
         // A link-local one is another one on every link.
         var links = new RouteLinks(socket);
         var ours = plan.Gate.Interfaces.Select(name => links.Get(name)?.Index).ToHashSet();
         var there = new RouteAddresses(socket).Dump().Where(address => !address.Address.IsIPv6LinkLocal || ours.Contains(address.Interface))
-            .Select(address => address.Address).ToHashSet();
-        if (plan.Gate.Addresses.FirstOrDefault(address => there.Contains(address) && !left.Contains(address)) is { } own)
+            .Where(address => plan.Gate.Addresses.Contains(address.Address) && !journal.Entries.Any(entry => entry.Owns(address)));
+        if (there.FirstOrDefault()?.Address is { } own)
             throw new ArgumentException($"addresses: {own} is this node's own address; choose an unused address on the subnet" +
                 (plan.Fenced ? "" : ". If keepalived holds it, this node takes part once keepalived has released it"));
     }
@@ -81,6 +80,7 @@ internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysct
             Set = plan.Set,
             Gate = plan.Gate.Name,
             Addresses = addresses,
+            Marked = Environment.OSVersion.Version >= FirstKernelWithMarks,
             Macvlans = [.. plan.Macvlans.Select(macvlan => macvlan.Name).Union(before?.Macvlans ?? [])],
         };
     }
@@ -112,14 +112,19 @@ internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysct
         ApplySysctls(socket);
     }
 
-    /// <summary>A parent would give out its own MAC address for its macvlan's addresses, in ARP replies and in its own requests.</summary>
-    private void ApplySysctls(NetlinkSocket socket)
+    /// <param name="removed">A set that the journal still lists, but that needs nothing any more.</param>
+    private void ApplySysctls(NetlinkSocket socket, string? removed = null)
     {
         var links = new RouteLinks(socket).Dump();
+        // A parent would give out its own MAC address for its macvlan's addresses, in ARP replies and in its own requests.
         var parents = links.Where(IsOurMacvlan).Select(link => link.Parent).ToHashSet();
-        var wanted = links.Where(link => parents.Contains(link.Index)).SelectMany(
+        var arp = links.Where(link => parents.Contains(link.Index)).SelectMany(
             link => new[] { ($"net/ipv4/conf/{link.Name}/arp_ignore", "1"), ($"net/ipv4/conf/{link.Name}/arp_announce", "2") });
-        sysctls.Plan(SysctlOwner, [.. wanted]).ForEach(sysctls.Apply);
+        // Without this, removing the first address of a subnet removes the others too, even the node's own.
+        var used = journal.Entries.Where(entry => entry.Set != removed).SelectMany(entry => entry.Addresses.Keys).ToHashSet();
+        var promotion = links.Where(link => used.Contains(link.Name) && !IsOurMacvlan(link))
+            .Select(link => ($"net/ipv4/conf/{link.Name}/promote_secondaries", "1"));
+        sysctls.Plan(SysctlOwner, [.. arp, .. promotion]).ForEach(sysctls.Apply);
     }
 
     /// <summary>Removes the addresses, routes and macvlans of an earlier process. Its gates stay.</summary>
@@ -152,7 +157,7 @@ internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysct
             var links = new RouteLinks(socket);
             foreach (var macvlan in entry.Macvlans.Where(macvlan => links.Get(macvlan) is not null))
                 links.Delete(macvlan);
-            ApplySysctls(socket);
+            ApplySysctls(socket, entry.Set);
             // Only now, without addresses, may the gate go.
             KernelGate.Remove(entry.Gate, dispatcher);
             lock (journal)
@@ -167,12 +172,11 @@ internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysct
     public static void RemoveAddresses(JournalEntry entry, NetlinkSocket socket)
     {
         var (links, addresses) = (new RouteLinks(socket), new RouteAddresses(socket));
-        foreach (var (name, list) in entry.Addresses)
+        foreach (var name in entry.Addresses.Keys)
         {
             if (links.Get(name) is not { } link)
                 continue;
-            var ours = list.Select(text => VirtualAddress.Parse(text).Address).ToHashSet();
-            foreach (var address in addresses.Dump().Where(address => address.Interface == link.Index && ours.Contains(address.Address)))
+            foreach (var address in addresses.Dump().Where(address => address.Interface == link.Index && entry.Owns(address)))
                 addresses.DeleteIfThere(address);
         }
     }

@@ -2,7 +2,9 @@ using System.Text.Json.Serialization;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Netlink;
 using OverlayNet.Vip.Fence;
+using OverlayNet.Vip.Vrrp;
 
 namespace OverlayNet.Daemon.FloatingVips;
 
@@ -17,6 +19,14 @@ public sealed record JournalEntry
     /// <summary>Links by name with their addresses in CIDR form.</summary>
     public IReadOnlyDictionary<string, IReadOnlyList<string>> Addresses { get; set; } = new Dictionary<string, IReadOnlyList<string>>();
     public IReadOnlyList<string> Macvlans { get; set; } = [];
+
+    /// <summary>The kernel keeps the mark of the addresses that the daemon adds, so one without it belongs to another program.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Marked { get; init; }
+
+    /// <summary>Whether an address in the kernel is one of the set's that the daemon has added.</summary>
+    public bool Owns(LinkAddress address) => (!Marked || address.Protocol == VrrpInterface.VirtualProtocol)
+        && Addresses.Values.Any(list => list.Any(text => VirtualAddress.Parse(text).Address.Equals(address.Address)));
 }
 
 /// <summary>The highest epoch this node has seen of a set: nothing acts on a lower one.</summary>

@@ -16,7 +16,7 @@ internal sealed class VipStateReporter(IVipNotifier notifier)
     private VipNotifyState? _reported;
     private IReadOnlyList<FloatingVip>? _refused;
     private int _priority;
-    private bool _holds, _hasFault, _isUnfenced;
+    private bool _holds, _hasFault, _isUnfenced, _isStopping;
 
     /// <summary>The virtual router or the fence has entered a state.</summary>
     public void Entered(IReadOnlyList<FloatingVip> vips, string state, int priority, string epoch)
@@ -93,19 +93,28 @@ internal sealed class VipStateReporter(IVipNotifier notifier)
         }
     }
 
+    /// <summary>The release of the addresses that follows is part of a stop, for which scripts get only STOP.</summary>
+    public void Stopping()
+    {
+        lock (_lock)
+            _isStopping = true;
+    }
+
     /// <summary>The set no longer runs on this node: the daemon stops, the VIP was removed, or the node left it.</summary>
     public void Stopped(IReadOnlyList<FloatingVip> vips)
     {
         lock (_lock)
         {
             Report(vips, VipNotifyState.Stop);
-            (_reported, _holds, _refused) = (null, false, null);
+            (_reported, _holds, _refused, _isStopping) = (null, false, null, false);
         }
     }
 
     private void Follow(IReadOnlyList<FloatingVip> vips, string state)
     {
         _holds = state is "active" or "holder";
+        if (_isStopping)
+            return;
         if (_holds)
             Report(vips, VipNotifyState.Master);
         else if (_hasFault)

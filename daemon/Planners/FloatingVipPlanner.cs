@@ -69,7 +69,7 @@ public static class FloatingVipPlanner
         ];
 
     /// <summary>
-    /// The addresses that a node reports as the sources of its advertisements. A router that is not running keeps its last one, so that
+    /// The addresses that a node reports as the sources of its advertisements. An interface without an address keeps its last one, so that
     /// unicast peers hear it when it returns, even if no manager is reachable then.
     /// </summary>
     public static List<VrrpSource> Sources(

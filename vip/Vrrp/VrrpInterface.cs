@@ -8,7 +8,9 @@ namespace OverlayNet.Vip.Vrrp;
 /// <summary>What others may have changed at a virtual router's interface.</summary>
 /// <param name="Primary">Where advertisements come from; null: the interface has no such address.</param>
 /// <param name="Missing">Virtual addresses that are not there, or whose macvlan is down.</param>
-public readonly record struct InterfaceView(IPAddress? Primary, IReadOnlyList<VirtualAddress> Missing, MacAddress? Mac);
+/// <param name="Ahead">Virtual addresses that have become the primary address of a subnet in which the node has its own.</param>
+public readonly record struct InterfaceView(
+    IPAddress? Primary, IReadOnlyList<VirtualAddress> Missing, MacAddress? Mac, IReadOnlyList<VirtualAddress> Ahead);
 
 /// <summary>
 /// What one virtual router does to the interface it runs on: its packets, its addresses, its announcements. Made in the
@@ -86,10 +88,16 @@ public sealed class VrrpInterface : IDisposable
         var there = _addresses.Dump();
         var link = _links.Get(_addressLink.Index);
         var usable = OnMacvlan && link is { IsUp: false } ? [] : there.FindAll(a => a.Interface == _addressLink.Index);
+        var primary = Primary(there, virtualAddresses, current);
+        var demoted = _family != AddressFamily.InterNetwork ? null
+            : usable.Find(a => a.Address.Equals(primary) && a.Flags.HasFlag(AddressFlags.Secondary));
         return new InterfaceView(
-            Primary(there, virtualAddresses, current),
+            primary,
             [.. virtualAddresses.Where(wanted => !usable.Exists(a => a.Address.Equals(wanted.Address)))],
-            link?.Mac);
+            link?.Mac,
+            [.. virtualAddresses.Where(own => demoted?.PrefixLength == own.PrefixLength
+                && new IPNetwork(demoted.Address, demoted.PrefixLength).Contains(own.Address)
+                && usable.Exists(a => a.Address.Equals(own.Address) && !a.Flags.HasFlag(AddressFlags.Secondary)))]);
     }
 
     /// <summary>All addresses that a virtual one must not be among; a link-local one is another one on every link.</summary>
@@ -152,12 +160,20 @@ public sealed class VrrpInterface : IDisposable
         _route.Dispose();
     }
 
-    private IPAddress? Primary(List<LinkAddress> there, IReadOnlyCollection<VirtualAddress> virtualAddresses, IPAddress? current) => there
-        .Where(a => a.Interface == _link.Index && a.Address.AddressFamily == _family && (a.Flags & AddressFlags.Tentative) == 0)
-        .Where(a => _family == AddressFamily.InterNetwork || a.Address.IsIPv6LinkLocal || a.Address.Equals(_preferred))
+    /// <summary>The <see cref="PrimaryAddress"/> that a router with this configuration would have on that link.</summary>
+    public static IPAddress? SourceFor(VrrpConfig config, int link, IEnumerable<LinkAddress> there) =>
+        Primary(there, link, config.Family, config.PreferredSource, config.Owned, null);
+
+    private IPAddress? Primary(List<LinkAddress> there, IReadOnlyCollection<VirtualAddress> virtualAddresses, IPAddress? current) =>
+        Primary(there, _link.Index, _family, _preferred, virtualAddresses, current);
+
+    private static IPAddress? Primary(IEnumerable<LinkAddress> there, int link, AddressFamily family, IPAddress? preferred,
+        IReadOnlyCollection<VirtualAddress> virtualAddresses, IPAddress? current) => there
+        .Where(a => a.Interface == link && a.Address.AddressFamily == family && (a.Flags & AddressFlags.Tentative) == 0)
+        .Where(a => family == AddressFamily.InterNetwork || a.Address.IsIPv6LinkLocal || a.Address.Equals(preferred))
         .Where(a => a.Protocol is not (VirtualProtocol or KeepalivedProtocol) && !virtualAddresses.Any(v => v.Address.Equals(a.Address)))
-        .OrderByDescending(a => a.Address.Equals(_preferred)).ThenByDescending(a => a.Address.Equals(current))
-        .ThenBy(a => _family == AddressFamily.InterNetwork && (a.Flags & AddressFlags.Secondary) != 0)
+        .OrderByDescending(a => a.Address.Equals(preferred)).ThenByDescending(a => a.Address.Equals(current))
+        .ThenBy(a => family == AddressFamily.InterNetwork && (a.Flags & AddressFlags.Secondary) != 0)
         .Select(a => a.Address).FirstOrDefault();
 
     private static bool Ip6(VirtualAddress address) => address.Address.AddressFamily == AddressFamily.InterNetworkV6;

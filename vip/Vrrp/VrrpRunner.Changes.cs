@@ -80,6 +80,12 @@ public sealed partial class VrrpRunner
         _macs[member] = seen.Mac;
         if (_routers[member].State != VrrpState.Active)
             return;
+        if (seen.Ahead.Count > 0)
+        {
+            // The node's own address was added after them. Added again, they stop being the source of its connections.
+            _interfaces[member].Remove(seen.Ahead, all: false);
+            _interfaces[member].Add(seen.Ahead, AddressLifetime);
+        }
         if (seen.Missing.Count > 0)
         {
             // With a fence the next renewal gives them their time.

@@ -145,4 +145,54 @@ public sealed class BesideKeepalivedTests
             }
             """;
     }
+
+    [Fact]
+    public void An_address_that_another_program_added_while_the_daemon_was_down_stays()
+    {
+        using var bed = new VipBed();
+        bed.Create("vrrp");
+        bed.AwaitOwner(bed.First);
+        VipBed.AwaitState(bed.Second, "backup");
+        bed.Second.Stop();
+        VipBed.Ip(bed.Second, "addr", "add", $"{Vip}/24", "dev", "eth0");
+
+        bed.Second.Start();
+
+        VipBed.AwaitState(bed.Second, "refused");
+        bed.Manager.Cli("vip", "rm", "front");
+        bed.AwaitOwner(bed.Second);
+        Wait.Until("the node has forgotten the floating VIP",
+            () => !File.ReadAllText($"{bed.Second.State}/floating-vips.json").Contains(Vip, StringComparison.Ordinal));
+        Assert.True(VipBed.Has(bed.Second));
+    }
+
+    [Fact]
+    public void A_node_hears_keepaliveds_unicast_from_another_nodes_second_interface()
+    {
+        using var bed = new VipBed();
+        VipBed.Ip(bed.First, "link", "add", "lan1", "up", "type", "veth", "peer", "name", "lan1", "netns", bed.Second.Netns);
+        VipBed.Ip(bed.Second, "link", "set", "lan1", "up");
+        VipBed.Ip(bed.First, "addr", "add", "203.0.113.2/24", "dev", "lan1");
+        VipBed.Ip(bed.Second, "addr", "add", "203.0.113.3/24", "dev", "lan1");
+        using var master = new Keepalived($"/run/netns/{bed.First.Netns}", """
+            vrrp_instance front {
+              interface lan1
+              virtual_router_id 51
+              unicast_peer {
+                203.0.113.3
+              }
+              virtual_ipaddress {
+                203.0.113.100/24
+              }
+            }
+            """);
+        bed.AwaitOwner(bed.First, "203.0.113.100");
+
+        bed.Manager.Cli("vip", "create", "--mode", "vrrp", "--vrrp-version", "2", "--unicast", "--vrid", "51", "--interface", "lan1",
+            "--address", "203.0.113.100/24", "--priority", "node2=20", "--priority", "node3=10", "front");
+
+        Wait.Until("the node has followed keepalived for longer than its timeout",
+            () => VipBed.Explain(bed.Second) is { } seen && (double?)seen["secondsInState"] > 5 && $"{seen["holder"]}" == "node2");
+        Assert.DoesNotContain("-> Active", bed.Second.Log, StringComparison.Ordinal);
+    }
 }

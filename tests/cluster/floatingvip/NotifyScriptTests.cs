@@ -53,6 +53,8 @@ public sealed class NotifyScriptTests
         Await("MASTER", "FAULT");
         AddInterface();
         Await("MASTER", "FAULT", "BACKUP", "MASTER");
+        node.Stop();
+        Await("MASTER", "FAULT", "BACKUP", "MASTER", "STOP");
 
         void AddInterface()
         {

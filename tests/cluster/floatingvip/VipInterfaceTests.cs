@@ -219,4 +219,30 @@ public sealed class VipInterfaceTests
             bed.AwaitOwner(bed.First);
         }
     }
+
+    [Theory]
+    [InlineData("vrrp")]
+    [InlineData("fenced")]
+    public void The_nodes_own_address_is_primary_again_after_it_was_replaced_and_survives_the_release(string mode)
+    {
+        using var bed = new VipBed();
+        Ip(bed.First, "link", "add", "lan1", "up", "type", "veth", "peer", "name", "lan2");
+        Ip(bed.First, "link", "set", "lan2", "up");
+        Ip(bed.First, "addr", "add", "203.0.113.2/24", "dev", "lan1");
+        Commands.AsRootIn(bed.First.Netns, "sysctl", "net.ipv4.conf.all.promote_secondaries=0", "net.ipv4.conf.lan1.promote_secondaries=0")
+            .Succeeded();
+        bed.Manager.Cli("vip", "create", "--mode", mode, "--address", $"{Far4}/24", "--vrid", "51", "--interface", "lan1",
+            "--priority", "node2=150", "front");
+        bed.AwaitOwner(bed.First, Far4);
+
+        Commands.AsRootIn(bed.First.Netns, "sh", "-c", "ip addr del 203.0.113.2/24 dev lan1; ip addr add 203.0.113.2/24 dev lan1")
+            .Succeeded();
+
+        Wait.Until("the node's connections use its own address", () => Has(bed.First, Far4)
+            && Ip(bed.First, "route", "get", "203.0.113.9").Contains("src 203.0.113.2 ", StringComparison.Ordinal));
+        bed.Manager.Cli("vip", "rm", "front");
+        Wait.Until("the sysctl is restored",
+            () => Commands.AsRootIn(bed.First.Netns, "sysctl", "-n", "net.ipv4.conf.lan1.promote_secondaries").Text == "0");
+        Assert.Equal((true, false), (Has(bed.First, "203.0.113.2"), Has(bed.First, Far4)));
+    }
 }

@@ -26,6 +26,7 @@ public sealed class VipNotifyScriptTests
     [InlineData("good active restart good backup end-refused", "BACKUP MASTER BACKUP")]
     [InlineData("good fault restart refused refused good", "BACKUP FAULT BACKUP")]
     [InlineData("good active restart refused end-refused end-refused", "BACKUP MASTER BACKUP FAULT STOP")]
+    [InlineData("good holder stopping fenced stop good", "BACKUP MASTER STOP BACKUP")]
     public void Each_of_keepaliveds_states_is_reported_once(string events, string states)
     {
         var calls = Play(events, Vip("front", "/bin/all"));
@@ -81,6 +82,8 @@ public sealed class VipNotifyScriptTests
         {
             if (word is "pending" or "good" or "fault" or "drained" or "resuming")
                 reporter.Observed(vips, new TrackSummary(120, word == "fault", word == "pending"), word == "drained", word == "resuming");
+            else if (word is "stopping")
+                reporter.Stopping();
             else if (word is "restart")
                 reporter.Restarted(vips, vips);
             else if (word is "refused")

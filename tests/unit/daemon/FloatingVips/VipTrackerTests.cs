@@ -193,7 +193,7 @@ public sealed class VipTrackerTests : IDisposable
         using var before = _tracker;
         _tracker = new VipTracker(
             [VipOptions.Set.Defaults with { Interface = "lo", Tracks = [.. tracks.Select(VipTrackSpecs.Parse)] }], _time, before,
-            isHolder: true);
+            isHolder: before is not null);
     }
 
     private int Priority() => _tracker!.Evaluate(HostView.Read(_socket), 100).Priority;

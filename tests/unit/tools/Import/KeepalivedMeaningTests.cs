@@ -35,6 +35,8 @@ public sealed class KeepalivedMeaningTests
     [InlineData("vrrp_instance six {; interface eth0; virtual_router_id 1; virtual_ipaddress { 2001:db8::1 }; }", "",
         "no-link-local: true")]
     [InlineData("global_defs { vrrp_strict }", "version 3; accept", "mode: vrrp")]
+    [InlineData("", "virtual_rules {; from 10.0.0.1 table 7; to 10.9.0.0/16 table 8; }",
+        "table=7,priority=16384\", \"to:10.9.0.0/16,table=8,priority=16383")]
     public void A_directive_is_carried_over_without_a_note(string definitions, string lines, string expected)
     {
         var import = Read(("one", Configuration(definitions, lines)));

@@ -91,7 +91,7 @@ internal sealed class HostInstance
         Tracks.AddRange([.. Routing.Interfaces(routes).Except([Interface])
             .Select(link => new VipTrack { Kind = VipTrackKind.Interface, Target = link }).Except(Tracks)]);
         Routes.Add(Imported.Several("routes", routes));
-        Routes.Add(Imported.Several("rules", Routing.Rules(_instance, _into)));
+        Routes.Add(Imported.Several("rules", Routing.Rules(_instance, _host, _into)));
     }
 
     private void ReadAddresses(string block, List<string> list)

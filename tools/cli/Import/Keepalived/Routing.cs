@@ -1,4 +1,5 @@
 using System.Net;
+using OverlayNet.Tools.Output;
 
 namespace OverlayNet.Tools.Import.Keepalived;
 
@@ -17,7 +18,8 @@ internal static class Routing
     public static IEnumerable<string> Interfaces(IEnumerable<string> routes) => routes.SelectMany(route => route.Split(','))
         .Select(setting => setting.Split('=', 2) is ["interface", var name] ? name : null).OfType<string>();
 
-    public static IEnumerable<string> Rules(Statement instance, Imported into) => Carried(instance.In("virtual_rules"), "rule", Rule, into);
+    public static IEnumerable<string> Rules(Statement instance, HostFile host, Imported into) =>
+        Carried(instance.In("virtual_rules"), "rule", line => Rule(line, host), into);
 
     private static IEnumerable<string> Carried(IEnumerable<Statement> lines, string kind, Func<Statement, string?> convert, Imported into)
     {
@@ -54,7 +56,7 @@ internal static class Routing
         return to is null ? null : to + Written(settings!, RouteSettings);
     }
 
-    private static string? Rule(Statement line)
+    private static string? Rule(Statement line, HostFile host)
     {
         var settings = Settings(line, word => word switch
         {
@@ -63,6 +65,8 @@ internal static class Routing
             "preference" => "priority",
             _ => null,
         });
+        if (settings?.ContainsKey("priority") == false)
+            settings["priority"] = Text.Number(host.NextRulePriority(line.Words.Any(word => word.Contains(':', StringComparison.Ordinal))));
         return settings?.Keys.Intersect(["from", "to"]).ToList() is [var side] && settings.ContainsKey("table")
             && Prefix(settings[side]) is { } prefix
             ? $"{side}:{prefix}{Written(settings, ["table", "priority"])}"

@@ -26,7 +26,7 @@ internal static class Unsupported
             "put static addresses, routes and rules in the host's network configuration",
         "bfd_instance" or "track_bfd" => "add a script that queries the BFD daemon to 'tracks'",
         "interface_up_down_delays" or "linkbeat_interfaces" => "use 'tracks: [\"interface:NAME,rise=N,fall=N\"]'",
-        "promote_secondaries" => "set the sysctl net.ipv4.conf.all.promote_secondaries=1 on the nodes",
+        "promote_secondaries" => "the daemon always sets this sysctl on a floating VIP's interface",
         "net_namespace" => "floating VIPs are in the daemon's network namespace",
         "notify_deleted" => "the notify scripts for the state STOP run when a floating VIP is removed",
         "notify_master_rx_lower_pri" or "notify_priority_changes" or "notify_fifo" or "vrrp_notify_fifo" or "notify_fifo_script"
