@@ -205,7 +205,8 @@ internal sealed class NftSchema(NfFamily family, int vni, Entrance? entrance = n
         yield return RuleSpec.Of("the bucket's slot", Vip(new NfExpressions(), 0)
             .Ct(NfCt.Mark, _words).Map(NameOf(NftMap.Slots), 0, 8).CtSet(NfCt.Mark, 8));
         // An update leaves the data of an element that exists. A ping or a closed port gets here too, although the server is still there.
-        var isServed = service.Ported ? Target(new NfExpressions()).Compare(NfCompare.NotEqual, 12, [0, 0]) : new NfExpressions();
+        // The lookup alone ends the rule for those. nft lists a comparison of its result in a form that it cannot load again.
+        var isServed = service.Ported ? Target(new NfExpressions()) : new NfExpressions();
         yield return RuleSpec.Of("forget the last server",
             StickyKey(isServed).Ct(NfCt.Mark, 8).Dynset(NfDynset.Delete, Sticky, 0, 8));
 
