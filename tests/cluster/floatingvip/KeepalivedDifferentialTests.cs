@@ -68,8 +68,9 @@ public sealed class KeepalivedDifferentialTests(ITestOutputHelper output)
     [Fact]
     public void Pgrep_with_a_pattern() => Compare(Script("/usr/bin/pgrep -f '^${DIR}/srv.* [0-9]+$'"));
 
+    // Debian's keepalived 2.2.7 never sees pidof succeed unless a shell starts it.
     [Fact]
-    public void Pidof() => Compare(Script("pidof ${SERVER}"));
+    public void Pidof() => Compare(Script("/bin/sh -c 'pidof ${SERVER}'"));
 
     [Fact]
     public void A_missing_script() => Compare(Script("${DIR}/missing") with { Owners = IgnoresCheck });
@@ -112,7 +113,11 @@ public sealed class KeepalivedDifferentialTests(ITestOutputHelper output)
         Compare(With("unicast_peer {\n${PEER}/24\n}\nauthentication {\nauth_type PASS\nauth_pass longer-than-8\n}"));
 
     [Fact]
-    public void A_sync_group() => Compare(new(FailsOver, Definition(Check) + SyncGroup, Tracked));
+    public void A_sync_group() => Compare(new(FailsOver, Definition(Check) + SyncGroup, Tracked)
+    {
+        // keepalived puts the other member into FAULT at the start without telling its scripts. docs/moving.md lists the difference.
+        ExtraCallOnA = "all|INSTANCE|VI_2|FAULT|150 as root root",
+    });
 
     [Fact]
     public void A_sync_group_ignores_a_weighted_script() =>
@@ -139,11 +144,19 @@ public sealed class KeepalivedDifferentialTests(ITestOutputHelper output)
             var watch = index > 0 && owner == scenario.Owners[index - 1] ? Watch : TimeSpan.Zero;
             Wait.Until($"after '{happening}', {owner} owns the address and the notify calls agree",
                 () => since.Elapsed >= watch && State(theirA, theirB) is var theirs
-                    && theirs.StartsWith($"owner {owner}\n", StringComparison.Ordinal) && theirs == State(ourA, ourB),
+                    && theirs.StartsWith($"owner {owner}\n", StringComparison.Ordinal) && theirs == Ours(),
                 Patience, () => $"keepalived: {State(theirA, theirB)}\n\nOverlayNet: {State(ourA, ourB)}\n\n{theirA.Log}\n\n{ourA.Log}");
         }
         Assert.Contains(ourA.Calls, call => call.StartsWith("all|INSTANCE|VI_1|STOP|", StringComparison.Ordinal));
         output.WriteLine(State(ourA, ourB));
+
+        string? Ours()
+        {
+            var lines = State(ourA, ourB).Split('\n').ToList();
+            return scenario.ExtraCallOnA is not { } extra || !ourA.Calls.Any() || lines.Remove($"A: {extra}")
+                ? string.Join('\n', lines)
+                : null;
+        }
     }
 
     /// <summary>Applies the import while the hosts' daemons are stopped, so that each starts as keepalived does.</summary>

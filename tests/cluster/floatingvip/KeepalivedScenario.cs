@@ -32,6 +32,9 @@ public sealed record KeepalivedScenario(string Owners, string Definitions, strin
 
         """ + InstanceOf(2, "");
 
+    /// <summary>A notify call that only OverlayNet makes, once, when A has started.</summary>
+    public string? ExtraCallOnA { get; init; }
+
     public string Text => $"{Definitions}\n{InstanceOf(1, Instance)}";
 
     public static KeepalivedScenario Script(string command, string more = "") => new(FailsOver, Definition(command, more), Tracked);
