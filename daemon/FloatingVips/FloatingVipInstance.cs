@@ -21,6 +21,9 @@ internal sealed class FloatingVipInstance : IDisposable
 
     private static readonly TimeSpan LookFor = TimeSpan.FromSeconds(2), CheckRoutesEvery = TimeSpan.FromSeconds(1);
 
+    // The nodes learn of a new floating VIP at slightly different times.
+    private static readonly TimeSpan HeadStart = TimeSpan.FromSeconds(1);
+
     // Before Linux 5.18 an address does not tell who added it, and the host may have been read just before this node released it.
     private static readonly TimeSpan ReleaseTime = TimeSpan.FromSeconds(1);
     private readonly FencedVip? _fenced;
@@ -193,6 +196,7 @@ internal sealed class FloatingVipInstance : IDisposable
         Preempt = plan.First.Preempt,
         PreemptDelay = TimeSpan.FromMilliseconds(plan.First.PreemptDelayMs),
         Peers = [.. plan.Peers],
+        FirstLeaseDelay = plan.IsOutranked ? HeadStart : TimeSpan.Zero,
         KnownIncarnation = _services.Incarnation(),
     };
 
@@ -241,6 +245,9 @@ internal sealed class FloatingVipInstance : IDisposable
         var same = next.Priority == _priority.Priority;
         if (!same && (_priority.Priority != 0 || next.Priority != Plan.Priority))
             _record(this, "priority", $"priority is now {next.Priority}: {next.Reason}");
+        // A move overrides the configured priorities, but not a track that fails afterwards.
+        if (next.Priority < _priority.Priority && !_newSettings)
+            _fenced?.Unpin();
         _priority = next;
         _states.Observed(Plan.Vips, _tracker.Summary, Plan.Unfit is not null || waiting is not null, IsResuming());
         _takeover.Reconcile(Plan.Vips, Plan.Vips.Any(vip => vip.OnTakeover is not null) ? CurrentTenure() : null,

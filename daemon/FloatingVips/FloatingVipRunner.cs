@@ -21,6 +21,7 @@ namespace OverlayNet.Daemon.FloatingVips;
 internal sealed partial class FloatingVipRunner : IDisposable
 {
     private const string Name = "floating vips";
+    private const int MaxSources = 16;
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(200), RetryAfter = TimeSpan.FromSeconds(2);
 
     // Notifications make the repair of gates prompt; without any it happens this often.
@@ -260,16 +261,14 @@ internal sealed partial class FloatingVipRunner : IDisposable
         _planned = null;
     }
 
-    // Also without an instance: keepalived on this host advertises from the same address, and unicast peers must accept that.
-    private IEnumerable<VrrpSource> SourcesOf(FloatingVipPlan plan, HostView host)
-    {
-        var addresses = Instance(plan.Set) is { } instance
-            ? instance.Routers().Select(router => (IPAddress?)router.LocalAddress)
-            : plan.Members.Select(
-                member => VrrpInterface.SourceFor(member.Config, host.Link(member.Interface)?.Index ?? 0, host.Addresses));
-        return plan.Members.Zip(addresses).Where(member => member.Second?.Equals(IPAddress.Any) == false)
-            .Select(member => new VrrpSource(member.First.Interface, member.Second!));
-    }
+    // Without an instance, keepalived may advertise from any address of the interface, and unicast peers must accept that.
+    private IEnumerable<VrrpSource> SourcesOf(FloatingVipPlan plan, HostView host) => Instance(plan.Set) is { } instance
+        ? plan.Members.Zip(instance.Routers(), (member, router) => new VrrpSource(member.Interface, router.LocalAddress))
+            .Where(source => !source.Address.Equals(IPAddress.Any))
+        : plan.Members.SelectMany(member => host.Addresses
+            .Where(own => own.Interface == host.Link(member.Interface)?.Index && own.Address.AddressFamily == member.Config.Family
+                && own.Protocol != VrrpInterface.VirtualProtocol && !plan.Gate.Addresses.Contains(own.Address))
+            .Take(MaxSources).Select(own => new VrrpSource(member.Interface, own.Address)));
 
     private void ReportSources(IReadOnlyList<FloatingVipPlan> plans, IReadOnlyList<VrrpSource> current, Snapshot snapshot)
     {

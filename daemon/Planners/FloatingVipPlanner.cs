@@ -45,6 +45,9 @@ public sealed record FloatingVipPlan
     /// <summary>It is being converted to fenced, and runs plain VRRP until its master has acquired the first lease.</summary>
     public bool Converting { get; init; }
 
+    /// <summary>Another member that is ready and not drained has a higher configured priority.</summary>
+    public bool IsOutranked { get; init; }
+
     /// <summary>The registry names this node as the holder.</summary>
     public bool HasLease { get; init; }
 
@@ -133,6 +136,8 @@ public static class FloatingVipPlanner
             },
             Unfit = Unfit(snapshot, node, vips),
             Converting = converting,
+            IsOutranked = others.Exists(other => other is { State: NodeState.Ready, Availability: not NodeAvailability.Drain }
+                && FloatingVipRules.PriorityOf(vips[0], other) > priority),
             HasLease = snapshot.VipHolders.GetValueOrDefault(set)?.NodeId == node.Id,
             Fingerprint = string.Join('\n', vips.Select(vip => JsonSerializer.Serialize(Fixed(vip), OverlayNetJson.Default.FloatingVip))),
             Settings = string.Join('\n',
@@ -205,7 +210,7 @@ public static class FloatingVipPlanner
                             IPAddress.Parse(string.Create(CultureInfo.InvariantCulture, $"fe80::200:5eff:fe00:{0x200 + vip.Vrid:x}")), 64));
             }
 
-            var unicast = UnicastPeers(vip, family.Key, others, allUpgraded);
+            var unicast = UnicastPeers(vip, family.Key, self, others, allUpgraded);
             yield return new VrrpMember(vip.InterfaceOn(self), new VrrpConfig
             {
                 VirtualRouterId = (byte)vip.Vrid,
@@ -234,14 +239,16 @@ public static class FloatingVipPlanner
     }
 
     /// <returns>Empty: multicast.</returns>
-    private static List<IPAddress> UnicastPeers(FloatingVip vip, AddressFamily family, List<Node> others, bool allUpgraded)
+    private static List<IPAddress> UnicastPeers(FloatingVip vip, AddressFamily family, Node self, List<Node> others, bool allUpgraded)
     {
         if (!vip.Unicast)
             return [];
         var partners = vip.Partners.Where(address => address.AddressFamily == family).ToList();
         // Partners without an address in this family are reached by multicast, unless the node addresses make it unicast anyway.
         var usesSources = allUpgraded && (partners.Count > 0 || vip.Partners.Count == 0);
-        return [.. others.SelectMany(AddressesOf).Concat(partners).Distinct()];
+        List<IPAddress> peers = [.. others.SelectMany(AddressesOf).Concat(partners).Distinct()];
+        // keepalived's peer lists often name every host, and a node must not advertise to itself.
+        return peers.Except(AddressesOf(self)).ToList() is { Count: > 0 } remote ? remote : peers;
 
         IEnumerable<IPAddress> AddressesOf(Node node) => (usesSources ? node.VrrpSources ?? [] : [])
             .Where(source => source.Interface == vip.InterfaceOn(node) && source.Address.AddressFamily == family)

@@ -67,6 +67,9 @@ public abstract record FenceInput
     /// <summary>The daemon stops, or the VIP is removed: give the lease back and stay out.</summary>
     public sealed record Withdraw(string Reason) : FenceInput;
 
+    /// <summary>A holder that an operator has chosen can be preempted again.</summary>
+    public sealed record Unpin : FenceInput;
+
     /// <summary>A holder without the registry asks for a promise.</summary>
     public sealed record PromiseAsked(string Holder, long Round, LeaseVersion Version, TimeSpan Ttl) : FenceInput;
 

@@ -54,6 +54,9 @@ public static partial class FenceMachine
                         GiveUp(bid.Node,
                             bid.Forced ? $"moved to {bid.Node}" : $"preempted by {bid.Node} with priority {bid.Priority}", bid.Forced);
                     break;
+                case FenceInput.Unpin:
+                    Node = Node with { Unpinned = Node.State == FenceState.Holder };
+                    break;
                 case FenceInput.Withdraw withdraw:
                     Node = Node with { Withdrawn = true };
                     if (Node.State == FenceState.Unfenced)
@@ -267,11 +270,11 @@ public static partial class FenceMachine
         {
             Outputs.Add(new FenceOutput.Revoke(graceful, reason));
             Outputs.Add(new FenceOutput.SetGate(TimeSpan.Zero));
-            Node = Node with { Deadline = TimeSpan.Zero, Round = null };
+            Node = Node with { Deadline = TimeSpan.Zero, Round = null, Unpinned = false };
             Transition(FenceState.Fenced, reason);
         }
 
-        private bool Pinned => Node.Lease?.Record?.Pinned ?? false;
+        private bool Pinned => Node.Lease?.Record?.Pinned == true && !Node.Unpinned;
 
         private TimeSpan ContactInterval => 2 * Timing.RenewInterval;
 

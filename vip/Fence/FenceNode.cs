@@ -21,6 +21,9 @@ public sealed record FenceConfig
     /// <see cref="StoreLossPolicy.HoldAll"/>.</summary>
     public ImmutableArray<string> Peers { get; init; } = [];
 
+    /// <summary>How much longer this node waits for a lease that nobody has had yet, so that a preferred node gets it.</summary>
+    public TimeSpan FirstLeaseDelay { get; init; }
+
     /// <summary>An incarnation that the node knew before this fence started. The wait for older leases counts from then.</summary>
     public SeenIncarnation KnownIncarnation { get; init; }
 
@@ -96,6 +99,9 @@ public sealed record FenceNode
     public string? ReleaseTo { get; init; }
     public bool ReleasePinned { get; init; }
     public bool Withdrawn { get; init; }
+
+    /// <summary>This holder ignores <see cref="LeaseRecord.Pinned"/>, and clears it with its next renewal.</summary>
+    public bool Unpinned { get; init; }
 
     /// <summary>
     /// The revision an acquisition of unknown outcome was guarded on: until the key has moved beyond it, that commit may

@@ -60,7 +60,9 @@ public static class FenceRules
         if (node.OwnsRecord || record?.ReleasedTo == node.Config.Node)
             return TimeSpan.Zero;
         var skew = timing.Skew(node.Priority);
-        return record?.ReleasedTo is null ? skew : skew + timing.RenewInterval;
+        return record is null ? skew + node.Config.FirstLeaseDelay
+            : record.ReleasedTo is null ? skew
+            : skew + timing.RenewInterval;
     }
 
     private static TimeSpan HoldGrace(FenceNode node, LeaseRecord? record) =>

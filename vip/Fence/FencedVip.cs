@@ -82,6 +82,9 @@ public sealed partial class FencedVip : IDisposable, IVrrpCompanion
             _runner.StepNow(null, new VrrpInput.PriorityChanged(priority, reason));
     });
 
+    /// <inheritdoc cref="FenceInput.Unpin"/>
+    public void Unpin() => Give(new FenceInput.Unpin());
+
     /// <summary>A peer without the registry asks for a promise.</summary>
     public Task<FenceInput.PromiseAnswered> AnswerAsync(FenceInput.PromiseAsked question)
     {

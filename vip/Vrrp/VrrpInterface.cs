@@ -160,20 +160,12 @@ public sealed class VrrpInterface : IDisposable
         _route.Dispose();
     }
 
-    /// <summary>The <see cref="PrimaryAddress"/> that a router with this configuration would have on that link.</summary>
-    public static IPAddress? SourceFor(VrrpConfig config, int link, IEnumerable<LinkAddress> there) =>
-        Primary(there, link, config.Family, config.PreferredSource, config.Owned, null);
-
-    private IPAddress? Primary(List<LinkAddress> there, IReadOnlyCollection<VirtualAddress> virtualAddresses, IPAddress? current) =>
-        Primary(there, _link.Index, _family, _preferred, virtualAddresses, current);
-
-    private static IPAddress? Primary(IEnumerable<LinkAddress> there, int link, AddressFamily family, IPAddress? preferred,
-        IReadOnlyCollection<VirtualAddress> virtualAddresses, IPAddress? current) => there
-        .Where(a => a.Interface == link && a.Address.AddressFamily == family && (a.Flags & AddressFlags.Tentative) == 0)
-        .Where(a => family == AddressFamily.InterNetwork || a.Address.IsIPv6LinkLocal || a.Address.Equals(preferred))
+    private IPAddress? Primary(List<LinkAddress> there, IReadOnlyCollection<VirtualAddress> virtualAddresses, IPAddress? current) => there
+        .Where(a => a.Interface == _link.Index && a.Address.AddressFamily == _family && (a.Flags & AddressFlags.Tentative) == 0)
+        .Where(a => _family == AddressFamily.InterNetwork || a.Address.IsIPv6LinkLocal || a.Address.Equals(_preferred))
         .Where(a => a.Protocol is not (VirtualProtocol or KeepalivedProtocol) && !virtualAddresses.Any(v => v.Address.Equals(a.Address)))
-        .OrderByDescending(a => a.Address.Equals(preferred)).ThenByDescending(a => a.Address.Equals(current))
-        .ThenBy(a => family == AddressFamily.InterNetwork && (a.Flags & AddressFlags.Secondary) != 0)
+        .OrderByDescending(a => a.Address.Equals(_preferred)).ThenByDescending(a => a.Address.Equals(current))
+        .ThenBy(a => _family == AddressFamily.InterNetwork && (a.Flags & AddressFlags.Secondary) != 0)
         .Select(a => a.Address).FirstOrDefault();
 
     private static bool Ip6(VirtualAddress address) => address.Address.AddressFamily == AddressFamily.InterNetworkV6;

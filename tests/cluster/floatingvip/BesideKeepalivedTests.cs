@@ -166,30 +166,37 @@ public sealed class BesideKeepalivedTests
         Assert.True(VipBed.Has(bed.Second));
     }
 
-    [Fact]
-    public void A_node_hears_keepaliveds_unicast_from_another_nodes_second_interface()
+    [Theory]
+    [InlineData("203.0.113.2", "203.0.113.3", "203.0.113.100/24", "2")]
+    [InlineData("203.0.113.12", "203.0.113.3", "203.0.113.100/24", "2")]
+    [InlineData("2001:db8:9::2", "2001:db8:9::3", "2001:db8:9::100/64", "3")]
+    public void A_node_hears_keepaliveds_unicast_from_another_nodes_second_interface(string source, string peer, string vip, string version)
     {
         using var bed = new VipBed();
         VipBed.Ip(bed.First, "link", "add", "lan1", "up", "type", "veth", "peer", "name", "lan1", "netns", bed.Second.Netns);
         VipBed.Ip(bed.Second, "link", "set", "lan1", "up");
         VipBed.Ip(bed.First, "addr", "add", "203.0.113.2/24", "dev", "lan1");
         VipBed.Ip(bed.Second, "addr", "add", "203.0.113.3/24", "dev", "lan1");
-        using var master = new Keepalived($"/run/netns/{bed.First.Netns}", """
+        VipBed.Ip(bed.First, "addr", "add", "203.0.113.12/24", "dev", "lan1");
+        VipBed.Ip(bed.First, "addr", "add", "2001:db8:9::2/64", "dev", "lan1", "nodad");
+        VipBed.Ip(bed.Second, "addr", "add", "2001:db8:9::3/64", "dev", "lan1", "nodad");
+        using var master = new Keepalived($"/run/netns/{bed.First.Netns}", $$"""
             vrrp_instance front {
               interface lan1
               virtual_router_id 51
+              unicast_src_ip {{source}}
               unicast_peer {
-                203.0.113.3
+                {{peer}}
               }
               virtual_ipaddress {
-                203.0.113.100/24
+                {{vip}}
               }
             }
             """);
-        bed.AwaitOwner(bed.First, "203.0.113.100");
+        bed.AwaitOwner(bed.First, vip.Split('/')[0]);
 
-        bed.Manager.Cli("vip", "create", "--mode", "vrrp", "--vrrp-version", "2", "--unicast", "--vrid", "51", "--interface", "lan1",
-            "--address", "203.0.113.100/24", "--priority", "node2=20", "--priority", "node3=10", "front");
+        bed.Manager.Cli("vip", "create", "--mode", "vrrp", "--vrrp-version", version, "--unicast", "--vrid", "51", "--interface", "lan1",
+            "--address", vip, "--priority", "node2=20", "--priority", "node3=10", "front");
 
         Wait.Until("the node has followed keepalived for longer than its timeout",
             () => VipBed.Explain(bed.Second) is { } seen && (double?)seen["secondsInState"] > 5 && $"{seen["holder"]}" == "node2");

@@ -86,6 +86,21 @@ public sealed class VipMembershipTests
     }
 
     [Fact]
+    public void A_weighted_track_that_fails_after_a_move_ends_the_move()
+    {
+        using var bed = new VipBed();
+        var level = bed.Script("level", "0");
+        bed.Create("fenced", "--track", $"file:{level},weight=-10,node=node3");
+        bed.AwaitOwner(bed.First);
+        bed.Manager.Cli("vip", "move", "front", "node3");
+        bed.AwaitOwner(bed.Second);
+
+        File.WriteAllText(level, "1");
+
+        bed.AwaitOwner(bed.First);
+    }
+
+    [Fact]
     public void A_removed_node_stays_out_even_without_a_manager_and_has_its_priority_again_when_it_rejoins()
     {
         using var bed = new VipBed();

@@ -88,6 +88,10 @@ public sealed class VipMembersTests : IAsyncLifetime
         await Registry.Vips.UpdateAsync("front", new VipUpdateRequest { Partners = ["10.1.0.7"] });
         Assert.Equal(["10.1.0.2 10.1.0.7", ""], Peers());
 
+        await ReportAsync(1, ("eth1", "10.1.0.1"));
+        await Registry.Vips.UpdateAsync("front", new VipUpdateRequest { Partners = ["10.1.0.1", "10.1.0.2"] });
+        Assert.Equal(["10.1.0.2", ""], Peers());
+
         string[] Peers() => [.. Plan(Id(1)).Members.Select(member => string.Join(' ', member.Config.UnicastPeers))];
     }
 

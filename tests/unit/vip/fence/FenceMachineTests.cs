@@ -247,6 +247,18 @@ public sealed class FenceMachineTests
     }
 
     [Fact]
+    public void Only_the_first_lease_is_left_to_a_preferred_node_for_a_while()
+    {
+        Given(Config with { FirstLeaseDelay = TimeSpan.FromSeconds(1) });
+        At(0, new FenceInput.Started());
+        See(0.1, null);
+        Assert.InRange(FenceRules.AcquireAt(_node)!.Value.TotalSeconds, 1.1, 1.3);
+
+        See(0.2, HeldBy(null, 1));
+        Assert.InRange(FenceRules.AcquireAt(_node)!.Value.TotalSeconds, 0.2, 0.4);
+    }
+
+    [Fact]
     public void Losing_the_lease_unexpectedly_shuts_the_gate_and_alarms()
     {
         Given();

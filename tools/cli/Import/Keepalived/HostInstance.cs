@@ -81,7 +81,8 @@ internal sealed class HostInstance
         DropsPackets = !isOwner && (accept?.Keyword == "no_accept" || (isStrict && (accept is null || !IsVersion3)));
         if (DropsPackets)
             _into.Note(accept?.Place ?? Place, $"with no_accept or vrrp_strict, the host does not answer on the addresses of '{Name}'",
-                "the nft commands in 'notify-scripts' keep it so; remove them if programs on the node are to answer there");
+                "the nft commands in 'notify-scripts' keep it so; " +
+                "to let programs on the node answer there, remove them before you apply the file");
         var group = _host.SyncGroups.FirstOrDefault(group => group.In("group").Any(member => member.Words.Contains(Name)));
         Group = group is null ? null : group.Value ?? "group";
         Tracks.AddRange(new Tracking(_host, _into).Of(_instance, group, Interface, isOwner));
