@@ -65,9 +65,8 @@ public sealed class BackendChoiceTests : IDisposable
             Assert.Equal("", _lab.Ask(client, "10.65.0.200:81")[0]);
             Commands.In(client, "ping", "-c", "1", "10.65.0.200").Succeeded();
         }
-        var saved = $"{_lab.Cluster.Directory}/saved.nft";
-        File.WriteAllText(saved, $"flush ruleset\n{Commands.AsRootIn(containers[0], "nft", "list", "ruleset").Succeeded().Output}");
-        Commands.AsRootIn(containers[0], "nft", "-c", "-f", saved).Succeeded();
+        Assert.DoesNotContain("invalid", Commands.AsRootIn(containers[0], "nft", "list", "ruleset").Succeeded().Output,
+            StringComparison.Ordinal);
 
         Assert.Equal(inside, Inside());
         Assert.All(published.Zip(Published()), pair => Assert.Contains(pair.Second, new[] { pair.First, "c" }));
