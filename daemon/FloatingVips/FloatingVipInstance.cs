@@ -298,7 +298,8 @@ internal sealed class FloatingVipInstance : IDisposable
 
     /// <summary>Whether another program on this host, such as keepalived, holds an address while this node is a backup.</summary>
     public bool SeesForeignAddress(HostView host) => _plain is not null
-        && Routers().All(router => router.State != VrrpState.Active && BootClock.Now > router.LastTransitionAt + ReleaseTime)
+        && Routers().All(router => router.State != VrrpState.Active
+            && (VipFootprint.KernelKeepsMarks || BootClock.Now > router.LastTransitionAt + ReleaseTime))
         && host.Addresses.Any(address => address is { Protocol: not VrrpInterface.VirtualProtocol, Address.IsIPv6LinkLocal: false }
             && Plan.Gate.Addresses.Contains(address.Address));
 

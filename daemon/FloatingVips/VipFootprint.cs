@@ -14,7 +14,9 @@ namespace OverlayNet.Daemon.FloatingVips;
 internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysctls, GateDispatcher dispatcher, ILogger logger)
 {
     private const string SysctlOwner = "floating-vips", MacvlanMark = "overlaynet:vip:";
-    private static readonly Version FirstKernelWithMarks = new(5, 18);
+
+    /// <summary>Whether addresses keep <see cref="VrrpInterface.VirtualProtocol"/>.</summary>
+    public static bool KernelKeepsMarks { get; } = Environment.OSVersion.Version >= new Version(5, 18);
 
     /// <summary>Records what a plan will add.</summary>
     /// <exception cref="ArgumentException">One of its addresses is the node's own, or another program's.</exception>
@@ -80,7 +82,7 @@ internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysct
             Set = plan.Set,
             Gate = plan.Gate.Name,
             Addresses = addresses,
-            Marked = Environment.OSVersion.Version >= FirstKernelWithMarks,
+            Marked = KernelKeepsMarks,
             Macvlans = [.. plan.Macvlans.Select(macvlan => macvlan.Name).Union(before?.Macvlans ?? [])],
         };
     }
