@@ -8,7 +8,8 @@ public sealed class IngressOnlyTests
     [Fact]
     public void Service_VIPs_leave_a_node_whose_last_container_ended_while_its_daemon_was_down()
     {
-        using var cluster = Cluster.Start(2);
+        // A host that is a client keeps the service VIPs.
+        using var cluster = Cluster.Start(2, 4, "host.networks: []");
         var (manager, worker) = (cluster.Nodes[0], cluster.Nodes[1]);
         manager.Cli("network", "create", "--subnet", "10.64.0.0/24", "app");
         var vip = (string)manager.CliJson("service", "create", "--network", "app", "--port", "80", "inner")["vip4"]!;
