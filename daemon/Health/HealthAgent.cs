@@ -164,7 +164,7 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
 
     private async Task ReportAsync(CancellationToken cancellation)
     {
-        var fullAt = 0L;
+        var (fullAt, reportedRevision) = (0L, -1L);
         while (!cancellation.IsCancellationRequested)
         {
             var (targets, silent, distrusted) = _prober.Trust();
@@ -187,14 +187,16 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
                 Flows = flows,
                 FlowsRevision = revision,
             };
-            // Nothing to say and nobody to say it for: a node without checks is silent here.
-            if (!full && report.Standings.Count == 0 && flows.Count == 0 && report.Signs.Count == 0 && report.MissingIpVersions is null)
+            // An empty report is skipped, unless a drain waits to hear that this node has no connections.
+            if (!full && report.Standings.Count == 0 && flows.Count == 0 && report.Signs.Count == 0 && report.MissingIpVersions is null
+                && (revision == reportedRevision || !IsAnyDraining()))
                 continue;
             try
             {
                 using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
                 timeout.CancelAfter(CallTimeout);
                 Take(await _registry.ReportHealthAsync(report, timeout.Token));
+                reportedRevision = revision;
                 if (full)
                     fullAt = _time.GetTimestamp();
                 _trouble = null;
@@ -289,8 +291,7 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
         while (!cancellation.IsCancellationRequested)
         {
             var changed = _follower.Changed;
-            if (_flows().Flows.Count == 0 && !_follower.Current.Ailing.Concat(_follower.Current.Externals)
-                .Any(endpoint => endpoint.State == EndpointState.Draining))
+            if (_flows().Flows.Count == 0 && !IsAnyDraining())
             {
                 // Nothing is drained until the registry says otherwise.
                 await changed.WaitAsync(cancellation);
@@ -303,6 +304,9 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
             await Task.Delay(FlowsEvery, _time, cancellation);
         }
     }
+
+    private bool IsAnyDraining() =>
+        _follower.Current.Ailing.Concat(_follower.Current.Externals).Any(endpoint => endpoint.State == EndpointState.Draining);
 
     private static partial class Log
     {

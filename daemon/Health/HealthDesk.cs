@@ -14,6 +14,9 @@ namespace OverlayNet.Daemon.Health;
 internal sealed partial class HealthDesk : IHealthViews, IAsyncDisposable
 {
     private const string Name = "health decisions";
+
+    // A node's count of open connections follows its acknowledgement, and may miss a short drain timeout.
+    private const int FlowReportGraceMs = 5000;
     private readonly ClusterRegistry _registry;
     private readonly TimeProvider _time;
     private readonly EventLog? _events;
@@ -106,7 +109,8 @@ internal sealed partial class HealthDesk : IHealthViews, IAsyncDisposable
         var revision = _registry.Health.RevisionOfEndpoint(endpoint.Id);
         var drainSeconds = endpoint.Served().Select(id => snapshot.Services.GetValueOrDefault(id)?.DrainSeconds ?? 0).DefaultIfEmpty(0)
             .Max();
-        var passed = _time.GetUtcNow().ToUnixTimeMilliseconds() - endpoint.StateSinceUnixMs >= drainSeconds * 1000L;
+        var overdueMs = _time.GetUtcNow().ToUnixTimeMilliseconds() - endpoint.StateSinceUnixMs - (drainSeconds * 1000L);
+        var passed = overdueMs >= 0;
         var concerned = snapshot.Nodes.Values
             .Where(node => node.State == NodeState.Ready && LocalNetworks.Builds(snapshot, node.Id, snapshot.Networks[endpoint.NetworkId]))
             .ToList();
@@ -130,7 +134,7 @@ internal sealed partial class HealthDesk : IHealthViews, IAsyncDisposable
                 Flows = flows,
                 DeadlinePassed = passed,
                 Done = !snapshot.BackendsOf(endpoint).Any(backend => backend is { IsHealthy: true, Weight: > 0 })
-                    && ((waiting.Count == 0 && flows.Count == 0) || (passed && acknowledged)),
+                    && (waiting.Count == 0 ? flows.Count == 0 || passed : acknowledged && overdueMs >= FlowReportGraceMs),
             };
         }
     }

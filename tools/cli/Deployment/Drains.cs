@@ -18,6 +18,9 @@ internal static class Drains
         do
             report = await api.GetAsync(path, OverlayNetJson.Default.DrainReport, cancellation);
         while (!report.Done);
+        if (report.Waiting.Count > 0)
+            warnings.WriteLine(
+                $"{report.Endpoint}: the drain timeout expired before {string.Join(", ", report.Waiting)} reported open connections");
         if (report.Flows.Count > 0)
             warnings.WriteLine(
                 $"{report.Endpoint}: the drain timeout expired with {Text.Number(report.Flows.Values.Sum())} connections still open " +

@@ -304,6 +304,21 @@ public sealed class HealthDeskTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_drain_past_its_timeout_waits_a_little_for_the_nodes_counts_of_connections()
+    {
+        await _fixture.Registry.Endpoints.UpdateAsync("web1", null, new EndpointUpdateRequest { State = EndpointState.Draining });
+        await Round(except: 2);
+        await _fixture.Registry.Heartbeats.ReceiveAsync(
+            new HeartbeatRequest { NodeId = RegistryFixture.Node(2).Id, AppliedRevision = _fixture.Registry.Current.Revision });
+        DrainReport After(int seconds) => _desk.Drain(Of("web1") with { StateSinceUnixMs = Of("web1").StateSinceUnixMs - seconds * 1000 });
+
+        Assert.Equal((false, true), (After(31).Done, After(31).DeadlinePassed));
+        Assert.Equal((true, "n2"), (After(36).Done, Assert.Single(After(36).Waiting)));
+        await Round(flows: 2);
+        Assert.Equal((true, 2L), (After(31).Done, After(31).Flows["n2"]));
+    }
+
+    [Fact]
     public async Task Six_hundred_at_once_are_few_revisions()
     {
         for (var i = 0; i < 600; i++)
