@@ -7,6 +7,9 @@ namespace OverlayNet.Daemon.Registry;
 /// <summary>Applies a <see cref="ServiceSpec"/> to a service: parses the options that need it, and checks them together. Pure.</summary>
 internal static class ServiceSettings
 {
+    private static readonly IPNetwork[] NotForwarded =
+        Array.ConvertAll(["224.0.0.0/4", "255.255.255.255/32", "fe80::/10", "ff00::/8"], IPNetwork.Parse);
+
     /// <exception cref="RegistryException">Names the field, its value and the remedy.</exception>
     public static Service Apply(Snapshot snapshot, Network network, Service before, ServiceSpec spec, bool isNew)
     {
@@ -34,7 +37,7 @@ internal static class ServiceSettings
         NewCapabilities.Require(snapshot, before, after);
         HealthTargets.RequirePort(after);
         if (spec.Ports is not null)
-            CheckIngress(network, after);
+            CheckIngress(snapshot, network, after);
         return after;
     }
 
@@ -79,7 +82,7 @@ internal static class ServiceSettings
                 "use --endpoint-mode vip, or --publish-mode host");
     }
 
-    private static void CheckIngress(Network network, Service service)
+    private static void CheckIngress(Snapshot snapshot, Network network, Service service)
     {
         if (network.Internal && service.Ports.FirstOrDefault(p => p.Published != 0) is { } port)
             throw Refuse.Invalid("publish-on-internal", "ports", port.Mapping(),
@@ -90,5 +93,23 @@ internal static class ServiceSettings
             throw Refuse.Invalid("publish-without-family", "ports", other.Mapping(),
                 $"network '{network.Name}' has no subnet in this address's IP version, so the port could not reach a backend",
                 "use an address of the network's IP version, or leave the address out");
+        foreach (var scoped in service.Ports)
+        {
+            if (scoped.On is { } on && WhyUnreachable(snapshot, on) is { } reason)
+                throw Refuse.Invalid("invalid-port", "ports", scoped.Mapping(), reason,
+                    "use an address or a subnet of the hosts, or leave the address out");
+        }
+    }
+
+    /// <returns>Null: a port can be published on these addresses.</returns>
+    private static string? WhyUnreachable(Snapshot snapshot, IPNetwork on)
+    {
+        bool IsIn(IPNetwork? subnet) => subnet?.PrefixLength <= on.PrefixLength && Prefixes.Overlap(subnet.Value, on);
+        if (NotForwarded.Any(subnet => IsIn(subnet)))
+            return "packets for a broadcast, multicast or IPv6 link-local address cannot be forwarded to a backend";
+        return snapshot.Networks.Values.FirstOrDefault(network => IsIn(network.Subnet4) || IsIn(network.Subnet6)) is { } overlay
+            && !snapshot.Nodes.Values.Any(node => node.HostRoutes.Any(route => Prefixes.Overlap(route, on)))
+            ? $"the address is inside network '{overlay.Name}', so no host has it"
+            : null;
     }
 }

@@ -13,6 +13,15 @@ public sealed class PublishingTests : IDisposable
     public void Dispose() => _lab.Dispose();
 
     [Fact]
+    public void An_address_at_which_a_port_could_never_answer_is_refused()
+    {
+        using var lab = new ServiceCluster();
+        foreach (var on in new[] { "255.255.255.255", "224.0.0.5", "[fe80::1]", "10.65.0.9", "10.65.0.0/24", "[fd00:65::9]" })
+            Assert.Equal((on, 2), (on, lab.One.TryCli("service", "create", "--network", "app", "--port", $"{on}:8080:80", "web").Code));
+        lab.Do("service create --network app --port 10.0.0.0/8:8080:80 web");
+    }
+
+    [Fact]
     public void Addresses_subnets_ranges_and_port_53_are_published_where_they_say()
     {
         var (one, two) = (_lab.One.Address, _lab.Two.Address);
