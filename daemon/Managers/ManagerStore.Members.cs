@@ -154,7 +154,7 @@ internal sealed partial class ManagerStore
         {
             if (Etcd is not { } store || Record is not { } record)
                 return;
-            if (Process.Running is null || superseded)
+            if (Process.Running is not { } pid || superseded)
             {
                 if (superseded || await IsRemovedAsync(record, cancel))
                 {
@@ -165,6 +165,7 @@ internal sealed partial class ManagerStore
                 await Process.StartAsync(record);
                 return;
             }
+            _reserve.Keep(Process.DataPath(record), pid);
             if (Process.Trust != _identity.Current.TrustHash && await MayRestartAsync(store, isTurn(), cancel))
             {
                 Log.Step(_logger, "restarting etcd because the trusted CAs changed");

@@ -28,6 +28,7 @@ internal sealed partial class ManagerStore : IAsyncDisposable
     private readonly ILoggerFactory _loggers;
     private readonly ILogger _logger;
     private readonly SemaphoreSlim _gate = new(1, 1);
+    private readonly EtcdReserve _reserve = new();
     private CancellationTokenSource _attempt = new();
     private readonly CancellationTokenSource _stop = new();
     private volatile bool _recovering, _rejoining;

@@ -65,6 +65,18 @@ public static class FileOps
         SyncDirectoryOf(path);
     }
 
+    /// <summary>Allocates disk space for a file's first bytes without changing its size or content, even if it is locked.</summary>
+    /// <returns>False: there is no such file, the disk is full, or the file system cannot do it.</returns>
+    public static bool TryAllocate(string path, long length)
+    {
+        var fd = Libc.Open(path, Libc.O_WRONLY | Libc.O_CLOEXEC, 0);
+        if (fd < 0)
+            return false;
+        var isAllocated = Libc.AllocateKeepingSize(fd, length) == 0;
+        Libc.Close(fd);
+        return isAllocated;
+    }
+
     private static FileStream Open(string path, FileMode how, UnixFileMode mode) =>
         new(path, new FileStreamOptions { Mode = how, Access = FileAccess.Write, Share = FileShare.ReadWrite, UnixCreateMode = mode });
 

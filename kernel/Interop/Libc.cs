@@ -118,6 +118,8 @@ internal static unsafe partial class Libc
 
     internal static int Sync(int fd) => LibC.fsync(fd);
 
+    internal static int AllocateKeepingSize(int fd, long length) => LibC.fallocate(fd, LibC.FALLOC_FL_KEEP_SIZE, 0, length);
+
     internal static int FileControl(int fd, int command, int argument) => LibC.fcntl(fd, command, argument);
 
     internal static int Ioctl(int fd, nuint request, nint argument) => LibC.ioctl(fd, unchecked((int)request), (void*)argument);

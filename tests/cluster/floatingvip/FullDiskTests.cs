@@ -1,0 +1,83 @@
+using OverlayNet.ClusterTests.Harness;
+using OverlayNet.ClusterTests.Managers;
+
+namespace OverlayNet.ClusterTests.FloatingVip;
+
+/// <summary>Three managers with etcd, of which the floating VIP's two hosts run out of disk space.</summary>
+public sealed class FullDiskTests : IDisposable
+{
+    private readonly VipBed _bed = new(Cluster.Lay(3));
+
+    private ClusterNode[] Pair => [_bed.First, _bed.Second];
+
+    [Fact]
+    public void Leases_are_granted_while_both_hosts_have_full_disks()
+    {
+        Start();
+        var processes = Array.ConvertAll(Pair, ManagersCluster.EtcdPid);
+        Array.ForEach(Pair, Fill);
+
+        // Each change stays in etcd's history, so its database grows.
+        for (var i = 0; i < 40; i++)
+            _bed.Manager.Cli(["vip", "update", .. Enumerable.Range(0, 40).Select(n => $"--label=l{n}={i}{new string('x', 200)}"), "front"]);
+
+        Move(_bed.Second);
+        Assert.Equal(processes, Array.ConvertAll(Pair, ManagersCluster.EtcdPid));
+        _bed.First.Kill();
+        _bed.First.Start();
+        Move(_bed.First);
+    }
+
+    [Fact]
+    public void A_host_whose_etcd_cannot_start_gets_the_lease_from_the_other_managers()
+    {
+        Start();
+        ManagersCluster.KillManager(_bed.First);
+        // etcd needs 64 MB for its next log file.
+        Array.ForEach(Directory.GetFiles(_bed.First.State, "*.tmp", SearchOption.AllDirectories), File.Delete);
+        Fill(_bed.First);
+        _bed.AwaitOwner(_bed.Second);
+
+        _bed.First.Start();
+
+        _bed.AwaitOwner(_bed.First);
+        File.Delete($"{_bed.First.State}/filler");
+        ManagersCluster.UntilVoters(_bed.Manager, 3);
+    }
+
+    public void Dispose()
+    {
+        foreach (var node in Pair.Where(node => File.Exists($"{node.State}/etcd.pid")))
+            ManagersCluster.KillManager(node);
+        Array.ForEach(Pair, node => Commands.Run("umount", "--lazy", node.State));
+        _bed.Dispose();
+    }
+
+    private static void Fill(ClusterNode node) =>
+        Assert.NotEqual(0, Commands.Run("dd", "if=/dev/zero", "bs=1M", $"of={node.State}/filler").Code);
+
+    private void Start()
+    {
+        foreach (var node in Pair)
+        {
+            Directory.CreateDirectory(node.State);
+            Commands.Run("mount", "-t", "tmpfs", "-o", "size=200m,mode=700", "state", node.State).Succeeded();
+        }
+        foreach (var node in _bed.Cluster.Nodes)
+            node.Start();
+        Cluster.Script("form", _bed.Cluster.Directory);
+        Array.ForEach(Pair, node => _bed.Manager.Cli("node", "promote", node.Name));
+        ManagersCluster.UntilVoters(_bed.Manager, 3);
+        _bed.Create("fenced");
+        _bed.AwaitOwner(_bed.First);
+        Wait.Until("both have reserved space for the database", () => Pair.All(node =>
+            Commands.Run("du", "--threshold=16M", Directory.GetFiles(node.State, "db", SearchOption.AllDirectories)[0]).Text.Length > 0));
+    }
+
+    private void Move(ClusterNode to)
+    {
+        var from = Pair.Single(node => node != to);
+        _bed.Manager.Cli("vip", "update", "--priority", $"{to.Name}=150", "--priority", $"{from.Name}=100", "front");
+        _bed.AwaitOwner(to);
+    }
+}
