@@ -73,6 +73,13 @@ public sealed class KeepalivedDifferentialTests(ITestOutputHelper output)
     public void Pidof() => Compare(Script("/bin/sh -c 'pidof ${SERVER}'"));
 
     [Fact]
+    public void A_tracked_process() => Compare(TrackedProcess("process ${SERVER}"));
+
+    [Fact]
+    public void A_tracked_command_line_with_a_weight() =>
+        Compare(TrackedProcess("process ${DIR}/${SERVER} 36\nparam_match initial\nweight -60"));
+
+    [Fact]
     public void A_missing_script() => Compare(Script("${DIR}/missing") with { Owners = IgnoresCheck });
 
     [Fact]
@@ -124,6 +131,9 @@ public sealed class KeepalivedDifferentialTests(ITestOutputHelper output)
         Compare(new(IgnoresCheck, Definition(Check, "weight -60") + SyncGroup, Tracked));
 
     private static KeepalivedScenario With(string lines) => new(FailsOver, Definition(Check), $"{Tracked}\n{lines}");
+
+    private static KeepalivedScenario TrackedProcess(string lines) =>
+        new(FailsOver, $"vrrp_track_process server {{\n{lines}\n}}", "track_process {\nserver\n}");
 
     private void Compare(KeepalivedScenario scenario)
     {

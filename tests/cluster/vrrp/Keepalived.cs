@@ -31,8 +31,11 @@ public sealed class Keepalived : IDisposable
         string[] command = ["stdbuf", "-oL", "/usr/sbin/keepalived", "--dont-fork", "--log-console", "--log-detail", "--dont-respawn",
             part, "--use-file", $"{files}/keepalived.conf", "--pid", $"{files}/ka.pid", "--vrrp_pid", $"{files}/vrrp.pid",
             "--checkers_pid", $"{files}/checkers.pid"];
+        // The kernel sends process events only to the first network namespace, so keepalived has to start there.
+        command = instances.Contains("vrrp_track_process", StringComparison.Ordinal) ? [.. command, "--namespace", Path.GetFileName(netns)]
+            : ["nsenter", $"--net={netns}", "--", .. root is null ? command : OtherRoot.Enter(root, _files, command)];
         _process = Process.Start(
-            new ProcessStartInfo("nsenter", [$"--net={netns}", "--", .. root is null ? command : OtherRoot.Enter(root, _files, command)])
+            new ProcessStartInfo(command[0], command[1..])
             {
                 RedirectStandardOutput = true,
                 RedirectStandardError = true,
