@@ -25,8 +25,9 @@ public sealed class VirtualRouting
     /// <returns>What cannot be there, and what to do about it.</returns>
     public IReadOnlyList<string> Set(IReadOnlyList<VirtualRoute> routes, IReadOnlyList<VirtualRule> rules)
     {
-        var (wantedRoutes, wantedRules) = (routes.Select(Of).OfType<Route>().ToHashSet(), rules.Select(Of).ToHashSet());
-        List<string> problems = [.. routes.Where(route => Of(route) is null)
+        var resolved = Resolve(routes);
+        var (wantedRoutes, wantedRules) = (resolved.OfType<Route>().ToHashSet(), rules.Select(Of).ToHashSet());
+        List<string> problems = [.. routes.Where((_, index) => resolved[index] is null)
             .Select(route => $"route {route}: there is no interface {route.Interface}; specify an interface that exists on every node")];
         foreach (var gone in _ownRoutes.Except(wantedRoutes).ToList())
         {
@@ -45,7 +46,7 @@ public sealed class VirtualRouting
     /// <summary>Takes over what the previous router of this process added.</summary>
     internal void Adopt(IReadOnlyList<VirtualRoute> routes, IReadOnlyList<VirtualRule> rules)
     {
-        _ownRoutes.UnionWith(routes.Select(Of).OfType<Route>());
+        _ownRoutes.UnionWith(Resolve(routes).OfType<Route>());
         _ownRules.UnionWith(rules.Select(Of));
     }
 
@@ -53,7 +54,7 @@ public sealed class VirtualRouting
     public void RemoveStale(IReadOnlyList<VirtualRoute> routes, IReadOnlyList<VirtualRule> rules)
     {
         // One of the node's own has another mark.
-        foreach (var route in routes.Select(Of).OfType<Route>())
+        foreach (var route in Resolve(routes).OfType<Route>())
             DeleteIfThere(_routes.Delete, route);
         foreach (var rule in rules.Select(Of))
             DeleteIfThere(_rules.Delete, rule);
@@ -122,14 +123,21 @@ public sealed class VirtualRouting
         }
     }
 
+    /// <returns>Null for a route whose interface is missing.</returns>
+    private List<Route?> Resolve(IReadOnlyList<VirtualRoute> routes)
+    {
+        var addresses = routes.Any(route => route is { Interface: null, Gateway: not null }) ? _addresses.Dump() : [];
+        return [.. routes.Select(route => Of(route, LinkOf(route, addresses)))];
+    }
+
     // 0: the kernel finds the interface of a gateway that is in none of this one's subnets.
-    private int? LinkOf(VirtualRoute route) => route.Interface is { } name ? _links.Get(name)?.Index
-        : route.Gateway is not { IsIPv6LinkLocal: false } gateway || _addresses.Dump().Exists(address =>
+    private int? LinkOf(VirtualRoute route, List<LinkAddress> addresses) => route.Interface is { } name ? _links.Get(name)?.Index
+        : route.Gateway is not { IsIPv6LinkLocal: false } gateway || addresses.Exists(address =>
             address.Interface == _link && new IPNetwork(address.Address, address.PrefixLength).Contains(gateway)) ? _link
         : 0;
 
-    private Route? Of(VirtualRoute route) =>
-        LinkOf(route) is not { } link ? null : new()
+    private static Route? Of(VirtualRoute route, int? linkIndex) =>
+        linkIndex is not { } link ? null : new()
         {
             Destination = route.Destination,
             Gateway = route.Gateway,
