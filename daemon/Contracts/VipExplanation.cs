@@ -80,5 +80,8 @@ public sealed record VipExplanation
 
     /// <summary>Why it does not work as it should at present; null: it does.</summary>
     public string? Failure { get; init; }
+
+    /// <summary>No node holds the floating VIP, and this is not a failover in progress.</summary>
+    public bool Unheld { get; init; }
     public long Revision { get; init; }
 }

@@ -50,8 +50,9 @@ internal static class VipExplainer
     /// <summary>Adds what concerns other nodes, which <c>status</c> does not need.</summary>
     private static VipExplanation WithClusterView(VipExplanation explanation, NodeAgent agent, Snapshot snapshot, FloatingVip vip)
     {
+        var hasMajority = !agent.Follower.Stale && agent.Follower.SinceContact < ManagerSilence;
         var ownership = VipOwnershipView.Of(snapshot, vip, agent.Membership.NodeId, OwnVipReports.Of(agent.FloatingVips, vip),
-            explanation.Holder, !agent.Follower.Stale && agent.Follower.SinceContact < ManagerSilence);
+            explanation.Holder, hasMajority);
         var risks = VipRisks.Of(snapshot, vip);
         List<string> remarks =
         [
@@ -62,6 +63,8 @@ internal static class VipExplainer
         {
             Ownership = ownership,
             Holder = explanation.Holder ?? (ownership.Holders is [var first, ..] ? first : null),
+            // In plain VRRP, a router outside the cluster may be the master. Only a member would hear it.
+            Unheld = explanation.Unheld || (vip.Mode == FloatingVipMode.Fenced && hasMajority && VipRisks.HasNoCandidate(snapshot, vip)),
             Risks = risks,
             Remarks = [.. remarks, .. explanation.Remarks],
             Alarms = [.. remarks, .. explanation.Alarms],
@@ -119,20 +122,27 @@ internal static class VipExplainer
             Peers = [.. Peers(snapshot, vip, instance, now)],
             Alarms = [.. explanation.Alarms, .. instance.Alarms],
         };
-        explanation = instance.Fenced is { } fenced ? OfFence(explanation, fenced, now) : OfRouter(explanation, instance.Routers()[0], now);
+        explanation = instance.Fenced is { } fenced ? OfFence(explanation, fenced, now) : OfRouter(explanation, instance, now);
+        var electionSeconds = instance.Fenced is null ? 4 * vip.AdvertMs / 1000.0 : 0;
+        // A node whose link is down cannot hear the master, but may get its report.
         var isHeld = snapshot.Nodes.Values.Any(other => other.Id != node?.Id && VipMemberReport.Of(other, vip) is { Master: true });
-        return explanation with { Failure = FailureOf(explanation, instance, vip, isHeld && !agent.Follower.Stale) };
+        explanation = explanation with
+        {
+            Unheld = explanation.Holder is null && explanation.SecondsInState > Math.Max(NobodyAfterSeconds, electionSeconds)
+                && (!isHeld || agent.Follower.Stale),
+        };
+        return explanation with { Failure = FailureOf(explanation, instance, vip) };
     }
 
-    /// <param name="isHeld">A node reports that it is the master, which a node whose link is down cannot hear.</param>
-    private static string? FailureOf(VipExplanation explanation, FloatingVipInstance instance, FloatingVip vip, bool isHeld) =>
+    private static string? FailureOf(VipExplanation explanation, FloatingVipInstance instance, FloatingVip vip) =>
         instance.CurrentRivals is [var rival, ..]
             ? $"{rival} also advertises this floating VIP, so two hosts may answer for it: find that host, and stop it or change its VRID"
         : instance.TakeoverFailure(vip.Id) is { } reason ? new VipTakeoverFailure(explanation.Node, reason).ToString()
-        : explanation.Holder is null && !isHeld && explanation.SecondsInState > NobodyAfterSeconds
+        : explanation.Unheld
             ? "no node holds this floating VIP; this node does not take it because: " +
                 (explanation.Priority == 0 ? explanation.PriorityReason
-                    : explanation.Reason == JustStarted ? "the node has not yet received a lease from the managers"
+                    : explanation is { Reason: JustStarted, Mode: FloatingVipMode.Fenced }
+                        ? "the node has not yet received a lease from the managers"
                     : explanation.Reason)
         : null;
 
@@ -153,8 +163,9 @@ internal static class VipExplainer
         };
     }
 
-    private static VipExplanation OfRouter(VipExplanation explanation, VrrpRouter router, TimeSpan now)
+    private static VipExplanation OfRouter(VipExplanation explanation, FloatingVipInstance instance, TimeSpan now)
     {
+        var router = instance.Routers()[0];
         // A router with a fault follows nobody, but still hears the master.
         var master = router.State != VrrpState.Initialize ? router.ActiveRouter?.Source : router.Heard.Values
             .Where(heard => heard.Advertisement is { Refusal: VrrpPacketError.None, Priority: > 0 }
@@ -162,8 +173,8 @@ internal static class VipExplainer
             .MaxBy(heard => heard.At)?.Advertisement.Source;
         return explanation with
         {
-            Reason = router.LastTransitionReason,
-            SecondsInState = router.LastTransitionAt == TimeSpan.Zero ? null : (now - router.LastTransitionAt).TotalSeconds,
+            Reason = router.LastTransitionReason.Length > 0 ? router.LastTransitionReason : JustStarted,
+            SecondsInState = (now - (router.LastTransitionAt == TimeSpan.Zero ? instance.StartedAt : router.LastTransitionAt)).TotalSeconds,
             Holder = router.State == VrrpState.Active
                 ? explanation.Node
                 : explanation.Peers.FirstOrDefault(peer => peer.Address.Equals(master))?.Node ?? master?.ToString(),

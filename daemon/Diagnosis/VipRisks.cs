@@ -13,6 +13,11 @@ internal static class VipRisks
         return [.. OfMembers(snapshot, vip, members), .. OfManagers(snapshot, vip, members), .. OfBackends(snapshot, vip)];
     }
 
+    /// <summary>Whether every member has said that it cannot hold a fenced floating VIP, or cannot renew a lease.</summary>
+    public static bool HasNoCandidate(Snapshot snapshot, FloatingVip vip) => FloatingVipRules.Members(snapshot, vip).All(
+        node => VipMemberReport.Of(node, vip) is { Ineligible: true }
+            || (node.State != NodeState.Ready && vip.StoreLoss == StoreLoss.Release));
+
     private static IEnumerable<VipRisk> OfMembers(Snapshot snapshot, FloatingVip vip, List<Node> members)
     {
         // The floating VIPs of a sync group move together, so a node needs the networks of all of them.

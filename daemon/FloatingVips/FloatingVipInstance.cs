@@ -110,6 +110,9 @@ internal sealed class FloatingVipInstance : IDisposable
     /// <summary>What it will run, perhaps in a moment only.</summary>
     public FloatingVipPlan Newest => _coming?.Plan ?? Plan;
 
+    /// <summary>By <see cref="BootClock"/>.</summary>
+    public TimeSpan StartedAt { get; } = BootClock.Now;
+
     public FencedVip? Fenced => _fenced;
 
     /// <summary>Its gate has tables in the host's ruleset.</summary>

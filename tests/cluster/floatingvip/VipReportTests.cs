@@ -61,6 +61,23 @@ public sealed class VipReportTests
         Assert.Equal(0, Doctor(manager).Code);
     }
 
+    [Theory]
+    [InlineData("fenced", 0)]
+    [InlineData("fenced", 1)]
+    [InlineData("vrrp", 1)]
+    public void Doctor_reports_a_floating_VIP_that_no_node_holds(string mode, int asked)
+    {
+        using var bed = new VipBed();
+        var (node, level) = (bed.Cluster.Nodes[asked], bed.Script("level", "1"));
+        bed.Create(mode, "--track", $"file:{level}");
+
+        Wait.Until("doctor reports it", () => Doctor(node).Output.Contains("error: vip.unheld front", StringComparison.Ordinal),
+            seen: () => node.TryCli("vip", "explain").ToString());
+
+        File.WriteAllText(level, "0");
+        Wait.Until("doctor reports no error", () => Doctor(node).Code == 0, seen: () => Doctor(node).Output);
+    }
+
     private static CommandResult Doctor(ClusterNode node) => node.TryCli("doctor", "--state", node.State, "--only", "vips");
 
     private static void UntilListed(ClusterNode node, string text) => Wait.Until($"{node.Name} lists '{text}'",

@@ -30,11 +30,14 @@ internal static class VipChecks
             .. Strangers(vips, input.Node.Snapshot, input.Host, heard), .. Reported(input.Vips)];
     }
 
-    /// <summary>What any node can tell: failing takeover programs, split brain in plain VRRP, and single points of failure.</summary>
+    /// <summary>What any node can tell: no holder, failing takeover programs, split brain, and single points of failure.</summary>
     public static IEnumerable<Diagnosed> Reported(IEnumerable<VipExplanation> vips)
     {
         foreach (var vip in vips)
         {
+            if (vip.Unheld)
+                yield return Diagnosed.Error("vip.unheld", vip.Name, "no node holds the floating VIP, so its addresses do not answer",
+                    vip.Failure, $"run 'overlaynet vip explain {vip.Name}' on each of its nodes, and fix the cause on one of them");
             foreach (var failure in vip.Ownership?.TakeoverFailures ?? [])
                 yield return Diagnosed.Error("vip.takeover", vip.Name,
                     $"the takeover program is failing on {failure.Node}, so traffic for the floating VIP may not reach that node",
