@@ -134,6 +134,10 @@ public sealed record FloatingVip
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool NoLinkLocal { get; init; }
 
+    /// <summary>The holder's own sockets do not answer on the addresses: Accept_Mode is false (RFC 9568 section 6.1).</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool NoAccept { get; init; }
+
     /// <summary>Plain VRRP: for so long after its start a node takes over from nobody, in milliseconds.</summary>
     public int StartupDelayMs { get; init; }
 
@@ -261,6 +265,7 @@ public abstract record VipSpec
     public string? AuthPass { get; set; }
     public bool? MessageChecksum { get; set; }
     public bool? NoLinkLocal { get; set; }
+    public bool? NoAccept { get; set; }
     public int? StartupDelayMs { get; set; }
     public int? AnnounceMs { get; set; }
     public Dictionary<string, string>? Labels { get; set; }

@@ -42,6 +42,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     private readonly PromisePeers? _peers;
     private readonly FenceWatchdog? _watchdog;
     private readonly StaleTables _staleTables;
+    private readonly AcceptFilter _filter;
     private readonly VipFootprint _footprint;
     private readonly VipServices _services;
     private readonly GateDispatcher _dispatcher;
@@ -70,6 +71,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
         _journal = new VipJournal(stateDirectory);
         _dispatcher = new GateDispatcher(ObjectNames.ShortId(nodeId));
         _staleTables = new StaleTables(ObjectNames.ShortId(nodeId));
+        _filter = new AcceptFilter(ObjectNames.ShortId(nodeId));
         _store = new RegistryLeaseStore(client, nodeId, loggers.CreateLogger<RegistryLeaseStore>());
         _notifier = new VipNotifier(loggers.CreateLogger<VipNotifier>());
         if (watchdog is not null)
@@ -141,6 +143,8 @@ internal sealed partial class FloatingVipRunner : IDisposable
         Parallel.ForEach(_instances.Values, instance => instance.End(keepLeases));
         foreach (var states in _states.Values)
             states.StopIfRefused();
+        if (!keepLeases)
+            Supervisor.Guard(Name, "", () => _filter.Apply([]));
         _dispatcher.Dispose();
         _staleTables.Dispose();
         _watchdog?.Dispose();
@@ -217,21 +221,26 @@ internal sealed partial class FloatingVipRunner : IDisposable
         {
             _repairedAt = _time.GetTimestamp();
             Supervisor.Guard(Name, "", RemoveStaleTables);
+            _filter.Invalidate();
             SaveJournal();
         }
         if (Idle(snapshot))
         {
             if (_follower.Synced)
                 ReportSources([], [], snapshot);
+            _filter.Apply([]);
             return;
         }
         FollowMembership();
         var host = HostView.Read(socket);
         if (repair)
             RepairGates(host, snapshot);
-        if (!ReferenceEquals(snapshot, _planned))
-        {
+        var isNew = !ReferenceEquals(snapshot, _planned);
+        if (isNew)
             _plans = _journal.RemovedNode == _nodeId ? [] : FloatingVipPlanner.Plan(snapshot, _nodeId);
+        Supervisor.Guard(Name, "", () => ApplyFilter(host));
+        if (isNew)
+        {
             SeeEpochs(snapshot);
             End(_plans, socket);
             _planned = snapshot;
@@ -240,6 +249,8 @@ internal sealed partial class FloatingVipRunner : IDisposable
             Supervisor.Guard(Name, plan.Set, () => Keep(plan, snapshot, host, socket));
         ReportSources(_plans, [.. _plans.SelectMany(plan => SourcesOf(plan, host))], snapshot);
     }
+
+    private void ApplyFilter(HostView host) => _filter.Apply(_footprint.Filtered(_plans, _filter.Addresses, host));
 
     private void SaveJournal()
     {
@@ -377,12 +388,15 @@ internal sealed partial class FloatingVipRunner : IDisposable
         try
         {
             if ((!plan.Fenced || plan.Macvlans.Count > 0) && VipFootprint.ForeignMacvlan(plan, host) is { } link)
-                throw new ArgumentException($"vrid: interface {link} has this virtual router's MAC address; choose another VRID. " +
-                    "If it belongs to keepalived, this node takes part once keepalived has stopped");
+                throw new AddressConflictException($"vrid: interface {link} has this virtual router's MAC address; " +
+                    "choose another VRID. If it belongs to keepalived, this node takes part once keepalived has stopped");
             _footprint.Record(plan, socket);
             _footprint.MakeMacvlans(plan, socket);
             if (plan.Macvlans.Count > 0)
                 host = HostView.Read(socket);
+            // A node that cannot filter must not hold the address.
+            if (plan.Filtered.Count > 0)
+                ApplyFilter(host);
             if (plan.First.StoreLoss == StoreLoss.HoldAll)
                 _peers?.Listen(set => Instance(set)?.Fenced);
             if (!plan.Fenced)
@@ -407,7 +421,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
                     _events("vip", "refused", vip.Name, e.Reason(), snapshot.Revision);
             }
             // With a conflict, keepalived may still run here, and the same scripts with it.
-            if (e is ArgumentException)
+            if (e is AddressConflictException)
                 _states.TryRemove(plan.Set, out _);
             else
                 _services.States(plan.Set).Refused(plan.Vips, plan.Priority);

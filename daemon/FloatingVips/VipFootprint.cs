@@ -19,13 +19,29 @@ internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysct
     public static bool KernelKeepsMarks { get; } = Environment.OSVersion.Version >= new Version(5, 18);
 
     /// <summary>Records what a plan will add.</summary>
-    /// <exception cref="ArgumentException">One of its addresses is the node's own, or another program's.</exception>
+    /// <exception cref="AddressConflictException">One of its addresses is the node's own, or another program's.</exception>
     public void Record(FloatingVipPlan plan, NetlinkSocket socket)
     {
         RefuseOwnAddresses(plan, socket);
         lock (journal)
             journal.Write(Entry(plan, journal.Entries.FirstOrDefault(entry => entry.Set == plan.Set)));
     }
+
+    /// <summary>
+    /// What the <see cref="AcceptFilter"/> must cover: an address from before it is added until after it is removed, but never one that
+    /// the host has from somebody else.
+    /// </summary>
+    public List<FilteredAddress> Filtered(IReadOnlyList<FloatingVipPlan> plans, IReadOnlyList<FilteredAddress> current, HostView host) =>
+    [
+        .. plans.SelectMany(plan => plan.Filtered).Where(one => OnHost(one, host).All(IsOurs)),
+        .. current.Where(one => !plans.Any(plan => plan.Gate.Addresses.Contains(one.Address)) && OnHost(one, host).Any(IsOurs)),
+    ];
+
+    private static IEnumerable<LinkAddress> OnHost(FilteredAddress filtered, HostView host) => host.Addresses.Where(
+        address => address.Address.Equals(filtered.Address)
+            && (!address.Address.IsIPv6LinkLocal || address.Interface == host.Link(filtered.Interface)?.Index));
+
+    private bool IsOurs(LinkAddress address) => journal.Entries.Any(entry => entry.Owns(address));
 
     /// <summary>An address that the VIP no longer has may become the node's own.</summary>
     public void ForgetAddresses(FloatingVipPlan plan, HostView host)
@@ -48,9 +64,9 @@ internal sealed partial class VipFootprint(VipJournal journal, HostSysctls sysct
         var links = new RouteLinks(socket);
         var ours = plan.Gate.Interfaces.Select(name => links.Get(name)?.Index).ToHashSet();
         var there = new RouteAddresses(socket).Dump().Where(address => !address.Address.IsIPv6LinkLocal || ours.Contains(address.Interface))
-            .Where(address => plan.Gate.Addresses.Contains(address.Address) && !journal.Entries.Any(entry => entry.Owns(address)));
+            .Where(address => plan.Gate.Addresses.Contains(address.Address) && !IsOurs(address));
         if (there.FirstOrDefault()?.Address is { } own)
-            throw new ArgumentException($"addresses: {own} is this node's own address; choose an unused address on the subnet" +
+            throw new AddressConflictException($"addresses: {own} is this node's own address; choose an unused address on the subnet" +
                 (plan.Fenced ? "" : ". If keepalived holds it, this node takes part once keepalived has released it"));
     }
 

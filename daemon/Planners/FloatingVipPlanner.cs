@@ -39,6 +39,9 @@ public sealed record FloatingVipPlan
     public required IReadOnlyList<MacvlanPlan> Macvlans { get; init; }
     public required FenceGateConfig Gate { get; init; }
 
+    /// <summary>The addresses of those with <see cref="FloatingVip.NoAccept"/>.</summary>
+    public IReadOnlyList<FilteredAddress> Filtered { get; init; } = [];
+
     /// <summary>Why this node must not hold it whatever is tracked; null: nothing.</summary>
     public string? Unfit { get; init; }
 
@@ -134,6 +137,12 @@ public static class FloatingVipPlanner
                 Macvlans = [.. macvlans.Select(macvlan => macvlan.Name)],
                 Advertisements = [.. members.Select(member => GuardedAdvertisement.Of(member.Config))],
             },
+            Filtered =
+            [
+                .. stored.Where(vip => vip.NoAccept).SelectMany(vip => MembersOf(vip, node, others, priority, announcesYield))
+                    .SelectMany(member => member.Config.Owned,
+                        (member, owned) => new FilteredAddress(owned.Address, member.AddressInterface ?? member.Interface)),
+            ],
             Unfit = Unfit(snapshot, node, vips),
             Converting = converting,
             IsOutranked = others.Exists(other => other is { State: NodeState.Ready, Availability: not NodeAvailability.Drain }

@@ -2,6 +2,7 @@ using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
 using OverlayNet.Vip.Fence;
 using OverlayNet.Vip.Ingress;
+using OverlayNet.Vip.Vrrp;
 
 namespace OverlayNet.Vip.Cleanup;
 
@@ -19,7 +20,8 @@ public sealed class StaleTables(string? node) : IDisposable
 
     /// <summary>
     /// In the calling thread's network namespace, removes the tables of nodes that do not run there, and this node's unused fences.
-    /// <see cref="PublishedPorts"/> looks after its own tables. From the first call on, other daemons leave this node's tables alone.
+    /// <see cref="PublishedPorts"/> and <see cref="AcceptFilter"/> remove their own. From the first call on, other daemons leave this
+    /// node's tables alone.
     /// </summary>
     /// <param name="gatesInUse">Names of this node's gates whose tables stay.</param>
     /// <returns>The tables removed.</returns>
@@ -39,8 +41,9 @@ public sealed class StaleTables(string? node) : IDisposable
     private bool IsStale(NfTable table, IReadOnlyCollection<string> gatesInUse)
     {
         // The balancer's tables have the prefix of the fence's, in the families ip and ip6.
-        var fence = table.Family is NfFamily.Arp or NfFamily.Inet or NfFamily.Netdev;
-        var prefix = fence ? NftGate.TablePrefix : IngressTables.TablePrefix;
+        var isFilter = table.Name.StartsWith(AcceptFilter.TablePrefix, StringComparison.Ordinal);
+        var fence = !isFilter && table.Family is NfFamily.Arp or NfFamily.Inet or NfFamily.Netdev;
+        var prefix = isFilter ? AcceptFilter.TablePrefix : fence ? NftGate.TablePrefix : IngressTables.TablePrefix;
         if (!table.Name.StartsWith(prefix, StringComparison.Ordinal))
             return false;
         var name = table.Name[prefix.Length..];

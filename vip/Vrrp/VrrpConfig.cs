@@ -163,13 +163,13 @@ public sealed record VrrpConfig
     /// <summary>
     /// Refuses a virtual address that a node has as its own, unless the node is the owner (priority 255).
     /// </summary>
-    /// <exception cref="ArgumentException">Names the address and the remedy.</exception>
+    /// <exception cref="AddressConflictException">Names the address and the remedy.</exception>
     public void ValidateAgainst(IEnumerable<IPAddress> nodeAddresses)
     {
         var own = nodeAddresses.ToHashSet();
         foreach (var virtualAddress in Owned)
             if (!IsOwner && own.Contains(virtualAddress.Address))
-                throw new ArgumentException($"addresses: {virtualAddress.Address} is this node's own address; choose a free address, or " +
-                    $"priority 255 on the node that owns it");
+                throw new AddressConflictException($"addresses: {virtualAddress.Address} is this node's own address; " +
+                    "choose a free address, or priority 255 on the node that owns it");
     }
 }

@@ -136,6 +136,9 @@ public static class VipOptions
         new SpecOption("--no-link-local", nameof(VipSpec.NoLinkLocal), Switch,
             "Advertise only the given IPv6 addresses, as keepalived does, without the link-local address that RFC 9568 puts first.")
             .Stored((FloatingVip vip) => vip.NoLinkLocal, (vip, value) => vip with { NoLinkLocal = value }),
+        new SpecOption("--no-accept", nameof(VipSpec.NoAccept), Switch,
+            "Drop packets to the holder's own programs at the addresses, pings too. Routing, --port and published ports still work.")
+            .Stored((FloatingVip vip) => vip.NoAccept, (vip, value) => vip with { NoAccept = value }),
         new SpecOption("--startup-delay", nameof(VipSpec.StartupDelayMs), Milliseconds,
             "Time after startup during which a node does not take over the floating VIP. Only for --mode vrrp.")
         { Range = (0, 3_600_000) }.Stored((FloatingVip vip) => vip.StartupDelayMs, (vip, value) => vip with { StartupDelayMs = value }),

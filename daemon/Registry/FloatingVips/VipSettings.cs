@@ -67,7 +67,7 @@ internal static class VipSettings
             ServiceId = spec.Service is "" ? null : before.ServiceId,
             Ports = spec.Ports?.ConvertAll(text => Port(text, serviceIdOf)) ?? (spec.Service is "" ? [] : before.Ports),
         };
-        if (vip.NoLinkLocal && addresses.TrueForAll(address => address.Address.AddressFamily != AddressFamily.InterNetworkV6))
+        if (vip.NoLinkLocal && !vip.HasFamily(AddressFamily.InterNetworkV6))
             throw Refuse.Invalid("invalid-field", "noLinkLocal", "true", "the floating VIP has no IPv6 address",
                 "turn the setting off with --no-link-local=false, or add an IPv6 address");
         CheckPlain(vip);

@@ -67,6 +67,10 @@ internal sealed record NewVipSetting(string Name, string Option, string Field, F
         {
             Feature = NewCapabilities.VipMigrationFeature,
         },
+        new("Floating VIPs on which the host does not answer", "--no-accept", "noAccept", vip => vip.NoAccept, _ => "true")
+        {
+            Feature = NewCapabilities.VipMigrationFeature,
+        },
         new("Takeover programs", "--on-takeover", "onTakeover", vip => vip.OnTakeover is not null, vip => vip.OnTakeover!)
         {
             Feature = NewCapabilities.VipMigrationFeature,

@@ -38,7 +38,7 @@ public sealed class VrrpConfigTests
     public void A_virtual_address_on_the_node_itself_is_refused_except_for_the_owner()
     {
         IPAddress[] own = [IPAddress.Parse("192.0.2.10")];
-        Assert.Throws<ArgumentException>(() => Good.ValidateAgainst(own));
+        Assert.Throws<AddressConflictException>(() => Good.ValidateAgainst(own));
         (Good with { Priority = 255 }).ValidateAgainst(own);
         Good.ValidateAgainst([IPAddress.Parse("192.0.2.1")]);
     }
