@@ -1,3 +1,4 @@
+using OverlayNet.ClusterTests.FloatingVip;
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.ClusterTests.Managers;
 using OverlayNet.ClusterTests.Tunnel;
@@ -122,6 +123,43 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
         node.Start();
         Wait.Until("the registry answers", () => node.TryCli("token", "ls").Code == 0);
         Assert.Equal(before, Objects());
+    }
+
+    [Fact]
+    [Trait("Category", "Soak")]
+    public void A_witness_and_a_conversion_are_refused_until_the_last_a08996e_is_upgraded()
+    {
+        var earlier = Programs(Releases.OfA08996e);
+        using var bed = new VipBed();
+        var witness = bed.Cluster.AddNode();
+        witness.Start();
+        string[] join = ["join", "--witness", "--token", bed.Manager.Cli("token", "show", "--quiet", "manager").Text, bed.Manager.Address];
+        bed.Create("vrrp", "--unicast", "--macvlan");
+
+        Run(bed.Manager, earlier);
+        Assert.NotEqual(0, witness.TryCli(join).Code);
+        Assert.Equal(3, bed.Manager.CliJson("node", "ls").AsArray().Count);
+        Run(bed.Manager, null);
+        Run(bed.First, earlier);
+        Assert.All([witness.TryCli(join), Update("--mode=fenced"), Update("--no-accept")],
+            result => Assert.Contains("node 'node2' runs an earlier release", result.Error, StringComparison.Ordinal));
+
+        Run(bed.First, null);
+        witness.Cli(join);
+        ManagersCluster.UntilVoters(bed.Manager, 2);
+        Update("--mode=fenced").Succeeded();
+        VipBed.AwaitState(bed.First, "holder");
+
+        CommandResult Update(string option) => bed.Manager.TryCli("vip", "update", option, "front");
+        void Run(ClusterNode node, string? programs)
+        {
+            node.Stop();
+            node.Programs = programs;
+            node.Start();
+            Wait.Until($"{node.Name} has reported its release", () => bed.Manager.TryCli("node", "inspect", node.Name) is { Code: 0 } shown
+                && shown.Output.Contains("vip-migration", StringComparison.Ordinal) == programs is null);
+            bed.AwaitOwner(bed.First);
+        }
     }
 
     /// <summary>Built once for each commit.</summary>
