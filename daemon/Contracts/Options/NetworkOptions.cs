@@ -7,7 +7,8 @@ public static class NetworkOptions
 {
     public static OptionSet<Network> Set { get; } = new(new Network { Id = "", Name = "", GatewayMac = "" },
     [
-        new SpecOption("--subnet", nameof(NetworkCreateRequest.Subnet), Prefixes, "Subnet of the network, at most one IPv4 and one IPv6.")
+        new SpecOption("--subnet", nameof(NetworkCreateRequest.Subnet), OptionType.Prefixes,
+            "Subnet of the network, at most one IPv4 and one IPv6.")
         {
             Use = OptionUse.CreateOnly,
             Key = "subnet",

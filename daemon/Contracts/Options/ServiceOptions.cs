@@ -5,6 +5,9 @@ namespace OverlayNet.Contracts;
 /// <summary>The options of a service. docs/internals/architecture.md shows how to add one.</summary>
 public static class ServiceOptions
 {
+    /// <summary>Of --allow-from.</summary>
+    public const int MaxAllowedSubnets = 1024;
+
     /// <summary>Of --lost-after and --stop-on-client-after. With less, a missed heartbeat or an election would trigger them.</summary>
     public static DurationRange DisconnectTime { get; } = new("10s", "366d") { WholeSeconds = true, AllowsZero = true };
 

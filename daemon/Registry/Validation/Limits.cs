@@ -9,7 +9,7 @@ internal static class Limits
     public const int Ports = 4096, Aliases = 1024, Labels = 1024, Backends = 4096, CheckCharacters = 16384;
 
     /// <summary>Of a service, and of a network: each is a rule or a table that new connections pass.</summary>
-    public const int AllowedSubnets = 1024, PublishedRanges = 256;
+    public const int AllowedSubnets = Contracts.ServiceOptions.MaxAllowedSubnets, PublishedRanges = 256;
 
     /// <summary>Of any object, list and text in a person's request.</summary>
     public const int Fields = 256, ListEntries = 16384, TextBytes = 65536;

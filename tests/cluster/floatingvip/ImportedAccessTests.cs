@@ -43,16 +43,72 @@ public sealed class ImportedAccessTests
         Assert.Equal((true, false), (Answers(node.Address), Answers(Vip)));
         node.Cli("vip", "rm", "front");
         Wait.Until("the filter is removed", () => !Commands.AsRootIn(node.Netns, "nft", "list", "tables").Succeeded().Output
-            .Contains("no_accept", StringComparison.Ordinal));
+            .Contains("noaccept", StringComparison.Ordinal));
 
         bool Answers(string address) => Commands.In(cluster.Outside, "ping", "-c", "1", "-W", "2", address).Code == 0;
     }
+
+    // The judge is the kernel: a socket on the host is behind the same input chains as keepalived's virtual server.
+    [Theory]
+    [InlineData(Vip, "iptables-nft -A INPUT -p tcp -m multiport --dports 80,81 ! -s 192.0.2.64/27 -j REJECT", null)]
+    [InlineData(Vip, "iptables-nft -A INPUT -p tcp ! --syn -j ACCEPT; iptables-nft -A INPUT -f -j DROP; " +
+        "iptables-nft -A INPUT -p tcp -m iprange --src-range 192.0.2.64-192.0.2.70 -j DROP", null)]
+    [InlineData(Vip, "iptables-nft -N web; iptables-nft -A web -s 192.0.2.70 -j RETURN; iptables-nft -A web -j DROP; " +
+        "iptables-nft -A INPUT -p tcp --dport 80 -j web", "iptables-nft-save -c")]
+    [InlineData(Vip, $"nft '{NftRules}'", null)]
+    [InlineData(VipBed.Vip6, $"nft '{NftRules}'", "nft -j list ruleset")]
+    [InlineData(VipBed.Vip6, "ip6tables-nft -A INPUT -p tcp --dport 80 -s 2001:db8:2::70/124 -j DROP", "ip6tables-nft-save")]
+    public void A_virtual_server_admits_the_clients_that_the_input_chain_admitted(string vip, string rules, string? save)
+    {
+        using var cluster = Cluster.Start(1);
+        var (node, outside) = (cluster.Nodes[0], cluster.Outside);
+        var (subnet, length) = (vip[..^3], vip == Vip ? "24" : "64");
+        string[] clients = [.. "63 64 70 71 95 96".Split(' ').Select(host => subnet + host)];
+        foreach (var address in clients)
+            Shell(outside, $"ip addr add {address}/{length} dev eth0 nodad");
+        Shell(node.Netns, $"{rules}; ip addr add {vip}/{length} dev eth0 nodad");
+        List<string> admitted;
+        using (BackgroundProcess.In(node.Netns, "python3", "-uc", Servers, $"TCP,{vip},80").Says("running"))
+            admitted = [.. clients.Where(client => Ask(client) == vip)];
+        Assert.InRange(admitted.Count, 1, clients.Length - 1);
+        Shell(node.Netns, $"ip addr del {vip}/{length} dev eth0; {save} >{node.Directory}/rules");
+        using var real = BackgroundProcess.In(outside, "python3", "-uc", Servers, $"TCP,{clients[0]},8080").Says("running");
+
+        Apply(node, Instance("", $"{vip}/{length}") + $"virtual_server {vip} 80 {{\nreal_server {clients[0]} 8080 {{\n}}\n}}\n",
+            save is null ? [] : ["--firewall", $"{node.Name}={node.Directory}/rules"]);
+
+        Wait.Until("the service answers", () => Ask(admitted[0]) == clients[0], seen: () => node.Log);
+        Assert.Equal(admitted, clients.Where(client => Ask(client) == clients[0]));
+
+        string Ask(string client) => Commands.In(outside, "python3", "-c",
+            $"import socket; print(socket.create_connection(('{vip}', 80), 3, ('{client}', 0)).recv(99).decode())").Text;
+        static void Shell(string netns, string script) => Commands.AsRootIn(netns, "sh", "-ec", script).Succeeded();
+    }
+
+    private const string NftRules = """
+        table inet filter {
+            set office { type ipv4_addr; flags interval; elements = { 192.0.2.64/29, 192.0.2.96 }; }
+            chain input {
+                type filter hook input priority 0; policy drop;
+                ct state vmap { established : accept, invalid : drop }
+                iif lo accept
+                meta l4proto ipv6-icmp accept
+                icmp type echo-request limit rate 5/second accept
+                tcp flags & (fin | syn) == fin | syn drop
+                udp dport != 53 accept
+                ip saddr 192.0.2.70 log drop
+                tcp dport < 1024 ip saddr @office accept
+                ip6 saddr . tcp dport { 2001:db8:2::64 . 80, 2001:db8:2::95 . 81 } accept
+            }
+        }
+        """;
 
     private const string Servers = """
         import select, socket, sys
         sockets = []
         for protocol, address, port in (argument.split(',') for argument in sys.argv[1:]):
-            sockets.append(socket.socket(type=socket.SOCK_STREAM if protocol == 'TCP' else socket.SOCK_DGRAM))
+            family = socket.AF_INET6 if ':' in address else socket.AF_INET
+            sockets.append(socket.socket(family, socket.SOCK_STREAM if protocol == 'TCP' else socket.SOCK_DGRAM))
             sockets[-1].bind((address, int(port)))
             if protocol == 'TCP': sockets[-1].listen()
         print('running')
@@ -72,14 +128,14 @@ public sealed class ImportedAccessTests
         print(client.recv(99).decode())
         """;
 
-    private static string Instance(string more) =>
-        $"vrrp_instance front {{\ninterface eth0\nvirtual_router_id 51\nvirtual_ipaddress {{\n{Vip}/24\n}}\n{more}\n}}\n";
+    private static string Instance(string more, string address = $"{Vip}/24") =>
+        $"vrrp_instance front {{\ninterface eth0\nvirtual_router_id 51\nvirtual_ipaddress {{\n{address}\n}}\n{more}\n}}\n";
 
-    private static void Apply(ClusterNode node, string configuration)
+    private static void Apply(ClusterNode node, string configuration, params string[] options)
     {
         var (input, output) = ($"{node.Directory}/keepalived.conf", $"{node.Directory}/imported.yaml");
         File.WriteAllText(input, configuration);
-        File.WriteAllText(output, node.Cli("import", "keepalived", $"{node.Name}={input}").Output);
+        File.WriteAllText(output, node.Cli(["import", "keepalived", .. options, $"{node.Name}={input}"]).Output);
         node.Cli("apply", "-f", output);
     }
 }

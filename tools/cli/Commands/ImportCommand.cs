@@ -2,7 +2,6 @@ using System.CommandLine;
 using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Import;
 using OverlayNet.Tools.Import.Consul;
-using OverlayNet.Tools.Import.Keepalived;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
 
@@ -16,42 +15,11 @@ internal static class ImportCommand
         "Convert a keepalived, Compose, Swarm or Consul configuration into a file for 'overlaynet apply'. Unsupported settings are " +
             "reported.", "import compose > cluster.yaml")
     {
-        Keepalived(shell),
+        ImportKeepalivedCommand.Create(shell),
         ImportDockerCommands.Compose(shell),
         ImportDockerCommands.Swarm(shell),
         Consul(shell),
     };
-
-    private static CliCommand Keepalived(Shell shell)
-    {
-        var files = new Argument<string[]>("[NODE=]FILE")
-        {
-            Description = "A host's keepalived.conf, optionally prefixed with the host's node name (the local host name if omitted). " +
-                "Give the files of all hosts that share the addresses.",
-            Arity = ArgumentArity.OneOrMore,
-        };
-        var network = NetworkOption(shell);
-        var command = new CliCommand(
-            "keepalived", "Convert keepalived VRRP instances into floating VIPs, and virtual servers into services.",
-            "import keepalived /etc/keepalived/keepalived.conf > cluster.yaml",
-            "import keepalived node1=one.conf node2=two.conf > cluster.yaml")
-        {
-            network, files,
-        };
-        command.SetAction(parsed => Write(parsed, (into, problems) =>
-        {
-            var import = new KeepalivedImport(into);
-            foreach (var name in parsed.GetValue(files)!)
-            {
-                var equals = name.IndexOf('=', StringComparison.Ordinal);
-                var isNamed = equals > 0 && !File.Exists(name);
-                var file = isNamed ? name[(equals + 1)..] : name;
-                import.Read(isNamed ? name[..equals] : Environment.MachineName.Split('.')[0], file, InputFiles.ReadOne(file), problems);
-            }
-            import.Finish(parsed.GetValue(network));
-        }));
-        return command;
-    }
 
     private static CliCommand Consul(Shell shell)
     {
@@ -80,7 +48,7 @@ internal static class ImportCommand
         return command;
     }
 
-    private static Option<string?> NetworkOption(Shell shell) =>
+    public static Option<string?> NetworkOption(Shell shell) =>
         Objects.ReferenceOption("--network", "Network for the imported services. Default: a new network named lan.",
             NetworkCommands.ListPath, shell);
 

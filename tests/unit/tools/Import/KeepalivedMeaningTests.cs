@@ -104,8 +104,8 @@ public sealed class KeepalivedMeaningTests
     [InlineData("real_server 10.1.0.1 80 { TCP_CHECK { delay_before_retry 3 } }", "'delay_before_retry'")]
     [InlineData("real_server 10.1.0.1 80 { TCP_CHECK { } }; real_server 10.1.0.2 80 { }", "no health check")]
     public void Changes_for_real_servers_get_a_note(string lines, string expected) => Assert.Contains(expected,
-        Assert.Single(Read(("one", Configuration($"virtual_server 10.0.0.1 80 {{; {lines}; }}", ""))).Notes.Skip(2)).Message,
-        StringComparison.Ordinal);
+        Assert.Single(Read(("one", Configuration($"virtual_server 10.0.0.1 80 {{; {lines}; }}", ""))).Notes.Skip(1),
+            note => !note.Message.Contains("INPUT chain", StringComparison.Ordinal)).Message, StringComparison.Ordinal);
 
     [Theory]
     [InlineData("", "", "equal-priorities: true")]

@@ -15,8 +15,8 @@ public sealed class RulesetWalkTests
     [InlineData("""{"match":{"op":"==","left":{"payload":{"protocol":"udp","field":"dport"}},"right":4789}},{"counter":{"packets":0,"bytes":0}},{"drop":null}""", "udp dport 4789 counter drop")]
     [InlineData("""{"match":{"op":"==","left":{"payload":{"protocol":"udp","field":"dport"}},"right":{"set":[53,{"range":[4000,5000]}]}}},{"reject":null}""", "udp dport { 53, 4000-5000 } reject")]
     [InlineData("""{"match":{"op":"==","left":{"payload":{"protocol":"ip","field":"saddr"}},"right":{"prefix":{"addr":"192.0.2.0","len":24}}}},{"drop":null}""", "ip saddr 192.0.2.0/24 drop")]
-    [InlineData("""{"match":{"op":"!=","left":{"payload":{"protocol":"tcp","field":"dport"}},"right":22}},{"drop":null}""",
-        "tcp dport != 22 drop")]
+    [InlineData("""{"match":{"op":"!=","left":{"payload":{"protocol":"udp","field":"dport"}},"right":22}},{"drop":null}""",
+        "udp dport != 22 drop")]
     [InlineData("""{"match":{"op":"==","left":{"meta":{"key":"l4proto"}},"right":"udp"}},{"match":{"op":"==","left":{"meta":{"key":"iifname"}},"right":"eth*"}},{"drop":null}""", "meta l4proto udp meta iifname eth* drop")]
     [InlineData("""{"match":{"op":"in","left":{"ct":{"key":"state"}},"right":["new","untracked"]}},{"xt":{"type":"target","name":"REJECT"}}""", "ct state new,untracked target REJECT")]
     public void A_rule_that_surely_matches_is_named(string expressions, string text)
@@ -33,6 +33,7 @@ public sealed class RulesetWalkTests
     [InlineData("""{"match":{"op":"==","left":{"payload":{"protocol":"tcp","field":"dport"}},"right":4789}},{"drop":null}""")]
     [InlineData("""{"match":{"op":"==","left":{"payload":{"protocol":"ip6","field":"saddr"}},"right":"2001:db8::1"}},{"drop":null}""")]
     [InlineData("""{"match":{"op":"in","left":{"ct":{"key":"state"}},"right":"invalid"}},{"drop":null}""")]
+    [InlineData("""{"match":{"op":"!=","left":{"payload":{"protocol":"tcp","field":"dport"}},"right":22}},{"drop":null}""")]
     // What cannot be decided from the packet is never blamed.
     [InlineData("""{"match":{"op":"==","left":{"payload":{"protocol":"ip","field":"saddr"}},"right":"@banned"}},{"drop":null}""")]
     [InlineData("""{"limit":{"rate":10,"per":"second"}},{"drop":null}""")]

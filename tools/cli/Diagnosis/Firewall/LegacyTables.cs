@@ -9,6 +9,8 @@ namespace OverlayNet.Tools.Diagnosis.Firewall;
 /// </summary>
 internal static class LegacyTables
 {
+    private const int FragmentOffsetMask = 0x1fff;
+
     // Priorities of the tables' hooks (linux/netfilter_ipv4.h, enum nf_ip_hook_priorities). NAT tables drop nothing.
     private static readonly Dictionary<string, int> Priorities = new()
     {
@@ -19,7 +21,8 @@ internal static class LegacyTables
     };
 
     // Matches that say no more than the options that come with them.
-    private static readonly HashSet<string> Plain = ["udp", "tcp", "multiport", "comment", "conntrack", "state", "addrtype"];
+    private static readonly HashSet<string> Plain =
+        ["udp", "tcp", "multiport", "comment", "conntrack", "state", "addrtype", "iprange", "pkttype", "rt"];
 
     /// <summary>Of both families; empty where the kernel has no such tables.</summary>
     public static IEnumerable<(Ruleset.Chain Chain, IReadOnlyList<Ruleset.Rule> Rules)> Read(NetworkNamespace netns)
@@ -63,8 +66,8 @@ internal static class LegacyTables
                 });
             }
         }
-        return chains.Select(
-            chain => (chain, (IReadOnlyList<Ruleset.Rule>)[.. rules.Where(rule => rule.Table == chain.Table && rule.Chain == chain.Name)]));
+        var byChain = rules.ToLookup(rule => (rule.Table, rule.Chain));
+        return chains.Select(chain => (chain, (IReadOnlyList<Ruleset.Rule>)[.. byChain[(chain.Table, chain.Name)]]));
     }
 
     private static System.Text.Json.JsonElement Expressions(string family, IReadOnlyList<string> words)
@@ -88,7 +91,29 @@ internal static class LegacyTables
                     Take(Match(Payload(family, "daddr"), Prefix(Value()), negated));
                     break;
                 case "-p" or "--protocol":
-                    Take(Match(Meta("l4proto"), Value(), negated));
+                    if (Value().ToLowerInvariant() is not ("all" or "0") and var protocol)
+                        Take(Match(Meta("l4proto"), protocol, negated));
+                    break;
+                case "--src-range":
+                    Take(Match(Payload(family, "saddr"), Range(Value()), negated));
+                    break;
+                case "--dst-range":
+                    Take(Match(Payload(family, "daddr"), Range(Value()), negated));
+                    break;
+                case "--pkt-type":
+                    Take(Match(Meta("pkttype"), Value().Replace("unicast", "host", StringComparison.Ordinal), negated));
+                    break;
+                case "--tcp-flags":
+                    Take(Flags(Value(), Value(), negated));
+                    break;
+                case "--syn":
+                    Take(Flags("FIN,SYN,RST,ACK", "SYN", negated));
+                    break;
+                case "-f" or "--fragment":
+                    Take(Match(new JsonObject { ["&"] = new JsonArray(Payload("ip", "frag-off"), FragmentOffsetMask) }, 0, !negated));
+                    break;
+                case "--rt-type":
+                    Take(Match(new JsonObject { ["exthdr"] = new JsonObject { ["name"] = "rt", ["field"] = "type" } }, Value(), negated));
                     break;
                 case "-i" or "--in-interface":
                     Take(Match(Meta("iifname"), Interface(Value()), negated));
@@ -151,6 +176,14 @@ internal static class LegacyTables
     private static JsonObject Match(JsonObject left, JsonNode right, bool negated) =>
         new() { ["match"] = new JsonObject { ["op"] = negated ? "!=" : "==", ["left"] = left, ["right"] = right } };
 
+    private static JsonObject Flags(string mask, string set, bool negated) =>
+        Match(new JsonObject { ["&"] = new JsonArray(Payload("tcp", "flags"), Names(mask)) }, Names(set), negated);
+
+    private static JsonArray Names(string list) => new([.. list.ToLowerInvariant().Split(',').Select(name => (JsonNode)name)]);
+
+    private static JsonNode Range(string text) =>
+        text.Split('-') is [var first, var last] ? new JsonObject { ["range"] = new JsonArray(first, last) } : text;
+
     private static JsonObject Payload(string protocol, string field) =>
         new() { ["payload"] = new JsonObject { ["protocol"] = protocol, ["field"] = field } };
 
@@ -166,7 +199,8 @@ internal static class LegacyTables
 
     private static JsonObject Ports(string text) => Set(text.Split(',').Select(part => part.Split(':') is [var from, var to]
         ? new JsonObject { ["range"] = new JsonArray(Port(from, 0), Port(to, ushort.MaxValue)) }
-        : (JsonNode)Port(part, 0)));
+        : Port(part, 0)));
 
-    private static int Port(string text, int otherwise) => int.TryParse(text, out var port) ? port : otherwise;
+    private static JsonNode Port(string text, int omitted) =>
+        text.Length == 0 ? omitted : int.TryParse(text, out var port) ? port : (JsonNode)text;
 }

@@ -52,6 +52,10 @@ internal sealed class Ruleset
         return ruleset;
     }
 
+    /// <summary>Whether parsing or evaluating failed because the JSON does not have nft's structure.</summary>
+    public static bool IsMalformed(Exception e) =>
+        e is JsonException or KeyNotFoundException or InvalidOperationException or FormatException or IndexOutOfRangeException;
+
     /// <summary>Reads them with the programs nft and iptables-legacy-save.</summary>
     /// <returns>Null where there is no nft, or it cannot list them, and there are no older tables.</returns>
     public static Ruleset? Read(NetworkNamespace netns)

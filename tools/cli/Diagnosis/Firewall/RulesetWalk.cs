@@ -1,7 +1,5 @@
-using System.Globalization;
-using System.Net;
 using System.Text.Json;
-using OverlayNet.Tools.Output;
+using static OverlayNet.Tools.Diagnosis.Firewall.PacketMatcher;
 
 namespace OverlayNet.Tools.Diagnosis.Firewall;
 
@@ -19,7 +17,7 @@ internal static class RulesetWalk
     public static readonly string[] Incoming = ["ingress", "prerouting", "input"], Outgoing = ["output", "postrouting", "egress"],
         Forwarded = ["ingress", "prerouting", "forward"];
 
-    private const int DeepestJump = 16;
+    public const int MaxDepth = 16;
 
     private enum Outcome
     {
@@ -55,6 +53,8 @@ internal static class RulesetWalk
 
     private sealed class Walk(Ruleset ruleset, FilteredPacket packet)
     {
+        private readonly PacketMatcher _matcher = new(ruleset, packet);
+
         public Refusal? Refusal { get; private set; }
 
         /// <summary>Some rule may have accepted it.</summary>
@@ -74,7 +74,7 @@ internal static class RulesetWalk
                     switch (statement.Name)
                     {
                         case "match":
-                            matches = And(matches, Matches(rule, statement.Value));
+                            matches = And(matches, _matcher.Matches(rule, statement.Value));
                             break;
                         // Like a policy, a chain's last resort is blamed only if nothing before it may have let the packet pass.
                         case "drop" or "reject" when mayHavePassed && rule.IsCatchAll:
@@ -104,7 +104,7 @@ internal static class RulesetWalk
                         case "xt" when Target(statement.Value) is null:
                             matches = And(matches, null);
                             break;
-                        case "vmap" when matches != false && Verdict(rule, statement.Value) is { } verdict:
+                        case "vmap" when matches != false && _matcher.Verdict(rule, statement.Value) is { } verdict:
                             if (Follow(chain, rule, verdict, matches, depth) is { } outcome)
                                 return outcome;
                             break;
@@ -130,33 +130,10 @@ internal static class RulesetWalk
             return null;
         }
 
-        /// <summary>What a verdict map has for the packet: <c>continue</c> where it has nothing; null: it cannot be decided.</summary>
-        private JsonProperty? Verdict(Ruleset.Rule rule, JsonElement map)
-        {
-            var data = map.GetProperty("data");
-            var elements = data.ValueKind == JsonValueKind.String ? ruleset.Set(rule.Family, rule.Table, data.GetString()!.TrimStart('@'))
-                : data.ValueKind == JsonValueKind.Object && data.TryGetProperty("set", out var own) ? own : null;
-            if (elements is not { ValueKind: JsonValueKind.Array } pairs)
-                return null;
-            foreach (var pair in pairs.EnumerateArray())
-            {
-                if (pair.ValueKind != JsonValueKind.Array || pair.GetArrayLength() != 2 || pair[1].ValueKind != JsonValueKind.Object)
-                    return null;
-                var matches = Holds(rule, map.GetProperty("key"), pair[0]);
-                if (matches is null)
-                    return null;
-                if (matches == true)
-                    return pair[1].EnumerateObject().First();
-            }
-            return Continue;
-        }
-
-        private static JsonProperty Continue { get; } = JsonDocument.Parse("""{"continue":null}""").RootElement.EnumerateObject().First();
-
         /// <summary>Null: go on in this chain.</summary>
         private Outcome? Follow(Ruleset.Chain chain, JsonProperty statement, bool? matches, int depth)
         {
-            if (depth >= DeepestJump || ruleset.Find(chain, statement.Value.GetProperty("target").GetString()!) is not { } target)
+            if (depth >= MaxDepth || ruleset.Find(chain, statement.Value.GetProperty("target").GetString()!) is not { } target)
                 return null;
             if (matches is null)
             {
@@ -176,154 +153,5 @@ internal static class RulesetWalk
             };
             return Outcome.Stopped;
         }
-
-        private static string? Target(JsonElement xt) =>
-            xt.ValueKind == JsonValueKind.Object && xt.GetProperty("type").GetString() == "target"
-                ? xt.GetProperty("name").GetString()
-                : null;
-
-        private static bool? And(bool? one, bool? two) => one == false || two == false ? false : one is null || two is null ? null : true;
-
-        private bool? Matches(Ruleset.Rule rule, JsonElement match)
-        {
-            var equal = Holds(rule, match.GetProperty("left"), match.GetProperty("right"));
-            return match.GetProperty("op").GetString() switch
-            {
-                "==" or "in" => equal,
-                "!=" => !equal,
-                _ => null,
-            };
-        }
-
-        /// <summary>Whether what the packet has at <paramref name="left"/> is <paramref name="right"/>, or in it; null: it cannot be
-        /// decided.</summary>
-        private bool? Holds(Ruleset.Rule rule, JsonElement left, JsonElement right)
-        {
-            if (right.ValueKind == JsonValueKind.String && right.GetString()!.StartsWith('@'))
-                return ruleset.Set(rule.Family, rule.Table, right.GetString()![1..]) is { } elements ? Holds(rule, left, elements) : null;
-            if (right.ValueKind == JsonValueKind.Array)
-                return right.EnumerateArray().Select(one => Holds(rule, left, one)).Aggregate((bool?)false, Or);
-            if (right.ValueKind == JsonValueKind.Object)
-            {
-                var part = right.EnumerateObject().First();
-                // With a time-out, a counter or a comment an element is an object of its own.
-                if (part.Name == "elem" && part.Value.ValueKind == JsonValueKind.Object && part.Value.TryGetProperty("val", out var bare))
-                    return Holds(rule, left, bare);
-                if (part.Name == "set")
-                    return Holds(rule, left, part.Value);
-                if (part.Name == "concat" && left.ValueKind == JsonValueKind.Object
-                    && left.TryGetProperty("concat", out var fields) && fields.GetArrayLength() == part.Value.GetArrayLength())
-                    return fields.EnumerateArray().Zip(part.Value.EnumerateArray(), (field, value) => Holds(rule, field, value))
-                        .Aggregate((bool?)true, And);
-            }
-            return Value(left) is { } has ? Is(has, right) : null;
-        }
-
-        /// <summary>What the packet has there: text for names and addresses, "" where the header is not in it; null: unknown.</summary>
-        private string? Value(JsonElement left)
-        {
-            if (left.ValueKind != JsonValueKind.Object)
-                return null;
-            var part = left.EnumerateObject().First();
-            if (part.Name == "payload" && part.Value.TryGetProperty("protocol", out var header))
-            {
-                var field = part.Value.GetProperty("field").GetString();
-                return (header.GetString(), field) switch
-                {
-                    ("tcp" or "udp" or "th", "dport" or "sport") =>
-                        IsTransport(header.GetString()!) ? Text.Number(field == "dport" ? packet.DestinationPort : packet.SourcePort) : "",
-                    ("ip", _) when packet.IPv6 => "",
-                    ("ip6", _) when !packet.IPv6 => "",
-                    (_, "saddr") when header.GetString() is "ip" or "ip6" => packet.Source.ToString(),
-                    (_, "daddr") when header.GetString() is "ip" or "ip6" => packet.Destination.ToString(),
-                    ("ip", "protocol") or ("ip6", "nexthdr") => Text.Number(packet.Protocol),
-                    _ => null,
-                };
-            }
-            return part.Name switch
-            {
-                "meta" => part.Value.GetProperty("key").GetString() switch
-                {
-                    "l4proto" => Text.Number(packet.Protocol),
-                    "nfproto" or "protocol" => packet.IPv6 ? "ipv6" : "ipv4",
-                    "iifname" or "iif" => packet.Input,
-                    "oifname" or "oif" => packet.Output,
-                    _ => null,
-                },
-                "ct" when part.Value.GetProperty("key").GetString() == "state" => packet.State,
-                "ct" when part.Value.GetProperty("key").GetString() == "status" => packet.Translated ? "dnat" : "",
-                "fib" when part.Value.GetProperty("result").GetString() == "type" && part.Value.TryGetProperty("flags", out var flags)
-                    && flags.ToString().Trim('[', ']', '"', ' ') == "daddr" => packet.DestinationType,
-                _ => null,
-            };
-        }
-
-        private bool IsTransport(string header) => header switch
-        {
-            "tcp" => packet.Protocol == FilteredPacket.Tcp,
-            "udp" => packet.Protocol == FilteredPacket.Udp,
-            _ => packet.Protocol is FilteredPacket.Tcp or FilteredPacket.Udp,
-        };
-
-        private static bool? Is(string value, JsonElement right)
-        {
-            switch (right.ValueKind)
-            {
-                case JsonValueKind.Number:
-                    return value == right.GetRawText();
-                case JsonValueKind.String:
-                    var text = right.GetString()!;
-                    return text.EndsWith('*')
-                        ? value.StartsWith(text[..^1], StringComparison.Ordinal)
-                        : value == text || value == ProtocolNumber(text) || SameAddress(value, text);
-                case JsonValueKind.Object:
-                    break;
-                default:
-                    return null;
-            }
-            var part = right.EnumerateObject().First();
-            switch (part.Name)
-            {
-                case "range" when part.Value[0].ValueKind == JsonValueKind.String:
-                    return IPAddress.TryParse(value, out var at) && IPAddress.TryParse(part.Value[0].GetString(), out var first)
-                        && IPAddress.TryParse(part.Value[1].GetString(), out var last)
-                        ? Between(at, first, last) : value.Length == 0 ? false : null;
-                case "range":
-                    return long.TryParse(value, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
-                        && part.Value[0].TryGetInt64(out var from) && part.Value[1].TryGetInt64(out var to)
-                        ? number >= from && number <= to
-                        : null;
-                case "prefix":
-                    return value.Length == 0 ? false
-                        : IPAddress.TryParse(value, out var address)
-                            && IPNetwork.TryParse(
-                                string.Create(CultureInfo.InvariantCulture,
-                                    $"{part.Value.GetProperty("addr").GetString()}/{part.Value.GetProperty("len").GetInt32()}"),
-                                    out var prefix)
-                            ? prefix.Contains(address)
-                            : null;
-                default:
-                    return null;
-            }
-        }
-
-        private static bool? Or(bool? one, bool? two) => one == true || two == true ? true : one is null || two is null ? null : false;
-
-        private static bool Between(IPAddress address, IPAddress first, IPAddress last) => address.AddressFamily == first.AddressFamily
-            && address.GetAddressBytes().AsSpan().SequenceCompareTo(first.GetAddressBytes()) >= 0
-            && address.GetAddressBytes().AsSpan().SequenceCompareTo(last.GetAddressBytes()) <= 0;
-
-        private static bool SameAddress(string one, string two) =>
-            IPAddress.TryParse(one, out var a) && IPAddress.TryParse(two, out var b) && a.Equals(b);
-
-        private static string? ProtocolNumber(string name) => name switch
-        {
-            "icmp" => "1",
-            "tcp" => "6",
-            "udp" => "17",
-            "ipv6-icmp" or "icmpv6" => "58",
-            "vrrp" => "112",
-            _ => null,
-        };
     }
 }

@@ -37,6 +37,9 @@ internal sealed class HostInstance
     /// <summary>keepalived drops packets that are addressed to the host at these addresses.</summary>
     public bool DropsPackets { get; private set; }
 
+    /// <summary>The interface on which the firewall sees packets for the addresses.</summary>
+    public string ReceivingInterface => _instance.Last("use_vmac") is { } macvlan ? macvlan.Value ?? $"vrrp.{Vrid}" : Interface;
+
     /// <summary>What all nodes of a floating VIP share.</summary>
     public List<Setting?> Protocol { get; } = [];
     public List<Setting?> Preemption { get; } = [];
@@ -81,8 +84,7 @@ internal sealed class HostInstance
         DropsPackets = !isOwner && (accept?.Keyword == "no_accept" || (isStrict && (accept is null || !IsVersion3)));
         if (DropsPackets)
             _into.Note(accept?.Place ?? Place, $"with no_accept or vrrp_strict, the host does not answer on the addresses of '{Name}'",
-                "the nft commands in 'notify-scripts' keep it so; " +
-                "to let programs on the node answer there, remove them before you apply the file");
+                "'no-accept' does the same on every node; to let programs on the nodes answer there, remove it from the file");
         var group = _host.SyncGroups.FirstOrDefault(group => group.In("group").Any(member => member.Words.Contains(Name)));
         Group = group is null ? null : group.Value ?? "group";
         Tracks.AddRange(new Tracking(_host, _into).Of(_instance, group, Interface, isOwner));

@@ -9,7 +9,7 @@ namespace OverlayNet.Tools.Import.Keepalived;
 internal sealed class KeepalivedImport(Imported into)
 {
     private readonly List<VirtualRouter> _routers = [];
-    private readonly List<Statement> _trees = [];
+    private readonly List<HostFile> _hosts = [];
 
     /// <param name="node">The host that the file is of: its priorities are that node's, and conditional lines are compared with its
     /// name.</param>
@@ -18,8 +18,8 @@ internal sealed class KeepalivedImport(Imported into)
         var lines = new KeepalivedText(node, into);
         lines.Read(file, text);
         var tree = Statement.Tree(lines.Lines, problems);
-        _trees.Add(tree);
         var host = new HostFile(node, tree);
+        _hosts.Add(host);
         foreach (var instance in tree.All("vrrp_instance").Select(block => HostInstance.Read(block, host, into)).OfType<HostInstance>())
         {
             if (!_routers.Exists(router => router.TryJoin(instance)))
@@ -29,13 +29,14 @@ internal sealed class KeepalivedImport(Imported into)
 
     /// <summary>After the last file.</summary>
     /// <param name="network">The network of services; null: one is made for them.</param>
-    public void Finish(string? network)
+    /// <param name="firewalls">Those of the hosts' firewalls that are known.</param>
+    public void Finish(string? network, params IReadOnlyList<HostFirewall> firewalls)
     {
         // Of several hosts the virtual servers are the same: each is its director in turn.
         var servers = new VirtualServers(into, network);
-        foreach (var tree in _trees)
-            servers.Read(tree);
-        servers.Finish(_routers);
+        foreach (var host in _hosts)
+            servers.Read(host.Tree);
+        servers.Finish(_routers, new ClientAccess(into, _hosts.ConvertAll(host => host.Node), firewalls, _routers));
         foreach (var (index, router) in _routers.Index())
         {
             var (instance, earlier) = (router.First, _routers[..index].ConvertAll(other => other.First));
@@ -44,9 +45,9 @@ internal sealed class KeepalivedImport(Imported into)
                 into.Note(instance.Place, $"instances '{rival.Name}' and '{instance.Name}' have the same VRID on {instance.Interface}",
                     "list the addresses of both in one floating VIP, or change one VRID");
             var name = into.Name("vips", instance.Name + (earlier.Exists(other => other.Name == instance.Name) ? $" {index + 1}" : ""));
-            into.Add("vips", name, router.Settings(name, router.Group is null ? router : _routers.First(one => one.Group == router.Group)));
+            into.Add("vips", name, router.Settings(router.Group is null ? router : _routers.First(one => one.Group == router.Group)));
         }
-        _trees.ForEach(tree => Unsupported.Report(tree, into));
+        _hosts.ForEach(host => Unsupported.Report(host.Tree, into));
     }
 
     /// <summary>keepalived's times are seconds with an optional fraction, and never have a unit.</summary>

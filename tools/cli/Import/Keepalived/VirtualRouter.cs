@@ -14,6 +14,8 @@ internal sealed class VirtualRouter(HostInstance first, Imported into)
 
     public HostInstance First => first;
 
+    public IReadOnlyList<HostInstance> Hosts => _hosts;
+
     public string? Group => _hosts.Select(host => host.Group).FirstOrDefault(group => group is not null);
 
     private IEnumerable<string> AllAddresses => first.Addresses.Concat(first.Excluded);
@@ -45,15 +47,12 @@ internal sealed class VirtualRouter(HostInstance first, Imported into)
 
     public bool Has(IPAddress address) => AllAddresses.Any(text => AddressOf(text).Equals(address));
 
-    /// <param name="name">Of the floating VIP.</param>
     /// <param name="leader">The first member of its sync group, whose priorities and preemption all members share; else itself.</param>
-    public IEnumerable<Setting?> Settings(string name, VirtualRouter leader)
+    public IEnumerable<Setting?> Settings(VirtualRouter leader)
     {
         NoteDifferences(leader);
         var tracks = PerNode(host => host.Tracks, (track, node) => track with { Node = node });
-        var scripts = PerNode<VipNotifyScript>(
-            host => [.. host.Scripts, .. host.DropsPackets ? AcceptFilter.Scripts(name, AllAddresses) : []],
-            (script, node) => script with { Node = node });
+        var scripts = PerNode(host => host.Scripts, (script, node) => script with { Node = node });
         var user = tracks.Where(track => track.RunsProgram()).Select(track => track.User).Concat(scripts.Select(script => script.User))
             .Distinct().ToList() is [{ } common] && CommandSyntax.IsUserName(common) ? common : null;
         return
@@ -68,6 +67,7 @@ internal sealed class VirtualRouter(HostInstance first, Imported into)
             Imported.Several("priorities", leader.Priorities),
             Imported.Switch("equal-priorities", leader._hosts.DistinctBy(host => host.Priority).Count() < leader._hosts.Count),
             .. first.Protocol,
+            Imported.Switch("no-accept", _hosts.Exists(host => host.DropsPackets)),
             .. leader.Preferred.Preemption,
             Imported.Switch("unicast", _hosts.Exists(host => host.Peers.Count > 0)),
             Imported.One("sync-group", Group is null ? null : into.Name("groups", Group)),

@@ -63,7 +63,7 @@ internal sealed class VirtualServers(Imported into, string? network)
     }
 
     /// <summary>Says how the services are reached, when the addresses of all instances are known.</summary>
-    public void Finish(IReadOnlyList<VirtualRouter> routers)
+    public void Finish(IReadOnlyList<VirtualRouter> routers, ClientAccess access)
     {
         if (_fronts.Count == 0)
             return;
@@ -83,6 +83,9 @@ internal sealed class VirtualServers(Imported into, string? network)
             [
                 new("network", network ?? OwnNetwork),
                 first.Port == "0" ? null : new Setting("ports", Several: Publish([.. service.Where(IsFree)], routers) ?? [first.Spec]),
+                ushort.TryParse(first.Port, out var port) && port > 0
+                    ? access.Of(first.Place, [.. service.Select(front => front.Address)], port, first.IsUdp)
+                    : null,
                 .. first.Settings,
             ]);
         }
@@ -181,8 +184,6 @@ internal sealed class VirtualServers(Imported into, string? network)
     {
         into.Note(server.Place, "the real servers will see the address of a node instead of the client address",
             "adapt logs and access rules that use the source address: a rule that trusts the node would admit every client");
-        into.Note(server.Place, "firewall rules in the INPUT chain will no longer restrict this virtual server: its traffic is forwarded",
-            "before you apply the file, move such rules to the FORWARD chain, as docs/firewall.md shows for published ports");
         foreach (var method in backends.Prepend(server).Select(block => block.Last("lb_kind", "lvs_method")).OfType<Statement>()
             .Where(method => !"NAT".Equals(method.Value, StringComparison.OrdinalIgnoreCase)))
             into.Note(method.Place,

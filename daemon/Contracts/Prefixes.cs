@@ -3,10 +3,10 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 
-namespace OverlayNet.Daemon.Registry;
+namespace OverlayNet.Contracts;
 
 /// <summary>Arithmetic on addresses and prefixes of either family.</summary>
-internal static class Prefixes
+public static class Prefixes
 {
     /// <summary>Reads CIDR text; null when it is not a prefix. Host bits are kept: see <see cref="HasHostBits"/>.</summary>
     public static (IPAddress Address, int Length)? Parse(string text)
@@ -48,13 +48,30 @@ internal static class Prefixes
     /// <summary>The offset of the last address of a prefix.</summary>
     public static UInt128 LastOffset(IPNetwork prefix) => HostMask(prefix.BaseAddress, prefix.PrefixLength);
 
+    /// <summary>The fewest prefixes that contain exactly the addresses from the first to the last.</summary>
+    public static IEnumerable<IPNetwork> Covering(IPAddress first, IPAddress last)
+    {
+        while (true)
+        {
+            var left = ToNumber(last) - ToNumber(first);
+            var length = 0;
+            while (HasHostBits(first, length) || HostMask(first, length) > left)
+                length++;
+            var prefix = new IPNetwork(first, length);
+            yield return prefix;
+            if (LastOffset(prefix) == left)
+                yield break;
+            first = At(prefix, LastOffset(prefix) + 1);
+        }
+    }
+
     private static UInt128 HostMask(IPAddress address, int length)
     {
         var hostBits = Bits(address) - length;
         return hostBits == 128 ? UInt128.MaxValue : (UInt128.One << hostBits) - 1;
     }
 
-    private static UInt128 ToNumber(IPAddress address)
+    public static UInt128 ToNumber(IPAddress address)
     {
         Span<byte> bytes = stackalloc byte[16];
         address.TryWriteBytes(bytes, out var written);

@@ -1,0 +1,106 @@
+using System.Text.Json;
+
+namespace OverlayNet.Tools.Diagnosis.Firewall;
+
+/// <summary>
+/// Finds out whether the operator's input chains are sure to accept a packet. Where <see cref="RulesetWalk"/> must not blame a rule without
+/// proof, this must not overlook one, so it follows both results of a match that cannot be decided.
+/// </summary>
+internal sealed class InputWalk(Ruleset ruleset, FilteredPacket packet)
+{
+    private readonly Dictionary<Ruleset.Chain, Ends> _walked = [];
+    private Ruleset.Rule? _lastUndecided;
+
+    [Flags]
+    private enum Ends
+    {
+        None = 0,
+        NextRule = 1,
+        Returned = 2,
+        Accepted = 4,
+        Dropped = 8,
+    }
+
+    public PacketMatcher Matcher { get; } = new(ruleset, packet);
+
+    /// <summary>A rule on which it depends whether the packet is accepted, and which cannot be evaluated.</summary>
+    public Ruleset.Rule? Undecided { get; private set; }
+
+    /// <returns>False: the packet is dropped, or <see cref="Undecided"/> is set.</returns>
+    public bool IsAccepted()
+    {
+        foreach (var chain in ruleset.Hooked("input", packet).Where(one => !one.Table.StartsWith("overlaynet", StringComparison.Ordinal)))
+        {
+            var ends = AfterReturn(Walk(chain, 0), chain.DropsByPolicy ? Ends.Dropped : Ends.Accepted);
+            if (ends == Ends.Dropped)
+            {
+                Undecided = null;
+                return false;
+            }
+            if (ends != Ends.Accepted)
+                Undecided = _lastUndecided;
+        }
+        return Undecided is null;
+    }
+
+    private static Ends AfterReturn(Ends ends, Ends next) => ends.HasFlag(Ends.Returned) ? (ends & ~Ends.Returned) | next : ends;
+
+    private Ends Walk(Ruleset.Chain chain, int depth)
+    {
+        if (_walked.TryGetValue(chain, out var ends))
+            return ends;
+        foreach (var rule in chain.Rules)
+        {
+            var result = Evaluate(chain, rule, depth);
+            ends |= result & ~Ends.NextRule;
+            if (!result.HasFlag(Ends.NextRule))
+                return _walked[chain] = ends;
+        }
+        return _walked[chain] = ends | Ends.Returned;
+    }
+
+    private Ends Evaluate(Ruleset.Chain chain, Ruleset.Rule rule, int depth)
+    {
+        bool? matches = true;
+        foreach (var statement in rule.Expressions.EnumerateArray().Select(expression => expression.EnumerateObject().First()))
+        {
+            if (EndsOf(chain, rule, statement, depth) is { } ends)
+                return matches == true || ends == Ends.NextRule ? ends : Depending(rule, ends | Ends.NextRule);
+            matches = PacketMatcher.And(matches, statement.Name switch
+            {
+                "match" => Matcher.Matches(rule, statement.Value),
+                "counter" or "log" or "mangle" => true,
+                _ => null,
+            });
+            if (matches == false)
+                break;
+        }
+        return Ends.NextRule;
+    }
+
+    /// <returns>Null: the statement is no verdict.</returns>
+    private Ends? EndsOf(Ruleset.Chain chain, Ruleset.Rule rule, JsonProperty statement, int depth) => statement.Name switch
+    {
+        "accept" => Ends.Accepted,
+        "drop" or "reject" => Ends.Dropped,
+        "return" => Ends.Returned,
+        "continue" => Ends.NextRule,
+        "jump" or "goto" when depth < RulesetWalk.MaxDepth
+            && ruleset.Find(chain, statement.Value.GetProperty("target").GetString()!) is { } target =>
+            AfterReturn(Walk(target, depth + 1), statement.Name == "jump" ? Ends.NextRule : Ends.Returned),
+        "vmap" when Matcher.Verdict(rule, statement.Value) is { } verdict => EndsOf(chain, rule, verdict, depth),
+        // nft does not list the options of iptables' extensions, and some versions not even their names.
+        "jump" or "goto" or "vmap" or "queue" or "synproxy" or "xt" when !IsMatchExtension(statement) =>
+            Depending(rule, Ends.Accepted | Ends.Dropped),
+        _ => null,
+    };
+
+    private static bool IsMatchExtension(JsonProperty statement) =>
+        statement is { Name: "xt", Value.ValueKind: JsonValueKind.Object } && PacketMatcher.Target(statement.Value) is null;
+
+    private Ends Depending(Ruleset.Rule rule, Ends ends)
+    {
+        _lastUndecided = rule;
+        return ends;
+    }
+}

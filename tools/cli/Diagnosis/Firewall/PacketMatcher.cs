@@ -1,0 +1,219 @@
+using System.Globalization;
+using System.Net;
+using System.Text.Json;
+using OverlayNet.Contracts;
+using OverlayNet.Tools.Output;
+
+namespace OverlayNet.Tools.Diagnosis.Firewall;
+
+/// <summary>Evaluates the matches of rules (libnftables-json(5)) for one packet. A null result means that it cannot be decided.</summary>
+internal sealed class PacketMatcher(Ruleset ruleset, FilteredPacket packet)
+{
+    private const int DontFragment = 0x4000;
+
+    /// <summary>Every result so far also holds for the source addresses from the packet's up to this one.</summary>
+    public UInt128 LastEquivalentSource { get; private set; } = packet.IPv6 ? UInt128.MaxValue : uint.MaxValue;
+
+    /// <summary>How many values it has compared.</summary>
+    public int Comparisons { get; private set; }
+
+    /// <summary>What a verdict map has for the packet: <c>continue</c> where it has nothing; null: it cannot be decided.</summary>
+    public JsonProperty? Verdict(Ruleset.Rule rule, JsonElement map)
+    {
+        var data = map.GetProperty("data");
+        var elements = data.ValueKind == JsonValueKind.String ? ruleset.Set(rule.Family, rule.Table, data.GetString()!.TrimStart('@'))
+            : data.ValueKind == JsonValueKind.Object && data.TryGetProperty("set", out var own) ? own : null;
+        if (elements is not { ValueKind: JsonValueKind.Array } pairs)
+            return null;
+        foreach (var pair in pairs.EnumerateArray())
+        {
+            if (pair.ValueKind != JsonValueKind.Array || pair.GetArrayLength() != 2 || pair[1].ValueKind != JsonValueKind.Object)
+                return null;
+            var matches = Holds(rule, map.GetProperty("key"), pair[0]);
+            if (matches is null)
+                return null;
+            if (matches == true)
+                return pair[1].EnumerateObject().First();
+        }
+        return Continue;
+    }
+
+    private static JsonProperty Continue { get; } = JsonDocument.Parse("""{"continue":null}""").RootElement.EnumerateObject().First();
+
+    /// <summary>The name of an iptables target; null: the extension is a match.</summary>
+    public static string? Target(JsonElement xt) =>
+        xt.ValueKind == JsonValueKind.Object && xt.GetProperty("type").GetString() == "target"
+            ? xt.GetProperty("name").GetString()
+            : null;
+
+    public static bool? And(bool? one, bool? two) => one == false || two == false ? false : one is null || two is null ? null : true;
+
+    public bool? Matches(Ruleset.Rule rule, JsonElement match)
+    {
+        var (left, right, op) = (match.GetProperty("left"), match.GetProperty("right"), match.GetProperty("op").GetString());
+        // A match on a header that the packet lacks fails, even if it is negated.
+        if (LacksHeader(left))
+            return false;
+        if (TcpFlags.Of(left) is { } flags)
+            return packet.State == "new" ? TcpFlags.Compare(flags, op, right) : null;
+        return op switch
+        {
+            "==" or "in" => Holds(rule, left, right),
+            "!=" => !Holds(rule, left, right),
+            _ when NumberOf(Value(left)) is { } has && NumberOf(right.GetRawText()) is { } limit =>
+                op switch { "<" => has < limit, "<=" => has <= limit, ">" => has > limit, ">=" => has >= limit, _ => null },
+            _ => null,
+        };
+    }
+
+    private bool LacksHeader(JsonElement left) => left.ValueKind == JsonValueKind.Object && left.EnumerateObject().First() is var part
+        && part.Name switch
+        {
+            "concat" or "&" => part.Value.EnumerateArray().Any(LacksHeader),
+            "payload" => Value(left) == "",
+            "exthdr" => part.Value.TryGetProperty("field", out _),
+            _ => false,
+        };
+
+    /// <summary>Whether what the packet has at <paramref name="left"/> is <paramref name="right"/>, or in it; null: it cannot be
+    /// decided.</summary>
+    private bool? Holds(Ruleset.Rule rule, JsonElement left, JsonElement right)
+    {
+        if (right.ValueKind == JsonValueKind.String && right.GetString()!.StartsWith('@'))
+            return ruleset.Set(rule.Family, rule.Table, right.GetString()![1..]) is { } elements ? Holds(rule, left, elements) : null;
+        if (right.ValueKind == JsonValueKind.Array)
+            return right.EnumerateArray().Select(one => Holds(rule, left, one)).Aggregate((bool?)false, Or);
+        if (right.ValueKind == JsonValueKind.Object)
+        {
+            var part = right.EnumerateObject().First();
+            // With a time-out, a counter or a comment an element is an object of its own.
+            if (part.Name == "elem" && part.Value.ValueKind == JsonValueKind.Object && part.Value.TryGetProperty("val", out var bare))
+                return Holds(rule, left, bare);
+            if (part.Name == "set")
+                return Holds(rule, left, part.Value);
+            if (part.Name == "concat" && left.ValueKind == JsonValueKind.Object
+                && left.TryGetProperty("concat", out var fields) && fields.GetArrayLength() == part.Value.GetArrayLength())
+                return fields.EnumerateArray().Zip(part.Value.EnumerateArray(), (field, value) => Holds(rule, field, value))
+                    .Aggregate((bool?)true, And);
+        }
+        Comparisons++;
+        if (Value(left) is not { } has)
+            return null;
+        return (has.Length > 0 && left.TryGetProperty("payload", out var payload) ? payload.GetProperty("field").GetString() : null) switch
+        {
+            "saddr" => HasSourceIn(RangeOf(right)),
+            "daddr" => Contains(RangeOf(right), Prefixes.ToNumber(packet.Destination)),
+            // The name of a port.
+            "sport" or "dport" when right.ValueKind == JsonValueKind.String => null,
+            _ => Is(has, right),
+        };
+    }
+
+    private bool? HasSourceIn((UInt128 First, UInt128 Last)? range)
+    {
+        var source = Prefixes.ToNumber(packet.Source);
+        if (range is var (first, last) && source <= last)
+            LastEquivalentSource = UInt128.Min(LastEquivalentSource, source < first ? first - 1 : last);
+        return Contains(range, source);
+    }
+
+    private static bool? Contains((UInt128 First, UInt128 Last)? range, UInt128 address) =>
+        range is var (first, last) ? address >= first && address <= last : null;
+
+    /// <returns>Null: it is no address, range or prefix of the packet's family.</returns>
+    private (UInt128 First, UInt128 Last)? RangeOf(JsonElement value)
+    {
+        if (value.ValueKind != JsonValueKind.Object)
+            return AddressOf(value) is { } only ? (Prefixes.ToNumber(only), Prefixes.ToNumber(only)) : null;
+        if (value.TryGetProperty("range", out var ends) && AddressOf(ends[0]) is { } first && AddressOf(ends[1]) is { } last)
+            return (Prefixes.ToNumber(first), Prefixes.ToNumber(last));
+        if (!value.TryGetProperty("prefix", out var parts) || AddressOf(parts.GetProperty("addr")) is not { } address
+            || !parts.GetProperty("len").TryGetByte(out var length) || length > Prefixes.Bits(address))
+            return null;
+        var prefix = Prefixes.Of(address, length);
+        return (Prefixes.ToNumber(prefix.BaseAddress), Prefixes.ToNumber(prefix.BaseAddress) + Prefixes.LastOffset(prefix));
+    }
+
+    private IPAddress? AddressOf(JsonElement value) =>
+        value.ValueKind == JsonValueKind.String && IPAddress.TryParse(value.GetString(), out var address)
+        && address.AddressFamily == packet.Destination.AddressFamily ? address : null;
+
+    /// <summary>What the packet has there: text for names and addresses, "" where the header is not in it; null: unknown.</summary>
+    private string? Value(JsonElement left)
+    {
+        if (left.ValueKind != JsonValueKind.Object)
+            return null;
+        var part = left.EnumerateObject().First();
+        if (part.Name == "payload" && part.Value.TryGetProperty("protocol", out var header))
+        {
+            var field = part.Value.GetProperty("field").GetString();
+            return (header.GetString(), field) switch
+            {
+                ("tcp" or "udp" or "th", "dport" or "sport") =>
+                    IsTransport(header.GetString()!) ? Text.Number(field == "dport" ? packet.DestinationPort : packet.SourcePort) : "",
+                ({ } name, _) when ProtocolNumber(name) is { } number && number != Text.Number(packet.Protocol) => "",
+                ("ip", _) when packet.IPv6 => "",
+                ("ip6", _) when !packet.IPv6 => "",
+                (_, "saddr") when header.GetString() is "ip" or "ip6" => packet.Source.ToString(),
+                (_, "daddr") when header.GetString() is "ip" or "ip6" => packet.Destination.ToString(),
+                ("ip", "protocol") or ("ip6", "nexthdr") => Text.Number(packet.Protocol),
+                _ => null,
+            };
+        }
+        return part.Name switch
+        {
+            "meta" => part.Value.GetProperty("key").GetString() switch
+            {
+                "l4proto" => Text.Number(packet.Protocol),
+                "nfproto" => packet.IPv6 ? "ipv6" : "ipv4",
+                "protocol" => packet.IPv6 ? "ip6" : "ip",
+                "pkttype" => packet.DestinationType == "multicast" ? "multicast" : "host",
+                "iifname" or "iif" => packet.Input,
+                "oifname" or "oif" => packet.Output,
+                _ => null,
+            },
+            // The packet is no fragment, but may have the flag "don't fragment".
+            "&" when part.Value[0].TryGetProperty("payload", out var masked) && masked.TryGetProperty("field", out var name)
+                && name.ValueEquals("frag-off") && NumberOf(part.Value[1].GetRawText()) < DontFragment => "0",
+            "ct" when part.Value.GetProperty("key").GetString() == "state" => packet.State,
+            "ct" when part.Value.GetProperty("key").GetString() == "status" => packet.Translated ? "dnat" : "",
+            "fib" when part.Value.GetProperty("result").GetString() == "type" && part.Value.TryGetProperty("flags", out var flags)
+                && flags.ToString().Trim('[', ']', '"', ' ') == "daddr" => packet.DestinationType,
+            _ => null,
+        };
+    }
+
+    private bool IsTransport(string header) => header switch
+    {
+        "tcp" => packet.Protocol == FilteredPacket.Tcp,
+        "udp" => packet.Protocol == FilteredPacket.Udp,
+        _ => packet.Protocol is FilteredPacket.Tcp or FilteredPacket.Udp,
+    };
+
+    private static bool? Is(string value, JsonElement right) => right.ValueKind switch
+    {
+        JsonValueKind.Number => value == right.GetRawText() ? true : value.All(char.IsAsciiDigit) ? false : null,
+        JsonValueKind.String when right.GetString() is [.. var start, '*'] => value.StartsWith(start, StringComparison.Ordinal),
+        JsonValueKind.String => value == right.GetString() || value == ProtocolNumber(right.GetString()!),
+        _ when value.Length == 0 => false,
+        JsonValueKind.Object when right.TryGetProperty("range", out var ends) && NumberOf(value) is { } number
+            && NumberOf(ends[0].GetRawText()) is { } from && NumberOf(ends[1].GetRawText()) is { } to => number >= from && number <= to,
+        _ => null,
+    };
+
+    private static long? NumberOf(string? text) =>
+        long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number : null;
+
+    private static bool? Or(bool? one, bool? two) => one == true || two == true ? true : one is null || two is null ? null : false;
+
+    private static string? ProtocolNumber(string name) => name switch
+    {
+        "icmp" => "1",
+        "tcp" => "6",
+        "udp" => "17",
+        "ipv6-icmp" or "icmpv6" => "58",
+        "vrrp" => "112",
+        "sctp" => "132",
+        _ => null,
+    };
+}
