@@ -27,7 +27,8 @@ public sealed class DisconnectTests
         var mend = ManagersCluster.CutOff(cut);
         // The node itself stops the one, and goes on with the others: a refusal, not a time-out.
         Wait.Until("solo is stopped where it was cut off", () => Asks(here, "solo") == 7, TimeSpan.FromSeconds(40), () => cut.Log);
-        Assert.NotEqual(0, backends["solo"].Exec("ping", "-c", "1", "-W", "1", "10.20.0.1").Code);
+        // The node withdraws a backend from the balancers before it takes the link away.
+        Wait.Until("solo has lost its link", () => backends["solo"].Exec("ping", "-c", "1", "-W", "1", "10.20.0.1").Code != 0);
         Assert.Equal(0, Asks(here, "keep"));
         Assert.Contains("stopped on this node", cut.Cli("events").Output, StringComparison.Ordinal);
         // Nothing that was stopped comes back by a restart.
