@@ -56,9 +56,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         Membership = membership;
         Events = events;
         _host = ReadHost();
-        Follower = new SnapshotFollower(
-            registry, new SnapshotFile(options.State), time, loggers.CreateLogger<SnapshotFollower>(), new Reassertion(membership.NodeId,
-                registry, events).AssertAsync);
+        Follower = new SnapshotFollower(registry, new SnapshotFile(options.State, time, SnapshotFile.SpillPathOf(options.Socket)), time,
+            loggers.CreateLogger<SnapshotFollower>(), new Reassertion(membership.NodeId, registry, events).AssertAsync);
         var traces = new AppliedTraces();
         Follower.Traced += message => traces.Heard(message, membership.NodeId);
         Follower.Load();

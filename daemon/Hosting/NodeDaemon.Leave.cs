@@ -36,6 +36,7 @@ internal sealed partial class NodeDaemon
             _events = null;
             NodeIdentity.Delete(options.State);
             FileOps.Delete(Path.Combine(options.State, "snapshot.json"));
+            FileOps.Delete(Sync.SnapshotFile.SpillPathOf(options.Socket));
             FileOps.Delete(Path.Combine(options.State, TunnelKeys.FileName));
             FileOps.Delete(Path.Combine(options.State, AddressReserve.FileName));
             new JournalFiles(options.State, time).DeleteAll();

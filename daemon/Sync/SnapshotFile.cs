@@ -7,13 +7,21 @@ using OverlayNet.Kernel;
 namespace OverlayNet.Daemon.Sync;
 
 /// <summary>The last good snapshot on disk, so that a node serves its names and VIPs after a restart without any manager.</summary>
-public sealed class SnapshotFile(string stateDirectory, TimeProvider? time = null)
+/// <param name="spillPath">
+/// Takes a snapshot that the disk refuses, so that a restart does not apply an older one over the kernel's state. Like that state, it need
+/// not survive a reboot.
+/// </param>
+public sealed class SnapshotFile(string stateDirectory, TimeProvider? time = null, string? spillPath = null)
 {
     /// <summary>Raised when an older release would misread the file.</summary>
     private const int Format = 1;
     private readonly string _path = Path.Combine(stateDirectory, "snapshot.json");
     private readonly SerializedObjects<Service> _services = new(OverlayNetJson.Default.Service);
     private readonly SerializedObjects<Endpoint> _endpoints = new(OverlayNetJson.Default.Endpoint);
+    private Snapshot? _spilled;
+
+    /// <summary>Beside the daemon's socket, which is normally in /run.</summary>
+    public static string SpillPathOf(string socket) => $"{socket}.snapshot.json";
 
     /// <summary>Why the file could not be used, and where it is kept; null: it could, or there was none.</summary>
     public string? Damage { get; private set; }
@@ -27,9 +35,7 @@ public sealed class SnapshotFile(string stateDirectory, TimeProvider? time = nul
     {
         try
         {
-            return StateFile.Read(_path, OverlayNetJson.Default.RegistrySnapshot, Format, saved => saved.Format ?? 1) is { } saved
-                ? Snapshot.From(saved)
-                : null;
+            return Read(_path);
         }
         // The latter: an id twice, a name that cannot be one.
         catch (Exception e) when (e is InvalidDataException or ArgumentException)
@@ -39,8 +45,45 @@ public sealed class SnapshotFile(string stateDirectory, TimeProvider? time = nul
         }
     }
 
+    /// <summary>The snapshot that the disk refused after <paramref name="saved"/>; null: there is no usable one.</summary>
+    public Snapshot? LoadSpilled(Snapshot saved)
+    {
+        try
+        {
+            return spillPath is not null && Read(spillPath) is { } spilled && spilled.ClusterId == saved.ClusterId
+                && (spilled.Incarnation, spilled.Revision).CompareTo((saved.Incarnation, saved.Revision)) > 0 ? spilled : null;
+        }
+        catch (Exception e) when (e is InvalidDataException or ArgumentException)
+        {
+            return null;
+        }
+    }
+
     /// <summary>Replaces the file atomically: a crash leaves the old or the new one.</summary>
-    public void Save(Snapshot snapshot) => WholeFile.Replace(_path, file =>
+    /// <exception cref="IOException">The disk refuses, whether or not the snapshot was spilled.</exception>
+    public void Save(Snapshot snapshot)
+    {
+        try
+        {
+            Write(_path, snapshot);
+        }
+        catch (IOException) when (spillPath is not null && !ReferenceEquals(snapshot, _spilled))
+        {
+            _spilled = snapshot;
+            Write(spillPath, snapshot);
+            throw;
+        }
+        _spilled = null;
+        if (spillPath is not null)
+            FileOps.Delete(spillPath);
+    }
+
+    private static Snapshot? Read(string path) =>
+        StateFile.Read(path, OverlayNetJson.Default.RegistrySnapshot, Format, saved => saved.Format ?? 1) is { } content
+            ? Snapshot.From(content)
+            : null;
+
+    private void Write(string path, Snapshot snapshot) => WholeFile.Replace(path, file =>
     {
         using var outline = JsonSerializer.SerializeToDocument(
             snapshot.ToContract(Kinds.Service, Kinds.Endpoint) with { Format = Format }, OverlayNetJson.Default.RegistrySnapshot);

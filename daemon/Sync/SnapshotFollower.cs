@@ -55,7 +55,7 @@ public sealed partial class SnapshotFollower(
     /// <summary>The newest registry as the managers have it.</summary>
     public Snapshot Committed => Volatile.Read(ref _registry);
 
-    /// <summary>The registry that the next run of the daemon would start from.</summary>
+    /// <summary>The registry that the daemon would start from after a reboot.</summary>
     public Snapshot Saved => Volatile.Read(ref _saved) ?? Snapshot.Empty;
 
     /// <summary>Counts the calls of <see cref="SetLocal"/>, which change <see cref="Current"/> without changing its revision.</summary>
@@ -106,8 +106,9 @@ public sealed partial class SnapshotFollower(
         if (saved is null)
             return;
         _saved = saved;
-        Publish(saved, _held);
-        Log.Loaded(logger, saved.Revision, saved.Endpoints.Count);
+        var newest = file.LoadSpilled(saved) ?? saved;
+        Publish(newest, _held);
+        Log.Loaded(logger, newest.Revision, newest.Endpoints.Count);
     }
 
     /// <summary>The manager that is followed, or was last, has no majority: what is known may be behind.</summary>
@@ -279,6 +280,7 @@ public sealed partial class SnapshotFollower(
 
     private async Task SaveChangesAsync(CancellationToken cancellation)
     {
+        var isFailing = false;
         while (!cancellation.IsCancellationRequested)
         {
             var changed = Changed;
@@ -287,10 +289,13 @@ public sealed partial class SnapshotFollower(
                 try
                 {
                     Save();
+                    isFailing = false;
                 }
                 catch (IOException e)
                 {
-                    Log.SaveFailed(logger, snapshot.Revision, e.Reason());
+                    if (!isFailing)
+                        Log.SaveFailed(logger, snapshot.Revision, e.Reason());
+                    isFailing = true;
                 }
                 await Task.Delay(SaveDelay + (SaveDelayPerEndpoint * snapshot.Endpoints.Count), time, cancellation)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

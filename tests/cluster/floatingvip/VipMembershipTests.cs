@@ -169,6 +169,15 @@ public sealed class VipMembershipTests
                 bed.Manager.Cli("vip", "update", "--label", $"change={i}{new string('x', 200)}", "front");
             bed.Manager.Cli("vip", "move", "front", "node3");
             bed.AwaitOwner(bed.Second);
+
+            var spilled = $"{bed.First.Socket}.snapshot.json";
+            Wait.Until("it has cached the changes elsewhere", () => File.Exists(spilled));
+            bed.Manager.Kill();
+            bed.First.Kill();
+            bed.First.Start();
+            Assert.Contains("192.0.2.101/24", Explain(bed.First)!["addresses"]!.AsArray().GetValues<string>());
+            File.Delete($"{bed.First.State}/filler");
+            Wait.Until("the disk has taken them", () => !File.Exists(spilled));
         }
         finally
         {
