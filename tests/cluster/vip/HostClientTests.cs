@@ -66,19 +66,24 @@ public sealed class HostClientTests
     }
 
     [Fact]
-    public void A_drain_waits_for_a_connection_from_a_host_without_containers()
+    public async Task A_drain_waits_for_a_connection_from_a_host_without_containers()
     {
         using var lab = new ServiceCluster();
-        lab.Do("service create --network app --vip 10.65.0.200 --port 80 --drain 3 web");
+        lab.Do("service create --network app --vip 10.65.0.200 --port 80 --drain 600 web");
         lab.Backend("web1", lab.One, "web");
         lab.Reaches(lab.Two.Netns, "10.65.0.200:80", "web1");
         var held = lab.Open(lab.Two.Netns, "10.65.0.200:80");
         lab.Backend("web2", lab.One, "web");
 
-        var drained = lab.One.TryCli("endpoint", "drain", "web1");
+        var drain = Task.Run(() => lab.One.Cli("endpoint", "drain", "web1"));
 
-        Assert.Contains(lab.Two.Name, drained.Output + drained.Error, StringComparison.Ordinal);
+        Wait.Until("the host's connection is counted", () => Commands.Run("curl", "-s", "--unix-socket", lab.One.Socket,
+            "http://localhost/v1/endpoints/web1/drain?wait=0").Output.Contains($"\"{lab.Two.Name}\":1", StringComparison.Ordinal));
+        lab.Reaches(lab.Two.Netns, "10.65.0.200:80", "web2");
         Assert.Equal("web1", Ask(held)[0]);
+        Assert.False(drain.IsCompleted);
+        held.Close(0);
+        Assert.Empty((await drain).Error);
     }
 
     [Fact]
