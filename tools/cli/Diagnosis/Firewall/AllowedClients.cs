@@ -3,10 +3,7 @@ using OverlayNet.Contracts;
 
 namespace OverlayNet.Tools.Diagnosis.Firewall;
 
-/// <summary>A packet and the rules that it has to pass. Its source address does not count.</summary>
-internal sealed record FirewallProbe(Ruleset Ruleset, FilteredPacket Packet);
-
-/// <summary>The source addresses that input chains are sure to accept.</summary>
+/// <summary>The client addresses that firewalls are sure to accept.</summary>
 /// <param name="Undecided">Rules that cannot be evaluated, and that keep further addresses off the list.</param>
 internal sealed record AllowedClients(List<IPNetwork> Subnets, List<Ruleset.Rule> Undecided)
 {
@@ -15,7 +12,7 @@ internal sealed record AllowedClients(List<IPNetwork> Subnets, List<Ruleset.Rule
 
     public bool IsEverybody => Subnets is [{ PrefixLength: 0 }];
 
-    /// <summary>Walks the rules once for each run of source addresses that they treat alike. Pure.</summary>
+    /// <summary>Walks the rules once for each run of client addresses that they treat alike. Pure.</summary>
     /// <param name="all">Every address of the probes' family.</param>
     /// <param name="probes">A client must pass each of them.</param>
     /// <returns>Null: the rules name too many addresses.</returns>
@@ -26,10 +23,9 @@ internal sealed record AllowedClients(List<IPNetwork> Subnets, List<Ruleset.Rule
         var (first, end, comparisons) = (UInt128.Zero, Prefixes.LastOffset(all), 0);
         while (comparisons <= MaxComparisons)
         {
-            var walks = probes.Select(probe => new InputWalk(probe.Ruleset, probe.Packet with { Source = Prefixes.At(all, first) }))
-                .ToList();
+            var walks = probes.Select(probe => new AdmissionWalk(probe.For(Prefixes.At(all, first)))).ToList();
             var refused = walks.Find(walk => !walk.IsAccepted());
-            var last = walks.Select(walk => walk.Matcher.LastEquivalentSource).Append(end).Min();
+            var last = walks.Select(walk => walk.Matcher.LastEquivalentClient).Append(end).Min();
             if (refused is null && runs.Count > 0 && runs[^1].Last == first - 1)
                 runs[^1] = (runs[^1].First, last);
             else if (refused is null)

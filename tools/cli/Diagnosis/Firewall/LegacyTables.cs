@@ -131,8 +131,9 @@ internal static class LegacyTables
                     Take(Match(new JsonObject { ["ct"] = new JsonObject { ["key"] = "state" } },
                         Set(Value().ToLowerInvariant().Split(',').Select(state => (JsonNode)state)), negated));
                     break;
-                case "--dst-type":
-                    Take(Match(new JsonObject { ["fib"] = new JsonObject { ["result"] = "type", ["flags"] = new JsonArray("daddr") } },
+                case "--dst-type" or "--src-type":
+                    var address = words[i] == "--dst-type" ? "daddr" : "saddr";
+                    Take(Match(new JsonObject { ["fib"] = new JsonObject { ["result"] = "type", ["flags"] = new JsonArray(address) } },
                         Set(Value().ToLowerInvariant().Split(',').Select(type => (JsonNode)type)), negated));
                     break;
                 case "-m" or "--match" when i + 1 < words.Count && Plain.Contains(words[i + 1]):
@@ -145,10 +146,13 @@ internal static class LegacyTables
                 case "-g" or "--goto":
                     verdict = Verdict(Value(), "goto");
                     break;
+                case "--notrack":
+                    verdict = Verdict("NOTRACK", "jump");
+                    break;
                 default:
-                    // Of a target, or of a match that cannot be decided from the packet alone.
-                    if (verdict is null)
-                        Take(new JsonObject { ["xt"] = new JsonObject { ["type"] = "match", ["name"] = words[i] } });
+                    // A match that cannot be decided from the packet alone, before or after the target. Targets with such options
+                    // give no verdict, or an unknown one.
+                    Take(new JsonObject { ["xt"] = new JsonObject { ["type"] = "match", ["name"] = words[i] } });
                     while (i + 1 < words.Count && !words[i + 1].StartsWith('-') && words[i + 1] != "!")
                         i++;
                     break;
@@ -167,8 +171,9 @@ internal static class LegacyTables
         "ACCEPT" => new JsonObject { ["accept"] = null },
         "RETURN" => new JsonObject { ["return"] = null },
         "NFQUEUE" or "QUEUE" => new JsonObject { ["queue"] = null },
+        "NOTRACK" => new JsonObject { ["notrack"] = null },
         // Targets that let the packet go on.
-        "LOG" or "NFLOG" or "MARK" or "CONNMARK" or "TRACE" or "CT" or "NOTRACK" or "TCPMSS" or "CLASSIFY" or "DSCP" or "TOS" or "TTL"
+        "LOG" or "NFLOG" or "MARK" or "CONNMARK" or "TRACE" or "CT" or "TCPMSS" or "CLASSIFY" or "DSCP" or "TOS" or "TTL"
             or "HL" or "SET" or "CHECKSUM" or "AUDIT" => null,
         _ => new JsonObject { [way] = new JsonObject { ["target"] = target } },
     };

@@ -11,8 +11,14 @@ internal sealed class PacketMatcher(Ruleset ruleset, FilteredPacket packet)
 {
     private const int DontFragment = 0x4000;
 
-    /// <summary>Every result so far also holds for the source addresses from the packet's up to this one.</summary>
-    public UInt128 LastEquivalentSource { get; private set; } = packet.IPv6 ? UInt128.MaxValue : uint.MaxValue;
+    /// <inheritdoc cref="FirewallProbe.IsReply"/>
+    public bool IsReply { get; init; }
+
+    /// <summary>False: the question is about later packets, so a set whose elements come and go decides nothing.</summary>
+    public bool TrustsDynamicSets { get; init; } = true;
+
+    /// <summary>Every result so far also holds for the client addresses from the packet's up to this one.</summary>
+    public UInt128 LastEquivalentClient { get; private set; } = packet.IPv6 ? UInt128.MaxValue : uint.MaxValue;
 
     /// <summary>How many values it has compared.</summary>
     public int Comparisons { get; private set; }
@@ -20,23 +26,30 @@ internal sealed class PacketMatcher(Ruleset ruleset, FilteredPacket packet)
     /// <summary>What a verdict map has for the packet: <c>continue</c> where it has nothing; null: it cannot be decided.</summary>
     public JsonProperty? Verdict(Ruleset.Rule rule, JsonElement map)
     {
-        var data = map.GetProperty("data");
-        var elements = data.ValueKind == JsonValueKind.String ? ruleset.Set(rule.Family, rule.Table, data.GetString()!.TrimStart('@'))
-            : data.ValueKind == JsonValueKind.Object && data.TryGetProperty("set", out var own) ? own : null;
-        if (elements is not { ValueKind: JsonValueKind.Array } pairs)
+        if (Entries(rule, map) is not { } entries)
             return null;
-        foreach (var pair in pairs.EnumerateArray())
+        foreach (var (key, verdict) in entries)
         {
-            if (pair.ValueKind != JsonValueKind.Array || pair.GetArrayLength() != 2 || pair[1].ValueKind != JsonValueKind.Object)
-                return null;
-            var matches = Holds(rule, map.GetProperty("key"), pair[0]);
-            if (matches is null)
-                return null;
-            if (matches == true)
-                return pair[1].EnumerateObject().First();
+            if (Holds(rule, map.GetProperty("key"), key) is var matches && matches != false)
+                return matches is null ? null : verdict;
         }
         return Continue;
     }
+
+    /// <summary>The content of a verdict map; null: it is not known.</summary>
+    public List<(JsonElement Key, JsonProperty Verdict)>? Entries(Ruleset.Rule rule, JsonElement map)
+    {
+        var data = map.GetProperty("data");
+        var elements = data.ValueKind == JsonValueKind.String ? Set(rule, data.GetString()!.TrimStart('@'))
+            : data.ValueKind == JsonValueKind.Object && data.TryGetProperty("set", out var own) ? own : null;
+        return elements is { ValueKind: JsonValueKind.Array } pairs && pairs.EnumerateArray().All(
+            pair => pair.ValueKind == JsonValueKind.Array && pair.GetArrayLength() == 2 && pair[1].ValueKind == JsonValueKind.Object)
+            ? [.. pairs.EnumerateArray().Select(pair => (pair[0], pair[1].EnumerateObject().First()))]
+            : null;
+    }
+
+    private JsonElement? Set(Ruleset.Rule rule, string name) =>
+        TrustsDynamicSets || !ruleset.IsDynamic(rule.Family, rule.Table, name) ? ruleset.Set(rule.Family, rule.Table, name) : null;
 
     private static JsonProperty Continue { get; } = JsonDocument.Parse("""{"continue":null}""").RootElement.EnumerateObject().First();
 
@@ -54,8 +67,8 @@ internal sealed class PacketMatcher(Ruleset ruleset, FilteredPacket packet)
         // A match on a header that the packet lacks fails, even if it is negated.
         if (LacksHeader(left))
             return false;
-        if (TcpFlags.Of(left) is { } flags)
-            return packet.State == "new" ? TcpFlags.Compare(flags, op, right) : null;
+        if (TcpFlags.Of(left, isFirst: packet.State == "new") is { } flags)
+            return TcpFlags.Compare(flags, op, right);
         return op switch
         {
             "==" or "in" => Holds(rule, left, right),
@@ -80,7 +93,7 @@ internal sealed class PacketMatcher(Ruleset ruleset, FilteredPacket packet)
     private bool? Holds(Ruleset.Rule rule, JsonElement left, JsonElement right)
     {
         if (right.ValueKind == JsonValueKind.String && right.GetString()!.StartsWith('@'))
-            return ruleset.Set(rule.Family, rule.Table, right.GetString()![1..]) is { } elements ? Holds(rule, left, elements) : null;
+            return Set(rule, right.GetString()![1..]) is { } elements ? Holds(rule, left, elements) : null;
         if (right.ValueKind == JsonValueKind.Array)
             return right.EnumerateArray().Select(one => Holds(rule, left, one)).Aggregate((bool?)false, Or);
         if (right.ValueKind == JsonValueKind.Object)
@@ -101,24 +114,23 @@ internal sealed class PacketMatcher(Ruleset ruleset, FilteredPacket packet)
             return null;
         return (has.Length > 0 && left.TryGetProperty("payload", out var payload) ? payload.GetProperty("field").GetString() : null) switch
         {
-            "saddr" => HasSourceIn(RangeOf(right)),
-            "daddr" => Contains(RangeOf(right), Prefixes.ToNumber(packet.Destination)),
+            "saddr" => Contains(right, packet.Source, isClient: !IsReply),
+            "daddr" => Contains(right, packet.Destination, isClient: IsReply),
             // The name of a port.
             "sport" or "dport" when right.ValueKind == JsonValueKind.String => null,
             _ => Is(has, right),
         };
     }
 
-    private bool? HasSourceIn((UInt128 First, UInt128 Last)? range)
+    private bool? Contains(JsonElement range, IPAddress address, bool isClient)
     {
-        var source = Prefixes.ToNumber(packet.Source);
-        if (range is var (first, last) && source <= last)
-            LastEquivalentSource = UInt128.Min(LastEquivalentSource, source < first ? first - 1 : last);
-        return Contains(range, source);
+        if (RangeOf(range) is not var (first, last))
+            return null;
+        var number = Prefixes.ToNumber(address);
+        if (isClient && number <= last)
+            LastEquivalentClient = UInt128.Min(LastEquivalentClient, number < first ? first - 1 : last);
+        return number >= first && number <= last;
     }
-
-    private static bool? Contains((UInt128 First, UInt128 Last)? range, UInt128 address) =>
-        range is var (first, last) ? address >= first && address <= last : null;
 
     /// <returns>Null: it is no address, range or prefix of the packet's family.</returns>
     private (UInt128 First, UInt128 Last)? RangeOf(JsonElement value)
@@ -177,8 +189,13 @@ internal sealed class PacketMatcher(Ruleset ruleset, FilteredPacket packet)
                 && name.ValueEquals("frag-off") && NumberOf(part.Value[1].GetRawText()) < DontFragment => "0",
             "ct" when part.Value.GetProperty("key").GetString() == "state" => packet.State,
             "ct" when part.Value.GetProperty("key").GetString() == "status" => packet.Translated ? "dnat" : "",
-            "fib" when part.Value.GetProperty("result").GetString() == "type" && part.Value.TryGetProperty("flags", out var flags)
-                && flags.ToString().Trim('[', ']', '"', ' ') == "daddr" => packet.DestinationType,
+            "fib" when part.Value.GetProperty("result").GetString() == "type" && part.Value.TryGetProperty("flags", out var flags) =>
+                flags.ToString().Trim('[', ']', '"', ' ') switch
+                {
+                    "daddr" => packet.DestinationType,
+                    "saddr" when packet.Output is null => "unicast",
+                    _ => null,
+                },
             _ => null,
         };
     }

@@ -12,6 +12,7 @@ internal sealed class Ruleset
 
     // Named sets and maps; a map's elements are pairs.
     private readonly Dictionary<(string Family, string Table, string Name), JsonElement> _sets = [];
+    private readonly HashSet<(string Family, string Table, string Name)> _dynamic = [];
 
     /// <exception cref="JsonException">It is not what libnftables-json(5) describes.</exception>
     public static Ruleset Parse(string json)
@@ -38,12 +39,21 @@ internal sealed class Ruleset
                 ruleset._sets[(Text(set, "family"), Text(set, "table"), name.GetString()!)] = set.TryGetProperty("elem", out var elements)
                     ? elements.Clone()
                     : EmptySet;
+                if (set.TryGetProperty("timeout", out _)
+                    || (set.TryGetProperty("flags", out var flags) && Names(flags).Any(flag => flag is "timeout" or "dynamic")))
+                    ruleset._dynamic.Add((Text(set, "family"), Text(set, "table"), name.GetString()!));
             }
             else if (item.TryGetProperty("rule", out var rule))
             {
                 rules.Add(new Rule(Text(rule, "family"), Text(rule, "table"), Text(rule, "chain"), rule.GetProperty("handle").GetInt64(),
                     rule.GetProperty("expr").Clone())
                 { Comment = rule.TryGetProperty("comment", out var comment) ? comment.GetString() : null });
+                // Some versions of nft leave out the flag of a set that rules fill.
+                foreach (var expression in rule.GetProperty("expr").EnumerateArray())
+                {
+                    if (expression.ValueKind == JsonValueKind.Object && expression.TryGetProperty("set", out var update))
+                        ruleset._dynamic.Add((Text(rule, "family"), Text(rule, "table"), Text(update, "set").TrimStart('@')));
+                }
             }
         }
         foreach (var rule in rules)
@@ -173,6 +183,9 @@ internal sealed class Ruleset
     /// <summary>The elements of a named set or map of a table; null: the listing has none of that name.</summary>
     public JsonElement? Set(string family, string table, string name) =>
         _sets.TryGetValue((family, table, name), out var elements) ? elements : null;
+
+    /// <summary>Whether rules add elements to a set, or its elements expire.</summary>
+    public bool IsDynamic(string family, string table, string name) => _dynamic.Contains((family, table, name));
 
     /// <summary>Whether a chain has a rule with a statement.</summary>
     public bool Has(string family, string table, string chain, string statement) => _chains

@@ -2,17 +2,17 @@ using System.Text.Json;
 
 namespace OverlayNet.Tools.Diagnosis.Firewall;
 
-/// <summary>Evaluates matches on TCP flags for the first packet of a connection, which has only SYN. Pure.</summary>
+/// <summary>Evaluates matches on TCP flags. The first packet of a connection has SYN, and a later one ACK. Pure.</summary>
 internal static class TcpFlags
 {
-    private const int Syn = 2, All = 0x3f;
+    private const int Syn = 2, Ack = 0x10, All = 0x3f;
     private static readonly string[] Names = ["fin", "syn", "rst", "psh", "ack", "urg", "ecn", "cwr"];
 
     /// <summary>The value of <c>tcp flags</c> or <c>tcp flags &amp; MASK</c>; null: it is another expression.</summary>
-    public static int? Of(JsonElement left) => left.ValueKind != JsonValueKind.Object ? null
-        : left.TryGetProperty("&", out var operands) ? Of(operands[0]) & Bits(operands[1])
+    public static int? Of(JsonElement left, bool isFirst) => left.ValueKind != JsonValueKind.Object ? null
+        : left.TryGetProperty("&", out var operands) ? Of(operands[0], isFirst) & Bits(operands[1])
         : left.TryGetProperty("payload", out var payload) && payload.TryGetProperty("field", out var field)
-            && (payload.GetProperty("protocol").GetString(), field.GetString()) == ("tcp", "flags") ? Syn
+            && (payload.GetProperty("protocol").GetString(), field.GetString()) == ("tcp", "flags") ? isFirst ? Syn : Ack
         : null;
 
     /// <returns>Null: it cannot be decided.</returns>

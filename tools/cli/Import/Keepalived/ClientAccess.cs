@@ -6,8 +6,8 @@ using OverlayNet.Tools.Files;
 namespace OverlayNet.Tools.Import.Keepalived;
 
 /// <summary>
-/// Packets for a virtual server pass the host's input chains before IPVS takes them. Those for a service are forwarded and skip these
-/// chains, so the clients that every host admits become the service's <c>allow-from</c>.
+/// With IPVS, requests pass the host's input and output chains, and NAT replies its forward chain. A service's packets take another path,
+/// so the clients that every host admits become the service's <c>allow-from</c>.
 /// </summary>
 /// <param name="nodes">All keepalived hosts.</param>
 internal sealed class ClientAccess(Imported into, IReadOnlyList<string> nodes, IReadOnlyList<HostFirewall> firewalls,
@@ -20,8 +20,9 @@ internal sealed class ClientAccess(Imported into, IReadOnlyList<string> nodes, I
     // An empty list would admit everybody.
     private static readonly Setting Nobody = new("allow-from", Several: ["127.0.0.1/32"]);
 
+    /// <param name="natServers">Its real servers whose replies come back through the host; port 0 is the virtual server's.</param>
     /// <returns>The <c>allow-from</c> of a service that answers at these addresses; null: it needs none.</returns>
-    public Setting? Of(Place place, IReadOnlyList<IPAddress> addresses, ushort port, bool isUdp)
+    public Setting? Of(Place place, IReadOnlyList<IPAddress> addresses, ushort port, bool isUdp, IReadOnlyList<IPEndPoint> natServers)
     {
         if (addresses.SelectMany(InstancesWith).FirstOrDefault(instance => instance.DropsPackets) is { } strict)
             return Closed(place, $"with no_accept or vrrp_strict, '{strict.Name}' drops the packets for this virtual server");
@@ -29,7 +30,7 @@ internal sealed class ClientAccess(Imported into, IReadOnlyList<string> nodes, I
             address => new FilteredPacket(address, address, isUdp ? FilteredPacket.Udp : FilteredPacket.Tcp, ClientPort, port));
         try
         {
-            return Listed(place, [.. packets.GroupBy(packet => packet.IPv6).Select(family => OfFamily(place, [.. family]))]);
+            return Listed(place, [.. packets.GroupBy(packet => packet.IPv6).Select(family => OfFamily(place, [.. family], natServers))]);
         }
         catch (Exception e) when (Ruleset.IsMalformed(e))
         {
@@ -45,23 +46,29 @@ internal sealed class ClientAccess(Imported into, IReadOnlyList<string> nodes, I
         if (families.TrueForAll(family => family!.IsEverybody))
             return null;
         if (subnets.Count == 0)
-            return Closed(place, "no client of this virtual server is sure to pass the INPUT chain of every host");
-        into.Note(place, "the INPUT chain restricts the clients of this virtual server, and 'allow-from' lists those that it admits now",
-            "make later changes in 'allow-from', because the service's traffic does not pass that chain");
+            return Closed(place, "no client of this virtual server is sure to pass the firewall of every host");
+        into.Note(place, "the firewall restricts the clients of this virtual server, and 'allow-from' lists those that it admits now",
+            "make later changes in 'allow-from', because the service's traffic does not pass the same rules");
         return Imported.Several("allow-from", subnets.Select(subnet => subnet.ToString()));
     }
 
-    private AllowedClients? OfFamily(Place place, List<FilteredPacket> packets)
+    private AllowedClients? OfFamily(Place place, List<FilteredPacket> packets, IReadOnlyList<IPEndPoint> natServers)
     {
+        NoteUnread(place, packets[0].IPv6);
         var all = Prefixes.Of(packets[0].Destination, 0);
-        var known = firewalls.Where(firewall => firewall.Family is null || firewall.Family == all.BaseAddress.AddressFamily).ToList();
-        if (nodes.Except(known.Select(firewall => firewall.Node)).ToList() is [var first, ..] unread)
-            into.Note(place, $"the {(packets[0].IPv6 ? "IPv6" : "IPv4")} firewall of {string.Join(", ", unread)} was not read, and " +
-                "rules in its INPUT chain will not restrict this virtual server", $"import again with --firewall {first}=FILE");
-        var probes = known.SelectMany(_ => packets, (firewall, packet) => new FirewallProbe(firewall.Ruleset, packet with
+        var requests = firewalls.SelectMany(_ => packets, (firewall, packet) => new FirewallProbe(firewall.Ruleset, packet with
         {
             Input = InstancesWith(packet.Destination).FirstOrDefault(instance => instance.Node == firewall.Node)?.ReceivingInterface,
-        })).ToList();
+        }, "input")).ToList();
+        if (AllowedClients.Of(all, requests.ConvertAll(probe => probe with { Hook = "prerouting", ChecksTracking = true }))
+            is { IsEverybody: false })
+            into.Note(place, "a NOTRACK rule matches this virtual server, and a service does not answer without connection tracking",
+                "remove that rule on every host before you apply the file");
+        List<FirewallProbe> probes =
+        [
+            .. requests, .. requests.Select(probe => probe with { Packet = probe.Packet with { State = "established" } }),
+            .. IfDecisive(place, all, requests.SelectMany(request => Onward(request, natServers))),
+        ];
         if (AllowedClients.Of(all, probes) is not { } allowed)
             return null;
         foreach (var rule in allowed.Undecided)
@@ -72,6 +79,53 @@ internal sealed class ClientAccess(Imported into, IReadOnlyList<string> nodes, I
             into.Note(place, "the INPUT chain admits some clients only on certain interfaces, which 'allow-from' cannot express",
                 $"{MoveRules}, and then set 'allow-from: [{string.Join(", ", allowed.Subnets)}]'");
         return anywhere;
+    }
+
+    /// <summary>What follows a request that IPVS has taken. By default, IPVS keeps its connections out of conntrack.</summary>
+    private static IEnumerable<FirewallProbe> Onward(FirewallProbe request, IReadOnlyList<IPEndPoint> natServers)
+    {
+        var sent = request.Packet with { Input = null };
+        var servers = natServers.Where(server => server.AddressFamily == sent.Destination.AddressFamily).ToList();
+        if (servers.Count == 0)
+            yield return new(request.Ruleset, sent, "output");
+        foreach (var server in servers)
+        {
+            var port = server.Port == 0 ? sent.DestinationPort : server.Port;
+            yield return new(request.Ruleset, sent with { Destination = server.Address, DestinationPort = port }, "output");
+            var reply = new FilteredPacket(server.Address, sent.Source, sent.Protocol, port, ClientPort, Output: request.Packet.Input);
+            yield return new(request.Ruleset, reply with { State = "invalid" }, "forward") { IsReply = true };
+        }
+    }
+
+    /// <summary>
+    /// Leaves out the probes that no client is sure to pass. The virtual server is in use, so its packets must pass by something that only
+    /// the host knows, such as the interface of the real servers.
+    /// </summary>
+    private IEnumerable<FirewallProbe> IfDecisive(Place place, IPNetwork all, IEnumerable<FirewallProbe> probes)
+    {
+        foreach (var probe in probes)
+        {
+            var allowed = AllowedClients.Of(all, [probe]);
+            if (allowed is { Subnets: [] })
+                into.Note(place, $"cannot tell whether the {probe.Hook.ToUpperInvariant()} chain restricts this virtual server",
+                    $"if it does, {ListClients}");
+            else if (allowed is not { IsEverybody: true })
+                yield return probe;
+        }
+    }
+
+    // nft does not list iptables-legacy's rules, and iptables-save does not list firewalld's or those of an nftables.conf.
+    private void NoteUnread(Place place, bool isIPv6)
+    {
+        string[] needed = [HostFirewall.Nft, isIPv6 ? HostFirewall.Ip6tables : HostFirewall.Iptables];
+        foreach (var node in nodes)
+        {
+            var missing = Array.FindAll(needed, listing => !firewalls.Any(one => one.Node == node && (one.Listing ?? listing) == listing));
+            if (missing.Length > 0)
+                into.Note(place, $"the rules that '{string.Join("' and '", missing)}' would list on {node} were not read, and " +
+                    "those in an INPUT chain will not restrict this virtual server",
+                    $"import again with --firewall {node}=FILE for each of these commands");
+        }
     }
 
     private IEnumerable<HostInstance> InstancesWith(IPAddress address) =>

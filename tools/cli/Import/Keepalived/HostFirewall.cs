@@ -1,4 +1,3 @@
-using System.Net.Sockets;
 using System.Text.Json;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Diagnosis.Firewall;
@@ -7,17 +6,18 @@ using OverlayNet.Tools.Files;
 namespace OverlayNet.Tools.Import.Keepalived;
 
 /// <summary>Firewall rules of a keepalived host.</summary>
-/// <param name="Family">The only one that the rules tell about; null: both.</param>
-internal sealed record HostFirewall(string Node, Ruleset Ruleset, AddressFamily? Family = null)
+/// <param name="Listing">The command that printed them; null: they are all that the host has.</param>
+internal sealed record HostFirewall(string Node, Ruleset Ruleset, string? Listing = null)
 {
-    private const string Remedy = "give the complete output of 'iptables-save', 'ip6tables-save' or 'nft -j list ruleset'";
+    public const string Nft = "nft -j list ruleset", Iptables = "iptables-save", Ip6tables = "ip6tables-save";
+    private const string Remedy = $"give the complete output of '{Iptables}', '{Ip6tables}' or '{Nft}'";
 
-    /// <summary>Reads one host's saved rules. An empty file means that it has none.</summary>
+    /// <summary>Reads one host's saved rules. /dev/null means that it has none.</summary>
     public static List<HostFirewall> Parse(string node, IEnumerable<(string File, string Text)> files, List<Problem> problems)
     {
         var isJson = files.ToLookup(file => file.Text.AsSpan().TrimStart() is ['{', ..]);
         var listings = isJson[true].Select(file => ParseJson(file.File, file.Text, problems)).OfType<Ruleset>().ToList();
-        var firewalls = listings.ConvertAll(listing => new HostFirewall(node, listing));
+        var firewalls = listings.ConvertAll(listing => new HostFirewall(node, listing, Nft));
         foreach (var (file, text) in isJson[false])
         {
             var isIPv6 = IsIPv6(file, text);
@@ -25,8 +25,7 @@ internal sealed record HostFirewall(string Node, Ruleset Ruleset, AddressFamily?
             foreach (var (chain, rules) in LegacyTables.Parse(family, saved))
                 ruleset.Add(chain, rules);
             listings.ForEach(listing => listing.TakeExtensions(family, saved));
-            firewalls.Add(new HostFirewall(node, ruleset,
-                string.IsNullOrWhiteSpace(text) ? null : isIPv6 ? AddressFamily.InterNetworkV6 : AddressFamily.InterNetwork));
+            firewalls.Add(new HostFirewall(node, ruleset, file == "/dev/null" ? null : isIPv6 ? Ip6tables : Iptables));
         }
         return firewalls;
     }

@@ -31,7 +31,8 @@ internal sealed class VirtualServers(Imported into, string? network)
     private readonly Dictionary<string, Statement> _seen = [];
 
     /// <summary>A service, and an address that it is to answer at.</summary>
-    private sealed record Front(Place Place, string Name, string Port, bool IsUdp, IPAddress Address, List<Setting?> Settings)
+    private sealed record Front(Place Place, string Name, string Port, bool IsUdp, IPAddress Address, List<Setting?> Settings,
+        List<IPEndPoint> NatServers)
     {
         public string Spec => IsUdp ? $"{Port}/udp" : Port;
     }
@@ -78,13 +79,13 @@ internal sealed class VirtualServers(Imported into, string? network)
             var first = service.First();
             if (first.Port == "0")
                 into.Note(first.Place, $"publishing all ports of {first.Address} is not supported",
-                    "list each port, for example 'ports: [\"80:80\"]'");
+                    "write a virtual_server for each port, and import again");
             into.Add("services", first.Name,
             [
                 new("network", network ?? OwnNetwork),
                 first.Port == "0" ? null : new Setting("ports", Several: Publish([.. service.Where(IsFree)], routers) ?? [first.Spec]),
                 ushort.TryParse(first.Port, out var port) && port > 0
-                    ? access.Of(first.Place, [.. service.Select(front => front.Address)], port, first.IsUdp)
+                    ? access.Of(first.Place, [.. service.Select(front => front.Address)], port, first.IsUdp, first.NatServers)
                     : null,
                 .. first.Settings,
             ]);
@@ -139,6 +140,7 @@ internal sealed class VirtualServers(Imported into, string? network)
         }
         Remarks(server, backends);
         var check = BackendCheck.Of(server, backends, isUdp, into);
+        var nat = NatServers(server, backends).ToList();
         foreach (var port in addresses.GroupBy(address => address.Port))
         {
             var name = NameOf(server, port.Key, isUdp, port.First().Address);
@@ -151,7 +153,17 @@ internal sealed class VirtualServers(Imported into, string? network)
                 server.Last("persistence_timeout") is { } persistence ? new Setting("affinity", persistence.Value ?? "360") : null,
             };
             settings.AddRange(check);
-            _fronts.AddRange(port.Select(address => new Front(address.Place, name, port.Key, isUdp, address.Address, settings)));
+            _fronts.AddRange(port.Select(address => new Front(address.Place, name, port.Key, isUdp, address.Address, settings, nat)));
+        }
+    }
+
+    private static IEnumerable<IPEndPoint> NatServers(Statement server, List<Statement> backends)
+    {
+        foreach (var backend in backends)
+        {
+            var method = (backend.Last("lb_kind", "lvs_method") ?? server.Last("lb_kind", "lvs_method"))?.Value ?? "NAT";
+            if (method.Equals("NAT", StringComparison.OrdinalIgnoreCase) && IPAddress.TryParse(backend.Value, out var address))
+                yield return new IPEndPoint(address, ushort.TryParse(backend.Words.ElementAtOrDefault(2), out var port) ? port : 0);
         }
     }
 

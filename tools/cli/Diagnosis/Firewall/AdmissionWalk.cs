@@ -3,10 +3,10 @@ using System.Text.Json;
 namespace OverlayNet.Tools.Diagnosis.Firewall;
 
 /// <summary>
-/// Finds out whether the operator's input chains are sure to accept a packet. Where <see cref="RulesetWalk"/> must not blame a rule without
+/// Finds out whether the operator's chains are sure to accept a packet. Where <see cref="RulesetWalk"/> must not blame a rule without
 /// proof, this must not overlook one, so it follows both results of a match that cannot be decided.
 /// </summary>
-internal sealed class InputWalk(Ruleset ruleset, FilteredPacket packet)
+internal sealed class AdmissionWalk(FirewallProbe probe)
 {
     private readonly Dictionary<Ruleset.Chain, Ends> _walked = [];
     private Ruleset.Rule? _lastUndecided;
@@ -21,7 +21,9 @@ internal sealed class InputWalk(Ruleset ruleset, FilteredPacket packet)
         Dropped = 8,
     }
 
-    public PacketMatcher Matcher { get; } = new(ruleset, packet);
+    public PacketMatcher Matcher { get; } = new(probe.Ruleset, probe.Packet) { IsReply = probe.IsReply, TrustsDynamicSets = false };
+
+    private Ends Drop => probe.ChecksTracking ? Ends.Accepted : Ends.Dropped;
 
     /// <summary>A rule on which it depends whether the packet is accepted, and which cannot be evaluated.</summary>
     public Ruleset.Rule? Undecided { get; private set; }
@@ -29,9 +31,10 @@ internal sealed class InputWalk(Ruleset ruleset, FilteredPacket packet)
     /// <returns>False: the packet is dropped, or <see cref="Undecided"/> is set.</returns>
     public bool IsAccepted()
     {
-        foreach (var chain in ruleset.Hooked("input", packet).Where(one => !one.Table.StartsWith("overlaynet", StringComparison.Ordinal)))
+        foreach (var chain in probe.Ruleset.Hooked(probe.Hook, probe.Packet)
+            .Where(one => !one.Table.StartsWith("overlaynet", StringComparison.Ordinal)))
         {
-            var ends = AfterReturn(Walk(chain, 0), chain.DropsByPolicy ? Ends.Dropped : Ends.Accepted);
+            var ends = AfterReturn(Walk(chain, 0), chain.DropsByPolicy ? Drop : Ends.Accepted);
             if (ends == Ends.Dropped)
             {
                 Undecided = null;
@@ -69,7 +72,7 @@ internal sealed class InputWalk(Ruleset ruleset, FilteredPacket packet)
             matches = PacketMatcher.And(matches, statement.Name switch
             {
                 "match" => Matcher.Matches(rule, statement.Value),
-                "counter" or "log" or "mangle" => true,
+                "counter" or "log" or "mangle" or "notrack" => true,
                 _ => null,
             });
             if (matches == false)
@@ -82,16 +85,19 @@ internal sealed class InputWalk(Ruleset ruleset, FilteredPacket packet)
     private Ends? EndsOf(Ruleset.Chain chain, Ruleset.Rule rule, JsonProperty statement, int depth) => statement.Name switch
     {
         "accept" => Ends.Accepted,
-        "drop" or "reject" => Ends.Dropped,
+        "drop" or "reject" => Drop,
+        "notrack" when probe.ChecksTracking => Ends.Dropped,
         "return" => Ends.Returned,
         "continue" => Ends.NextRule,
         "jump" or "goto" when depth < RulesetWalk.MaxDepth
-            && ruleset.Find(chain, statement.Value.GetProperty("target").GetString()!) is { } target =>
+            && probe.Ruleset.Find(chain, statement.Value.GetProperty("target").GetString()!) is { } target =>
             AfterReturn(Walk(target, depth + 1), statement.Name == "jump" ? Ends.NextRule : Ends.Returned),
         "vmap" when Matcher.Verdict(rule, statement.Value) is { } verdict => EndsOf(chain, rule, verdict, depth),
+        "vmap" when Matcher.Entries(rule, statement.Value) is { } entries => Depending(rule, entries.Aggregate(Ends.NextRule,
+            (ends, entry) => ends | (EndsOf(chain, rule, entry.Verdict, depth) ?? Drop))),
         // nft does not list the options of iptables' extensions, and some versions not even their names.
         "jump" or "goto" or "vmap" or "queue" or "synproxy" or "xt" when !IsMatchExtension(statement) =>
-            Depending(rule, Ends.Accepted | Ends.Dropped),
+            Depending(rule, Ends.Accepted | Drop),
         _ => null,
     };
 
