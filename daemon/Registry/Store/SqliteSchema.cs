@@ -9,6 +9,7 @@ internal static class SqliteSchema
     private const int Version = 2;
 
     // SQLite's primary result codes (sqlite.org/rescode.html).
+    private const int IoError = 10;
     public const int Corrupt = 11;
     public const int Full = 13;
     public const int NotADatabase = 26;
@@ -66,6 +67,7 @@ internal static class SqliteSchema
         {
             // It holds the CA's key. SQLite gives its -wal and -shm files the same mode.
             FileOps.EnsurePrivate(path);
+            FileOps.Delete(SqliteReserve.PlaceholderOf(path));
             var connection = new SqliteConnection(ConnectionString(path, SqliteOpenMode.ReadWrite));
             try
             {
@@ -80,6 +82,11 @@ internal static class SqliteSchema
                 connection.Dispose();
                 throw;
             }
+        }
+        catch (SqliteException e) when (e.SqliteErrorCode is IoError or Full)
+        {
+            throw new RegistryStoreException(
+                $"cannot open the cluster database {path}: {e.Message} Check that its disk works and has free space", e);
         }
         catch (SqliteException e)
         {

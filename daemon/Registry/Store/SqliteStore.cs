@@ -62,7 +62,7 @@ public sealed partial class SqliteStore : IRegistryStore
         _options = options;
         _connection = connection;
         _writer = new SqliteWriter(connection);
-        _reserve = new SqliteReserve(connection);
+        _reserve = new SqliteReserve(connection, options.Path);
         _reserve.Refill();
         _reader = new SqliteReader(options.Path);
         _revision = _writer.Revision();
@@ -112,6 +112,7 @@ public sealed partial class SqliteStore : IRegistryStore
     {
         foreach (var ending in (string[])["", "-wal", "-shm"])
             File.Delete(path + ending);
+        File.Delete(SqliteReserve.PlaceholderOf(path));
     }
 
     /// <summary>
@@ -231,6 +232,8 @@ public sealed partial class SqliteStore : IRegistryStore
         await Task.Run(_thread.Join);
         _writer.Dispose();
         await _connection.DisposeAsync();
+        if (File.Exists(_options.Path))
+            SqliteReserve.CreatePlaceholder(_options.Path);
         _queue.Dispose();
     }
 

@@ -3,7 +3,7 @@ using OverlayNet.ClusterTests.Managers;
 
 namespace OverlayNet.ClusterTests.FloatingVip;
 
-/// <summary>Three managers with etcd, of which the floating VIP's two hosts run out of disk space.</summary>
+/// <summary>Managers run out of disk space: the only one, or the floating VIP's two hosts among three.</summary>
 public sealed class FullDiskTests : IDisposable
 {
     private readonly VipBed _bed = new(Cluster.Lay(3));
@@ -17,9 +17,7 @@ public sealed class FullDiskTests : IDisposable
         var processes = Array.ConvertAll(Pair, ManagersCluster.EtcdPid);
         Array.ForEach(Pair, Fill);
 
-        // Each change stays in etcd's history, so its database grows.
-        for (var i = 0; i < 40; i++)
-            _bed.Manager.Cli(["vip", "update", .. Enumerable.Range(0, 40).Select(n => $"--label=l{n}={i}{new string('x', 200)}"), "front"]);
+        GrowHistory(40);
 
         Move(_bed.Second);
         Assert.Equal(processes, Array.ConvertAll(Pair, ManagersCluster.EtcdPid));
@@ -45,20 +43,52 @@ public sealed class FullDiskTests : IDisposable
         ManagersCluster.UntilVoters(_bed.Manager, 3);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void The_only_manager_grants_leases_after_a_restart(bool fillsWhileStopped)
+    {
+        Form(_bed.Manager);
+        _bed.Create("fenced");
+        _bed.Manager.Stop();
+        _bed.Manager.Start();
+        GrowHistory(8);
+        _bed.AwaitOwner(_bed.First);
+
+        foreach (var next in new[] { _bed.Second, _bed.First })
+        {
+            if (!fillsWhileStopped)
+                Fill(_bed.Manager);
+            _bed.Manager.Stop();
+            if (fillsWhileStopped)
+                Fill(_bed.Manager);
+            _bed.Manager.Start();
+            Fill(_bed.Manager);
+            Move(next);
+        }
+    }
+
     public void Dispose()
     {
         foreach (var node in Pair.Where(node => File.Exists($"{node.State}/etcd.pid")))
             ManagersCluster.KillManager(node);
-        Array.ForEach(Pair, node => Commands.Run("umount", "--lazy", node.State));
+        foreach (var node in _bed.Cluster.Nodes)
+            Commands.Run("umount", "--lazy", node.State);
         _bed.Dispose();
     }
 
     private static void Fill(ClusterNode node) =>
         Assert.NotEqual(0, Commands.Run("dd", "if=/dev/zero", "bs=1M", $"of={node.State}/filler").Code);
 
-    private void Start()
+    private void GrowHistory(int changes)
     {
-        foreach (var node in Pair)
+        for (var i = 0; i < changes; i++)
+            _bed.Manager.Cli(["vip", "update", .. Enumerable.Range(0, 40).Select(n => $"--label=l{n}={i}{new string('x', 200)}"), "front"]);
+    }
+
+    private void Form(params ClusterNode[] withSmallDisks)
+    {
+        foreach (var node in withSmallDisks)
         {
             Directory.CreateDirectory(node.State);
             Commands.Run("mount", "-t", "tmpfs", "-o", "size=200m,mode=700", "state", node.State).Succeeded();
@@ -66,6 +96,11 @@ public sealed class FullDiskTests : IDisposable
         foreach (var node in _bed.Cluster.Nodes)
             node.Start();
         Cluster.Script("form", _bed.Cluster.Directory);
+    }
+
+    private void Start()
+    {
+        Form(Pair);
         Array.ForEach(Pair, node => _bed.Manager.Cli("node", "promote", node.Name));
         ManagersCluster.UntilVoters(_bed.Manager, 3);
         _bed.Create("fenced");
