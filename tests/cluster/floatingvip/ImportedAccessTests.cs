@@ -48,6 +48,28 @@ public sealed class ImportedAccessTests
         bool Answers(string address) => Commands.In(cluster.Outside, "ping", "-c", "1", "-W", "2", address).Code == 0;
     }
 
+    [Fact]
+    public void The_manuals_forward_rule_restricts_each_of_two_virtual_servers_with_the_same_port()
+    {
+        const string Real = "192.0.2.254";
+        string[] vips = [Vip, Excluded];
+        using var cluster = Cluster.Start(1);
+        var node = cluster.Nodes[0];
+        using var real = BackgroundProcess.In(cluster.Outside, "python3", "-uc", Servers, $"TCP,{Real},8080").Says("running");
+        Apply(node, Instance($"use_vmac\nvirtual_ipaddress {{\n{Excluded}/24\n}}")
+            + string.Concat(vips.Select(vip => $"virtual_server {vip} 80 {{\nreal_server {Real} 8080 {{\n}}\n}}\n")));
+
+        foreach (var vip in vips)
+        {
+            Wait.Until($"{vip} answers", () => Ask(vip) == Real);
+            Commands.AsRootIn(node.Netns, "iptables", ($"-A FORWARD -p tcp -m conntrack --ctorigdst {vip} --ctdir ORIGINAL " +
+                "--ctorigdstport 80 ! -s 198.51.100.0/24 -j DROP").Split(' ')).Succeeded();
+            Assert.Equal("", Ask(vip));
+        }
+
+        string Ask(string vip) => Commands.In(cluster.Outside, "python3", "-c", Client, "TCP", vip, "80").Text;
+    }
+
     // The judge is the kernel: a socket on the host is behind the same input chains as keepalived's virtual server.
     [Theory]
     [InlineData(Vip, "iptables-nft -A INPUT -p tcp -m multiport --dports 80,81 ! -s 192.0.2.64/27 -j REJECT", null)]
@@ -55,6 +77,9 @@ public sealed class ImportedAccessTests
         "iptables-nft -A INPUT -p tcp -m iprange --src-range 192.0.2.64-192.0.2.70 -j DROP", null)]
     [InlineData(Vip, "iptables-nft -N web; iptables-nft -A web -s 192.0.2.70 -j RETURN; iptables-nft -A web -j DROP; " +
         "iptables-nft -A INPUT -p tcp --dport 80 -j web", "iptables-nft-save -c")]
+    [InlineData(Vip, "iptables-nft -t nat -A PREROUTING ! -s 192.0.2.64/27 -p tcp --dport 80 -j REDIRECT --to-ports 22", null)]
+    [InlineData(Vip, "nft 'table ip f { chain p { type filter hook prerouting priority 0; " +
+        $"ip daddr {Vip} ip saddr 192.0.2.70 drop; }}; }}'", null)]
     [InlineData(Vip, $"nft '{NftRules}'", null)]
     [InlineData(VipBed.Vip6, $"nft '{NftRules}'", "nft -j list ruleset")]
     [InlineData(VipBed.Vip6, "ip6tables-nft -A INPUT -p tcp --dport 80 -s 2001:db8:2::70/124 -j DROP", "ip6tables-nft-save")]

@@ -59,8 +59,8 @@ public sealed class KeepalivedFirewallTests
         note => note.Message.Contains("that 'iptables-save' would list on host0", StringComparison.Ordinal));
 
     [Fact]
-    public void An_empty_iptables_listing_says_nothing_about_nftables() =>
-        Assert.Contains("'nft -j list ruleset' would list on host0", Read(Configuration, "").Notes[^1].Message, StringComparison.Ordinal);
+    public void An_empty_file_is_no_listing() =>
+        Assert.Contains("ruleset' and 'iptables-save' would list", Read(Configuration, "").Notes[^1].Message, StringComparison.Ordinal);
 
     [Theory]
     [InlineData("interval", """{"counter":null}""", Everybody)]

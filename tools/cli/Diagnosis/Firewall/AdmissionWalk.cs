@@ -32,7 +32,7 @@ internal sealed class AdmissionWalk(FirewallProbe probe)
     public bool IsAccepted()
     {
         foreach (var chain in probe.Ruleset.Hooked(probe.Hook, probe.Packet)
-            .Where(one => !one.Table.StartsWith("overlaynet", StringComparison.Ordinal)))
+            .Where(one => one.Priority >= probe.MinPriority && !one.Table.StartsWith("overlaynet", StringComparison.Ordinal)))
         {
             var ends = AfterReturn(Walk(chain, 0), chain.DropsByPolicy ? Drop : Ends.Accepted);
             if (ends == Ends.Dropped)
@@ -52,7 +52,7 @@ internal sealed class AdmissionWalk(FirewallProbe probe)
     {
         if (_walked.TryGetValue(chain, out var ends))
             return ends;
-        foreach (var rule in chain.Rules)
+        foreach (var rule in chain.Rules.Where(rule => !rule.IsOurs))
         {
             var result = Evaluate(chain, rule, depth);
             ends |= result & ~Ends.NextRule;
@@ -85,7 +85,7 @@ internal sealed class AdmissionWalk(FirewallProbe probe)
     private Ends? EndsOf(Ruleset.Chain chain, Ruleset.Rule rule, JsonProperty statement, int depth) => statement.Name switch
     {
         "accept" => Ends.Accepted,
-        "drop" or "reject" => Drop,
+        "drop" or "reject" or "dnat" or "redirect" or "tproxy" => Drop,
         "notrack" when probe.ChecksTracking => Ends.Dropped,
         "return" => Ends.Returned,
         "continue" => Ends.NextRule,

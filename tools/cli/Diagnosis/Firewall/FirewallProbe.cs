@@ -12,6 +12,9 @@ internal sealed record FirewallProbe(Ruleset Ruleset, FilteredPacket Packet, str
     /// <summary>The packet fails if it is exempted from connection tracking, instead of if it is dropped.</summary>
     public bool ChecksTracking { get; init; }
 
+    /// <summary>Chains that come earlier do not count.</summary>
+    public int MinPriority { get; init; } = int.MinValue;
+
     public FirewallProbe For(IPAddress client) =>
         this with { Packet = IsReply ? Packet with { Destination = client } : Packet with { Source = client } };
 }

@@ -11,11 +11,12 @@ internal static class LegacyTables
 {
     private const int FragmentOffsetMask = 0x1fff;
 
-    // Priorities of the tables' hooks (linux/netfilter_ipv4.h, enum nf_ip_hook_priorities). NAT tables drop nothing.
+    // Priorities of the tables' hooks (linux/netfilter_ipv4.h, enum nf_ip_hook_priorities).
     private static readonly Dictionary<string, int> Priorities = new()
     {
         ["raw"] = -300,
         ["mangle"] = -150,
+        ["nat"] = -100,
         ["filter"] = 0,
         ["security"] = 50,
     };

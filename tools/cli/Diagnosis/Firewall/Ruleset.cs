@@ -224,6 +224,10 @@ internal sealed class Ruleset
 
         public string? Comment { get; init; }
 
+        /// <summary>The daemon has added it to one of iptables' chains.</summary>
+        public bool IsOurs => Comment?.StartsWith("overlaynet-", StringComparison.Ordinal) == true
+            || (Legacy ?? Listed)?.Contains("--comment \"overlaynet-", StringComparison.Ordinal) == true;
+
         public bool HasExtension => Statements.Contains("xt");
 
         /// <summary>It drops or rejects every packet that gets to it.</summary>

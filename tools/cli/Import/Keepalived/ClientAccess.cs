@@ -1,5 +1,6 @@
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel.Netlink;
 using OverlayNet.Tools.Diagnosis.Firewall;
 using OverlayNet.Tools.Files;
 
@@ -14,6 +15,9 @@ internal sealed class ClientAccess(Imported into, IReadOnlyList<string> nodes, I
     IReadOnlyList<VirtualRouter> routers)
 {
     private const int ClientPort = 50000;
+
+    // Earlier chains see a service's packets as they saw the virtual server's.
+    private const int TranslationPriority = NfPriority.DestinationNat - 4;
     private const string ListClients = "list its clients in 'allow-from' before you apply the file";
     private const string MoveRules = "add such rules to the FORWARD chain, as docs/firewall.md shows for published ports";
 
@@ -67,7 +71,7 @@ internal sealed class ClientAccess(Imported into, IReadOnlyList<string> nodes, I
         List<FirewallProbe> probes =
         [
             .. requests, .. requests.Select(probe => probe with { Packet = probe.Packet with { State = "established" } }),
-            .. IfDecisive(place, all, requests.SelectMany(request => Onward(request, natServers))),
+            .. IfDecisive(place, all, requests.SelectMany(request => OtherHooks(request, natServers))),
         ];
         if (AllowedClients.Of(all, probes) is not { } allowed)
             return null;
@@ -81,10 +85,11 @@ internal sealed class ClientAccess(Imported into, IReadOnlyList<string> nodes, I
         return anywhere;
     }
 
-    /// <summary>What follows a request that IPVS has taken. By default, IPVS keeps its connections out of conntrack.</summary>
-    private static IEnumerable<FirewallProbe> Onward(FirewallProbe request, IReadOnlyList<IPEndPoint> natServers)
+    /// <summary>The hooks before and after input. By default, IPVS keeps its connections out of conntrack.</summary>
+    private static IEnumerable<FirewallProbe> OtherHooks(FirewallProbe request, IReadOnlyList<IPEndPoint> natServers)
     {
         var sent = request.Packet with { Input = null };
+        yield return new(request.Ruleset, sent, "prerouting") { MinPriority = TranslationPriority };
         var servers = natServers.Where(server => server.AddressFamily == sent.Destination.AddressFamily).ToList();
         if (servers.Count == 0)
             yield return new(request.Ruleset, sent, "output");
@@ -124,7 +129,8 @@ internal sealed class ClientAccess(Imported into, IReadOnlyList<string> nodes, I
             if (missing.Length > 0)
                 into.Note(place, $"the rules that '{string.Join("' and '", missing)}' would list on {node} were not read, and " +
                     "those in an INPUT chain will not restrict this virtual server",
-                    $"import again with --firewall {node}=FILE for each of these commands");
+                    $"import again with --firewall {node}=FILE for each of these commands; if one prints nothing, " +
+                        $"try iptables-legacy-save, or confirm that there are no more rules with --firewall {node}=/dev/null");
         }
     }
 

@@ -10,6 +10,7 @@ namespace OverlayNet.Tools.Import.Keepalived;
 internal sealed record HostFirewall(string Node, Ruleset Ruleset, string? Listing = null)
 {
     public const string Nft = "nft -j list ruleset", Iptables = "iptables-save", Ip6tables = "ip6tables-save";
+    private const string NoRules = "/dev/null";
     private const string Remedy = $"give the complete output of '{Iptables}', '{Ip6tables}' or '{Nft}'";
 
     /// <summary>Reads one host's saved rules. /dev/null means that it has none.</summary>
@@ -18,14 +19,15 @@ internal sealed record HostFirewall(string Node, Ruleset Ruleset, string? Listin
         var isJson = files.ToLookup(file => file.Text.AsSpan().TrimStart() is ['{', ..]);
         var listings = isJson[true].Select(file => ParseJson(file.File, file.Text, problems)).OfType<Ruleset>().ToList();
         var firewalls = listings.ConvertAll(listing => new HostFirewall(node, listing, Nft));
-        foreach (var (file, text) in isJson[false])
+        // A command that failed, or that asked the wrong iptables backend, also leaves an empty file.
+        foreach (var (file, text) in isJson[false].Where(one => one.File == NoRules || !string.IsNullOrWhiteSpace(one.Text)))
         {
             var isIPv6 = IsIPv6(file, text);
             var (family, saved, ruleset) = (isIPv6 ? "ip6" : "ip", Normalized(file, text, problems), new Ruleset());
             foreach (var (chain, rules) in LegacyTables.Parse(family, saved))
                 ruleset.Add(chain, rules);
             listings.ForEach(listing => listing.TakeExtensions(family, saved));
-            firewalls.Add(new HostFirewall(node, ruleset, file == "/dev/null" ? null : isIPv6 ? Ip6tables : Iptables));
+            firewalls.Add(new HostFirewall(node, ruleset, file == NoRules ? null : isIPv6 ? Ip6tables : Iptables));
         }
         return firewalls;
     }

@@ -195,7 +195,8 @@ internal sealed class VirtualServers(Imported into, string? network)
     private void Remarks(Statement server, List<Statement> backends)
     {
         into.Note(server.Place, "the real servers will see the address of a node instead of the client address",
-            "adapt logs and access rules that use the source address: a rule that trusts the node would admit every client");
+            "adapt logs and access rules that use the source address: a rule that trusts the node would admit every client, " +
+                "and a node that is a real server itself must accept the port from its interfaces oe* in its INPUT chain");
         foreach (var method in backends.Prepend(server).Select(block => block.Last("lb_kind", "lvs_method")).OfType<Statement>()
             .Where(method => !"NAT".Equals(method.Value, StringComparison.OrdinalIgnoreCase)))
             into.Note(method.Place,
