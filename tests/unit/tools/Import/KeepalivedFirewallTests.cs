@@ -38,6 +38,9 @@ public sealed class KeepalivedFirewallTests
     [InlineData("ACCEPT", "PREROUTING -d 10.0.0.1 -j CT --notrack", Everybody, "NOTRACK")]
     [InlineData("ACCEPT", "PREROUTING -p tcp --dport 80 -j NOTRACK", Everybody, "NOTRACK")]
     [InlineData("ACCEPT", "PREROUTING -p udp -j NOTRACK; PREROUTING -s 10.9.0.1 -j DROP", Everybody, null)]
+    [InlineData("ACCEPT", "OUTPUT -s 198.51.100.0/24 -o eth0 -j ACCEPT; OUTPUT -j DROP", "198.51.100.0/24", "whether the OUTPUT")]
+    [InlineData("ACCEPT", "OUTPUT -p tcp --dport 80 -j DROP", Nobody, "admits no outside client")]
+    [InlineData("ACCEPT", "FORWARD -m state --state ESTABLISHED -j ACCEPT; FORWARD -j DROP", Everybody, "whether the FORWARD")]
     public void Rules_become_an_allowlist(string policy, string rules, string expected, string? note)
     {
         var import = Read(Configuration, Saved(policy, rules));
@@ -134,7 +137,8 @@ public sealed class KeepalivedFirewallTests
         foreach (var (index, text) in firewalls.Index())
         {
             reader.Read($"host{index}", "keepalived.conf", configuration, problems);
-            known.AddRange(HostFirewall.Parse($"host{index}", [("rules", text), ("json", text == "" ? "" : """{"nftables": []}""")], problems));
+            known.AddRange(HostFirewall.Parse($"host{index}",
+                [("rules", text), ("json", text == "" ? "" : """{"nftables": []}""")], problems));
         }
         reader.Finish(null, known);
         Assert.Empty(problems);

@@ -40,7 +40,7 @@ internal sealed class AdmissionWalk(FirewallProbe probe)
                 Undecided = null;
                 return false;
             }
-            if (ends != Ends.Accepted)
+            if (ends != Ends.Accepted && !probe.IsLenient)
                 Undecided = _lastUndecided;
         }
         return Undecided is null;

@@ -12,6 +12,9 @@ internal sealed record FirewallProbe(Ruleset Ruleset, FilteredPacket Packet, str
     /// <summary>The packet fails if it is exempted from connection tracking, instead of if it is dropped.</summary>
     public bool ChecksTracking { get; init; }
 
+    /// <summary>The packet fails only if it is sure to be dropped.</summary>
+    public bool IsLenient { get; init; }
+
     /// <summary>Chains that come earlier do not count.</summary>
     public int MinPriority { get; init; } = int.MinValue;
 

@@ -71,7 +71,7 @@ internal sealed class ClientAccess(Imported into, IReadOnlyList<string> nodes, I
         List<FirewallProbe> probes =
         [
             .. requests, .. requests.Select(probe => probe with { Packet = probe.Packet with { State = "established" } }),
-            .. IfDecisive(place, all, requests.SelectMany(request => OtherHooks(request, natServers))),
+            .. Restricting(place, all, requests.SelectMany(request => OtherHooks(request, natServers))),
         ];
         if (AllowedClients.Of(all, probes) is not { } allowed)
             return null;
@@ -103,19 +103,27 @@ internal sealed class ClientAccess(Imported into, IReadOnlyList<string> nodes, I
     }
 
     /// <summary>
-    /// Leaves out the probes that no client is sure to pass. The virtual server is in use, so its packets must pass by something that only
-    /// the host knows, such as the interface of the real servers.
+    /// The probes that block somebody. If no client is sure to pass one, it blocks only those that are sure to fail: the virtual server is
+    /// in use, so its packets pass by something that only the host knows, such as an interface or the sysctl net.ipv4.vs.conntrack.
     /// </summary>
-    private IEnumerable<FirewallProbe> IfDecisive(Place place, IPNetwork all, IEnumerable<FirewallProbe> probes)
+    private IEnumerable<FirewallProbe> Restricting(Place place, IPNetwork all, IEnumerable<FirewallProbe> probes)
     {
         foreach (var probe in probes)
         {
             var allowed = AllowedClients.Of(all, [probe]);
             if (allowed is { Subnets: [] })
-                into.Note(place, $"cannot tell whether the {probe.Hook.ToUpperInvariant()} chain restricts this virtual server",
-                    $"if it does, {ListClients}");
+            {
+                into.Note(place, $"cannot tell whether the {probe.Hook.ToUpperInvariant()} chain blocks more clients than 'allow-from'",
+                    $"if it does, {MoveRules}");
+                var lenient = probe with { IsLenient = true };
+                yield return probe.IsReply && AllowedClients.Of(all, [lenient]) is { Subnets: [] }
+                    ? lenient with { Packet = probe.Packet with { State = "established" } }
+                    : lenient;
+            }
             else if (allowed is not { IsEverybody: true })
+            {
                 yield return probe;
+            }
         }
     }
 
