@@ -82,6 +82,7 @@ internal static class FirstRestore
             var whole = options with { Path = options.Path + ManagerStore.RestoredEnding };
             await (await SqliteStore.CreateAsync(whole, identity, content, cancel)).DisposeAsync();
             FileOps.Rename(whole.Path, options.Path);
+            SqliteStore.Remove(whole.Path);
             return SqliteStore.Open(options);
         }
         catch (RegistryStoreException e)

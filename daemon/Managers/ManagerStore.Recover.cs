@@ -101,6 +101,7 @@ internal sealed partial class ManagerStore
             File.Delete(DatabasePath + "-wal");
             File.Delete(DatabasePath + "-shm");
             FileOps.Rename(next, DatabasePath);
+            SqliteStore.Remove(next);
         }
         finally
         {

@@ -56,6 +56,10 @@ public static class FileOps
         SyncDirectoryOf(to);
     }
 
+    /// <summary>Gives a file a second name.</summary>
+    /// <returns>False: link(2) has failed, for example because the file is missing or the name is taken.</returns>
+    public static bool TryLink(string path, string name) => Libc.Link(path, name) == 0;
+
     /// <summary>Deletes a file if it exists, and waits until that is on disk.</summary>
     public static void Delete(string path)
     {

@@ -9,27 +9,32 @@ namespace OverlayNet.Daemon.Registry.Store;
 /// </summary>
 internal sealed class SqliteReserve(SqliteConnection connection, string path)
 {
-    private const int Bytes = 1 << 20, LogIndexBytes = 32 << 10;
+    public const string KeptLogEnding = "-reserve";
+    private const int Bytes = 1 << 20, LogHeaderBytes = 32;
     private volatile bool _isShort;
 
     /// <summary>The disk had no room for the last refill. Thread-safe.</summary>
     public bool IsShort => _isShort;
 
-    /// <summary>Keeps the log's disk space while the database is closed. One for the directory: a restore renames databases.</summary>
-    public static string PlaceholderOf(string path) => Path.Combine(Path.GetDirectoryName(path)!, "registry.db-reserve");
+    /// <summary>Call before closing the database. SQLite deletes its log then, and a second name keeps the log's disk space.</summary>
+    public static void KeepLogSpace(string path) => FileOps.TryLink(path + "-wal", path + KeptLogEnding);
 
-    /// <summary>Call after closing the database. SQLite has deleted the log and its index, and cannot open it without them.</summary>
-    public static void CreatePlaceholder(string path)
+    /// <summary>Call before opening the database. Gives it the kept space as an empty log, without freeing it in between.</summary>
+    public static void ReuseLogSpace(string path)
     {
-        try
+        var (kept, log) = (path + KeptLogEnding, path + "-wal");
+        if (File.Exists(log) || !File.Exists(kept))
         {
-            FileOps.EnsurePrivate(PlaceholderOf(path));
-            FileOps.TryAllocate(PlaceholderOf(path), Bytes + LogIndexBytes);
+            FileOps.Delete(kept);
+            return;
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        // SQLite ignores a log without a valid header, and a new header's salt invalidates the old frames (sqlite.org/fileformat.html).
+        using (var file = File.OpenHandle(kept, FileMode.Open, FileAccess.Write))
         {
-            // The next start reports what is wrong with the disk.
+            RandomAccess.Write(file, new byte[Math.Min(LogHeaderBytes, RandomAccess.GetLength(file))], 0);
+            RandomAccess.FlushToDisk(file);
         }
+        FileOps.Rename(kept, log);
     }
 
     public void RefillIfLow()
@@ -43,10 +48,8 @@ internal sealed class SqliteReserve(SqliteConnection connection, string path)
     public void Refill()
     {
         // A transaction that fits into the log but not into the database would block the log until there is space.
-        if (!HasRoom())
+        if (!HasRoom(path))
         {
-            if (!_isShort)
-                FileOps.TryAllocate(path + "-wal", Bytes);
             _isShort = true;
             return;
         }
@@ -59,7 +62,8 @@ internal sealed class SqliteReserve(SqliteConnection connection, string path)
     /// <summary>Moves the log's content into the database, so that the next transaction reuses the log from its start.</summary>
     public bool TryRestartLog() => TryExecute("PRAGMA wal_checkpoint(RESTART)");
 
-    private bool HasRoom()
+    /// <summary>Whether the disk of a database has space for the reserve.</summary>
+    public static bool HasRoom(string path)
     {
         try
         {

@@ -67,8 +67,10 @@ internal static class SqliteSchema
         {
             // It holds the CA's key. SQLite gives its -wal and -shm files the same mode.
             FileOps.EnsurePrivate(path);
-            FileOps.Delete(SqliteReserve.PlaceholderOf(path));
-            var connection = new SqliteConnection(ConnectionString(path, SqliteOpenMode.ReadWrite));
+            SqliteReserve.ReuseLogSpace(path);
+            // unix-excl needs no -shm file: it keeps the log's index in memory for all connections of this process, and locks others out.
+            var vfs = SqliteReserve.HasRoom(path) ? "" : ";Vfs=unix-excl";
+            var connection = new SqliteConnection(ConnectionString(path, SqliteOpenMode.ReadWrite) + vfs);
             try
             {
                 connection.Open();

@@ -110,9 +110,8 @@ public sealed partial class SqliteStore : IRegistryStore
     /// <summary>Removes a database with what SQLite has beside it.</summary>
     public static void Remove(string path)
     {
-        foreach (var ending in (string[])["", "-wal", "-shm"])
+        foreach (var ending in (string[])["", "-wal", "-shm", SqliteReserve.KeptLogEnding])
             File.Delete(path + ending);
-        File.Delete(SqliteReserve.PlaceholderOf(path));
     }
 
     /// <summary>
@@ -231,9 +230,8 @@ public sealed partial class SqliteStore : IRegistryStore
         await (compaction ?? Task.CompletedTask);
         await Task.Run(_thread.Join);
         _writer.Dispose();
+        SqliteReserve.KeepLogSpace(_options.Path);
         await _connection.DisposeAsync();
-        if (File.Exists(_options.Path))
-            SqliteReserve.CreatePlaceholder(_options.Path);
         _queue.Dispose();
     }
 

@@ -57,8 +57,10 @@ public sealed class FullDiskTests : IDisposable
 
         foreach (var next in new[] { _bed.Second, _bed.First })
         {
-            if (!fillsWhileStopped)
-                Fill(_bed.Manager);
+            // Like a runaway log, it takes whatever space is freed.
+            using var writer = fillsWhileStopped ? null
+                : BackgroundProcess.InHost("sh", "-c", "while :; do cat /dev/zero >>$0/log 2>&-; echo full; sleep 0.05; done",
+                    _bed.Manager.State).Says("full");
             _bed.Manager.Stop();
             if (fillsWhileStopped)
                 Fill(_bed.Manager);

@@ -203,6 +203,23 @@ public sealed class SqliteStoreTests : IDisposable
     }
 
     [Fact]
+    public async Task TheKeptLogIsNeverReplayedIntoADatabaseThatWasPutBack()
+    {
+        var (path, copy) = (_directory.File("registry.db"), _directory.File("copy"));
+        await using (var store = Open())
+            await store.CommitAsync(Put("a", "1"));
+        File.Copy(path, copy);
+        await using (var store = Open())
+            await store.CommitAsync(Put("b", "2"));
+        Assert.True(new FileInfo(path + "-reserve").Length >= 1 << 20);
+        File.Copy(copy, path, overwrite: true);
+
+        await using var reopened = Open();
+
+        Assert.Equal("a", Assert.Single((await reopened.RangeAsync("")).Items).Key);
+    }
+
+    [Fact]
     public async Task ABackupIsADatabaseWithTheSameContent()
     {
         await using var store = Open();
