@@ -97,7 +97,8 @@ internal sealed class UpstreamProbes(Upstream server, ForwardContext context, Ca
         if (!server.IsSuspect)
         {
             // Too short for a repetition. A failure does not count, because it may be that name's.
-            if (await AskAsync(server.Losses.LastLost!, server.Wait) is not null)
+            // Nothing may have been lost: a suspect can answer between the decision to probe it and this line.
+            if (server.Losses.LastLost is { } lost && await AskAsync(lost, server.Wait) is not null)
                 server.Losses.Answered();
             return FirstPause;
         }

@@ -203,10 +203,12 @@ public sealed class UpstreamOrderTests : IDisposable
     public async Task A_query_that_its_repeat_overtakes_is_not_lost()
     {
         var first = new ConcurrentDictionary<string, byte[]>(StringComparer.OrdinalIgnoreCase);
-        // Probes get no answer, which could be taken for the late one below.
-        _preferred.Script = query => FakeUpstream.Name(query) is var name && (name == "." || first.TryAdd(name, query))
-            ? []
-            : [FakeUpstream.Answer(query, Inside)];
+        var repeated = new ConcurrentDictionary<string, bool>(StringComparer.OrdinalIgnoreCase);
+        // One repeat of each name is answered. An answer to another repeat or to a probe could be taken for the late one below.
+        _preferred.Script = query =>
+            FakeUpstream.Name(query) is var name && name != "." && !first.TryAdd(name, query) && repeated.TryAdd(name, true)
+                ? [FakeUpstream.Answer(query, Inside)]
+                : [];
         for (var i = 0; i < 8; i++)
         {
             var (name, wait) = ($"n{i}.example.", Preferred.Wait);
