@@ -39,14 +39,16 @@ public sealed class SmokeTests
             using var balancer = new IpvsBalancer(TimeProvider.System);
             Assert.Empty(balancer.Apply(Balanced(app, network)).Errors);
         }
-        using var server = BackgroundProcess.In(containers[1], "socat", "TCP6-LISTEN:80,fork,ipv6only=0", "SYSTEM:echo hello");
+        using var server = BackgroundProcess.In(containers[1], "socat", "TCP6-LISTEN:80,fork,ipv6only=0", "SYSTEM:echo hello; cat");
         Wait.Until("the server listens", () => Commands.In(containers[1], "ss", "-Hltn").Text.Length > 0);
 
-        foreach (var vip in new[] { app.Address4(Vip), app.Address6(Vip) })
-            Assert.Equal("hello", Commands.In(containers[0], "socat", "-u", $"TCP:{new IPEndPoint(vip, 80)}", "-").Succeeded().Text);
-
-        var connections = Commands.In(underlay.Hosts[0].Netns(app.Name), "ipvsadm", "-Lnc").Succeeded().Lines;
-        Assert.Equal(2, connections.Count(line => line.StartsWith("TCP", StringComparison.Ordinal)));
+        // They stay open, because IPVS may forget a closed connection before a slow guest has listed it.
+        using (Connect(containers[0], app.Address4(Vip)))
+        using (Connect(containers[0], app.Address6(Vip)))
+        {
+            var connections = Commands.In(underlay.Hosts[0].Netns(app.Name), "ipvsadm", "-Lnc").Succeeded().Lines;
+            Assert.Equal(2, connections.Count(line => line.StartsWith("TCP", StringComparison.Ordinal)));
+        }
         var transfer = Commands.In(underlay.Hosts[0].Config.Tunnel!.Netns, "wg", "show", Device, "transfer").Succeeded().Text;
         Assert.Matches(@"\t[1-9]\d*\t[1-9]\d*$", transfer);
 
@@ -56,6 +58,9 @@ public sealed class SmokeTests
         Assert.Empty(balancers.Apply(before with { Networks = [before.Networks[0] with { IngressOnly = true, Tasks = [] }] }).Errors);
         Assert.Empty(Commands.In(underlay.Hosts[0].Netns(app.Name), "ipvsadm", "-Sn").Succeeded().Lines);
     }
+
+    private static BackgroundProcess Connect(string netns, IPAddress vip) =>
+        BackgroundProcess.In(netns, "socat", "-u", $"TCP:{new IPEndPoint(vip, 80)},linger=0", "-").Says("hello");
 
     private static IPAddress Vtep(int host) => IPAddress.Parse(host == 0 ? "fd77::1" : "fd77::2");
 

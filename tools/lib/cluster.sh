@@ -139,7 +139,9 @@ YAML
 }
 
 cluster_start() {
-    local dir=$1 n=$2 node=$1/nodes/$2 out=$CLUSTER_OUT prefix i environment=()
+    local dir=$1 n=$2 node=$1/nodes/$2 out=$CLUSTER_OUT prefix environment=()
+    # The version tests start a JIT-compiled daemon, which needs about 7 s of processor time, beside other tests.
+    local deadline=$((SECONDS + 120))
     prefix=$(cluster_prefix "$dir")
     rm -f "$node/api.sock"
     [ ! -e "$node/environment" ] || mapfile -t environment <"$node/environment"
@@ -150,7 +152,7 @@ cluster_start() {
     cluster_note_process $! "$node/daemon.pid"
     # Its end is nothing for the shell to report.
     disown $!
-    for i in $(seq 300); do
+    while [ $SECONDS -lt $deadline ]; do
         if [ -S "$node/api.sock" ] && curl -s -o /dev/null --max-time 2 --unix-socket "$node/api.sock" http://localhost/v1/status; then
             return 0
         fi

@@ -70,7 +70,9 @@ public sealed class Container : IDisposable
     }
 
     /// <summary>A client that goes on asking a URL; <see cref="SteadyClient.Finish"/> says how it fared.</summary>
-    public SteadyClient AskSteadily(string url) => new(Start(Tree.Library("steady_client.py"), url).Says("running"));
+    /// <param name="environment">NAME=VALUE.</param>
+    public SteadyClient AskSteadily(string url, params string[] environment) =>
+        new(Start("env", [.. environment, Tree.Library("steady_client.py"), url]).Says("running"));
 
     /// <summary>A number of requests, one connection each.</summary>
     /// <returns>The answers, one line each: the backend's name and the address it saw.</returns>
@@ -98,8 +100,10 @@ public sealed record Steadiness(int Ok, int Failed, IReadOnlyList<string> Errors
     double SlowestMs, int HeldExchanges, string? HeldError);
 
 /// <summary>A client that asks and asks.</summary>
-public sealed class SteadyClient(BackgroundProcess process)
+public sealed class SteadyClient(BackgroundProcess process) : IDisposable
 {
+    public void Dispose() => process.Dispose();
+
     public Steadiness Finish()
     {
         var last = process.End("TERM").Split('\n', StringSplitOptions.RemoveEmptyEntries)[^1];

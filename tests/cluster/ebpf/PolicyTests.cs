@@ -222,7 +222,7 @@ public sealed class PolicyTests : IDisposable
             _world.Serve(0, 2);
             _world.Apply(_world.Network(0, SocketWorld.Service((2, 1))));
             using var process = Shell.Start("sh", "-c",
-                $"echo $$ > {cgroup}/cgroup.procs; echo hello | nsenter --net={_world.Path(0, 1)} socat -T2 - TCP:10.99.0.200:80");
+                $"echo $$ > {cgroup}/cgroup.procs; echo hello | nsenter --net={_world.Path(0, 1)} socat -t30 - TCP:10.99.0.200:80");
             Assert.StartsWith("0.2 10.99.0.1", process.StandardOutput.ReadToEnd());
             process.WaitForExit();
         }

@@ -7,12 +7,17 @@ namespace OverlayNet.ClusterTests.Versions;
 /// <summary>Daemons of neighbouring releases in one cluster: upgraded and downgraded one at a time, and one too far away is
 /// refused.</summary>
 [Collection(WebClusterTests.Name)]
-public sealed class MixedVersionTests(WebCluster web, OtherRelease next) : IClassFixture<OtherRelease>
+public sealed class MixedVersionTests(WebCluster web, OtherRelease next) : IClassFixture<OtherRelease>, IDisposable
 {
     // The manager is neither first nor last: it works with nodes before and behind it.
     private static readonly int[] Order = [1, 0, 2];
 
+    private readonly List<SteadyClient> _steady = [];
+
     private ClusterNode Manager => web.Cluster.Nodes[0];
+
+    // After a failure they would keep sending requests through the cluster, which other tests share.
+    public void Dispose() => _steady.ForEach(client => client.Dispose());
 
     [Fact]
     public void Nodes_are_upgraded_and_downgraded_one_by_one_under_requests()
@@ -20,7 +25,8 @@ public sealed class MixedVersionTests(WebCluster web, OtherRelease next) : IClas
         var release = (string)Manager.CliJson("status")["version"]!;
         Settle();
         var before = web.Cluster.Nodes.Select(node => node.KernelDump()).ToList();
-        var steady = web.Clients.Select(client => client.AskSteadily("http://web/")).ToList();
+        // Queries wait for a restarting daemon, and the other release is JIT-compiled, so it starts much more slowly than a real one.
+        _steady.AddRange(web.Clients.Select(client => client.AskSteadily("http://web/", "RES_OPTIONS=timeout:30")));
         Container? ofNext = null;
         try
         {
@@ -49,7 +55,7 @@ public sealed class MixedVersionTests(WebCluster web, OtherRelease next) : IClas
             ofNext?.Remove();
             Restore();
         }
-        foreach (var result in steady.Select(client => client.Finish()))
+        foreach (var result in _steady.Select(client => client.Finish()))
         {
             Assert.True(result.Failed == 0, string.Join('\n', result.Errors));
             Assert.Null(result.HeldError);

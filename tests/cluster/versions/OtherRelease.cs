@@ -66,7 +66,7 @@ public sealed class OtherRelease : IDisposable
         if (news != WithNews.Length)
             throw new InvalidOperationException($"{news} of {WithNews.Length} messages have been found in daemon/Contracts");
         // The identity that the other assemblies ask for stays.
-        Commands.Run(TimeSpan.FromMinutes(3), "dotnet", "build", Path.Combine(sources, "OverlayNet.Contracts.csproj"), "-c", "Release",
+        Commands.Run(TimeSpan.FromMinutes(8), "dotnet", "build", Path.Combine(sources, "OverlayNet.Contracts.csproj"), "-c", "Release",
             "-o", Path.Combine(_directory, "built"), "-v", "quiet", "-nologo",
             $"-p:InformationalVersion={Name}", "-p:IncludeSourceRevisionInInformationalVersion=false", "-p:UseSharedCompilation=false",
             "-p:RunAnalyzers=false", "-nodeReuse:false").Succeeded();
