@@ -82,6 +82,6 @@ internal static class ImportKeepalivedCommand
         if (nodes.Find(name => name == status?.NodeName || name == HostName) is not { } node)
             return [];
         using var host = NodeView.HostOf(status?.Pid);
-        return Ruleset.Read(host) is { } ruleset ? [new HostFirewall(node, ruleset)] : [];
+        return Ruleset.Read(host) is { } ruleset ? HostFirewall.OfLocal(node, ruleset) : [];
     }
 }

@@ -1,4 +1,5 @@
 using System.Net;
+using OverlayNet.Tools.Diagnosis.Firewall;
 using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Import;
 using OverlayNet.Tools.Import.Keepalived;
@@ -121,6 +122,20 @@ public sealed class KeepalivedFirewallTests
                 rules.Find(rule => (host >= rule.First && host <= rule.Last) != rule.Not).Accepts,
                 subnets.Any(subnet => subnet.Contains(IPAddress.Parse($"10.5.0.{host}")))));
         }
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void The_local_firewall_is_complete_only_if_nft_listed_its_rules(bool listed)
+    {
+        var import = new Imported();
+        var reader = new KeepalivedImport(import);
+        reader.Read("host0", "keepalived.conf", Configuration, []);
+
+        reader.Finish(null, HostFirewall.OfLocal("host0", listed ? Ruleset.Parse("""{"nftables": []}""") : new Ruleset()));
+
+        Assert.Equal(!listed, import.Notes.Any(note => note.ToString().Contains($"'{HostFirewall.Nft}' would", StringComparison.Ordinal)));
     }
 
     private static string Saved(string policy, string rules) =>

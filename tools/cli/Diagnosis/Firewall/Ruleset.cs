@@ -14,10 +14,13 @@ internal sealed class Ruleset
     private readonly Dictionary<(string Family, string Table, string Name), JsonElement> _sets = [];
     private readonly HashSet<(string Family, string Table, string Name)> _dynamic = [];
 
+    /// <summary>False: nft was not asked or failed, so the host may have rules that are missing here.</summary>
+    public bool HasNftListing { get; private init; }
+
     /// <exception cref="JsonException">It is not what libnftables-json(5) describes.</exception>
     public static Ruleset Parse(string json)
     {
-        var ruleset = new Ruleset();
+        var ruleset = new Ruleset { HasNftListing = true };
         using var document = JsonDocument.Parse(json);
         var rules = new List<Rule>();
         foreach (var item in document.RootElement.GetProperty("nftables").EnumerateArray())

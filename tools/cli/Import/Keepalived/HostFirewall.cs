@@ -13,6 +13,10 @@ internal sealed record HostFirewall(string Node, Ruleset Ruleset, string? Listin
     private const string NoRules = "/dev/null";
     private const string Remedy = $"give the complete output of '{Iptables}', '{Ip6tables}' or '{Nft}'";
 
+    /// <summary>The rules that were read from the kernel. Without nft's listing they are only those of iptables-legacy.</summary>
+    public static List<HostFirewall> OfLocal(string node, Ruleset ruleset) =>
+        ruleset.HasNftListing ? [new(node, ruleset)] : [new(node, ruleset, Iptables), new(node, new Ruleset(), Ip6tables)];
+
     /// <summary>Reads one host's saved rules. /dev/null means that it has none.</summary>
     public static List<HostFirewall> Parse(string node, IEnumerable<(string File, string Text)> files, List<Problem> problems)
     {
