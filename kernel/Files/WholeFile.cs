@@ -4,7 +4,23 @@ namespace OverlayNet.Kernel;
 public static class WholeFile
 {
     /// <param name="write">Writes the content to a new file, which takes the place of the old one once the disk has it.</param>
+    /// <exception cref="IOException">The disk is full or read-only, or the directory is not writable.</exception>
     public static void Replace(string path, Action<FileStream> write)
+    {
+        try
+        {
+            WriteAndRename(path, write);
+        }
+        catch (UnauthorizedAccessException e)
+        {
+            throw new IOException(e.Message, e);
+        }
+    }
+
+    /// <inheritdoc cref="Replace(string, Action{FileStream})"/>
+    public static void Replace(string path, byte[] content) => Replace(path, file => file.Write(content));
+
+    private static void WriteAndRename(string path, Action<FileStream> write)
     {
         var next = path + ".new";
         // Of a process that ended while it wrote.
@@ -32,7 +48,4 @@ public static class WholeFile
             throw;
         }
     }
-
-    /// <inheritdoc cref="Replace(string, Action{FileStream})"/>
-    public static void Replace(string path, byte[] content) => Replace(path, file => file.Write(content));
 }

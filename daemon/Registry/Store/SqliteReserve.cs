@@ -29,10 +29,17 @@ internal sealed class SqliteReserve(SqliteConnection connection, string path)
             return;
         }
         // SQLite ignores a log without a valid header, and a new header's salt invalidates the old frames (sqlite.org/fileformat.html).
-        using (var file = File.OpenHandle(kept, FileMode.Open, FileAccess.Write))
+        try
         {
+            using var file = File.OpenHandle(kept, FileMode.Open, FileAccess.Write);
             RandomAccess.Write(file, new byte[Math.Min(LogHeaderBytes, RandomAccess.GetLength(file))], 0);
             RandomAccess.FlushToDisk(file);
+        }
+        catch (IOException)
+        {
+            // A full copy-on-write file system cannot overwrite, so freeing the space is the only use for it.
+            FileOps.Delete(kept);
+            return;
         }
         FileOps.Rename(kept, log);
     }

@@ -31,6 +31,24 @@ public sealed class SnapshotFileTests
         }
     }
 
+    [Fact]
+    public void A_snapshot_is_spilled_when_the_state_directory_denies_access()
+    {
+        using var state = new TempDirectory();
+        using var run = new TempDirectory();
+        var file = new SnapshotFile(state.Path, spillPath: Path.Combine(run.Path, "spilled.json"));
+        var saved = With([Own(NodeA, 2)]);
+        file.Save(saved);
+        // Deleting a directory as a file is denied to root too.
+        Directory.CreateDirectory(Path.Combine(state.Path, "snapshot.json.new"));
+        var next = saved.Apply(
+            new WatchMessage { Revision = saved.Revision + 1, Changes = [new() { Endpoint = Endpoint("e1", NodeA, 11) }] });
+
+        Assert.Throws<IOException>(() => file.Save(next));
+
+        Assert.Equal(Text(next), Text(file.LoadSpilled(file.Load()!)!));
+    }
+
     private static string Text(Snapshot snapshot) =>
         JsonSerializer.Serialize(snapshot.ToContract(), OverlayNetJson.Default.RegistrySnapshot);
 }
