@@ -73,6 +73,7 @@ public sealed class VipReportTests
 
         Wait.Until("doctor reports it", () => Doctor(node).Output.Contains("error: vip.unheld front", StringComparison.Ordinal),
             seen: () => node.TryCli("vip", "explain").ToString());
+        Assert.Equal(mode == "vrrp", Doctor(node).Output.Contains("unless a VRRP router outside the cluster", StringComparison.Ordinal));
 
         File.WriteAllText(level, "0");
         Wait.Until("doctor reports no error", () => Doctor(node).Code == 0, seen: () => Doctor(node).Output);

@@ -36,7 +36,9 @@ internal static class VipChecks
         foreach (var vip in vips)
         {
             if (vip.Unheld)
-                yield return Diagnosed.Error("vip.unheld", vip.Name, "no node holds the floating VIP, so its addresses do not answer",
+                yield return Diagnosed.Error("vip.unheld", vip.Name,
+                    "no node holds the floating VIP, so its addresses do not answer" +
+                        (vip.Mode == FloatingVipMode.Fenced ? "" : " unless a VRRP router outside the cluster holds them"),
                     vip.Failure, $"run 'overlaynet vip explain {vip.Name}' on each of its nodes, and fix the cause on one of them");
             foreach (var failure in vip.Ownership?.TakeoverFailures ?? [])
                 yield return Diagnosed.Error("vip.takeover", vip.Name,
