@@ -10,7 +10,7 @@ public static class ObjectNames
 {
     /// <summary>Links inside a network's namespace, as <c>overlay/</c> makes them.</summary>
     public const string Bridge = "br0", Tunnel = "vx0", NodeLink = "node0", NodePort = "node0p", IngressPort = "pub0p",
-        VipPort = "vip0p";
+        VipPort = "vip0p", Uplink = "up0";
 
     /// <summary>What the names of the host's links to networks start with.</summary>
     public const string TransitPrefix = "oe";

@@ -14,7 +14,7 @@ public static class JournalStream
     {
         if (Environment.GetEnvironmentVariable("JOURNAL_STREAM") is not { Length: > 0 } stream)
             return false;
-        var (major, minor, inode) = Libc.Place($"/proc/self/fd/{fd.ToString(CultureInfo.InvariantCulture)}");
+        var (major, minor, inode) = Libc.Place(Descriptor.PathOf(fd));
         // makedev(3).
         var device = ((major & 0xfffff000UL) << 32) | ((major & 0xfffUL) << 8) | ((minor & 0xffffff00UL) << 12) | (minor & 0xffUL);
         return stream == string.Create(CultureInfo.InvariantCulture, $"{device}:{inode}");

@@ -217,6 +217,14 @@ internal static unsafe partial class Libc
     /// <summary>The errno of the last failed call on this thread as an exception that names the object.</summary>
     internal static KernelException Failure(string what) => new(what, Marshal.GetLastPInvokeError());
 
+    internal static long? RegularFileLength(string path)
+    {
+        // struct statx: stx_mode at 28, stx_size at 40.
+        const uint typeAndSize = 0x201, typeMask = 0xf000, regular = 0x8000;
+        var status = stackalloc byte[256];
+        return Stat(path, typeAndSize, status) && (*(ushort*)(status + 28) & typeMask) == regular ? *(long*)(status + 40) : null;
+    }
+
     private static bool Stat(string path, uint mask, byte* status)
     {
         fixed (byte* name = Text(path))

@@ -78,7 +78,7 @@ public static unsafe class NamedNamespaces
     {
         if (Exists(name))
             throw new KernelException($"network namespace {name}", Libc.EEXIST);
-        InHostMounts(() => Mount($"/proc/self/fd/{netns.Fd}", name));
+        InHostMounts(() => Mount(Descriptor.PathOf(netns.Fd), name));
     }
 
     private static void Mount(string source, string name)

@@ -70,7 +70,7 @@ public static unsafe class ForeignSockets
                 throw Libc.Failure(what);
             try
             {
-                if (new FileInfo($"/proc/self/fd/{socket}").LinkTarget != $"{LinkStart}{inode}]")
+                if (new FileInfo(Descriptor.PathOf(socket)).LinkTarget != $"{LinkStart}{inode}]")
                     throw new KernelException(what, Libc.ESRCH, "the file descriptor no longer refers to this socket");
                 fixed (byte* address = target.Serialize().Buffer.Span)
                 {

@@ -61,7 +61,7 @@ internal static class LimitChecks
 
     private static IEnumerable<(string What, NetworkNamespace Netns)> Places(CheckupInput input)
     {
-        yield return ("the host", NetworkNamespace.Open($"/proc/self/fd/{input.Node.Host.Fd.ToString(CultureInfo.InvariantCulture)}"));
+        yield return ("the host", NetworkNamespace.Open(Descriptor.PathOf(input.Node.Host.Fd)));
         foreach (var network in input.Networks.Where(network => network.Reading is not null))
         {
             yield return ($"network {network.Network.Name}", NamedNamespaces.OpenPinned(network.Netns));
