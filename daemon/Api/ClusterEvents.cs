@@ -29,8 +29,7 @@ internal static class ClusterEvents
         var agent = daemon.RequireAgent();
         var response = call.Context.Response;
         response.ContentType = "application/x-ndjson";
-        using var ends = CancellationTokenSource.CreateLinkedTokenSource(
-            call.Aborted, call.Context.RequestServices.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
+        using var ends = call.UntilAbortedOrStopping();
         var managers = agent.Follower.Current.Nodes.Values.Where(n => n.Role == NodeRole.Manager && n.Id != agent.Membership.NodeId)
             .ToList();
         var kept = await Task.WhenAll(managers.Select(manager => KeptOfAsync(daemon.PeerHttp, manager, since, ends.Token)));

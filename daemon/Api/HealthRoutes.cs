@@ -102,8 +102,7 @@ internal static class HealthRoutes
     {
         call.MayActFor(call.Route("id"));
         // An open wait must not hold up the daemon's stop.
-        using var ends = CancellationTokenSource.CreateLinkedTokenSource(
-            call.Aborted, call.Context.RequestServices.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
+        using var ends = call.UntilAbortedOrStopping();
         ProbeTasks tasks;
         try
         {

@@ -88,6 +88,8 @@ internal static class NodeRoutes
         new(Get, "/v1/peering", Access.Local, "List peer clusters and this node's routes to them",
             call => call.AnswerAsync(PeerFindings.Reports(daemon.RequireAgent()), FederationJson.Default.ListPeerReport), null,
             FederationJson.Default.ListPeerReport),
+        new(Get, "/v1/cached-state", Access.Local, "Stream the cluster state that this node uses, whole after each change, as JSON lines",
+            call => CachedStateStream.AnswerAsync(call, daemon), null, Default.WatchMessage, ContentType: "application/x-ndjson"),
         new(Get, "/v1/downgrade", Access.Local, "List features in use that the previous release does not support", call =>
         {
             daemon.RequireAgent();

@@ -106,8 +106,7 @@ internal static class VipRoutes
         response.ContentType = "application/x-ndjson";
         call.Context.Features.Get<IHttpResponseBodyFeature>()?.DisableBuffering();
         // As with the registry's watch: an open one must not hold up the daemon's stop.
-        using var ends = CancellationTokenSource.CreateLinkedTokenSource(
-            call.Aborted, call.Context.RequestServices.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
+        using var ends = call.UntilAbortedOrStopping();
         try
         {
             await foreach (var item in call.Registry.VipLeases.WatchAsync(node, call.Number("after"), ends.Token))

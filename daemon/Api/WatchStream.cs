@@ -19,8 +19,7 @@ internal static class WatchStream
     {
         var (from, context) = (call.Number("from"), call.Context);
         // An open watch must not hold up the daemon's stop.
-        using var ends = CancellationTokenSource.CreateLinkedTokenSource(
-            call.Aborted, context.RequestServices.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
+        using var ends = call.UntilAbortedOrStopping();
         var lines = call.Registry.Replica.Feed.ReadAsync(
             from is null or < 0 ? null : from, call.Number("incarnation") ?? call.Current.Incarnation, call.Services.Time, ends.Token);
         try

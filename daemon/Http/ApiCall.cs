@@ -25,6 +25,10 @@ internal sealed class ApiCall(HttpContext context, ApiServices services, CallerI
 
     public CancellationToken Aborted => Context.RequestAborted;
 
+    /// <summary>For a stream, which must not delay the daemon's shutdown.</summary>
+    public CancellationTokenSource UntilAbortedOrStopping() => CancellationTokenSource.CreateLinkedTokenSource(
+        Aborted, Context.RequestServices.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
+
     public string From => Context.Connection.RemoteIpAddress?.ToString() ?? "local";
 
     public string Route(string name) => (string)Context.Request.RouteValues[name]!;
