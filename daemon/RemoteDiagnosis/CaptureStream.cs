@@ -50,8 +50,7 @@ internal sealed class CaptureStream(string socket, string state)
                 "stop one of the running captures");
         try
         {
-            using var ends = CancellationTokenSource.CreateLinkedTokenSource(
-                call.Aborted, call.Context.RequestServices.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
+            using var ends = call.UntilAbortedOrStopping();
             using var process = Start(arguments);
             try
             {
@@ -112,7 +111,7 @@ internal sealed class CaptureStream(string socket, string state)
         {
             // Its own port is left out: what is sent to the caller would be captured in turn.
             return Launcher.Start(Tool.Own(program),
-                ["--socket", socket, "capture", "--state", state, "--write", "-", "--quiet", "--without-api", .. arguments]);
+                ["--socket", socket, "capture", "--state", state, "--write", "-", "--quiet", "--without-api", "--wait", .. arguments]);
         }
         catch (IOException e)
         {

@@ -29,6 +29,9 @@ public sealed class BackgroundProcess : IDisposable
 
     public bool Ended => _process.HasExited;
 
+    /// <summary>Once it has ended.</summary>
+    public int ExitCode => _process.ExitCode;
+
     public string Output
     {
         get

@@ -54,6 +54,25 @@ public sealed class DataCentreTests
     }
 
     [Fact]
+    public void A_capture_of_an_import_has_its_requests_and_not_those_of_the_local_service()
+    {
+        using var sites = new Sites(1, 1);
+        var home = sites[1];
+        home.UntilAnswered("web-dc2", sites[2]);
+        using var imported = new RunningCapture(home.Manager, "--service", "web-dc2");
+        using var exported = new RunningCapture(sites[2].Manager, "--service", "web");
+
+        home.Client.Ask("http://web-dc2/imported", 1);
+        home.Client.Ask($"http://{home.Server.Address}/local", 1);
+
+        imported.EndHealthy();
+        exported.EndHealthy();
+        Assert.Contains(home.Client.Name, imported.PointsOf("/imported"));
+        Assert.Contains(sites[2].Server.Name, exported.PointsOf("/imported"));
+        Assert.Empty(imported.PointsOf("/local"));
+    }
+
+    [Fact]
     public void A_connection_of_a_failover_outlives_it_and_commands_cross_as_allowed()
     {
         using var sites = new Sites(2, 2);

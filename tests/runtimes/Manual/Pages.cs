@@ -74,6 +74,7 @@ internal static class Pages
                 overlaynet run --network app --name client2 -- sh -c 'while sleep 0.5; do curl -o /dev/null web; done' &>log & # on node2
                 until overlaynet capture --endpoint web1 --duration 1 | grep client2; do sleep 0.2; done # on node1
                 """,
+            Untyped = [("ssh node2", "takes an SSH server: ManualExampleTests")],
         },
         new("docs/floating-vips.md"),
         new("docs/vip-tracking.md"),

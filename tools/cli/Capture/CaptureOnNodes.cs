@@ -1,107 +1,68 @@
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Api;
+using OverlayNet.Tools.Capture.Cluster;
 using OverlayNet.Tools.Capture.Live;
-using OverlayNet.Tools.Capture.Nodes;
+using OverlayNet.Tools.Capture.Selections;
+using OverlayNet.Tools.Capture.Sources;
 using OverlayNet.Tools.Output;
 
 namespace OverlayNet.Tools.Capture;
 
-/// <summary>Opens a capture on each of several nodes: on this one by itself, on others by way of the daemons, which ask each other by
-/// mutual TLS.</summary>
-internal sealed class CaptureOnNodes(ApiClient api, RegistrySnapshot registry, string self, TextWriter error)
+/// <summary>The sources of a capture on several nodes. This node captures by itself; the others are asked through the daemons.</summary>
+/// <param name="closed">Ends the other nodes' captures.</param>
+internal sealed class CaptureOnNodes(ApiClient api, ClusterHistory cluster, LiveOptions local, PickOptions pick, CancellationToken closed)
 {
     private const string Every = "all";
 
-    /// <summary>What another node sends at most; null: its daemon's own limit.</summary>
-    public int? MegabytesOfNode { get; init; }
-
-    /// <param name="names">Names or ids of nodes, or "all".</param>
-    /// <exception cref="CommandFailure">There is no such node, or none of them captures.</exception>
-    public async Task<int> RunAsync(CaptureSession session, IReadOnlyCollection<string> names, CaptureTarget target, CaptureOptions options,
-        CancellationToken cancellation)
+    /// <param name="names">Names or IDs of nodes, or "all", which includes the nodes that join later.</param>
+    /// <exception cref="CommandFailure">There is no such node or object, or no node captures.</exception>
+    public async Task<CaptureInput> OpenAsync(IReadOnlyCollection<string> names, int? megabytes, Action<string> say)
     {
-        var nodes = Nodes(names);
-        var problems = new List<CommandFailure>();
-        IReadOnlyList<CapturePoint> local = [];
-        var here = nodes.FirstOrDefault(node => node.Id == self);
-        if (here is not null)
+        var nodes = names.Contains(Every) ? All() : [.. names.Select(Find).DistinctBy(node => node.Id)];
+        // Before any node is asked, so that a wrong name is one error.
+        Selection.Of(local.Target, cluster.Latest, local.NodeId, _ => false);
+        var request = new NodeRequest(Query(), megabytes ?? NodeRequest.DefaultMegabytes);
+        var remote = nodes.Where(node => node.Id != local.NodeId).Select(Remote).ToList();
+        await Task.WhenAll(remote.Select(source => source.TryOpenAsync()));
+        var failed = remote.FindAll(source => source.Failure is not null);
+        failed.ForEach(source => say($"skipping node {source.Name}: {source.Failure!.Message}"));
+        var here = nodes.Find(node => node.Id == local.NodeId);
+        if (here is null && failed.Count == remote.Count)
+            throw failed[0].Failure!;
+        var known = nodes.Select(node => node.Id).ToHashSet();
+        var seen = cluster.Latest;
+        return new CaptureInput(
+            [.. here is null ? [] : (ICaptureSource[])[new LiveSource(local with { NodeName = here.Name, Waits = true }, pick, cluster)],
+                .. remote],
+            IsLive: true)
         {
-            try
-            {
-                local = [.. new CapturePlan(registry, self, UnderlayInterface.Of(registry, self), TunnelPort.Of(registry, self))
-                    .Points(target with { WithoutApi = true }).Select(point => point with { Name = $"{here.Name}:{point.Name}" })];
-            }
-            catch (CommandFailure failure)
-            {
-                LeaveOut(here, failure, problems);
-            }
-        }
-        var path = Query(target, options);
-        // Opened only to be read later: what a node sends until then waits in its connection.
-        using var reading = new CancellationTokenSource();
-        var opened = await Task.WhenAll(
-            nodes.Where(node => node.Id != self).Select(node => OpenAsync(node, path, problems, reading.Token)));
-        var streams = opened.OfType<Opened>().ToList();
-        if (local.Count == 0 && streams.Count == 0)
-            throw problems[0];
-        return session.Nodes(
-            local,
-            (sink, ends) =>
-            {
-                ends.Register(reading.Cancel);
-                return [.. streams.Select(
-                    (stream, number) => new NodeStream(number, stream.Node.Name, stream.Content, stream.Clock, sink))];
-            },
-            cancellation);
-    }
-
-    private async Task<Opened?> OpenAsync(Node node, string query, List<CommandFailure> problems, CancellationToken reading)
-    {
-        try
-        {
-            var clock = await api.GetAsync($"/v1/nodes/{Uri.EscapeDataString(node.Id)}/clock", OverlayNetJson.Default.ClockOffset, reading);
-            return new Opened(node, clock, await api.OpenAsync($"/v1/nodes/{Uri.EscapeDataString(node.Id)}/capture{query}", reading));
-        }
-        catch (CommandFailure failure)
-        {
-            lock (problems)
-                LeaveOut(node, failure, problems);
-            return null;
-        }
-    }
-
-    private void LeaveOut(Node node, CommandFailure failure, List<CommandFailure> problems)
-    {
-        problems.Add(failure);
-        error.WriteLine($"skipping node {node.Name}: {failure.Message}");
-    }
-
-    private List<Node> Nodes(IReadOnlyCollection<string> names)
-    {
-        if (names.Contains(Every))
-            return [.. registry.Nodes.Where(node => !node.Witness).OrderBy(node => node.Name, StringComparer.Ordinal)];
-        return [.. names.Select(
-            name => registry.Nodes.FirstOrDefault(node => node.Name == name)
-                ?? registry.Nodes.FirstOrDefault(node => node.Id.StartsWith(name, StringComparison.Ordinal))
-                    ?? throw new CommandFailure(ExitCodes.BadInput, $"--on '{name}': there is no such node", "see 'overlaynet node ls'"))
-            .DistinctBy(node => node.Id)];
-    }
-
-    private string Query(CaptureTarget target, CaptureOptions options)
-    {
-        // Until everyone has begun, the one that began first has captured already.
-        const int margin = 10;
-        var values = new (string Name, string? Value)[]
-        {
-            ("service", target.Service), ("endpoint", target.Endpoint), ("network", target.Network), ("node", target.Node), ("vip",
-                target.Vip?.ToString()),
-            ("filter", target.Filter.Length > 0 ? target.Filter : null), ("snap", Text.Number(options.SnapLength)),
-            ("seconds", options.Duration is { } duration ? Text.Number(Math.Min((int)duration.TotalSeconds + margin, 3600)) : null),
-            ("megabytes", MegabytesOfNode is { } most ? Text.Number(most) : null),
+            Remarks = [.. remote.Select(source => source.Comment).OfType<string>()],
+            Notices = failed.ConvertAll(source => source.Lost(source.Failure!.Message)),
+            Tick = Joined,
         };
-        return "?" + string.Join(
-            '&', values.Where(value => value.Value is not null).Select(value => $"{value.Name}={Uri.EscapeDataString(value.Value!)}"));
+
+        NodeSource Remote(Node node) => new(api, node, request, pick.Decoder, closed);
+
+        IEnumerable<ICaptureSource> Joined()
+        {
+            if (!names.Contains(Every) || seen == cluster.Latest)
+                return [];
+            seen = cluster.Latest;
+            return [.. All().Where(node => known.Add(node.Id)).Select(Remote)];
+        }
     }
 
-    private sealed record Opened(Node Node, ClockOffset Clock, Stream Content);
+    private List<Node> All() =>
+        [.. cluster.Latest.Snapshot.Nodes.Where(node => !node.Witness).OrderBy(node => node.Name, StringComparer.Ordinal)];
+
+    private Node Find(string name) => cluster.Latest.Snapshot.Nodes is var nodes
+        && (nodes.FirstOrDefault(node => node.Name == name)
+            ?? nodes.FirstOrDefault(node => node.Id.StartsWith(name, StringComparison.Ordinal)))
+        is { } found
+        ? found
+        : throw new CommandFailure(ExitCodes.BadInput, $"--on '{name}': there is no such node", "see 'overlaynet node ls'");
+
+    private string Query() => Text.Query(("snap", Text.Number(local.SnapLength)), ("service", local.Target.Service),
+        ("endpoint", local.Target.Endpoint), ("network", local.Target.Network), ("node", local.Target.Node),
+        ("vip", local.Target.Vip?.ToString()), ("filter", pick.Filter?.Text.ReplaceLineEndings(" ").Replace('\t', ' ')));
 }

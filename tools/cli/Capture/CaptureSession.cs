@@ -1,202 +1,254 @@
-using System.Globalization;
+using System.Diagnostics;
 using System.Runtime.InteropServices;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Tools.Capture.Cluster;
 using OverlayNet.Tools.Capture.Decode;
 using OverlayNet.Tools.Capture.Files;
 using OverlayNet.Tools.Capture.Findings;
-using OverlayNet.Tools.Capture.Live;
+using OverlayNet.Tools.Capture.Sources;
 using OverlayNet.Tools.Output;
 
 namespace OverlayNet.Tools.Capture;
 
-/// <summary>What a capture shall do.</summary>
-internal sealed record CaptureOptions
+/// <summary>The sources of one capture.</summary>
+/// <param name="IsLive">They capture now, so they cannot wait for the screen.</param>
+internal sealed record CaptureInput(IReadOnlyList<ICaptureSource> Sources, bool IsLive)
 {
-    public string Filter { get; init; } = "";
+    /// <summary>Lines for standard error, after the list of capture points.</summary>
+    public IReadOnlyList<string> Remarks { get; init; } = [];
 
-    /// <summary>A file, "-" for the standard output, null for none.</summary>
-    public string? Write { get; init; }
-    public int? MostPackets { get; init; }
-    public TimeSpan? Duration { get; init; }
-    public int SnapLength { get; init; } = 262144;
+    public IReadOnlyList<Finding> Notices { get; init; } = [];
 
-    /// <summary>With <see cref="Files"/>: a ring.</summary>
-    public long? FileOctets { get; init; }
-    public int? Files { get; init; }
-
-    /// <summary>A decoded line for each packet.</summary>
-    public bool Lines { get; init; } = true;
-
-    /// <summary>JSON: an object a packet and line, then the findings.</summary>
-    public bool Json { get; init; }
+    /// <summary>Called many times a second. It returns sources to add, such as a node that has joined.</summary>
+    public Func<IEnumerable<ICaptureSource>> Tick { get; init; } = () => [];
 }
 
-/// <summary>One run of <c>overlaynet capture</c>: packets come in, go to lines, to a file and to the rules; findings come out.</summary>
-internal sealed partial class CaptureSession : IDisposable
+/// <summary>One run of <c>overlaynet capture</c>: packets come in, go to the rules, the file and the screen; findings come out.</summary>
+internal sealed class CaptureSession(CaptureOptions options, RuleContext context, CaptureScreen screen) : ICaptureListener, IDisposable
 {
-    private readonly PacketDecoder _decoder;
-    private readonly TextWriter _error;
+    private const long LiveQueueBytes = 16 << 20, FileQueueBytes = 2 << 20;
+    private static readonly TimeSpan Idle = TimeSpan.FromMilliseconds(20), TickInterval = TimeSpan.FromMilliseconds(50);
+
+    // After the end, how long a source that sends nothing is waited for, and a screen that takes nothing after a signal.
+    private static readonly TimeSpan LastPackets = TimeSpan.FromSeconds(2.5), LastLines = TimeSpan.FromSeconds(5);
+
+    private readonly CaptureEnd _end = new();
+    private readonly FindingRules _rules = new(context);
+    private readonly PacketDecoder _decoder = new(context.VxlanPort);
     private readonly PacketJson _json = new();
-    private readonly CaptureOptions _options;
-    private readonly TextWriter _output;
-    private readonly FindingRules _rules;
-    private readonly PacketText _text;
-    private long _packets;
+    private readonly Dictionary<CaptureInterface, long> _dropped = [];
+    private readonly Stopwatch _running = new(), _sinceTick = Stopwatch.StartNew();
+    private List<Action>? _untilStarted = [];
+    private readonly List<string> _firstPoints = [];
+    private CaptureSink? _sink;
+    private bool _isLive;
+    private volatile bool _isSignalled;
+    private long _packets, _unshown, _lastNs = long.MinValue;
 
-    /// <param name="vxlanPort">UDP port of the cluster's tunnels.</param>
-    public CaptureSession(CaptureOptions options, RegistrySnapshot? snapshot, int vxlanPort, TextWriter output, TextWriter error)
+    /// <summary>Runs until the sources end, a limit is reached, a signal arrives, or nobody reads the output.</summary>
+    /// <returns>The exit code, which says whether an error was found.</returns>
+    /// <exception cref="CommandFailure">The input is invalid, or the output cannot be written. Findings have been printed
+    /// before.</exception>
+    public int Run(CaptureInput input, CancellationToken cancellation)
     {
-        _decoder = new PacketDecoder(vxlanPort);
-        _options = options;
-        _output = options.Write == "-" ? TextWriter.Null : output;
-        _error = error;
-        _text = new PacketText(snapshot is null ? NoNames.Instance : new SnapshotNames(snapshot));
-        _rules = new FindingRules(new Expectations(snapshot), vxlanPort);
-    }
-
-    private bool Enough => _options.MostPackets is { } most && _packets >= most;
-
-    /// <summary>Decodes files, merged by time. The exit code says whether an error was found.</summary>
-    /// <exception cref="CommandFailure">A file is missing, is no capture, or contradicts itself.</exception>
-    public int Read(IReadOnlyList<string> paths, CancellationToken cancellation)
-    {
-        using var filter = _options.Filter.Length > 0 ? new CaptureFilter(_options.Filter) : null;
-        using var sink = CaptureSink.Open(_options);
-        var readers = new List<CaptureFileReader>();
-        var inputs = new List<Stream>();
-        // On a terminal that lines go to as well there is no place for it.
-        using var progress = new ProgressLine(
-            !Console.IsErrorRedirected && (!_options.Lines || Console.IsOutputRedirected) ? _error : null);
+        _isLive = input.IsLive;
+        using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, OnSignal);
+        using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, OnSignal);
+        using var hangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, OnSignal);
+        using var cancelled = cancellation.Register(() => _end.RequestNow());
+        using var merge = new SourceMerge(this, TimeProvider.System, _isLive ? LiveQueueBytes : FileQueueBytes);
+        foreach (var source in input.Sources)
+            merge.Start(source, _end);
+        CommandFailure? failure = null;
+        var isComplete = false;
         try
         {
-            long all = 0, records = 0;
-            foreach (var path in paths)
-            {
-                var input = OpenRead(path);
-                if (input.CanSeek)
-                {
-                    all += input.Length;
-                    inputs.Add(input);
-                }
-                readers.Add(CaptureFileReader.Open(input, path));
-            }
-            var size = string.Create(CultureInfo.InvariantCulture, $"of {all / 1e6:0} MB");
-            var merged = new MergedReader(readers);
-            while (!Enough && !cancellation.IsCancellationRequested && merged.TryRead(out var record))
-            {
-                if (filter is null || filter.Passes(record))
-                    Take(record, sink);
-                if (++records % 4096 == 0)
-                    progress.Show(inputs.Sum(input => input.Position), all, size);
-            }
-            foreach (var problem in merged.BrokenOff)
-                _error.WriteLine($"{problem}; the packets before that point were read");
+            Start(merge, input);
+            isComplete = Pump(merge, input);
+            _sink?.Finish(isComplete ? long.MaxValue : _lastNs);
         }
-        catch (CaptureFileException e)
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException && _sink is not null)
         {
-            throw new CommandFailure(ExitCodes.BadInput, e.Message,
-                "use pcap or pcapng files, as written by tcpdump, tshark or 'overlaynet capture --write'");
+            failure = new CommandFailure(ExitCodes.Failed,
+                $"cannot write the capture to {(options.Write == "-" ? "standard output" : $"'{options.Write}'")}: {e.Message}", null);
         }
-        finally
+        _sink?.Dispose();
+        var code = merge.Failure is not null && _packets == 0 ? ExitCodes.Failed : Report(merge, isComplete);
+        while (!screen.TryFinish(LastLines) && !_isSignalled)
         {
-            foreach (var reader in readers)
-                reader.Dispose();
+            // The reader may be a pager.
         }
-        return Finish("");
+        merge.Failure?.Throw();
+        return failure is null ? code : throw failure;
     }
 
-    /// <summary>Captures until enough, until the time is over, or until interrupted.</summary>
-    /// <exception cref="CommandFailure">A point cannot be captured at.</exception>
-    public int Live(IReadOnlyList<CapturePoint> points, CancellationToken cancellation)
+    public void Described(CaptureInterface point)
     {
-        var handles = new List<PcapHandle>();
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        // Ctrl-C ends the capture, not the report.
-        using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, context => Stop(context, stop));
-        using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, context => Stop(context, stop));
-        try
-        {
-            foreach (var point in points)
-                handles.Add(PcapHandle.Open(point, _options.SnapLength));
-            using var sink = CaptureSink.Open(_options);
-            foreach (var handle in handles)
-                sink?.Describe(handle.Point.Name, handle.Point.Description, handle.Link, handle.Point.Filter);
-            _error.WriteLine($"capturing at {string.Join(", ", points.Select(point => point.Name))}");
-            if (_options.Duration is { } duration)
-                stop.CancelAfter(duration);
-            IEnumerable<(string Point, long Received, long Dropped)> Counts() =>
-                handles.Select(handle => (handle.Point.Name, handle.Counts.Received, handle.Counts.Dropped));
-            new LiveCapture(handles, (_, record) => Take(record, sink), reachedNs => sink?.Mark(reachedNs, Counts)).Run(() => Enough,
-                stop.Token);
-            var counts = handles.Select(handle => (handle.Point.Name, handle.Counts)).ToList();
-            foreach (var (name, (received, dropped)) in counts)
-                sink?.Count(name, received, dropped);
-            return Finish(Dropped(counts));
-        }
-        catch (IOException e) when (_options.Write == "-")
-        {
-            throw new CommandFailure(ExitCodes.Failed, $"cannot write the capture to standard output: {e.Message}", null);
-        }
-        finally
-        {
-            foreach (var handle in handles)
-                handle.Dispose();
-        }
-    }
-
-    public void Dispose() => _json.Dispose();
-
-    private static void Stop(PosixSignalContext context, CancellationTokenSource stop)
-    {
-        context.Cancel = true;
-        stop.Cancel();
-    }
-
-    private static Stream OpenRead(string path)
-    {
-        try
-        {
-            return new BufferedStream(path == "-"
-                ? Console.OpenStandardInput()
-                : new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite), 1 << 20);
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            throw new CommandFailure(ExitCodes.BadInput, $"--read '{path}': {e.Message}", "specify an existing, readable file");
-        }
-    }
-
-    private void Take(in CaptureRecord record, CaptureSink? sink)
-    {
-        _packets++;
-        var packet = _decoder.Decode(record.Link, record.Data.Span, record.Length, record.TimeNs, record.Point);
-        _rules.See(packet);
-        if (_options.Lines)
-            _output.WriteLine(_options.Json ? _json.Line(packet) : _text.Line(packet));
-        sink?.Write(record, packet.Malformed);
-    }
-
-    private static string Dropped(IReadOnlyList<(string Name, (long Received, long Dropped) Counts)> points) =>
-        $", {Text.Number(points.Sum(point => point.Counts.Dropped))} dropped by the " +
-            $"kernel{string.Concat(points.Where(point => point.Counts.Dropped > 0).Select(point => $" ({point.Name}: {Text.Number(point.Counts.Dropped)})"))}";
-
-    private int Finish(string dropped)
-    {
-        var findings = _rules.End();
-        var report = new DoctorReport { Node = Environment.MachineName, Checked = ["capture"], Findings = findings };
-        if (_options.Json)
-        {
-            _output.WriteLine(JsonSerializer.Serialize(report, OverlayNetJson.Default.DoctorReport));
-        }
+        if (_untilStarted is null)
+            screen.Say($"also capturing at {point.Name}");
         else
+            _firstPoints.Add(point.Name);
+        OnceStarted(() => _sink?.Describe(point));
+    }
+
+    public void Counted(CaptureCounts counts)
+    {
+        if (counts.Dropped > 0)
+            _dropped[counts.Interface] = counts.Dropped;
+        OnceStarted(() => _sink?.Count(counts));
+    }
+
+    public void Say(string line) => screen.Say(line);
+
+    public void Notice(Finding notice)
+    {
+        if (context.Log.Notice(notice))
+            OnceStarted(() => _sink?.Notice(notice));
+    }
+
+    public void Dispose()
+    {
+        _sink?.Dispose();
+        _json.Dispose();
+    }
+
+    // The second signal ends the program at once. A hang-up often comes twice, from the terminal and from the shell.
+    private void OnSignal(PosixSignalContext signal)
+    {
+        signal.Cancel = !_isSignalled || signal.Signal == PosixSignal.SIGHUP || _end.Elapsed < LastPackets;
+        _isSignalled = true;
+        _end.RequestNow();
+    }
+
+    private void OnceStarted(Action action)
+    {
+        if (_untilStarted is null)
+            action();
+        else
+            _untilStarted.Add(action);
+    }
+
+    /// <summary>Creates the file only when every input has proved valid, and says so once every node is capturing.</summary>
+    private void Start(SourceMerge merge, CaptureInput input)
+    {
+        for (merge.DeliverNews(); !merge.Feeds.All(feed => feed.HasStarted || IsOverdue(feed)); merge.DeliverNews())
+            merge.Wait(Idle / 4);
+        if (merge.Failure is not null && merge.Feeds.Any(feed => feed.HasEnded))
+            merge.Failure.Throw();
+        _sink = options.Write is null ? null : new CaptureSink(options, screen.Say);
+        var deferred = _untilStarted!;
+        _untilStarted = null;
+        deferred.ForEach(action => action());
+        _sink?.Flush(long.MinValue);
+        if (_isLive)
+            screen.Say($"capturing at {string.Join(", ", _firstPoints.Distinct())}");
+        foreach (var line in input.Remarks)
+            screen.Say(line);
+        foreach (var notice in input.Notices)
+            Notice(notice);
+        _running.Start();
+    }
+
+    private bool IsOverdue(SourceFeed feed) =>
+        feed.Source.MayFallSilent && feed.Silence > (_isLive ? 4 * LastPackets : SourceMerge.MaxSilence);
+
+    /// <returns>False: packets were left unread.</returns>
+    private bool Pump(SourceMerge merge, CaptureInput input)
+    {
+        while (_packets != options.MaxPackets)
         {
-            FindingsView.Write(_output, findings);
+            var hasPacket = merge.TryTake(out var captured);
+            if (hasPacket)
+                Take(captured, merge, input);
+            else if (merge.HasEnded)
+                return !_end.IsRequested || _isLive || merge.Feeds.All(feed => feed.Source.MayFallSilent);
+            else if (_end.Elapsed > LastPackets && merge.Feeds.All(feed => feed.HasEnded || feed.Source.MayFallSilent))
+                return GiveUp(merge);
+            else
+                merge.Wait(Idle);
+            if (_sinceTick.Elapsed >= TickInterval)
+                Tick(merge, input, hasPacket ? _lastNs : merge.ReachedNs);
         }
-        _error.WriteLine(
-            string.Create(CultureInfo.InvariantCulture,
-                $"{_packets} packets{dropped}, {FindingsView.Totals(findings)}"));
-        _output.Flush();
+        _end.RequestNow($"reached --count {Text.Number(_packets)}");
+        return false;
+    }
+
+    private bool GiveUp(SourceMerge merge)
+    {
+        foreach (var feed in merge.Feeds.Where(feed => _isLive && !feed.HasEnded && feed.ReachedNs < _end.TimeNs))
+            Notice(CaptureNotice.Warning(CaptureNotice.PointLost, feed.Source.Name,
+                "this node stopped responding, so its last packets are missing", "check the node with 'overlaynet node ls'"));
+        return true;
+    }
+
+    private void Tick(SourceMerge merge, CaptureInput input, long reachedNs)
+    {
+        _sinceTick.Restart();
+        _sink?.Flush(reachedNs);
+        if (_running.Elapsed >= options.Duration)
+            _end.RequestNow($"reached --duration {Text.Seconds(options.Duration.Value.TotalSeconds)}");
+        if (screen.IsBroken && options.Write != "-")
+            _end.RequestNow("standard output was closed");
+        if (merge.Failure is not null)
+            _end.RequestNow();
+        foreach (var source in _end.IsRequested ? [] : input.Tick())
+            merge.Start(source, _end);
+    }
+
+    private void Take(in CapturedPacket captured, SourceMerge merge, CaptureInput input)
+    {
+        (_packets, _lastNs) = (_packets + 1, captured.TimeNs);
+        _rules.See(captured);
+        var isCut = captured.Record.Data.Length > options.SnapLength;
+        var record = isCut ? captured.Record with { Data = captured.Record.Data[..options.SnapLength] } : captured.Record;
+        _sink?.Write(record, captured.Packet.Malformed);
+        if (!options.Lines || options.Write == "-")
+            return;
+        var packet = isCut ? record.Decode(_decoder) : captured.Packet;
+        var line = options.Json ? _json.Line(packet) : new PacketText(NamesAt(captured.TimeNs)).Line(packet);
+        // A live capture's file must not fall behind for the screen's sake.
+        var mayWait = !_isLive || _sink is null;
+        while (!screen.TryLine(line, mayWait && !_isSignalled ? TickInterval : TimeSpan.Zero))
+        {
+            if (!mayWait || _isSignalled)
+            {
+                _unshown++;
+                return;
+            }
+            Tick(merge, input, _lastNs);
+        }
+    }
+
+    // A container's first packets may be a moment ahead of its entry in this process's copy of the registry.
+    private IPacketNames NamesAt(long timeNs) =>
+        context.Cluster is { } cluster ? cluster.At(timeNs + ClusterHistory.GraceNs / 50).Names : NoNames.Instance;
+
+    private int Report(SourceMerge merge, bool isComplete)
+    {
+        var dropped = _dropped.Values.Sum();
+        if (dropped > 0)
+            context.Log.Notice(
+                CaptureNotice.Info("capture.dropped", "kernel", $"{Text.Count(dropped, "packet")} did not fit into the capture's buffer",
+                "capture less with --snap or --filter"));
+        var findings = _rules.End(isComplete ? long.MaxValue : _lastNs);
+        if (_end.Reason is { } reason)
+            screen.Say($"stopped: {reason}");
+        if (merge.Late > 0)
+            screen.Say($"{Text.Number(merge.Late)} packets arrived late and may be out of timestamp order");
+        if (_unshown > 0)
+            screen.Say($"{Text.Number(_unshown)} packets were captured but not printed, because standard output did not keep up");
+        using var text = new StringWriter();
+        if (options.Json)
+            text.WriteLine(
+                JsonSerializer.Serialize(new DoctorReport { Node = Environment.MachineName, Checked = ["capture"], Findings = findings },
+                OverlayNetJson.Default.DoctorReport));
+        else
+            FindingsView.Write(text, findings);
+        screen.Write(text.ToString(), isError: options.Write == "-" || screen.IsBroken);
+        var places = string.Concat(_dropped.Select(one => $" ({one.Key.Name}: {Text.Number(one.Value)})"));
+        var drops = _isLive ? $", {Text.Number(dropped)} dropped by the kernel{places}" : "";
+        screen.Say($"{Text.Number(_packets)} packets{drops}, {FindingsView.Totals(findings)}");
         return findings.Any(finding => finding.Severity == "error") ? ExitCodes.Failed : ExitCodes.Ok;
     }
 }

@@ -1,122 +1,204 @@
 using System.Globalization;
 using Microsoft.Win32.SafeHandles;
-using OverlayNet.Tools.Capture.Decode;
+using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 using OverlayNet.Tools.Capture.Files;
 using OverlayNet.Tools.Output;
 
 namespace OverlayNet.Tools.Capture;
 
-/// <summary>Where packets are written: one file, the standard output, or a ring of files of limited size. Files are readable by their owner
-/// only.</summary>
+/// <summary>Where packets are written: one file, standard output, or a series or ring of files. Only their owner can read them.</summary>
 internal sealed class CaptureSink : IDisposable
 {
-    private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-    private readonly Dictionary<(string Point, LinkType Link), int> _numbers = [];
-    private const int PipeBuffer = 1 << 16;
-    private static readonly long BetweenMarks = (long)TimeSpan.FromMilliseconds(50).TotalNanoseconds;
-    private readonly List<(string Name, string Description, LinkType Link, string Filter, string? Comment)> _described = [];
-    private readonly CaptureOptions _options;
-    private int _file;
-    private long _lastNs, _markedNs;
-    private PcapNgWriter _writer;
+    private const int BufferBytes = 1 << 18;
+    private readonly Dictionary<CaptureInterface, int> _numbers = [];
 
-    private CaptureSink(CaptureOptions options)
+    // What every new file of a series repeats.
+    private readonly List<CaptureInterface> _points = [];
+    private readonly List<Finding> _notices = [];
+    private readonly Dictionary<CaptureInterface, CaptureCounts> _counts = [];
+    private readonly CaptureOptions _options;
+    private readonly Action<string> _say;
+    private PcapNgWriter _writer;
+    private long _files, _lastNs;
+
+    /// <exception cref="CommandFailure">The file cannot be created, or another capture is writing it.</exception>
+    public CaptureSink(CaptureOptions options, Action<string> say)
     {
-        _options = options;
+        (_options, _say) = (options, say);
         _writer = Start();
+        if (options.FileBytes is not null && File.Exists(PathOf(options, 1)))
+            say($"{PathOf(options, 1)} and any later files are from an earlier capture until this one overwrites them");
     }
 
-    /// <summary>Null when nothing is to be written.</summary>
-    /// <exception cref="CommandFailure">The file cannot be made.</exception>
-    public static CaptureSink? Open(CaptureOptions options) => options.Write is null ? null : new CaptureSink(options);
-
-    /// <summary>Names a capture point before its first packet.</summary>
-    public void Describe(string name, string description, LinkType link, string filter, string? comment = null)
+    /// <summary>Refuses a file that is also an input, by any path, before anything is written.</summary>
+    /// <param name="inputs">As they were given, and a path that leads to each.</param>
+    /// <exception cref="CommandFailure">It is.</exception>
+    public static void Protect(CaptureOptions options, IEnumerable<(string Name, string Path)> inputs)
     {
-        _described.Add((name, description, link, filter, comment));
-        _numbers[(name, link)] = _writer.AddInterface(name, description, link, _options.SnapLength, filter, comment);
+        List<string> outputs = options.Write switch
+        {
+            null => [],
+            "-" => [Descriptor.PathOf(Descriptor.StandardOutput)],
+            _ when options.FileBytes is null => [options.Write],
+            _ => [.. ExistingSeries(options)],
+        };
+        // A socket or a terminal is both input and output without harm.
+        foreach (var (name, _) in inputs.Where(input => outputs.Exists(output => Descriptor.IsSameRegularFile(input.Path, output))))
+            throw new CommandFailure(ExitCodes.BadInput, $"--write '{options.Write}' would overwrite the input '{name}'",
+                "write to another file");
+    }
+
+    public void Describe(CaptureInterface point)
+    {
+        _points.Add(point);
+        NumberOf(point);
     }
 
     public void Write(in CaptureRecord record, string? comment)
     {
-        if (_options.FileOctets is { } limit && _writer.Written > limit)
+        if (_writer.Written > _options.FileBytes)
             Next();
-        if (!_numbers.TryGetValue((record.Point, record.Link), out var number))
-            _numbers[(record.Point, record.Link)] = number = _writer.AddInterface(record.Point, "", record.Link, _options.SnapLength, "");
         _lastNs = record.TimeNs;
-        _writer.Packet(number, record.TimeNs, record.Data.Span, record.Length, comment);
+        _writer.Packet(NumberOf(record.Interface), record.TimeNs, record.Data.Span, record.Length, comment);
+    }
+
+    public void Count(CaptureCounts counts) => _counts[counts.Interface] = counts;
+
+    public void Notice(Finding notice)
+    {
+        _notices.Add(notice);
+        WriteNotice(notice);
     }
 
     /// <summary>
-    /// Whoever reads along is told up to when everything has been written, by the kernel's counts at that time: without that, silence and
-    /// delay could not be told apart.
+    /// Passes everything on to the operating system. A stream's reader also learns the kernel's counts, and that it has every packet up to
+    /// this time: without that, it could not tell silence from delay.
     /// </summary>
-    /// <param name="counts">Asked for when it is time for a mark.</param>
-    public void Mark(long reachedNs, Func<IEnumerable<(string Point, long Received, long Dropped)>> counts)
+    public void Flush(long reachedNs)
     {
-        if (_options.Write != "-" || reachedNs - _markedNs < BetweenMarks)
-            return;
-        _markedNs = reachedNs;
-        foreach (var (point, received, dropped) in counts())
-            Count(point, received, dropped, reachedNs);
+        if (_options.Write == "-" && reachedNs > _lastNs)
+        {
+            _lastNs = reachedNs;
+            foreach (var point in _counts.Keys)
+                WriteCounts(point, reachedNs, null);
+        }
         _writer.Flush();
     }
 
-    /// <summary>The kernel's counts of a point.</summary>
-    /// <param name="timeNs">Null: at the end.</param>
-    public void Count(string name, long received, long dropped, long? timeNs = null)
+    /// <summary>Ends the file with each point's counts, and the time until which it was captured.</summary>
+    public void Finish(long endNs)
     {
-        foreach (var (key, number) in _numbers)
-        {
-            if (key.Point == name)
-                _writer.Statistics(number, timeNs ?? _lastNs, received, dropped);
-        }
+        foreach (var point in _numbers.Keys.Union(_counts.Keys).ToList())
+            WriteCounts(point, Math.Min(point.CoveredUntilNs, endNs), null);
+        _writer.Flush();
     }
 
     public void Dispose()
     {
-        _writer.Flush();
-        _writer.Dispose();
+        try
+        {
+            _writer.Dispose();
+        }
+        catch (IOException)
+        {
+            // The write that failed has been reported.
+        }
+    }
+
+    /// <summary>Of a series: <c>NAME-3.pcapng</c>.</summary>
+    private static string PathOf(CaptureOptions options, long file) => options.FileBytes is null
+        ? options.Write!
+        : Path.Combine(Path.GetDirectoryName(options.Write) ?? "",
+            $"{Path.GetFileNameWithoutExtension(options.Write)}-{Text.Number(file)}{Path.GetExtension(options.Write)}");
+
+    private static IEnumerable<string> ExistingSeries(CaptureOptions options)
+    {
+        var (directory, stem) =
+            (Path.GetDirectoryName(Path.GetFullPath(options.Write!)), Path.GetFileNameWithoutExtension(options.Write) + "-");
+        return !Directory.Exists(directory) ? [] :
+            from name in Directory.EnumerateFiles(directory).Select(path => Path.GetFileName(path))
+            where name.StartsWith(stem, StringComparison.Ordinal)
+            let digits = string.Concat(name[stem.Length..].TakeWhile(char.IsAsciiDigit))
+            let file = long.TryParse(digits, CultureInfo.InvariantCulture, out var number) ? number : long.MaxValue
+            where file < (options.Files ?? long.MaxValue)
+            select PathOf(options, file);
+    }
+
+    private static FileStream Create(string path)
+    {
+        var file = new FileStream(path, new FileStreamOptions
+        {
+            Mode = FileMode.OpenOrCreate,
+            Access = FileAccess.Write,
+            Share = FileShare.ReadWrite,
+            BufferSize = BufferBytes,
+            UnixCreateMode = FileOps.Private,
+        });
+        try
+        {
+            if (Descriptor.RegularFileLength(path) is not null)
+            {
+                // Fails while another capture is writing the file. Readers do not take this lock.
+                file.Lock(0, 1);
+                file.SetLength(0);
+            }
+            return file;
+        }
+        catch
+        {
+            file.Dispose();
+            throw;
+        }
+    }
+
+    private int NumberOf(CaptureInterface point)
+    {
+        if (!_numbers.TryGetValue(point, out var number))
+            _numbers[point] = number =
+                _writer.AddInterface(point.Name, point.Description, point.Link, _options.SnapLength, point.Filter, point.Comment);
+        return number;
+    }
+
+    private void WriteCounts(CaptureInterface point, long timeNs, string? comment)
+    {
+        var counts = _counts.GetValueOrDefault(point);
+        _writer.Statistics(NumberOf(point), timeNs, counts?.Received ?? 0, counts?.Dropped ?? 0, comment);
+    }
+
+    // It needs some interface, and must not make that one seem to have been captured for longer than it was.
+    private void WriteNotice(Finding notice)
+    {
+        if (_numbers.Keys.Concat(_counts.Keys).FirstOrDefault() is { } point)
+            WriteCounts(point, Math.Min(point.CoveredUntilNs, _lastNs), CaptureNotice.ToComment(notice));
     }
 
     private void Next()
     {
+        Finish(_lastNs);
         _writer.Dispose();
-        _file = _options.Files is { } count ? (_file + 1) % count : _file + 1;
-        _writer = Start();
+        if (++_files == _options.Files)
+            _say($"reached --files {Text.Number(_files)}: overwriting the oldest file, {PathOf(_options, 0)}");
         _numbers.Clear();
-        foreach (var (name, description, link, filter, comment) in _described)
-            _numbers[(name, link)] = _writer.AddInterface(name, description, link, _options.SnapLength, filter, comment);
+        _writer = Start();
+        _points.RemoveAll(point => point.LostNs < _lastNs && !_counts.ContainsKey(point));
+        _points.ForEach(point => NumberOf(point));
+        _notices.ForEach(WriteNotice);
     }
 
     private PcapNgWriter Start()
     {
-        var path = _options.Write!;
         try
         {
-            // Not the console's stream, which goes on as if nothing were when its reader has gone.
-            var stream = path == "-"
-                ? new FileStream(new SafeFileHandle(1, ownsHandle: false), FileAccess.Write, PipeBuffer)
-                : new FileStream(PathOf(path), new FileStreamOptions
-                {
-                    Mode = FileMode.Create,
-                    Access = FileAccess.Write,
-                    Share = FileShare.Read,
-                    BufferSize = 1 << 16,
-                    UnixCreateMode = OwnerOnly,
-                });
-            return new PcapNgWriter(stream, "overlaynet capture");
+            // Not the console's stream, which ignores a closed pipe.
+            return new PcapNgWriter(_options.Write == "-"
+                ? new FileStream(new SafeFileHandle(Descriptor.StandardOutput, ownsHandle: false), FileAccess.Write, BufferBytes)
+                : Create(PathOf(_options, _files % (_options.Files ?? long.MaxValue))), "overlaynet capture");
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        catch (Exception e) when (_files == 0 && e is IOException or UnauthorizedAccessException or ArgumentException)
         {
-            throw new CommandFailure(ExitCodes.BadInput, $"--write '{path}': {e.Message}",
-                "specify a file in an existing, writable directory");
+            throw new CommandFailure(ExitCodes.BadInput, $"--write '{_options.Write}': {e.Message}",
+                "specify a file in an existing, writable directory that no other capture is writing");
         }
     }
-
-    /// <summary>Of a ring: <c>NAME-3.pcapng</c>.</summary>
-    private string PathOf(string path) => _options.FileOctets is null
-        ? path
-        : Path.Combine(Path.GetDirectoryName(path) ?? "",
-            $"{Path.GetFileNameWithoutExtension(path)}-{_file.ToString(CultureInfo.InvariantCulture)}{Path.GetExtension(path)}");
 }

@@ -1,12 +1,9 @@
 using System.CommandLine;
 using System.Net;
-using System.Text.Json;
 using OverlayNet.Contracts;
-using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Capture;
-using OverlayNet.Tools.Capture.Decode;
-using OverlayNet.Tools.Capture.Live;
-using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Capture.Filters;
+using OverlayNet.Tools.Capture.Selections;
 using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Commands;
@@ -14,13 +11,14 @@ namespace OverlayNet.Tools.Commands;
 /// <summary><c>overlaynet capture</c>: packets by object, decoded, with what they show; live or from files.</summary>
 internal static class CaptureCommand
 {
-    private const int LongestFrame = 262144, LeastSnap = 64;
+    private const int MinSnap = 64;
     private const string NoTarget = "Default: all VXLAN and VRRP traffic.";
 
     public static Command Create(Shell shell)
     {
         var service = Objects.ReferenceOption("--service",
-            $"Capture the traffic of this service, at its service VIP and at all its backends. {NoTarget}", "/v1/services", shell);
+            $"Capture the traffic of this service, at its service VIP, its published ports and all its backends. {NoTarget}",
+                "/v1/services", shell);
         var endpoint = Objects.ReferenceOption("--endpoint", $"Capture the traffic of this endpoint. {NoTarget}", "/v1/endpoints", shell);
         var network = Objects.ReferenceOption("--network",
             $"Capture this network's traffic on every local container interface and the VXLAN device. {NoTarget}", "/v1/networks",
@@ -41,7 +39,12 @@ internal static class CaptureCommand
             Description = "Exclude API traffic between OverlayNet daemons from the capture.",
         };
         var filter = Inputs.Text("--filter",
-            "Capture only packets that match this tcpdump filter expression (see pcap-filter(7)). Default: no filter.", "EXPRESSION");
+            "Capture only packets that match this tcpdump filter expression (see pcap-filter(7)). It applies to the packet inside " +
+                "VXLAN. Default: no filter.", "EXPRESSION");
+        var wait = new Option<bool>("--wait")
+        {
+            Description = "Start even if the network is not set up on this node, and capture it once it is.",
+        };
         var read = Inputs.Texts("--read",
             "Read packets from a pcap or pcapng file, optionally gzipped, or from standard input ('-'). Several files are merged by " +
                 "time. Default: capture live.", "FILE", "-r");
@@ -51,8 +54,8 @@ internal static class CaptureCommand
         count.Aliases.Add("-c");
         var duration = new DurationOption("--duration", new("100ms", "1d"),
             "Stop after this long. Default: run until interrupted (at most one hour on remote nodes).");
-        var snap = Inputs.Number("--snap", LeastSnap, LongestFrame,
-            $"Maximum number of bytes to capture from each packet (snapshot length). Default: {LongestFrame}.", "BYTES");
+        var snap = Inputs.Number("--snap", MinSnap, BpfProgram.MaxSnapLength,
+            $"Maximum number of bytes to capture from each packet (snapshot length). Default: {BpfProgram.MaxSnapLength}.", "BYTES");
         var size = Inputs.Number("--file-size", 1, 1_000_000,
             "With --write, start a new file after this many megabytes. Default: a single file.", "MB");
         var files = Inputs.Number("--files", 2, 1000,
@@ -61,14 +64,14 @@ internal static class CaptureCommand
         var state = StatusCommand.StateOption();
         var command = new CliCommand(
             "capture",
-            "Capture, decode and analyse the packets of a service, endpoint, network, node or floating VIP. Exits with code 1 if the analysis " +
-                "finds an error.",
+            "Capture, decode and analyse the packets of a service, endpoint, network, node or floating VIP. Exits with code 1 if the " +
+                "analysis finds an error.",
             "capture --service web", "capture --service web --on all --write web.pcapng",
             "capture --endpoint web1 --duration 10 --write web1.pcapng", "capture --vip 192.0.2.100",
             "capture --read node1.pcapng --read node2.pcapng",
             "capture --network app --filter 'tcp port 80' --file-size 100 --files 10 -w ring.pcapng")
-        { service, endpoint, network, node, vip, on, nodeLimit, withoutApi, filter, read, write, count, duration, snap, size, files, quiet,
-            state };
+        { service, endpoint, network, node, vip, on, nodeLimit, withoutApi, filter, wait, read, write, count, duration, snap, size, files,
+            quiet, state };
         command.Validators.Add(result =>
         {
             var targets = new Option[] { service, endpoint, network, node, vip }.Count(
@@ -84,6 +87,8 @@ internal static class CaptureCommand
             if (result.GetResult(on) is { Implicit: false } && result.GetResult(read) is { Implicit: false })
                 result.AddError(Inputs.Complaint("--read and --on cannot be used together",
                     "copy the capture files to this host and give each with --read"));
+            if (result.GetResult(wait) is { Implicit: false } && result.GetResult(read) is { Implicit: false })
+                result.AddError(Inputs.Complaint("--read and --wait cannot be used together", "leave out --wait"));
             if (result.GetValue(nodeLimit) is not null && result.GetResult(on) is null or { Implicit: true })
                 result.AddError(Inputs.Complaint("--node-limit is given without --on", "name the nodes with --on"));
             if (result.GetValue(files) is not null && result.GetValue(size) is null)
@@ -94,24 +99,17 @@ internal static class CaptureCommand
         });
         command.SetAction(async (parsed, cancellation) =>
         {
-            var snapshot = await SnapshotAsync(shell, parsed, parsed.GetValue(state)!, cancellation);
             var options = new CaptureOptions
             {
-                Filter = parsed.GetValue(filter) ?? "",
                 Write = parsed.GetValue(write),
-                MostPackets = parsed.GetValue(count),
+                MaxPackets = parsed.GetValue(count),
                 Duration = duration.ValueIn(parsed),
-                SnapLength = parsed.GetValue(snap) ?? LongestFrame,
-                FileOctets = parsed.GetValue(size) is { } mb ? mb * 1_000_000L : null,
+                SnapLength = parsed.GetValue(snap) ?? BpfProgram.MaxSnapLength,
+                FileBytes = parsed.GetValue(size) * 1_000_000L,
                 Files = parsed.GetValue(files),
                 Lines = !parsed.GetValue(quiet),
                 Json = shell.WantsJson(parsed),
             };
-            var vxlanPort = snapshot is null ? PacketDecoder.IanaVxlanPort : TunnelPort.Of(snapshot.Registry, snapshot.NodeId);
-            using var session = new CaptureSession(options, snapshot?.Registry, vxlanPort, parsed.InvocationConfiguration.Output,
-                parsed.InvocationConfiguration.Error);
-            if (parsed.GetValue(read) is { Length: > 0 } paths)
-                return session.Read(paths, cancellation);
             var target = new CaptureTarget
             {
                 Service = parsed.GetValue(service),
@@ -119,42 +117,23 @@ internal static class CaptureCommand
                 Network = parsed.GetValue(network),
                 Node = parsed.GetValue(node),
                 Vip = parsed.GetValue(vip) is { } address ? IPAddress.Parse(address) : null,
-                Filter = options.Filter,
-                WithoutApi = parsed.GetValue(withoutApi),
             };
-            if (snapshot is null)
-                throw new CommandFailure(ExitCodes.Failed, "cannot capture: this node is not a member of a cluster",
-                    "join a cluster first, give the daemon's state directory with --state, or read a capture file with --read");
-            if (parsed.GetValue(on) is { Length: > 0 } names)
+            var request = new CaptureRequest(target, parsed.GetValue(filter), parsed.GetValue(read) ?? [], parsed.GetValue(on) ?? [])
             {
-                using var api = shell.Connect(parsed);
-                return await new CaptureOnNodes(api, snapshot.Registry, snapshot.NodeId,
-                    parsed.InvocationConfiguration.Error)
-                { MegabytesOfNode = parsed.GetValue(nodeLimit) }
-                    .RunAsync(session, names, target, options, cancellation);
-            }
-            return session.Live(new CapturePlan(snapshot.Registry, snapshot.NodeId,
-                UnderlayInterface.Of(snapshot.Registry, snapshot.NodeId), vxlanPort).Points(target), cancellation);
+                NodeMegabytes = parsed.GetValue(nodeLimit),
+                WithoutApi = parsed.GetValue(withoutApi),
+                Waits = parsed.GetValue(wait),
+            };
+            using var api = shell.Connect(parsed);
+            return await new CaptureRun(api, options, () => ReadDisk(parsed.GetValue(state)!))
+                .RunAsync(request, parsed.InvocationConfiguration.Output, parsed.InvocationConfiguration.Error, cancellation);
         });
         return command;
     }
 
-    /// <summary>From the daemon, or from its disk when it does not answer; null when neither knows a cluster.</summary>
-    private static async Task<Known?> SnapshotAsync(Shell shell, ParseResult parsed, string state, CancellationToken cancellation)
+    private static (string? NodeId, RegistrySnapshot? Snapshot) ReadDisk(string state)
     {
-        using var api = shell.Connect(parsed);
-        try
-        {
-            var status = await api.GetAsync("/v1/status", OverlayNetJson.Default.StatusReport, cancellation);
-            return status.NodeId is { } id
-                ? new Known(id, await api.GetAsync("/v1/snapshot", OverlayNetJson.Default.RegistrySnapshot, cancellation))
-                : null;
-        }
-        catch (DaemonUnreachable)
-        {
-            return Offline.KernelAndDisk.Look(state) is { NodeId: { } id, Snapshot: { } snapshot } ? new Known(id, snapshot) : null;
-        }
+        var found = Offline.KernelAndDisk.Look(state);
+        return (found.NodeId, found.Snapshot);
     }
-
-    private sealed record Known(string NodeId, RegistrySnapshot Registry);
 }

@@ -226,13 +226,15 @@ internal sealed class TraceRun(NodeView node, Func<string, string, string, Task<
     {
         const string inner = "ip or ip6";
         var path = NamedNamespaces.PathOf(netns);
-        var points = new List<CapturePoint> { new(endpoint.Name, path, ObjectNames.HostVeth(endpoint), inner, ""),
-            new($"{network.Name}/vxlan", path, ObjectNames.Tunnel, inner, "") };
+        var points = new List<CapturePoint> { new(endpoint.Name, path, ObjectNames.HostVeth(endpoint), inner),
+            new($"{network.Name}/vxlan", path, ObjectNames.Tunnel, inner) };
         if (network.Encrypted)
-            points.AddRange(CapturePlan.InsideTunnel(node.Self, "udp").Select(point => point with { Name = "underlay" }));
+            points.AddRange((node.Self?.Tunnel?.Keys() ?? []).Select(key => new CapturePoint("underlay",
+                NamedNamespaces.PathOf(ObjectNames.TunnelNetns(node.Self!.Id)), ObjectNames.TunnelDevice(node.Self.Id, key.Generation),
+                    "udp")));
         else if (node.Self is { } self && host.Having(self.Address) is { } underlay)
-            points.Add(new CapturePoint("underlay", $"/proc/self/fd/{node.Host.Fd.ToString(CultureInfo.InvariantCulture)}", underlay.Name,
-                $"udp port {Text.Number(NamespacePort(path))}", ""));
+            points.Add(new CapturePoint("underlay", Descriptor.PathOf(node.Host.Fd), underlay.Name,
+                $"udp port {Text.Number(NamespacePort(path))}"));
         foreach (var backend in destination.Backends.Select(backend => backend.Endpoint)
             .Where(backend => backend.Kind == EndpointKind.Container && backend.Id != endpoint.Id))
         {
@@ -242,8 +244,8 @@ internal sealed class TraceRun(NodeView node, Func<string, string, string, Task<
             var prefix = backend.NodeId == node.NodeId ? "" : $"{node.NodeNameOf(backend.NodeId)}:";
             var there = NamedNamespaces.PathOf(theirs);
             if (prefix.Length > 0 && points.All(point => point.Name != $"{prefix}{network.Name}/vxlan"))
-                points.Add(new CapturePoint($"{prefix}{network.Name}/vxlan", there, ObjectNames.Tunnel, inner, ""));
-            points.Add(new CapturePoint($"{prefix}{backend.Name}", there, ObjectNames.HostVeth(backend), inner, ""));
+                points.Add(new CapturePoint($"{prefix}{network.Name}/vxlan", there, ObjectNames.Tunnel, inner));
+            points.Add(new CapturePoint($"{prefix}{backend.Name}", there, ObjectNames.HostVeth(backend), inner));
         }
         return points;
     }

@@ -19,7 +19,11 @@ using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Dns;
 using OverlayNet.Dns.Table;
-using OverlayNet.Tools.Capture.Live;
+using OverlayNet.Tools.Capture.Cluster;
+using OverlayNet.Tools.Capture.Decode;
+using OverlayNet.Tools.Capture.Files;
+using OverlayNet.Tools.Capture.Selections;
+using OverlayNet.UnitTests.Tools.Capture;
 using OverlayNet.Tools.Diagnosis.Checks;
 using OverlayNet.Tools.Diagnosis.Trace;
 using OverlayNet.UnitTests.Tools;
@@ -84,11 +88,14 @@ public sealed class BackendAgreementTests
     [Fact]
     public void A_service_s_capture_includes_backends_of_every_origin()
     {
-        var snapshot = AllHealthy.Build().ToContract();
+        var view = new ClusterView(AllHealthy.Build().ToContract());
+        var selection = Selection.Of(new CaptureTarget { Service = "web" }, view, NodeA, _ => false);
+        var port = new CaptureInterface(new CaptureOrigin("test", isLive: true), "client", LinkType.Ethernet) { NetworkLink = "ve1" };
+        var backends = ServiceBackends.Of(view.Snapshot, view.Snapshot.Services.Single(service => service.Id == Web)).All;
 
-        var filter = new CapturePlan(snapshot, NodeA, "eth0").Points(new CaptureTarget { Service = "web" })[0].Filter;
-
-        Assert.All(BackendScenario.Addresses, address => Assert.Contains($"host {address}", filter, StringComparison.Ordinal));
+        Assert.All(BackendScenario.Addresses, address => Assert.True(selection.Contains(Traffic.Captured(Frames.Tcp("203.0.113.9", address,
+            40000, backends.Single(backend => $"{backend.Address4}" == address).Port is > 0 and var own ? own : 80, Traffic.Syn), port),
+                view)));
     }
 
     [Fact]

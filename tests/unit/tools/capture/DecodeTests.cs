@@ -1,6 +1,9 @@
 using System.Net;
 using System.Text;
 using OverlayNet.Tools.Capture.Decode;
+using OverlayNet.Tools.Capture.Files;
+using OverlayNet.Tools.Capture.Filters;
+using OverlayNet.Tools.Capture.Findings;
 
 namespace OverlayNet.UnitTests.Tools.Capture;
 
@@ -109,6 +112,18 @@ public sealed class DecodeTests
         }
     }
 
+    [Fact]
+    public void A_cut_segment_has_its_length_on_the_wire()
+    {
+        var frame = Frames.Tcp("10.10.0.5", "10.10.0.6", 1, 2, PushAck, payload: new byte[1000], timestamp: 77);
+        var tcp = _decoder.Decode(LinkType.Ethernet, frame.AsSpan(0, 64), frame.Length).Tcp!;
+        Assert.Equal((1000, 77u), (tcp.PayloadLength, tcp.Timestamp));
+    }
+
+    [Fact]
+    public void A_request_line_cannot_control_the_terminal() => Assert.Equal("GET /.[2J",
+        Decode(Frames.Tcp("10.10.0.5", "10.10.0.6", 1, 80, PushAck, payload: "GET /\e[2J\r\n"u8.ToArray())).HttpLine);
+
     /// <summary>Whatever is on the wire, the decoder and both writers give an answer; fixed seeds.</summary>
     [Theory]
     [InlineData(11)]
@@ -122,13 +137,19 @@ public sealed class DecodeTests
                 Frames.Udp("10.10.0.5", "10.10.0.1", 4000, 53, Frames.Dns(7, "web", "10.10.0.2", response: true))),
             Frames.Vxlan("2001:db8::1", "2001:db8::2", 4096, Frames.Tcp("fd00::5", "fd00::6", 1, 80, Syn)),
             Frames.Vrrp("192.0.2.1", 51, 200),
+            Frames.Tagged(7, Frames.Vrrp2("192.0.2.1", 100, "secret")),
+            Frames.Udp("10.10.0.5", "10.10.0.1", 4000, 53, Frames.Dns(7, "web")),
+            Frames.Tcp("10.10.0.5", "10.10.0.6", 1, 80, PushAck, payload: "GET /"u8.ToArray(), timestamp: 5),
             Frames.Vrrp("fe80::1", 51, 200, address: "fe80::5"),
             Frames.Arp(2, Frames.MacA, "10.10.0.5", "10.10.0.6"),
             Frames.TooBig("192.0.2.1", "192.0.2.2", 1400, Frames.Udp("192.0.2.2", "192.0.2.3", 1, 4789, new byte[100])),
         ];
         var text = new PacketText(NoNames.Instance);
         using var json = new PacketJson();
-        var rules = new OverlayNet.Tools.Capture.Findings.FindingRules(OverlayNet.Tools.Capture.Findings.Expectations.None);
+        var filter = new CaptureFilter("not port 22", knowsDirection: false);
+        var rules = new FindingRules(new RuleContext(Traffic.History(), filter, PacketDecoder.IanaVxlanPort));
+        var origin = new CaptureOrigin("fuzz", isLive: false);
+        var points = Enum.GetValues<LinkType>().ToDictionary(link => link, link => new CaptureInterface(origin, "p", link));
         for (var i = 0; i < 50_000; i++)
         {
             var frame = (byte[])corpus[random.Next(corpus.Length)].Clone();
@@ -137,10 +158,13 @@ public sealed class DecodeTests
             var length = random.Next(4) == 0 ? random.Next(frame.Length + 1) : frame.Length;
             var links = Enum.GetValues<LinkType>();
             var link = random.Next(8) == 0 ? links[random.Next(links.Length)] : LinkType.Ethernet;
-            var packet = _decoder.Decode(link, frame.AsSpan(0, length), random.Next(2) == 0 ? length : frame.Length, i * 1_000_000L, "p");
+            var record = new CaptureRecord(points[link], i * 1_000_000L, random.Next(2) == 0 ? length
+                : frame.Length, frame.AsMemory(0, length));
+            var packet = record.Decode(_decoder);
             Assert.NotEmpty(text.Line(packet));
             Assert.StartsWith("{", json.Line(packet), StringComparison.Ordinal);
-            rules.See(packet);
+            if (filter.Accepts(new CapturedPacket(record, packet)))
+                rules.See(new CapturedPacket(record, packet));
         }
         rules.End();
     }

@@ -98,50 +98,6 @@ public sealed class FileTests
         Assert.Contains($"compressed with {name}", problem.Message, StringComparison.Ordinal);
     }
 
-    /// <summary>As after a full disk: what came before the cut is read, the other file goes on, and the cut is said.</summary>
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void AFileThatBreaksOffIsReadUpToThere(bool compressed)
-    {
-        var file = Written(out var frames);
-        var cut = file[..^(file.Length / 4)];
-        if (compressed)
-        {
-            var packed = new MemoryStream();
-            using (var gzip = new GZipStream(packed, CompressionLevel.NoCompression, leaveOpen: true))
-                gzip.Write(file);
-            cut = packed.ToArray()[..^(file.Length / 4)];
-        }
-        using var merged = new MergedReader(
-            [CaptureFileReader.Open(new MemoryStream(cut), "cut"), CaptureFileReader.Open(new MemoryStream(file), "whole")]);
-        var read = 0;
-        while (merged.TryRead(out _))
-            read++;
-        Assert.InRange(read, frames.Length + 1, 2 * frames.Length - 1);
-        Assert.StartsWith("cut: ", Assert.Single(merged.BrokenOff), StringComparison.Ordinal);
-    }
-
-    [Fact]
-    public void FilesAreMergedByTime()
-    {
-        using var merged = new MergedReader([Open(5, 3), Open(1, 2), Open(4, 6)]);
-        var times = new List<long>();
-        while (merged.TryRead(out var record))
-            times.Add(record.TimeNs);
-        Assert.Equal([1, 2, 4, 5, 3, 6], times);
-
-        static CaptureFileReader Open(params long[] times)
-        {
-            var stream = new MemoryStream();
-            var writer = new PcapNgWriter(stream, "test");
-            writer.AddInterface("a", "", LinkType.Ethernet, 0, "");
-            foreach (var time in times)
-                writer.Packet(0, time, [1, 2, 3], 3);
-            return CaptureFileReader.Open(new MemoryStream(stream.ToArray()), "x");
-        }
-    }
-
     [Fact]
     public void WhatIsNoCaptureIsRefused()
     {

@@ -1,8 +1,6 @@
-using System.Net;
 using System.Text;
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Capture.Decode;
-using OverlayNet.Tools.Capture.Findings;
 
 namespace OverlayNet.UnitTests.Tools.Capture;
 
@@ -11,21 +9,7 @@ public sealed class FindingTests
 {
     private const byte Syn = 2, SynAck = 0x12, Rst = 4, PushAck = 0x18;
     private const long Second = 1_000_000_000;
-    private static readonly RegistrySnapshot Snapshot = new()
-    {
-        ClusterId = "c",
-        ClusterDomain = "overlay.internal",
-        Nodes =
-        [
-            new Node { Id = "n1", Name = "node1", Dc = "dc1", Address = IPAddress.Parse("192.0.2.1") },
-            new Node { Id = "n2", Name = "node2", Dc = "dc1", Address = IPAddress.Parse("192.0.2.2") },
-        ],
-        Networks = [new Network { Id = "w1", Name = "app", Vni = 4096, GatewayMac = "02:00:00:00:00:01" }],
-        Endpoints = [new Endpoint { Id = "e1", Name = "web1", NodeId = "n2", NetworkId = "w1", Mac = Frames.MacB.ToString() }],
-    };
-
-    private readonly PacketDecoder _decoder = new();
-    private readonly FindingRules _rules = new(new Expectations(Snapshot));
+    private readonly Traffic _traffic = new(cluster: Traffic.History());
 
     [Fact]
     public void HealthyTrafficShowsNothing()
@@ -45,7 +29,7 @@ public sealed class FindingTests
             See(at + 5, Frames.Vrrp("192.0.2.1", 51, 200), "underlay");
             See(at + 6, Frames.Arp(2, Frames.MacA, "192.0.2.1", "192.0.2.2"), "underlay");
         }
-        Assert.Empty(_rules.End());
+        _traffic.Expect();
     }
 
     [Fact]
@@ -67,7 +51,7 @@ public sealed class FindingTests
         See(4 * Second, Frames.Vrrp("192.0.2.1", 51, 0));
         for (var i = 5; i < 9; i++)
             See(i * Second, Frames.Vrrp("192.0.2.2", 51, 100));
-        Assert.Empty(_rules.End());
+        _traffic.Expect();
     }
 
     [Fact]
@@ -102,7 +86,7 @@ public sealed class FindingTests
         See(0, Frames.Arp(2, Frames.MacA, "192.0.2.100", "192.0.2.7"));
         See(1, Frames.Arp(2, Frames.MacB, "192.0.2.100", "192.0.2.100"));
         See(2, Frames.Arp(2, Frames.MacB, "192.0.2.100", "192.0.2.100"));
-        Assert.Empty(_rules.End());
+        _traffic.Expect();
     }
 
     [Fact]
@@ -142,7 +126,7 @@ public sealed class FindingTests
         See(3 * Second, Frames.Tcp("10.10.0.5", "10.10.0.7", 40001, 81, Syn), "client");
         See(3 * Second + 1, Frames.Tcp("10.10.0.7", "10.10.0.5", 81, 40001, Rst), "client");
         for (var i = 0; i < 5; i++)
-            See(4 * Second + i, Frames.Tcp("10.10.0.5", "10.10.0.8", 40002, 80, PushAck, 9, new byte[10]), "client");
+            See(4 * Second + i * Second / 5, Frames.Tcp("10.10.0.5", "10.10.0.8", 40002, 80, PushAck, 9, new byte[10]), "client");
         var silent = Found("error", "tcp.no-answer", "10.10.0.6:80");
         Assert.Contains("last seen at app/vxlan", silent.Message, StringComparison.Ordinal);
         Found("warning", "tcp.refused", "10.10.0.7:81");
@@ -172,13 +156,13 @@ public sealed class FindingTests
         See(Second, Frames.Tcp("10.10.0.5", "10.10.0.6", 40000, 80, Syn));
         See(Second + 1, Frames.Tcp("10.10.0.6", "10.10.0.5", 80, 40000, SynAck));
         See(Second + 2, Frames.Tcp("10.10.0.5", "10.10.0.6", 40000, 80, PushAck, 2, new byte[3]));
-        Assert.Empty(_rules.End());
+        _traffic.Expect();
     }
 
     [Fact]
     public void ALinkTypeThatIsNotReadIsNobodysFault()
     {
-        _rules.See(_decoder.Decode((LinkType)105, new byte[40], 40, 0, "wlan0"));
+        _traffic.See(0, new byte[40], "wlan0", (LinkType)105);
         var found = Found("warning", "capture.link-type", "link type 105");
         Assert.Contains("overlaynet cannot decode", found.Message, StringComparison.Ordinal);
     }
@@ -197,16 +181,13 @@ public sealed class FindingTests
         Found("warning", "dns.servfail", "lost.example A");
     }
 
-    private void See(long timeNs, byte[] frame, string point = "underlay") =>
-        _rules.See(_decoder.Decode(LinkType.Ethernet, frame, frame.Length, timeNs, point));
+    private void See(long timeNs, byte[] frame, string point = "underlay") => _traffic.See(timeNs / 1e6, frame, point);
 
     private Finding Found(string severity, string check, string subject)
     {
-        var found = Assert.Single(_end ??= _rules.End(), finding => finding.Check == check);
+        var found = Assert.Single(_traffic.Findings, finding => finding.Check == check);
         Assert.Equal((severity, subject), (found.Severity, found.Object));
         Assert.False(string.IsNullOrEmpty(found.Remedy));
         return found;
     }
-
-    private IReadOnlyList<Finding>? _end;
 }

@@ -41,11 +41,16 @@ internal static class Frames
     }
 
     public static byte[] Tcp(string source, string destination, int sourcePort, int destinationPort, byte flags, uint sequence = 1,
-        byte[]? payload = null, MacAddress? destinationMac = null)
+        byte[]? payload = null, MacAddress? destinationMac = null, ushort id = 0, uint? timestamp = null)
     {
         var packet = Between(source, destination);
-        var segment = new TcpPacket((ushort)sourcePort, (ushort)destinationPort)
+        (packet as IPv4Packet)?.Id = id;
+        // RFC 7323, section 3.2, after two bytes of padding.
+        byte[] options = timestamp is { } time ? [1, 1, 8, 10, 0, (byte)(time >> 16), (byte)(time >> 8), (byte)time, 0, 0, 0, 0] : [];
+        var segment = new TcpPacket(new ByteArraySegment([.. new byte[12], (byte)((20 + options.Length) << 2), .. new byte[7], .. options]))
         {
+            SourcePort = (ushort)sourcePort,
+            DestinationPort = (ushort)destinationPort,
             SequenceNumber = sequence,
             Flags = flags,
             PayloadData = payload ?? [],
@@ -77,6 +82,31 @@ internal static class Frames
         BinaryPrimitives.WriteUInt16BigEndian(
             message.AsSpan(6), (ushort)ChecksumUtils.OnesComplementSum(new ByteArraySegment(message), pseudo));
         return Ip(source, group.ToString(), protocol, message, hopLimit: hopLimit);
+    }
+
+    /// <summary>RFC 2338, section 5.1: version 2, with a simple password if one is given.</summary>
+    public static byte[] Vrrp2(string source, byte priority, string password = "", string destination = "224.0.0.18", byte hopLimit = 255)
+    {
+        byte[] message = [0x21, 51, priority, 1, (byte)(password.Length > 0 ? 1 : 0), 1, 0, 0, 192, 0, 2, 100,
+            .. Encoding.ASCII.GetBytes(password.PadRight(8, '\0'))];
+        BinaryPrimitives.WriteUInt16BigEndian(message.AsSpan(6), (ushort)ChecksumUtils.OnesComplementSum(message, 0, message.Length));
+        return Ip(source, destination, 112, message, hopLimit: hopLimit);
+    }
+
+    /// <summary>IEEE 802.1Q.</summary>
+    public static byte[] Tagged(int vlan, byte[] frame) => [.. frame[..12], 0x81, 0, (byte)(vlan >> 8), (byte)vlan, .. frame[12..]];
+
+    /// <summary>As 'tcpdump -i any' writes it, in the first version of that format or, with an interface, in the second.</summary>
+    public static byte[] Cooked(byte[] frame, byte packetType, byte? index = null) => index is { } number
+        ? [.. frame[12..14], 0, 0, 0, 0, 0, number, 0, 1, packetType, 6, .. frame[6..12], 0, 0, .. frame[14..]]
+        : [0, packetType, 0, 1, 0, 6, .. frame[6..12], 0, 0, .. frame[12..]];
+
+    /// <summary>RFC 792: an error about a frame's IPv4 packet.</summary>
+    public static byte[] IcmpError(string from, string to, byte type, byte code, byte[] aboutFrame)
+    {
+        byte[] message = [type, code, 0, 0, 0, 0, 0, 0, .. aboutFrame.AsSpan(14)];
+        BinaryPrimitives.WriteUInt16BigEndian(message.AsSpan(2), (ushort)ChecksumUtils.OnesComplementSum(message, 0, message.Length));
+        return Ip(from, to, 1, message);
     }
 
     /// <summary>RFC 792 with RFC 1191: fragmentation needed, with what does fit.</summary>

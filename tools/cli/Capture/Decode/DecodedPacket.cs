@@ -1,4 +1,5 @@
 using System.Net;
+using OverlayNet.Contracts;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.Tools.Capture.Decode;
@@ -17,6 +18,21 @@ internal sealed class DecodedPacket
 
     /// <summary>Octets on the wire; more than were captured when a snap length cut it.</summary>
     public int Length { get; init; }
+
+    /// <summary>Where this layer's captured bytes start and end in the outermost frame.</summary>
+    public int Start { get; init; }
+
+    /// <inheritdoc cref="Start"/>
+    public int End { get; init; }
+
+    /// <summary>Where the IP or ARP header, and the header after it, start in the outermost frame.</summary>
+    public int NetworkStart { get; set; }
+
+    /// <inheritdoc cref="NetworkStart"/>
+    public int TransportStart { get; set; }
+
+    /// <summary>Tells apart the interfaces and directions of a capture on 'any', as far as its header does; 0 for other captures.</summary>
+    public int CookedPlace { get; set; }
 
     public EthernetHeader? Ethernet { get; set; }
     public ArpMessage? Arp { get; set; }
@@ -42,12 +58,39 @@ internal sealed class DecodedPacket
     /// <summary>The snap length cut it: what is missing is no fault of the sender.</summary>
     public bool Cut { get; set; }
 
+    /// <summary>The frame inside a VXLAN packet, or else the packet itself.</summary>
+    public DecodedPacket Decapsulated => Vxlan is not null && Inner is not null ? Inner : this;
+
+    /// <summary>The snap length cut it before the end of the headers that filters and findings need.</summary>
+    public bool LacksHeaders => Cut && Arp is null && (Ip is null || (Vxlan is not null && Inner is null)
+        || (Ip is { FragmentOffset: 0, Protocol: IpDecoder.Tcp or IpDecoder.Udp } && Tcp is null && Udp is null));
+
+    /// <summary>The start of the packet that an ICMP error is about.</summary>
+    public DecodedPacket? Quoted => Icmp is null ? null : Inner;
+
+    /// <summary>Null without a TCP or UDP header.</summary>
+    public Flow? Flow =>
+        Tcp is { } tcp ? new Flow(PortProtocol.Tcp, new(Ip!.Source, tcp.SourcePort), new(Ip.Destination, tcp.DestinationPort))
+        : Udp is { } udp ? new Flow(PortProtocol.Udp, new(Ip!.Source, udp.SourcePort), new(Ip.Destination, udp.DestinationPort))
+        : null;
+
     /// <summary>The packet and what it carries, from the outside in.</summary>
     public IEnumerable<DecodedPacket> Layers()
     {
         for (var packet = this; packet is not null; packet = packet.Inner)
             yield return packet;
     }
+}
+
+internal readonly record struct SocketEnd(IPAddress Address, int Port)
+{
+    public override string ToString() => new IPEndPoint(Address, Port).ToString();
+}
+
+/// <summary>One direction of a connection.</summary>
+internal readonly record struct Flow(PortProtocol Protocol, SocketEnd From, SocketEnd To)
+{
+    public Flow Reversed => new(Protocol, To, From);
 }
 
 /// <param name="Vlan">802.1Q tag's id; null when untagged.</param>
@@ -95,8 +138,14 @@ internal enum TcpFlags : byte
     Urg = 32,
 }
 
+/// <param name="PayloadLength">On the wire, however much was captured.</param>
+/// <param name="Timestamp">The sender's clock (TSval, RFC 7323), if that option was captured.</param>
 internal sealed record TcpHeader(int SourcePort, int DestinationPort, uint Sequence, uint Acknowledgement, TcpFlags Flags,
-    int PayloadLength, ChecksumState Checksum);
+    int PayloadLength, ChecksumState Checksum, uint? Timestamp)
+{
+    /// <summary>A client's SYN.</summary>
+    public bool Opens => (Flags & (TcpFlags.Syn | TcpFlags.Ack)) == TcpFlags.Syn;
+}
 
 internal sealed record UdpHeader(int SourcePort, int DestinationPort, int PayloadLength, ChecksumState Checksum);
 
@@ -107,13 +156,15 @@ internal sealed record UdpHeader(int SourcePort, int DestinationPort, int Payloa
 internal sealed record IcmpMessage(bool V6, int Type, int Code, int? Identifier, int? Sequence, int? Mtu, IPAddress? Target,
     MacAddress? LinkAddress, ChecksumState Checksum)
 {
-    public const int Echo4 = 8, EchoReply4 = 0, Unreachable4 = 3, FragmentationNeeded = 4;
-    public const int Unreachable6 = 1, TooBig6 = 2, Echo6 = 128, EchoReply6 = 129, Solicitation = 135, Advertisement = 136;
+    public const int Echo4 = 8, EchoReply4 = 0, Unreachable4 = 3, FragmentationNeeded = 4, TimeExceeded4 = 11;
+    public const int Unreachable6 = 1, TooBig6 = 2, TimeExceeded6 = 3, Echo6 = 128, EchoReply6 = 129, Solicitation = 135,
+        Advertisement = 136;
 
     public bool TooBig => V6 ? Type == TooBig6 : Type == Unreachable4 && Code == FragmentationNeeded;
     public bool EchoRequest => Type == (V6 ? Echo6 : Echo4);
     public bool EchoReply => Type == (V6 ? EchoReply6 : EchoReply4);
     public bool Unreachable => Type == (V6 ? Unreachable6 : Unreachable4) && !TooBig;
+    public bool TimeExceeded => Type == (V6 ? TimeExceeded6 : TimeExceeded4);
     public bool NeighbourSolicitation => V6 && Type == Solicitation;
     public bool NeighbourAdvertisement => V6 && Type == Advertisement;
 }
@@ -123,12 +174,20 @@ internal sealed record VxlanHeader(int Vni);
 
 /// <summary>What protocol 112 carries: an advertisement, or the reason why it is none.</summary>
 /// <param name="ChecksumMode">"message", "pseudo-header", or "" where the packet could not be read.</param>
-/// <param name="Problem">Null when a router of ours would take it.</param>
+/// <param name="Problem">Null when a router with the same settings would accept it.</param>
 internal sealed record VrrpMessage(
     int Version, int VirtualRouterId, int Priority, int IntervalCs, IReadOnlyList<IPAddress> Addresses, string ChecksumMode, bool Carp,
-    string? Problem);
+    string? Problem)
+{
+    /// <summary>Of version 2 (RFC 2338 section 5.3.6): empty for none; null if it was not captured. Never shown.</summary>
+    public string? Password { get; init; }
+}
 
 /// <summary>A DNS message: header, first question, and answers as text.</summary>
 internal sealed record DnsMessage(
     int Id, bool Response, int Opcode, string Rcode, bool Truncated, bool Authoritative, string Name, string Type,
-    IReadOnlyList<string> Answers, int AnswerCount, int AuthorityCount, int AdditionalCount);
+    IReadOnlyList<string> Answers, int AnswerCount, int AuthorityCount, int AdditionalCount)
+{
+    /// <summary>In bytes; 0 if its last records cannot be read.</summary>
+    public int Length { get; init; }
+}

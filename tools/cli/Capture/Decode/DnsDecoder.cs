@@ -5,7 +5,7 @@ namespace OverlayNet.Tools.Capture.Decode;
 /// <summary>DNS messages (RFC 1035) with the server's own codec.</summary>
 internal static class DnsDecoder
 {
-    private const int MostAnswers = 64;
+    private const int MaxAnswers = 64;
 
     /// <summary>Null when it is no message, or the question or an answer cannot be read.</summary>
     public static DnsMessage? Decode(ReadOnlySpan<byte> data)
@@ -30,15 +30,19 @@ internal static class DnsDecoder
         {
             if (!reader.TryReadRecord(out var record))
                 return null;
-            if (answers.Count < MostAnswers)
+            if (answers.Count < MaxAnswers)
                 answers.Add($"{RecordText.Type(record.Type)} {RecordText.Data(reader, record)}");
         }
+        var (authorities, additionals) = (reader.Count(Header.NsCount), reader.Count(Header.ArCount));
+        var left = authorities + additionals;
+        while (left > 0 && reader.TryReadRecord(out _))
+            left--;
         var flags1 = data[Header.Flags1];
         var rcode = (Rcode)reader.Rcode;
         return new DnsMessage(
             reader.Id, reader.IsResponse, (flags1 & Header.OpcodeMask) >> 3,
             Enum.IsDefined(rcode) ? rcode.ToString().ToUpperInvariant() : $"RCODE{(int)rcode}",
-            reader.Truncated, (flags1 & Header.Aa) != 0, nameText, typeText, answers, count,
-            reader.Count(Header.NsCount), reader.Count(Header.ArCount));
+            reader.Truncated, (flags1 & Header.Aa) != 0, nameText, typeText, answers, count, authorities, additionals)
+        { Length = left == 0 ? reader.Position : 0 };
     }
 }

@@ -41,7 +41,7 @@ internal static class IcmpDecoder
         packet.Icmp = new IcmpMessage(v6, type, data[1], identifier, sequence, mtu, target, link, checksum);
         // An error quotes the beginning of what it is about: never a whole packet.
         if (error)
-            packet.Inner = decoder.Nested(data[HeaderLength..], depth + 1, cut: true, frame: false);
+            packet.Inner = decoder.Nested(data[HeaderLength..], packet.TransportStart + HeaderLength, depth + 1, cut: true, frame: false);
     }
 
     private static MacAddress? LinkAddress(ReadOnlySpan<byte> options, byte wanted)

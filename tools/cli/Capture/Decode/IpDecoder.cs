@@ -9,7 +9,7 @@ namespace OverlayNet.Tools.Capture.Decode;
 internal static class IpDecoder
 {
     internal const byte Icmp4 = 1, Tcp = 6, Udp = 17, Icmp6 = 58;
-    private const byte HopByHop = 0, Routing = 43, FragmentHeader = 44, Authentication = 51, DestinationOptions = 60;
+    private const byte HopByHop = 0, Routing = 43, FragmentHeader = 44, Authentication = 51, NoNextHeader = 59, DestinationOptions = 60;
 
     public static void Decode4(PacketDecoder decoder, DecodedPacket packet, ReadOnlySpan<byte> data, int depth)
     {
@@ -20,28 +20,33 @@ internal static class IpDecoder
             return;
         }
         var header = (data[0] & 0xf) * 4;
-        var total = BinaryPrimitives.ReadUInt16BigEndian(data[2..]);
+        int total = BinaryPrimitives.ReadUInt16BigEndian(data[2..]);
         if (data[0] >> 4 != 4 || header < least || (total != 0 && total < header))
         {
             packet.Malformed ??= $"IPv4: invalid header (version {data[0] >> 4}, header length {header}, total length {total})";
             return;
         }
-        // A segment that the sender's card is to cut may say 0 (TSO of more than 64 KiB).
         if (total == 0)
-            total = (ushort)Math.Min(data.Length, ushort.MaxValue);
+            total = OffloadedLength(packet, data);
+        // keepalived's 'auth_type AH' puts an authentication header (RFC 4302) before the advertisement.
+        var authentication = data[9] == Authentication && data.Length >= header + 2 && data[header] == VrrpPacket.ProtocolNumber
+            ? (data[header + 1] + 2) * 4
+            : 0;
         var fragment = BinaryPrimitives.ReadUInt16BigEndian(data[6..]);
         packet.Ip = new IpHeader(
             new IPAddress(data.Slice(12, 4)),
             new IPAddress(data.Slice(16, 4)),
-            data[9],
+            authentication > 0 ? data[header] : data[9],
             data[8],
             total,
             (fragment & 0x4000) != 0,
             (fragment & 0x2000) != 0,
             (fragment & 0x1fff) * 8,
             BinaryPrimitives.ReadUInt16BigEndian(data[4..]),
-            data.Length >= header ? InternetChecksum.Finish(InternetChecksum.Add(0, data[..header])) == 0 : null);
-        Payload(decoder, packet, data, header, total, depth);
+            // A card that computes the checksum gets the field as 0.
+            data.Length >= header && data[10..12] is not [0, 0] ? InternetChecksum.Finish(InternetChecksum.Add(0, data[..header])) == 0
+                : null);
+        Payload(decoder, packet, data, header + authentication, total, depth);
     }
 
     public static void Decode6(PacketDecoder decoder, DecodedPacket packet, ReadOnlySpan<byte> data, int depth)
@@ -58,7 +63,7 @@ internal static class IpDecoder
             return;
         }
         var payload = BinaryPrimitives.ReadUInt16BigEndian(data[4..]);
-        var total = payload == 0 ? data.Length : header + payload;
+        var total = payload == 0 && data[6] != NoNextHeader ? OffloadedLength(packet, data) : header + payload;
         var next = data[6];
         var at = header;
         bool more = false;
@@ -87,6 +92,10 @@ internal static class IpDecoder
         Payload(decoder, packet, data, at, total, depth);
     }
 
+    /// <summary>A segment of more than 64 KiB that the card is to split has 0 in its length field.</summary>
+    private static int OffloadedLength(DecodedPacket packet, ReadOnlySpan<byte> data) =>
+        data.Length + packet.Length - (packet.End - packet.Start);
+
     private static void Payload(PacketDecoder decoder, DecodedPacket packet, ReadOnlySpan<byte> data, int header, int total, int depth)
     {
         if (header > data.Length)
@@ -102,10 +111,11 @@ internal static class IpDecoder
         if (packet.Ip!.FragmentOffset > 0)
             return;
         var complete = whole && !packet.Ip.MoreFragments;
+        packet.TransportStart = packet.NetworkStart + header;
         switch (packet.Ip.Protocol)
         {
             case Tcp:
-                TransportDecoder.Tcp(packet, payload, complete);
+                TransportDecoder.Tcp(packet, payload, total - header, complete);
                 break;
             case Udp:
                 TransportDecoder.Udp(decoder, packet, payload, complete, depth);

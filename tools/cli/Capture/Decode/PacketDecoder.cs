@@ -29,23 +29,27 @@ internal sealed class PacketDecoder(int vxlanPort = PacketDecoder.IanaVxlanPort)
     internal const int IanaVxlanPort = 4789, LinuxVxlanPort = 8472;
     internal const ushort EtherTypeIpv4 = 0x0800, EtherTypeArp = 0x0806,
         EtherTypeVlan = 0x8100, EtherTypeQinQ = 0x88a8, EtherTypeIpv6 = 0x86dd;
-    private const int MostLayers = 4, FamilyOctets = 4;
+    private const int MostLayers = 4, FamilyOctets = 4, CookedOutgoing = 4;
     private readonly int _vxlanPort = vxlanPort;
 
     /// <param name="data">What was captured of the frame.</param>
     /// <param name="length">Octets it had on the wire.</param>
     public DecodedPacket Decode(LinkType link, ReadOnlySpan<byte> data, int length, long timeNs = 0, string point = "")
     {
-        var packet = new DecodedPacket { TimeNs = timeNs, Point = point, Length = length, Cut = length > data.Length };
+        var packet = new DecodedPacket { TimeNs = timeNs, Point = point, Length = length, Cut = length > data.Length, End = data.Length };
         switch (link)
         {
             case LinkType.Ethernet:
                 Ethernet(packet, data, 0);
                 break;
             case LinkType.LinuxCooked when data.Length >= 16:
+                // Only the packet type: sent, or received for this host or for another.
+                packet.CookedPlace = data[1] + 1;
                 Network(packet, BinaryPrimitives.ReadUInt16BigEndian(data[14..]), data[16..], 0);
                 break;
             case LinkType.LinuxCooked2 when data.Length >= 20:
+                // The interface index, and whether the packet was sent.
+                packet.CookedPlace = BinaryPrimitives.ReadInt32BigEndian(data[4..]) * 2 + (data[10] == CookedOutgoing ? 1 : 0);
                 Network(packet, BinaryPrimitives.ReadUInt16BigEndian(data), data[20..], 0);
                 break;
             case LinkType.Raw or LinkType.Ipv4 or LinkType.Ipv6 when data.Length > 0:
@@ -68,11 +72,12 @@ internal sealed class PacketDecoder(int vxlanPort = PacketDecoder.IanaVxlanPort)
     }
 
     /// <summary>A frame inside a VXLAN packet, or the packet inside an ICMP error.</summary>
-    internal DecodedPacket? Nested(ReadOnlySpan<byte> data, int depth, bool cut, bool frame)
+    /// <param name="start">Of <paramref name="data"/> in the outermost frame.</param>
+    internal DecodedPacket? Nested(ReadOnlySpan<byte> data, int start, int depth, bool cut, bool frame)
     {
         if (depth >= MostLayers || data.Length == 0)
             return null;
-        var inner = new DecodedPacket { Length = data.Length, Cut = cut };
+        var inner = new DecodedPacket { Length = data.Length, Cut = cut, Start = start, End = start + data.Length };
         if (frame)
             Ethernet(inner, data, depth);
         else
@@ -132,6 +137,7 @@ internal sealed class PacketDecoder(int vxlanPort = PacketDecoder.IanaVxlanPort)
 
     private void Network(DecodedPacket packet, ushort type, ReadOnlySpan<byte> data, int depth)
     {
+        packet.NetworkStart = packet.End - data.Length;
         switch (type)
         {
             case EtherTypeArp:

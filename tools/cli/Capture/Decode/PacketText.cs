@@ -29,11 +29,13 @@ internal sealed class PacketText(IPacketNames names)
 {
     private readonly IPacketNames _names = names;
 
+    /// <summary>The local time of day.</summary>
+    public static string TimeOf(long timeNs) =>
+        DateTimeOffset.UnixEpoch.AddTicks(timeNs / 100).ToLocalTime().ToString("HH:mm:ss.ffffff", CultureInfo.InvariantCulture);
+
     public string Line(DecodedPacket packet)
     {
-        var text = new StringBuilder();
-        var time = DateTimeOffset.UnixEpoch.AddTicks(packet.TimeNs / 100).ToLocalTime();
-        text.Append(time.ToString("HH:mm:ss.ffffff", CultureInfo.InvariantCulture));
+        var text = new StringBuilder(TimeOf(packet.TimeNs));
         if (packet.Point.Length > 0)
             text.Append("  ").Append(packet.Point);
         text.Append("  ");

@@ -7,12 +7,13 @@ namespace OverlayNet.Tools.Capture.Decode;
 /// <summary>TCP (RFC 9293) and UDP (RFC 768), and what is known by its port.</summary>
 internal static class TransportDecoder
 {
-    private const int DnsPort = 53;
+    internal const int DnsPort = 53;
 
-    public static void Tcp(DecodedPacket packet, ReadOnlySpan<byte> data, bool complete)
+    /// <param name="wireLength">Of the segment, however much was captured.</param>
+    public static void Tcp(DecodedPacket packet, ReadOnlySpan<byte> data, int wireLength, bool complete)
     {
-        const int least = 20;
-        if (data.Length < least)
+        const int least = 20, upToFlags = 14;
+        if (data.Length < (complete ? least : upToFlags))
         {
             packet.Malformed ??= complete ? $"TCP: truncated header ({data.Length} bytes)" : null;
             return;
@@ -30,8 +31,9 @@ internal static class TransportDecoder
             BinaryPrimitives.ReadUInt32BigEndian(data[4..]),
             BinaryPrimitives.ReadUInt32BigEndian(data[8..]),
             (TcpFlags)(data[13] & 0x3f),
-            payload.Length,
-            complete ? Checksum(packet, data, IpDecoder.Tcp, at: 16) : ChecksumState.Unknown);
+            Math.Max(0, wireLength - header),
+            complete ? Checksum(packet, data, IpDecoder.Tcp, at: 16) : ChecksumState.Unknown,
+            data.Length > least ? Timestamp(data[least..Math.Min(header, data.Length)]) : null);
         if (packet.Tcp.SourcePort == DnsPort || packet.Tcp.DestinationPort == DnsPort)
         {
             // Each message has its length in front (RFC 1035 section 4.2.2); one that spans segments is not put together.
@@ -83,18 +85,33 @@ internal static class TransportDecoder
             return;
         }
         packet.Vxlan = new VxlanHeader((int)(BinaryPrimitives.ReadUInt32BigEndian(data[4..]) >> 8));
-        packet.Inner = decoder.Nested(data[header..], depth + 1, packet.Cut || !complete, frame: true);
+        packet.Inner = decoder.Nested(data[header..], packet.TransportStart + 2 * header, depth + 1, packet.Cut || !complete, frame: true);
     }
 
     /// <param name="at">Where in the segment the checksum is.</param>
     internal static ChecksumState Checksum(DecodedPacket packet, ReadOnlySpan<byte> segment, byte protocol, int at)
     {
         var pseudo = InternetChecksum.PseudoHeader(packet.Ip!.Source, packet.Ip.Destination, segment.Length, protocol);
-        if (InternetChecksum.Finish(InternetChecksum.Add(pseudo, segment)) == 0)
-            return ChecksumState.Right;
         // CHECKSUM_PARTIAL (linux/skbuff.h): the field has the pseudo-header's sum, not complemented.
-        var partial = (ushort)~InternetChecksum.Finish(pseudo);
-        return BinaryPrimitives.ReadUInt16BigEndian(segment[at..]) == partial ? ChecksumState.Offloaded : ChecksumState.Wrong;
+        if (BinaryPrimitives.ReadUInt16BigEndian(segment[at..]) == (ushort)~InternetChecksum.Finish(pseudo))
+            return ChecksumState.Offloaded;
+        return InternetChecksum.Finish(InternetChecksum.Add(pseudo, segment)) == 0 ? ChecksumState.Right : ChecksumState.Wrong;
+    }
+
+    private static uint? Timestamp(ReadOnlySpan<byte> options)
+    {
+        const byte padding = 1, timestamps = 8;
+        while (true)
+        {
+            if (options is [timestamps, _, _, _, _, _, ..])
+                return BinaryPrimitives.ReadUInt32BigEndian(options[2..]);
+            if (options is [padding, ..])
+                options = options[1..];
+            else if (options is [> padding, >= 2 and var length, ..] && length <= options.Length)
+                options = options[length..];
+            else
+                return null;
+        }
     }
 
     private static string? HttpLine(ReadOnlySpan<byte> payload)
@@ -106,6 +123,7 @@ internal static class TransportDecoder
             return null;
         var end = payload.IndexOfAny((byte)'\r', (byte)'\n');
         var line = payload[..Math.Min(longest, end < 0 ? payload.Length : end)];
-        return Encoding.Latin1.GetString(line);
+        // A client must not be able to send escape sequences to the operator's terminal.
+        return string.Concat(Encoding.Latin1.GetString(line).Select(letter => char.IsControl(letter) ? '.' : letter));
     }
 }

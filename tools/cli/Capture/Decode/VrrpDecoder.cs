@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Net;
 using System.Net.Sockets;
+using System.Text;
 using OverlayNet.Vip.Vrrp;
 
 namespace OverlayNet.Tools.Capture.Decode;
@@ -8,6 +9,8 @@ namespace OverlayNet.Tools.Capture.Decode;
 /// <summary>Protocol 112 as the daemon's own routers judge it; what they would refuse is still shown as far as it can be read.</summary>
 internal static class VrrpDecoder
 {
+    private const int SimplePassword = 1, AuthenticationHeader = 2, CarpPacketLength = 56;
+
     public static void Decode(DecodedPacket packet, ReadOnlySpan<byte> data, bool complete)
     {
         if (data.Length < VrrpPacket.HeaderLength)
@@ -16,29 +19,37 @@ internal static class VrrpDecoder
             return;
         }
         var ip = packet.Ip!;
-        var envelope = new VrrpEnvelope(ip.Source, ip.Destination, ip.HopLimit);
-        var error = VrrpPacket.TryParse(data, envelope, requireHopLimit255: true, out var advertisement);
-        if (error == VrrpPacketError.HopLimitNot255
-            && VrrpPacket.TryParse(data, envelope, requireHopLimit255: false, out var beyond) == VrrpPacketError.None)
+        if (!complete)
         {
-            // Unicast peers may be beyond a router (keepalived skips the check for them): said, and read all the same.
-            packet.Vrrp = Message(beyond, ip.Source, Problem(error));
+            // Neither the length nor the checksum can be checked, so nothing is wrong with it.
+            packet.Vrrp =
+                Unverified(data, ip, data[0] >> 4 == (int)VrrpVersion.V2 && ip.TotalLength == CarpPacketLength && data[3] == 7, null);
             return;
         }
+        var authentication = data[0] >> 4 == (int)VrrpVersion.V2 ? data[4] : 0;
+        var password = authentication == SimplePassword ? data[^VrrpPacket.AuthenticationLength..] : default;
+        // Unicast peers may be beyond a router, and keepalived skips the check for them.
+        var error = VrrpPacket.TryParse(data, new VrrpEnvelope(ip.Source, ip.Destination, ip.HopLimit), IsMulticast(ip),
+            out var advertisement, password);
+        var isAuthenticatedByHeader = error == VrrpPacketError.Authentication && authentication == AuthenticationHeader;
         packet.Vrrp = error == VrrpPacketError.None
-            ? Message(advertisement, ip.Source, null)
-            : new VrrpMessage(data[0] >> 4, data[1], data[2], Interval(data), Addresses(data, ip.Source.AddressFamily), "",
-                error == VrrpPacketError.Carp, Problem(error));
-        if (error is VrrpPacketError.Truncated && complete)
+            ? Message(advertisement, ip.Source) with { Password = Encoding.UTF8.GetString(password).TrimEnd('\0') }
+            : Unverified(data, ip, error == VrrpPacketError.Carp, isAuthenticatedByHeader ? null : Problem(error));
+        if (error is VrrpPacketError.Truncated)
             packet.Malformed ??= "VRRP: the message is shorter than its address count says";
     }
 
-    private static VrrpMessage Message(VrrpPacket packet, IPAddress source, string? problem)
+    public static bool IsMulticast(IpHeader ip) => ip.Destination.Equals(VrrpPacket.Group4) || ip.Destination.Equals(VrrpPacket.Group6);
+
+    private static VrrpMessage Unverified(ReadOnlySpan<byte> data, IpHeader ip, bool isCarp, string? problem) =>
+        new(data[0] >> 4, data[1], data[2], Interval(data), Addresses(data, ip.Source.AddressFamily), "", isCarp, problem);
+
+    private static VrrpMessage Message(VrrpPacket packet, IPAddress source)
     {
         var advertisement = packet.ToAdvertisement(source);
         return new VrrpMessage(
             (int)packet.Version, packet.VirtualRouterId, packet.Priority, packet.IntervalCs, advertisement.Addresses,
-            packet.ChecksumCoverage == VrrpChecksumCoverage.PseudoHeader ? "pseudo-header" : "message", Carp: false, problem);
+            packet.ChecksumCoverage == VrrpChecksumCoverage.PseudoHeader ? "pseudo-header" : "message", Carp: false, Problem: null);
     }
 
     private static int Interval(ReadOnlySpan<byte> data) =>
@@ -58,7 +69,7 @@ internal static class VrrpDecoder
         VrrpPacketError.Carp => "CARP, not VRRP",
         VrrpPacketError.HopLimitNot255 => "hop limit is not 255",
         VrrpPacketError.Checksum => "wrong checksum",
-        VrrpPacketError.Authentication => "uses authentication, which RFC 3768 removed",
+        VrrpPacketError.Authentication => "unknown authentication type",
         VrrpPacketError.ZeroInterval => "the advertisement interval is 0",
         VrrpPacketError.ZeroVirtualRouterId => "VRID 0 is not valid",
         VrrpPacketError.NoAddresses => "the address list is empty",

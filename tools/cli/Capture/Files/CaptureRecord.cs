@@ -2,8 +2,17 @@ using OverlayNet.Tools.Capture.Decode;
 
 namespace OverlayNet.Tools.Capture.Files;
 
-/// <summary>One captured frame. <see cref="Data"/> is valid until the reader moves on.</summary>
-/// <param name="Point">Name of the interface it was captured on; empty where the file has none.</param>
+/// <summary>One captured frame.</summary>
 /// <param name="TimeNs">Nanoseconds since 1970, UTC.</param>
-/// <param name="Length">Octets on the wire.</param>
-internal readonly record struct CaptureRecord(string Point, LinkType Link, long TimeNs, int Length, ReadOnlyMemory<byte> Data);
+/// <param name="Length">Bytes on the wire; <paramref name="Data"/> may be shorter.</param>
+internal readonly record struct CaptureRecord(CaptureInterface Interface, long TimeNs, int Length, ReadOnlyMemory<byte> Data)
+{
+    /// <summary>Known only for a frame that this process captured.</summary>
+    public bool IsOutgoing { get; init; }
+
+    public string Point => Interface.Name;
+
+    public LinkType Link => Interface.Link;
+
+    public DecodedPacket Decode(PacketDecoder decoder) => decoder.Decode(Link, Data.Span, Length, TimeNs, Point);
+}

@@ -73,19 +73,17 @@ internal sealed class PcapNgWriter : IDisposable
         BinaryPrimitives.WriteUInt32LittleEndian(fixedPart[8..], (uint)timeNs);
         BinaryPrimitives.WriteInt32LittleEndian(fixedPart[12..], data.Length);
         BinaryPrimitives.WriteInt32LittleEndian(fixedPart[16..], length);
-        _block.Write(fixedPart);
-        _block.Write(data);
         Pad(data.Length);
         if (comment is { Length: > 0 })
         {
             Option(Comment, Encoding.UTF8.GetBytes(comment));
             Option(EndOfOptions, []);
         }
-        Flush(EnhancedPacket);
+        Flush(EnhancedPacket, fixedPart, data);
     }
 
     /// <summary>What the kernel counted at a capture point.</summary>
-    public void Statistics(int interfaceNumber, long timeNs, long received, long dropped)
+    public void Statistics(int interfaceNumber, long timeNs, long received, long dropped, string? comment = null)
     {
         Span<byte> fixedPart = stackalloc byte[12];
         BinaryPrimitives.WriteInt32LittleEndian(fixedPart, interfaceNumber);
@@ -97,6 +95,8 @@ internal sealed class PcapNgWriter : IDisposable
         Option(StatisticsReceived, number);
         BinaryPrimitives.WriteInt64LittleEndian(number, dropped);
         Option(StatisticsDropped, number);
+        if (comment is not null)
+            Option(Comment, Encoding.UTF8.GetBytes(comment));
         Option(EndOfOptions, []);
         Flush(InterfaceStatistics);
     }
@@ -107,6 +107,7 @@ internal sealed class PcapNgWriter : IDisposable
 
     private void Option(ushort code, ReadOnlySpan<byte> value)
     {
+        value = value[..Math.Min(value.Length, ushort.MaxValue)];
         Span<byte> head = stackalloc byte[4];
         BinaryPrimitives.WriteUInt16LittleEndian(head, code);
         BinaryPrimitives.WriteUInt16LittleEndian(head[2..], (ushort)value.Length);
@@ -121,13 +122,16 @@ internal sealed class PcapNgWriter : IDisposable
             _block.WriteByte(0);
     }
 
-    private void Flush(uint type)
+    /// <summary>Writes a block of the two spans and what has been collected. A packet's data is not copied on the way.</summary>
+    private void Flush(uint type, ReadOnlySpan<byte> fixedPart = default, ReadOnlySpan<byte> data = default)
     {
-        var length = (int)_block.Length + 12;
+        var length = fixedPart.Length + data.Length + (int)_block.Length + 12;
         Span<byte> head = stackalloc byte[8];
         BinaryPrimitives.WriteUInt32LittleEndian(head, type);
         BinaryPrimitives.WriteInt32LittleEndian(head[4..], length);
         _output.Write(head);
+        _output.Write(fixedPart);
+        _output.Write(data);
         _output.Write(_block.GetBuffer().AsSpan(0, (int)_block.Length));
         _output.Write(head[4..]);
         _block.SetLength(0);

@@ -1,81 +1,112 @@
 using System.Globalization;
 using System.Net;
+using OverlayNet.Contracts;
 using OverlayNet.Tools.Capture.Decode;
+using OverlayNet.Tools.Capture.Files;
+using OverlayNet.Tools.Capture.Filters;
+using OverlayNet.Tools.Capture.Flows;
 
 namespace OverlayNet.Tools.Capture.Findings;
 
-/// <summary>Queries without an answer, answers that say SERVFAIL, and owned names that are answered differently at different
-/// places.</summary>
+/// <summary>
+/// UDP queries without an answer, and answers that say SERVFAIL. An answer over TCP may span segments, so it is not awaited.
+/// </summary>
 internal sealed class DnsRule : FindingRule
 {
     private const long AnswerNs = 2_000_000_000;
-    private readonly Dictionary<(IPEndPoint Client, IPEndPoint Server, int Id, string Name, string Type), long> _open = [];
-    private readonly Dictionary<(string Name, string Type), Dictionary<string, (string Answer, string Server)>> _answers = [];
+    private const int ShortAnswerBytes = 16, LongAnswerBytes = 1200;
+    private readonly RecentTable<(Flow Flow, int Id), Query> _queries;
 
-    public override void See(DecodedPacket packet)
+    // When a socket last got a datagram that may answer any of its queries: one that is cut, fragmented, or several answers in one.
+    private readonly RecentTable<Flow, long> _unreadableNs = new();
+    private readonly RecentTable<(CaptureInterface Point, IPAddress Server), bool> _answering = new();
+
+    public DnsRule(RuleContext context) : base(context) => _queries = new((key, query) => Judge(key.Flow, key.Id, query));
+
+    public override bool HasOverflowed => _queries.HasOverflowed;
+
+    public override void See(in CapturedPacket captured)
     {
-        foreach (var layer in packet.Layers())
-        {
-            if (layer.Icmp is not null)
-                return;
-            if (layer is not { Dns: { } dns, Ip: { } ip })
-                continue;
-            var source = new IPEndPoint(ip.Source, layer.Udp?.SourcePort ?? layer.Tcp!.SourcePort);
-            var destination = new IPEndPoint(ip.Destination, layer.Udp?.DestinationPort ?? layer.Tcp!.DestinationPort);
-            var name = dns.Name.ToLowerInvariant();
-            if (!dns.Response)
-            {
-                if (_open.Count >= MostFollowed)
-                    Expire(packet.TimeNs);
-                _open.TryAdd((source, destination, dns.Id, name, dns.Type), packet.TimeNs);
-                continue;
-            }
-            _open.Remove((destination, source, dns.Id, name, dns.Type));
-            if (dns.Rcode == "SERVFAIL")
-                Report("warning", "dns.servfail", $"{name} {dns.Type}", $"DNS server {source.Address} answers SERVFAIL",
-                    $"see 'overlaynet dns query --explain {name}' on the node that answered", packet);
-            Compare(packet, source.Address, name, dns);
-        }
-    }
-
-    public override void End(long nowNs) => Expire(nowNs);
-
-    private void Compare(DecodedPacket packet, IPAddress server, string name, DnsMessage dns)
-    {
-        // Of what we own only: an authoritative answer about one virtual address. Lists of tasks rotate.
-        if (!dns.Authoritative || dns.Type is not ("A" or "AAAA") || dns.AnswerCount > 1 || _answers.Count >= MostFollowed)
+        var packet = captured.Inner;
+        if (packet.Dns is { Response: true, Rcode: "SERVFAIL" } failure && failure.Name.ToLowerInvariant() is var name)
+            Log.Warning("dns.servfail", $"{name} {failure.Type}", $"DNS server {packet.Ip!.Source} answers SERVFAIL",
+                $"see 'overlaynet dns query --explain {name}' on the node that answered", captured);
+        if (packet is not { Udp: { } udp, Flow: { } flow })
             return;
-        var key = (name, dns.Type);
-        if (!_answers.TryGetValue(key, out var known))
-            _answers[key] = known = [];
-        var answer = dns.AnswerCount == 0 ? dns.Rcode : dns.Answers[0];
-        foreach (var (point, other) in known)
-        {
-            if (point != packet.Point && other.Answer != answer)
-            {
-                Report("error", "dns.views-differ", $"{name} {dns.Type}",
-                    $"DNS answers for this name differ: {other.Answer} at {point}, {answer} at {Place(packet)}",
-                    "run 'overlaynet status' on both nodes and compare the revisions; one node probably has outdated cluster state",
-                    packet);
-            }
-        }
-        if (known.Count < byte.MaxValue)
-            known[packet.Point] = (answer, server.ToString());
+        if (packet.Dns is { Response: false } question && udp.DestinationPort == TransportDecoder.DnsPort)
+            SeeQuery(captured, flow, question);
+        else if (udp.SourcePort == TransportDecoder.DnsPort)
+            SeeAnswer(captured, flow, packet.Dns, udp);
     }
 
-    private void Expire(long nowNs)
+    public override void End() => _queries.ForgetAll();
+
+    private void SeeQuery(in CapturedPacket captured, Flow flow, DnsMessage question)
     {
-        foreach (var (question, since) in _open.Where(entry => nowNs - entry.Value > AnswerNs).ToList())
+        if (_queries.TryGet((flow, question.Id), out var known)
+            && (captured.Place != known.Place || captured.TimeNs - known.FirstNs < MinRepeatNs || !known.IsAnswered))
         {
-            _open.Remove(question);
-            Report("error", "dns.no-answer", question.Server.Address.ToString(),
-                string.Create(CultureInfo.InvariantCulture,
-                    $"DNS queries are not answered, such as {question.Type} {question.Name} from {question.Client.Address}"),
-                "check that the DNS server is running and that UDP and TCP port 53 are open; run 'overlaynet doctor' on its node",
-                detail: string.Create(CultureInfo.InvariantCulture,
-                    $"#{question.Id} {question.Type} {question.Name} from {question.Client} at {DateTimeOffset.UnixEpoch.AddTicks(since / 100):HH:mm:ss.fff}"));
+            known.IsRepeated |= captured.Place == known.Place && captured.TimeNs - known.FirstNs >= MinRepeatNs;
+            return;
         }
-        if (_open.Count >= MostFollowed)
-            _open.Clear();
+        _queries.Set((flow, question.Id), new Query(captured.Place, captured.TimeNs, question.Name, question.Type)
+        {
+            ShowsAnswer = Context.Filter is not { } filter || (filter.Accepts(EditedFrames.DnsResponse(captured, ShortAnswerBytes))
+                && filter.Accepts(EditedFrames.DnsResponse(captured, LongAnswerBytes))),
+        });
+    }
+
+    private void SeeAnswer(in CapturedPacket captured, Flow flow, DnsMessage? answer, UdpHeader udp)
+    {
+        _answering.Set((captured.Interface, flow.From.Address), true);
+        if (answer?.Length != udp.PayloadLength)
+            _unreadableNs.Set(flow.Reversed, captured.TimeNs);
+        if (answer is null)
+            return;
+        // In merged files, a clock offset may put the answer first.
+        if (_queries.TryGet((flow.Reversed, answer.Id), out var query))
+            query.IsAnswered = true;
+        else
+            _queries.Set((flow.Reversed, answer.Id),
+                new Query(captured.Place, captured.TimeNs, answer.Name, answer.Type) { IsAnswered = true });
+    }
+
+    private void Judge(Flow flow, int id, Query query)
+    {
+        var point = query.Place.Interface;
+        if (query.IsAnswered || Context.ObservedNs(point, query.FirstNs) <= AnswerNs
+            || (_unreadableNs.TryGet(flow, out var unreadableNs) && unreadableNs >= query.FirstNs))
+            return;
+        var example = $"{query.Type} {query.Name.ToLowerInvariant()}";
+        var doubt = !query.ShowsAnswer ? FilterHidesReplies
+            : point.Origin.HasDrops ? "the kernel dropped packets from the capture"
+            : query.IsRepeated || point.IsTwoWay || _answering.Contains((point, flow.To.Address)) ? null
+            : "the capture may not include this server's replies";
+        if (doubt is not null)
+        {
+            Log.Doubt(flow.To.ToString(), $"no answer was seen to DNS queries such as {example}, but {doubt}",
+                "capture both directions at the client");
+            return;
+        }
+        Log.Add(new Finding
+        {
+            Severity = "error",
+            Check = "dns.no-answer",
+            Object = flow.To.Address.ToString(),
+            Message = $"DNS queries are not answered, such as {example} from {flow.From.Address}",
+            Evidence = string.Create(CultureInfo.InvariantCulture,
+                $"#{id} {example} from {flow.From} at {PacketText.TimeOf(query.FirstNs)}"),
+            Remedy = "check that the DNS server is running and that UDP and TCP port 53 are open; run 'overlaynet doctor' on its node",
+        }, query.Place);
+    }
+
+    private sealed record Query(CapturePlace Place, long FirstNs, string Name, string Type)
+    {
+        /// <summary>The filter would pass its answer.</summary>
+        public bool ShowsAnswer { get; init; }
+
+        public bool IsRepeated { get; set; }
+
+        public bool IsAnswered { get; set; }
     }
 }

@@ -1,60 +1,42 @@
-using OverlayNet.Contracts;
-using OverlayNet.Tools.Capture.Decode;
+using OverlayNet.Tools.Capture.Cluster;
+using OverlayNet.Tools.Capture.Files;
+using OverlayNet.Tools.Capture.Filters;
 
 namespace OverlayNet.Tools.Capture.Findings;
 
-/// <summary>
-/// One kind of fault that packets show. Sees every packet in the order of time and says at any moment what it has found
-/// so far. Memory is bounded whatever is on the wire.
-/// </summary>
-internal abstract class FindingRule
+/// <summary>What rules know besides the packets.</summary>
+/// <param name="Cluster">Null: there is no cluster.</param>
+/// <param name="Filter">The user's, which may hide packets.</param>
+internal sealed record RuleContext(ClusterHistory? Cluster, CaptureFilter? Filter, int VxlanPort)
 {
-    /// <summary>The most flows, addresses or questions a rule follows at once; the oldest give way.</summary>
-    protected const int MostFollowed = 65536;
+    public FindingLog Log { get; } = new();
 
-    private readonly Dictionary<(string Check, string Object), Account> _found = [];
+    /// <summary>The rules have seen every packet up to this time. The sources may have read further.</summary>
+    public long AnalysedUntilNs { get; set; }
 
-    public abstract void See(DecodedPacket packet);
+    /// <summary>For how long after a time a packet at that point would have been seen.</summary>
+    public long ObservedNs(CaptureInterface point, long sinceNs) => Math.Min(AnalysedUntilNs, point.CoveredUntilNs) - sinceNs;
+}
 
-    /// <summary>What needs the end of the capture to be known, such as an answer that never came.</summary>
-    /// <param name="nowNs">Time of the last packet.</param>
-    public virtual void End(long nowNs)
+/// <summary>One kind of fault that packets show. It sees every packet in time order, and its memory is bounded.</summary>
+internal abstract class FindingRule(RuleContext context)
+{
+    /// <summary>Two sightings of a packet that are closer than this are copies. No timer repeats a packet sooner.</summary>
+    protected const long MinRepeatNs = 150_000_000;
+
+    protected const string FilterHidesReplies = "the filter hides the replies";
+
+    protected RuleContext Context => context;
+
+    protected FindingLog Log => context.Log;
+
+    /// <summary>It has had to forget connections or addresses.</summary>
+    public virtual bool HasOverflowed => false;
+
+    public abstract void See(in CapturedPacket captured);
+
+    /// <summary>Reports what only the end of the capture shows, such as a reply that never came.</summary>
+    public virtual void End()
     {
-    }
-
-    public IEnumerable<Finding> Findings => _found.Values.Select(account => account.ToFinding());
-
-    /// <summary>Notes a fault; the same check and object again only counts.</summary>
-    protected void Report(string severity, string check, string subject, string message, string remedy, DecodedPacket? evidence = null,
-        string? detail = null)
-    {
-        if (_found.TryGetValue((check, subject), out var known))
-        {
-            known.Count++;
-            return;
-        }
-        if (_found.Count < MostFollowed)
-        {
-            _found[(check, subject)] = new Account(new Finding
-            {
-                Severity = severity,
-                Check = check,
-                Object = subject,
-                Message = message,
-                Evidence = detail ?? (evidence is null ? null : new PacketText(NoNames.Instance).Line(evidence)),
-                Remedy = remedy,
-            });
-        }
-    }
-
-    protected static string Place(DecodedPacket packet) => packet.Point.Length > 0 ? packet.Point : "the capture";
-
-    private sealed class Account(Finding first)
-    {
-        public int Count { get; set; } = 1;
-
-        public Finding ToFinding() => Count == 1
-            ? first
-            : first with { Message = $"{first.Message} ({Count.ToString(System.Globalization.CultureInfo.InvariantCulture)} times)" };
     }
 }

@@ -1,56 +1,36 @@
-using System.Globalization;
 using OverlayNet.Contracts;
-using OverlayNet.Tools.Capture.Decode;
+using OverlayNet.Tools.Capture.Files;
+using OverlayNet.Tools.Capture.Flows;
+using OverlayNet.Tools.Output;
 
 namespace OverlayNet.Tools.Capture.Findings;
 
 /// <summary>All rules over one capture.</summary>
-internal sealed class FindingRules
+internal sealed class FindingRules(RuleContext context)
 {
-    private readonly FindingRule[] _rules;
-    private readonly Damage _damage = new();
-    private long _lastNs;
-
-    public FindingRules(Expectations expected, int vxlanPort = PacketDecoder.IanaVxlanPort) => _rules =
+    private readonly FindingRule[] _rules =
     [
-        new VrrpRule(), new NeighbourRule(), new TunnelRule(expected), new SizeRule(vxlanPort), new ConnectionRule(), new DnsRule(),
-        _damage,
+        new VrrpRule(context), new NeighbourRule(context), new TunnelRule(context), new SizeRule(context), new HandshakeRule(context),
+        new RetransmissionRule(context), new DnsRule(context), new DnsViewRule(context), new DamageRule(context),
     ];
 
-    public void See(DecodedPacket packet)
+    public void See(in CapturedPacket captured)
     {
-        _lastNs = Math.Max(_lastNs, packet.TimeNs);
+        context.AnalysedUntilNs = captured.TimeNs;
         foreach (var rule in _rules)
-            rule.See(packet);
+            rule.See(captured);
     }
 
     /// <summary>What the capture shows; call it once, at its end.</summary>
-    public IReadOnlyList<Finding> End()
+    /// <param name="endNs">Later packets may have been read but were not analysed.</param>
+    public IReadOnlyList<Finding> End(long endNs = long.MaxValue)
     {
+        context.AnalysedUntilNs = endNs;
         foreach (var rule in _rules)
-            rule.End(_lastNs);
-        return [.. _rules.SelectMany(rule => rule.Findings).OrderBy(finding => finding.Severity == "error" ? 0 : 1)
-            .ThenBy(finding => finding.Check, StringComparer.Ordinal)];
-    }
-
-    /// <summary>Packets that contradict themselves, and IP headers with a wrong checksum.</summary>
-    private sealed class Damage : FindingRule
-    {
-        public override void See(DecodedPacket packet)
-        {
-            foreach (var layer in packet.Layers())
-            {
-                if (layer.UnknownLink is { } link)
-                    Report("warning", "capture.link-type", string.Create(CultureInfo.InvariantCulture, $"link type {link}"),
-                        "overlaynet cannot decode frames of this link type",
-                        "open the file in Wireshark, or capture again on an Ethernet, IP or 'any' interface");
-                if (layer.Malformed is { } malformed)
-                    Report("warning", "packet.malformed", malformed.Split(':')[0], malformed,
-                        "inspect the packet in Wireshark: it may be corrupt, or in a format that overlaynet cannot decode", packet);
-                if (layer.Ip is { ChecksumRight: false } ip)
-                    Report("warning", "ip.checksum", ip.Source.ToString(), "packets from this address have a wrong IP header checksum",
-                        "check the sender's network card and its checksum offload settings", packet);
-            }
-        }
+            rule.End();
+        if (Array.Exists(_rules, rule => rule.HasOverflowed))
+            context.Log.Notice(CaptureNotice.Info(CaptureNotice.Limit, "analysis",
+                $"it follows the last {Text.Number(RecentTable<int, int>.Capacity)} connections and queries, and there were more"));
+        return context.Log.Findings;
     }
 }

@@ -1,53 +1,70 @@
 using System.Net;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Capture.Decode;
+using OverlayNet.Tools.Capture.Files;
+using OverlayNet.Tools.Capture.Flows;
 
 namespace OverlayNet.Tools.Capture.Findings;
 
-/// <summary>An address that two MACs claim by ARP or neighbour discovery, which a hand-over does once and a duplicate all the
-/// time.</summary>
-internal sealed class NeighbourRule : FindingRule
+/// <summary>
+/// An address that two MACs claim by ARP or neighbour discovery. An address that moves, even back and forth, is announced by its new
+/// owner, and the old one stops answering.
+/// </summary>
+internal sealed class NeighbourRule(RuleContext context) : FindingRule(context)
 {
-    private static readonly TimeSpan Overlap = TimeSpan.FromSeconds(10);
-    private readonly Dictionary<(int Vni, IPAddress Address), List<Claim>> _claims = [];
+    private const long SameRequestNs = 200_000_000, WindowNs = 10_000_000_000;
 
-    public override void See(DecodedPacket packet)
+    // More changes of owner within the window than a failover and its return, with their repeated announcements, explain.
+    private const int MaxChanges = 5;
+    private readonly RecentTable<(CapturePlace Place, int? Vlan, int? Vni, IPAddress Address), Claims> _addresses = new();
+
+    public override void See(in CapturedPacket captured)
     {
-        var vni = 0;
-        foreach (var layer in packet.Layers())
-        {
-            if (layer.Arp is { } arp && (arp.Operation == ArpMessage.Reply || arp.Gratuitous) && !IPAddress.Any.Equals(arp.Sender))
-                Claimed(packet, vni, arp.Sender, arp.SenderMac);
-            else if (layer.Icmp is { NeighbourAdvertisement: true, Target: { } target, LinkAddress: { } mac })
-                Claimed(packet, vni, target, mac);
-            vni = layer.Vxlan?.Vni ?? vni;
-        }
+        var packet = captured.Inner;
+        if (packet.Arp is { } arp && !IPAddress.Any.Equals(arp.Sender) && (arp.Operation == ArpMessage.Reply || arp.Gratuitous))
+            Claim(captured, arp.Sender, arp.SenderMac, isAnnouncement: arp.Gratuitous);
+        else if (packet.Icmp is { NeighbourAdvertisement: true, Target: { } target, LinkAddress: { } mac })
+            Claim(captured, target, mac, isAnnouncement: packet.Ip!.Destination.IsIPv6Multicast);
     }
 
-    private void Claimed(DecodedPacket packet, int vni, IPAddress address, MacAddress mac)
+    private void Claim(in CapturedPacket captured, IPAddress address, MacAddress mac, bool isAnnouncement)
     {
-        if (!_claims.TryGetValue((vni, address), out var claims))
+        var (key, nowNs) = ((captured.Place, captured.Inner.Ethernet?.Vlan, captured.Packet.Vxlan?.Vni, address), captured.TimeNs);
+        if (!_addresses.TryGet(key, out var claims) || nowNs - claims.LastNs > WindowNs)
+            _addresses.Set(key, claims = new Claims { Owner = mac });
+        if (claims.Owner != mac)
         {
-            if (_claims.Count >= MostFollowed)
-                return;
-            _claims[(vni, address)] = claims = [];
+            var isReturn = claims.Former == mac && nowNs - claims.ChangedNs < WindowNs;
+            (claims.Changes, claims.FirstChangeNs) = isReturn && nowNs - claims.FirstChangeNs < WindowNs
+                ? (claims.Changes + 1, claims.FirstChangeNs)
+                : (1, nowNs);
+            // Both answer one request, or the former owner answers again without having taken the address back.
+            var bothAnswer = !isAnnouncement && !claims.WasAnnounced && nowNs - claims.LastNs < SameRequestNs;
+            if ((bothAnswer || (!isAnnouncement && isReturn && nowNs - claims.ChangedNs > SameRequestNs) || claims.Changes > MaxChanges)
+                && Context.Cluster?.WasRemoved(address, nowNs) != true)
+                Log.Error("address.two-owners", address.ToString(),
+                    $"duplicate address: {claims.Owner} and {mac} both answer ARP or ND for it",
+                    "find both owners by their MAC addresses ('overlaynet endpoint ls', 'ip neigh'), " +
+                        "and remove the IP address from one of them", captured);
+            (claims.Former, claims.Owner, claims.ChangedNs) = (claims.Owner, mac, nowNs);
         }
-        // The same MAC again after another one: neither has given way.
-        if (claims.Count > 0 && claims[^1].Mac != mac
-            && claims.Any(claim => claim.Mac == mac && packet.TimeNs - claim.TimeNs < (long)Overlap.TotalNanoseconds))
-        {
-            Report("error", "address.two-owners", address.ToString(),
-                $"duplicate address: {claims[^1].Mac} and {mac} both answer ARP or ND for it",
-                "find both owners by their MAC addresses ('overlaynet endpoint ls', 'ip neigh'), " +
-                    "and remove the IP address from one of them", packet);
-        }
-        if (claims.Count > 0 && claims[^1].Mac == mac)
-            claims[^1] = new Claim(mac, packet.TimeNs);
-        else
-            claims.Add(new Claim(mac, packet.TimeNs));
-        if (claims.Count > 8)
-            claims.RemoveAt(0);
+        (claims.LastNs, claims.WasAnnounced) = (nowNs, isAnnouncement);
     }
 
-    private sealed record Claim(MacAddress Mac, long TimeNs);
+    private sealed class Claims
+    {
+        public MacAddress Owner { get; set; }
+
+        public MacAddress? Former { get; set; }
+
+        public long LastNs { get; set; }
+
+        public bool WasAnnounced { get; set; }
+
+        public long ChangedNs { get; set; }
+
+        public long FirstChangeNs { get; set; }
+
+        public int Changes { get; set; }
+    }
 }

@@ -1,85 +1,144 @@
-using System.Globalization;
 using System.Net;
+using System.Net.Sockets;
+using OverlayNet.Contracts;
 using OverlayNet.Tools.Capture.Decode;
+using OverlayNet.Tools.Capture.Files;
+using OverlayNet.Tools.Capture.Filters;
+using OverlayNet.Tools.Capture.Flows;
+using OverlayNet.Tools.Output;
+using OverlayNet.Vip.Vrrp;
 
 namespace OverlayNet.Tools.Capture.Findings;
 
-/// <summary>
-/// Adverts: two routers that both claim a VRID, gaps, intervals that differ, packets a router would refuse, and CARP in
-/// the same group.
-/// </summary>
-internal sealed class VrrpRule : FindingRule
+/// <summary>Advertisements: two lasting masters, gaps, settings that differ, packets that routers discard, and CARP.</summary>
+internal sealed class VrrpRule(RuleContext context) : FindingRule(context)
 {
-    private const int ReleasePriority = 0;
-    private readonly Dictionary<(string Point, IPAddress Group, int Vrid), Dictionary<IPAddress, Speaker>> _routers = [];
+    private const int MaxRouters = 16, MaxPlaces = 16;
+    private readonly RecentTable<(int? Vlan, int? Vni, AddressFamily Family, int Vrid), List<Router>> _groups = new();
 
-    public override void See(DecodedPacket packet)
+    public override void See(in CapturedPacket captured)
     {
-        foreach (var layer in packet.Layers())
-        {
-            if (layer is { Vrrp: { } vrrp, Ip: { } ip })
-                See(packet, ip, vrrp);
-        }
-    }
-
-    private void See(DecodedPacket packet, IpHeader ip, VrrpMessage vrrp)
-    {
-        var group = string.Create(CultureInfo.InvariantCulture, $"VRID {vrrp.VirtualRouterId}");
+        if (captured.Inner is not { Vrrp: { } vrrp, Ip: { } ip } packet)
+            return;
         if (vrrp.Carp)
         {
-            Report("warning", "vrrp.carp", ip.Source.ToString(),
+            Log.Warning("vrrp.carp", ip.Source.ToString(),
                 $"{ip.Source} sends CARP, which uses the same IP protocol (112) and multicast group as VRRP",
-                "keep CARP and VRRP on different segments, or give CARP another multicast group", packet);
+                "keep CARP and VRRP on different segments, or give CARP another multicast group", captured);
             return;
         }
-        if (vrrp.Problem is { } problem)
+        // VLAN 0 only carries a priority.
+        var vlan = packet.Ethernet?.Vlan is > 0 and var id ? id : (int?)null;
+        var group = $"VRID {Text.Number(vrrp.VirtualRouterId)}{(vlan is null ? "" : $" in VLAN {Text.Number(vlan.Value)}")}";
+        if ((vrrp.Problem ?? PasswordProblem(vrrp, captured.TimeNs)) is { } problem)
+            Discarded(captured, group, problem);
+        var key = (vlan, captured.Packet.Vxlan?.Vni, ip.Source.AddressFamily, vrrp.VirtualRouterId);
+        if (!_groups.TryGet(key, out var routers))
+            _groups.Set(key, routers = []);
+        var router = routers.Find(known => known.Source.Equals(ip.Source));
+        if (router is null)
         {
-            Report("error", "vrrp.packet", $"{group} from {ip.Source}", $"routers discard this VRRP advertisement: {problem}",
-                problem.StartsWith("hop limit", StringComparison.Ordinal)
-                    ? "check that the sender is a VRRP router on the same segment; advertisements must not cross a router"
-                    : "compare the VRRP version, checksum mode and other settings of both routers", packet);
+            if (routers.Count == MaxRouters)
+                routers.Remove(routers.MinBy(known => known.LastNs)!);
+            routers.Add(router = new Router(ip.Source, vrrp, captured.TimeNs));
         }
-        var key = (packet.Point, ip.Destination, vrrp.VirtualRouterId);
-        if (!_routers.TryGetValue(key, out var speakers))
+        CheckGap(captured, group, router, routers);
+        router.Advertise(captured, vrrp);
+        foreach (var rival in routers)
         {
-            if (_routers.Count >= MostFollowed)
-                return;
-            _routers[key] = speakers = [];
+            if (rival != router && router.Competes(rival))
+                Compare(captured, group, router, rival);
         }
-        foreach (var (other, speaker) in speakers)
-        {
-            if (other.Equals(ip.Source) || vrrp.Priority == ReleasePriority || speaker.Priority == ReleasePriority)
-                continue;
-            // A hand-over shows both once; two that go on are two owners: the earlier one speaks again after the later one did.
-            if (speaker.LastNs > speakers.GetValueOrDefault(ip.Source)?.LastNs
-                && packet.TimeNs - speaker.LastNs < 3L * speaker.IntervalCs * 10_000_000 && speakers.ContainsKey(ip.Source))
-            {
-                var pair = string.Join(" and ", new[] { other, ip.Source }.Select(a => a.ToString()).Order(StringComparer.Ordinal));
-                Report("error", "vrrp.two-masters", group,
-                    $"{pair} both advertise as VRRP master, so both may hold the floating VIP (split brain)",
-                    "run 'overlaynet vip explain' on both nodes; check that IP protocol 112 is allowed between them, and that no other " +
-                        "router uses this VRID", packet);
-            }
-            if (speaker.IntervalCs != vrrp.IntervalCs)
-                Report("warning", "vrrp.interval", group, string.Create(CultureInfo.InvariantCulture, $"{other} advertises " +
-                    $"every {speaker.IntervalCs * 10} ms, {ip.Source} every {vrrp.IntervalCs * 10} ms"),
-                    "give both routers the same advertisement interval", packet);
-            if (speaker.Priority == vrrp.Priority && !other.Equals(ip.Source))
-                Report("warning", "vrrp.priority", group, string.Create(CultureInfo.InvariantCulture, $"{other} and {ip.Source} have the " +
-                    $"same VRRP priority {vrrp.Priority}"), "give each router a different priority", packet);
-        }
-        if (speakers.TryGetValue(ip.Source, out var before) && before.Priority != ReleasePriority && before.IntervalCs > 0)
-        {
-            var gap = packet.TimeNs - before.LastNs;
-            if (gap > 3L * before.IntervalCs * 10_000_000)
-                Report("warning", "vrrp.gap", $"{group} from {ip.Source}",
-                    string.Create(CultureInfo.InvariantCulture,
-                        $"no VRRP advertisement for {gap / 1_000_000} ms, although the interval is {before.IntervalCs * 10} ms"),
-                        "look for an overloaded host, a firewall that blocks IP protocol 112, or packet loss between the routers", packet);
-        }
-        if (speakers.Count < byte.MaxValue)
-            speakers[ip.Source] = new Speaker(packet.TimeNs, vrrp.Priority, vrrp.IntervalCs);
     }
 
-    private sealed record Speaker(long LastNs, int Priority, int IntervalCs);
+    private string? PasswordProblem(VrrpMessage vrrp, long timeNs) =>
+        vrrp is { Version: 2, Password: { } password, Addresses: [var address, ..] }
+        && Context.Cluster is { } cluster && cluster.Knows(timeNs) && cluster.Around(timeNs).All(view => view.FloatingVipsAt[address].Any(
+            vip => vip is { Mode: FloatingVipMode.Vrrp, Version: 2 } && vip.Vrid == vrrp.VirtualRouterId
+                && !IsSame(vip.AuthPass, password)))
+        ? "its password differs from the floating VIP's --auth-pass"
+        : null;
+
+    private static bool IsSame(string? configured, string sent) => configured is { Length: > VrrpPacket.AuthenticationLength }
+        ? configured[..VrrpPacket.AuthenticationLength] == sent
+        : (configured ?? "") == sent;
+
+    private void Discarded(in CapturedPacket captured, string group, string problem) =>
+        Log.Error("vrrp.packet", $"{group} from {captured.Inner.Ip!.Source}", $"routers discard this VRRP advertisement: {problem}",
+            problem.StartsWith("hop limit", StringComparison.Ordinal)
+                ? "check that the sender is a VRRP router on the same segment; advertisements must not cross a router"
+                : "compare the VRRP version, password, checksum mode and other settings of both routers", captured);
+
+    private void CheckGap(in CapturedPacket captured, string group, Router router, List<Router> routers)
+    {
+        var (gapNs, origin) = (captured.TimeNs - router.LastNs, captured.Interface.Origin);
+        // It is silent while another router is master, and the capture must have been able to show both.
+        if (gapNs <= 3 * router.IntervalNs || router.HasReleased || router.IntervalNs == 0 || origin.HasDrops
+            || origin.FirstNs > router.LastNs
+            || routers.Exists(other => other.LastNs > router.LastNs && router.Competes(other))
+            || Context.Filter?.Accepts(EditedFrames.FromAnotherHost(captured)) == false)
+            return;
+        Log.Warning("vrrp.gap", $"{group} from {router.Source}",
+            $"no VRRP advertisement for {Text.Number(gapNs / 1_000_000)} ms, although the interval is " +
+                $"{Text.Number(router.IntervalNs / 1_000_000)} ms",
+            "look for an overloaded host, a firewall that blocks IP protocol 112, or packet loss between the routers", captured);
+    }
+
+    private void Compare(in CapturedPacket captured, string group, Router router, Router rival)
+    {
+        var intervalNs = Math.Max(router.IntervalNs, rival.IntervalNs);
+        if (router.HasReleased || rival.HasReleased || router.LastNs - rival.LastNs > 4 * intervalNs)
+            return;
+        if (router.IntervalNs != rival.IntervalNs)
+            Log.Warning("vrrp.interval", group, $"{rival.Source} advertises every {Text.Number(rival.IntervalNs / 1_000_000)} ms, " +
+                $"{router.Source} every {Text.Number(router.IntervalNs / 1_000_000)} ms",
+                    "give both routers the same advertisement interval",
+                captured);
+        // In an election or a preemption, the loser stops at the winner's first advertisement, or at worst at its second.
+        if (intervalNs == 0 || rival.LastNs - Math.Max(router.MasterSinceNs, rival.MasterSinceNs) < intervalNs * 3 / 2)
+            return;
+        var pair = string.Join(" and ", new[] { rival.Source, router.Source }.Select(one => one.ToString()).Order(StringComparer.Ordinal));
+        var cause = router.Last.Password is { } one && rival.Last.Password is { } other && one != other ? "; their passwords differ"
+            : router.Last.Version != rival.Last.Version ? "; their VRRP versions differ"
+            : "";
+        Log.Error("vrrp.two-masters", group,
+            $"{pair} both advertise as VRRP master, so both may hold the floating VIP (split brain){cause}",
+            "run 'overlaynet vip explain' on both nodes; check that IP protocol 112 is allowed between them, and that no other " +
+                "router uses this VRID", captured);
+        if (router.Last.Priority == rival.Last.Priority)
+            Log.Warning("vrrp.priority", group, $"{pair} have the same VRRP priority {Text.Number(router.Last.Priority)}",
+                "give each router a different priority", captured);
+    }
+
+    private sealed class Router(IPAddress source, VrrpMessage first, long firstNs)
+    {
+        // Where it was heard by multicast on a known segment.
+        private readonly HashSet<CapturePlace> _places = [];
+
+        public IPAddress Source => source;
+
+        public VrrpMessage Last { get; private set; } = first;
+
+        public long LastNs { get; private set; } = firstNs;
+
+        /// <summary>Since when it has advertised at every interval.</summary>
+        public long MasterSinceNs { get; private set; } = firstNs;
+
+        public long IntervalNs => Last.IntervalCs * 10_000_000L;
+
+        public bool HasReleased => Last.Priority == VrrpPacket.ReleasePriority;
+
+        public void Advertise(in CapturedPacket captured, VrrpMessage advertisement)
+        {
+            if (HasReleased || captured.TimeNs - LastNs > IntervalNs * 3 / 2)
+                MasterSinceNs = captured.TimeNs;
+            (Last, LastNs) = (advertisement, captured.TimeNs);
+            // The first version of the 'any' header names no interface, and the direction says nothing about the segment.
+            if (_places.Count < MaxPlaces && VrrpDecoder.IsMulticast(captured.Inner.Ip!) && captured.Record.Link != LinkType.LinuxCooked)
+                _places.Add(captured.Place with { CookedPlace = captured.Place.CookedPlace / 2 });
+        }
+
+        /// <summary>A VRID is unique only on its segment, and not even there for unicast routers.</summary>
+        public bool Competes(Router other) => _places.Overlaps(other._places) || Last.Addresses.Any(other.Last.Addresses.Contains);
+    }
 }

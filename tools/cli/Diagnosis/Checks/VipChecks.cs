@@ -129,34 +129,18 @@ internal static class VipChecks
     // In plain VRRP whoever advertises the same addresses in a way that is understood: another node, from its link-local address, or
     // keepalived.
     private static bool IsPartner(FloatingVip vip, VrrpMessage advert) => vip.Mode == FloatingVipMode.Vrrp && advert.Version == vip.Version
-        && (advert.Problem is null || vip.AuthPass is not null)
+        && (advert is { Problem: null, Password: "" } || vip.AuthPass is not null)
         && vip.Addresses.Any(text => advert.Addresses.Contains(IPAddress.Parse(text.Split('/')[0])));
 
     /// <summary>Adverts on the VIPs' interfaces for a little more than the longest interval.</summary>
     private static List<(string Interface, DecodedPacket Packet)> Listen(CheckupInput input, List<FloatingVip> vips)
     {
         var time = TimeSpan.FromMilliseconds(vips.Max(vip => vip.AdvertMs)) + Margin;
-        var handles = new List<PcapHandle>();
-        var heard = new List<(string, DecodedPacket)>();
-        try
-        {
-            var path = $"/proc/self/fd/{Text.Number(input.Node.Host.Fd)}";
-            foreach (var name in vips.Select(vip => vip.Interface).Distinct().Where(name => input.Host.Link(name) is { IsUp: true }))
-                handles.Add(PcapHandle.Open(new CapturePoint(name, path, name, "ip proto 112 or ip6 proto 112", ""), SnapLength));
-            if (handles.Count == 0)
-                return heard;
-            var decoder = new PacketDecoder();
-            using var stop = new CancellationTokenSource(time < Longest ? time : Longest);
-            new LiveCapture(handles,
-                (_, record) =>
-                    heard.Add((record.Point, decoder.Decode(record.Link, record.Data.Span, record.Length, record.TimeNs, record.Point))))
-                    .Run(() => false, stop.Token);
-            return heard;
-        }
-        finally
-        {
-            foreach (var handle in handles)
-                handle.Dispose();
-        }
+        using var capture = new FixedCapture(SnapLength);
+        var names = vips.Select(vip => vip.Interface).Distinct().Where(name => input.Host.Link(name) is { IsUp: true }).ToList();
+        foreach (var name in names)
+            capture.Open(new CapturePoint(name, Descriptor.PathOf(input.Node.Host.Fd), name, "ip proto 112 or ip6 proto 112"));
+        using var stop = new CancellationTokenSource(time < Longest ? time : Longest);
+        return names.Count == 0 ? [] : capture.Run(stop.Token).ConvertAll(packet => (packet.Point, packet));
     }
 }

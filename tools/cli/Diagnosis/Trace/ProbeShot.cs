@@ -19,54 +19,47 @@ internal sealed class ProbeShot(IReadOnlyList<CapturePoint> points)
     private const int SnapLength = 256;
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(2);
 
-    // What is behind the last point needs as long as the window in which points are put in order.
+    // For the packets that follow the outcome, such as the last ACK.
     private static readonly TimeSpan Settle = TimeSpan.FromMilliseconds(100);
     private readonly List<(DecodedPacket Packet, DecodedPacket Layer)> _seen = [];
-    private readonly PacketDecoder _decoder = new();
 
     public TraceProbe Fire(NetworkNamespace netns, IPAddress source, IPAddress destination, int port, bool udp,
         IReadOnlyDictionary<IPAddress, string> names)
     {
-        var handles = new List<PcapHandle>();
+        using var capture = new FixedCapture(SnapLength);
         using var stop = new CancellationTokenSource();
+        foreach (var point in points)
+        {
+            try
+            {
+                capture.Open(point);
+            }
+            catch (CommandFailure)
+            {
+                // A point that is not there was named by the walk; the others still tell where it went.
+            }
+        }
+        List<DecodedPacket> packets = [];
+        var reader = new Thread(() => packets = capture.Run(stop.Token)) { IsBackground = true, Name = "trace capture" };
+        reader.Start();
+        (string Outcome, TimeSpan? Took, int Mark) shot;
         try
         {
-            foreach (var point in points)
-            {
-                try
-                {
-                    handles.Add(PcapHandle.Open(point, SnapLength));
-                }
-                catch (CommandFailure)
-                {
-                    // A point that is not there was named by the walk; the others still tell where it went.
-                }
-            }
-            var packets = new List<DecodedPacket>();
-            var capture = new Thread(
-                () => new LiveCapture(handles,
-                    (_, record) => packets.Add(_decoder.Decode(record.Link, record.Data.Span, record.Length, record.TimeNs, record.Point)))
-                    .Run(() => false, stop.Token))
-            { IsBackground = true, Name = "trace capture" };
-            capture.Start();
-            var (outcome, took, mark) = port == 0
-                ? Echo(netns, source, destination)
+            shot = port == 0 ? Echo(netns, source, destination)
                 : udp ? Datagram(netns, source, destination, port) : Connect(netns, source, destination, port);
             Thread.Sleep(Settle);
-            stop.Cancel();
-            capture.Join();
-            foreach (var packet in packets)
-            {
-                if (packet.Layers().FirstOrDefault(layer => IsOurs(layer, source, mark, port)) is { } layer)
-                    _seen.Add((packet, layer));
-            }
-            return Report(source, destination, port, udp, outcome, took, mark, names);
         }
         finally
         {
-            foreach (var handle in handles)
-                handle.Dispose();
+            stop.Cancel();
+            reader.Join();
         }
+        foreach (var packet in packets)
+        {
+            if (packet.Layers().FirstOrDefault(layer => IsOurs(layer, source, shot.Mark, port)) is { } layer)
+                _seen.Add((packet, layer));
+        }
+        return Report(source, destination, port, udp, shot.Outcome, shot.Took, shot.Mark, names);
     }
 
     private TraceProbe Report(IPAddress source, IPAddress destination, int port, bool udp, string outcome, TimeSpan? took, int mark,

@@ -1,0 +1,181 @@
+using OverlayNet.ClusterTests.Harness;
+using static OverlayNet.ClusterTests.Captures.CaptureBed;
+
+namespace OverlayNet.ClusterTests.Captures;
+
+/// <summary>A capture follows its object through the cluster's changes, and says what it has lost.</summary>
+public sealed class FollowingTests
+{
+    private static readonly string[] Path = ["client", "app/vxlan", "underlay"];
+
+    [Theory]
+    [InlineData(4)]
+    [InlineData(6)]
+    public void Backends_that_start_restart_and_move_are_captured_and_another_service_is_not(int underlayFamily)
+    {
+        using var bed = new CaptureBed(2, underlayFamily);
+        var (cluster, client) = (bed.Cluster, bed.Client.Netns);
+        bed.Manager.Cli("service", "create", "--network", "app", "--port", "80", "db");
+        var db = cluster.AddBackend("db1", cluster.Nodes[1], "app", "db");
+        db.Exec("nft", "table inet t { chain c { type filter hook input priority 0; tcp dport 80 drop; }; }").Succeeded();
+        using var service = new RunningCapture(bed.Manager, "--service", "web");
+        using var endpoint = new RunningCapture(bed.Manager, "--endpoint", "web1");
+        using var tunnels = new RunningCapture(bed.Manager);
+        using var other = new RunningCapture(bed.Manager, "--service", "db", "--quiet");
+
+        var web1 = bed.Web1;
+        foreach (var (step, node) in new[] { bed.Manager, bed.Manager, cluster.Nodes[1] }.Index())
+        {
+            web1.Remove();
+            Wait.Until("web1 is gone", () => !bed.Manager.Cli("endpoint", "ls").Output.Contains("web1", StringComparison.Ordinal));
+            web1 = cluster.AddBackend("web1", node, "app", "web");
+            Get(client, $"http://{web1.Address}/step{step}");
+            Get(client, $"http://[{web1.Address6}]/six{step}");
+            service.Says($"/six{step}");
+        }
+        tunnels.EndHealthy();
+        Assert.NotEqual(0, bed.Client.Exec("curl", "-s", "-m", "3", $"http://{db.Address}/").Code);
+
+        service.EndHealthy();
+        endpoint.EndHealthy();
+        foreach (var request in new[] { "/step", "/six" })
+        {
+            Assert.Equal([["client", "web1"], ["client", "web1"], Path],
+                Enumerable.Range(0, 3).Select(step => service.PointsOf(request + step)));
+            Assert.Equal([["web1"], ["web1"], Path[1..]], Enumerable.Range(0, 3).Select(step => endpoint.PointsOf(request + step)));
+        }
+        Assert.Empty(service.PointsOf("(db1)"));
+        Assert.Contains("capture point web1 is gone", service.Messages, StringComparison.Ordinal);
+        Assert.Equal(1, other.End());
+        Assert.Contains("error: tcp.no-answer", other.Messages, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void All_nodes_include_one_that_gets_the_network_later_and_one_whose_daemon_restarts()
+    {
+        using var bed = new CaptureBed(3);
+        using var capture = new RunningCapture(bed.Manager, "--service", "web", "--on", "all", "--write", bed.PathOf("all.pcapng"));
+        var web3 = bed.Cluster.AddBackend("web3", bed.Cluster.Nodes[2], "app", "web");
+        capture.Says("also capturing at node3:web3");
+        Get(bed.Client.Netns, $"http://{web3.Address}/late");
+        bed.Cluster.Nodes[1].Stop();
+        capture.Says("the capture on node2 has ended");
+        bed.Cluster.Nodes[1].Start();
+        capture.Says("the capture on node2 has started").Says("also capturing at node2:web1");
+        Get(bed.Client.Netns, $"http://{bed.Web1.Address}/again");
+
+        Assert.Equal(0, capture.End());
+        Assert.Contains("node3:web3", capture.PointsOf("/late"));
+        Assert.Contains("node2:web1", capture.PointsOf("/again"));
+        Assert.All([capture.Messages, bed.Manager.Cli("capture", "--quiet", "--read", bed.PathOf("all.pcapng")).Output],
+            said => Assert.Contains("warning: capture.point-lost node2", said, StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void A_node_that_joins_is_captured_and_a_new_network_is_no_fault()
+    {
+        using var bed = new CaptureBed();
+        using var capture = new RunningCapture(bed.Manager, "--on", "all");
+        var node3 = bed.Cluster.AddNode();
+        node3.Cli("join", "--token", bed.Manager.Cli("token", "show", "--quiet", "worker").Text, "--address", node3.Address, "--name",
+            "node3",
+            bed.Manager.Address);
+        capture.Says("also capturing at node3:underlay");
+        bed.Manager.Cli("network", "create", "--subnet", "10.20.0.0/24", "fresh");
+        var (one, other) = (bed.Cluster.Attach("one", bed.Manager, "fresh"), bed.Cluster.Attach("other", node3, "fresh"));
+        other.Serve(80);
+        Get(one.Netns, $"http://{other.Address}/fresh");
+
+        Assert.Equal(0, capture.End());
+        Assert.Equal(["node1:underlay", "node3:underlay"], capture.PointsOf("/fresh").Order());
+    }
+
+    [Fact]
+    public void Published_ports_and_external_backends_are_captured_without_the_rest_of_their_hosts()
+    {
+        using var bed = new CaptureBed();
+        var outside = bed.Cluster.Outside;
+        using var backend = BackgroundProcess.In(outside, Tree.Library("echo_server.py"), "legacy", "81", Cluster.OutsideAddress);
+        using var unrelated = BackgroundProcess.In(outside, Tree.Library("echo_server.py"), "other", "82", Cluster.OutsideAddress);
+        bed.Manager.Cli("service", "create", "--network", "app", "--port", "8080:80", "--backend", $"{Cluster.OutsideAddress}:81",
+            "legacy");
+        string[] urls = ["http://legacy/", $"http://{bed.Manager.Address}:8080/", $"http://{Cluster.OutsideAddress}:82/"];
+        Wait.Until("all answer", () => urls.All(url => bed.Client.Exec("curl", "-sf", "-m", "2", url).Code == 0));
+        using var capture = new RunningCapture(bed.Manager, "--service", "legacy");
+
+        Get(bed.Client.Netns, $"{urls[0]}inside");
+        Get(outside, $"{urls[1]}published");
+        Get(bed.Client.Netns, $"{urls[2]}unrelated");
+
+        capture.EndHealthy();
+        Assert.Equal(["client", "app/uplink", "underlay"], capture.PointsOf("/inside"));
+        Assert.Contains(capture.Packets, line => line.Contains(":8080 (node1) [P.]", StringComparison.Ordinal));
+        Assert.Empty(capture.PointsOf(":82"));
+    }
+
+    [Fact]
+    public void A_floating_VIP_is_captured_on_its_own_interface_whose_loss_is_reported()
+    {
+        using var cluster = Cluster.Start(1);
+        var node = cluster.Nodes[0];
+        Commands.Run("sh", "-ec", $"""
+            ip -n {node.Netns} link add eth1 up type veth peer name eth1 netns {cluster.Outside}
+            ip -n {node.Netns} addr add 203.0.113.1/24 dev eth1
+            ip -n {cluster.Outside} addr add 203.0.113.254/24 dev eth1
+            ip -n {cluster.Outside} link set eth1 up
+            """).Succeeded();
+        using var capture = new RunningCapture(node, "--vip", "203.0.113.100");
+        node.Cli("vip", "create", "--address", "192.0.2.100/24", "--vrid", "52", "--interface", "eth0", "inner");
+        node.Cli("vip", "create", "--address", "203.0.113.100/24", "--vrid", "52", "--interface", "eth1", "--macvlan", "front");
+        Wait.Until("it answers", () => Commands.In(cluster.Outside, "ping", "-c", "1", "-W", "1", "203.0.113.100").Code == 0);
+        capture.Says("echo reply").Says("VRID 52");
+        using (var tagged = new RunningCapture(node, "--vip", "203.0.113.100", "--filter", "vlan 7", "--json"))
+        {
+            Commands.In(cluster.Outside, "python3", "-c", Tagged).Succeeded();
+            tagged.Says("\"vlan\":7");
+        }
+        Commands.Run("ip", "-n", node.Netns, "link", "set", "eth1", "down").Succeeded();
+        capture.Says("capture point eth1 is gone");
+
+        Assert.Equal(0, capture.End());
+        Assert.Equal(["eth1"], capture.PointsOf(""));
+        Assert.Contains("warning: capture.point-lost eth1", capture.Messages, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void An_encrypted_network_is_filtered_inside_WireGuard_across_a_key_rotation()
+    {
+        using var bed = new CaptureBed(2, 4, "--encrypted");
+        using var capture = new RunningCapture(bed.Manager, "--network", "app", "--filter", "tcp port 80");
+        bed.Manager.Cli("tunnel", "rotate", "node1");
+        bed.Client.Exec("ping", "-c", "1", "-w", "20", bed.Web1.Address!).Succeeded();
+        Get(bed.Client.Netns, $"http://{bed.Web1.Address}/rotated");
+
+        capture.EndHealthy();
+        Assert.Equal(["client", "app/vxlan", "wireguard"], capture.PointsOf("/rotated"));
+        Assert.Empty(capture.PointsOf("ICMP"));
+    }
+
+    [Fact]
+    public void It_starts_without_the_daemon_and_follows_the_cluster_once_that_is_back()
+    {
+        using var bed = new CaptureBed();
+        bed.Manager.Stop();
+        using var capture = new RunningCapture(bed.Manager, "--service", "web").Says("overlaynetd is not answering");
+        bed.Manager.Start();
+        capture.Says("overlaynetd is answering");
+        var web2 = bed.Cluster.AddBackend("web2", bed.Cluster.Nodes[1], "app", "web");
+        Get(bed.Client.Netns, $"http://{web2.Address}/back");
+
+        capture.EndHealthy();
+        Assert.Equal(Path, capture.PointsOf("/back"));
+    }
+
+    // An ARP request for the floating VIP in VLAN 7. The kernel hands such a frame over without its tag.
+    private const string Tagged = """
+        import socket
+        sender = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
+        sender.bind(('eth1', 0))
+        sender.send(bytes.fromhex('ffffffffffff 020000000001 81000007 0806 0001080006040001 020000000001 cb007107 000000000000 cb007164'))
+        """;
+}

@@ -1,0 +1,31 @@
+using OverlayNet.ClusterTests.Harness;
+using OverlayNet.RuntimeTests.Harness;
+
+namespace OverlayNet.RuntimeTests.Docker;
+
+public sealed class DockerCaptureTests(DockerCluster cluster) : IClassFixture<DockerCluster>
+{
+    [Fact]
+    public void A_restarted_container_is_captured_from_its_first_packet()
+    {
+        var host = cluster.Hosts[1];
+        cluster.CreateNetwork("app");
+        cluster.Manager.Cli("service", "create", "--network", "app", "--port", "80", "web");
+        var server = cluster.Cluster.Attach("server", cluster.Manager, "app");
+        server.Serve(80);
+        host.Run("run", "-d", "--name", "web1", "--network", "app", "--label", "overlaynet.service=web", Images.Busybox, "sh", "-c",
+            $"echo >>/starts; wget -qO- http://{server.Address}/start$(wc -l </starts); exec sleep 600");
+        Wait.Until("it has its name", () =>
+            cluster.Endpoints("app").Any(endpoint => endpoint.Name == "web1") && server.ServerLog.Length > 0);
+        using var endpoint = new RunningCapture(host.Node, "--endpoint", "web1");
+        using var service = new RunningCapture(host.Node, "--service", "web");
+
+        host.Run("restart", "-t", "0", "web1");
+
+        foreach (var capture in new[] { endpoint, service })
+        {
+            Assert.Equal(0, capture.Says("GET /start2").End());
+            Assert.Contains("web1", capture.PointsOf("GET /start2"));
+        }
+    }
+}

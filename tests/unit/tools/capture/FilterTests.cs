@@ -1,0 +1,93 @@
+using System.Net;
+using System.Net.Sockets;
+using OverlayNet.Tools.Capture.Decode;
+using OverlayNet.Tools.Capture.Files;
+using OverlayNet.Tools.Capture.Filters;
+using OverlayNet.Tools.Output;
+
+namespace OverlayNet.UnitTests.Tools.Capture;
+
+/// <summary>A filter applies to the packet inside VXLAN, unless it names the tunnel.</summary>
+public sealed class FilterTests
+{
+    private static readonly byte[] Request = Frames.Tcp("10.10.0.5", "10.10.0.6", 40000, 80, Traffic.Syn);
+
+    [Theory]
+    [InlineData("tcp port 80", true)]
+    [InlineData("tcp port 5432", false)]
+    [InlineData("not port 80", false)]
+    [InlineData("udp", false)]
+    [InlineData("not udp", true)]
+    [InlineData("port 50000", false)]
+    [InlineData("udp portrange 1024-65535", false)]
+    [InlineData("host 10.10.0.6", true)]
+    [InlineData("not net 10.10.0.0/24", false)]
+    [InlineData("less 60", true)]
+    [InlineData("greater 100", false)]
+    [InlineData("tcp[tcpflags] == tcp-syn", true)]
+    [InlineData("ip6", false)]
+    [InlineData("udp port 4789", true)]
+    [InlineData("not port 4789", false)]
+    [InlineData("udp[12:4] >> 8 = 4096 or ip6[52:4] >> 8 = 4096", true)]
+    [InlineData("host 192.0.2.2 or 2001:db8::2", true)]
+    [InlineData("(host 192.0.2.1 and 192.0.2.2) or (host 2001:db8::1 and 2001:db8::2)", true)]
+    [InlineData("net 192.0.2.0 mask 255.255.255.0 or net 2001:db8::/32", true)]
+    [InlineData("not host 192.0.2.2 and not host 2001:db8::2", false)]
+    [InlineData("host 192.0.2.3", false)]
+    public void It_selects_the_same_over_both_underlay_families(string expression, bool isSelected)
+    {
+        var filter = new CaptureFilter(expression, knowsDirection: false);
+        foreach (var (from, to) in new[] { ("192.0.2.1", "192.0.2.2"), ("2001:db8::1", "2001:db8::2") })
+        {
+            var frame = Frames.Vxlan(from, to, 4096, Request);
+            Assert.Equal(isSelected, filter.Accepts(Traffic.Captured(frame)));
+            Assert.Equal(isSelected, filter.Accepts(Traffic.Captured(Frames.Cooked(frame, 0, 2), Point(LinkType.LinuxCooked2))));
+            Assert.Equal(isSelected, filter.Accepts(Traffic.Captured(frame[14..], Point(LinkType.Raw))));
+        }
+    }
+
+    [Theory]
+    [InlineData("tcp dst port 80", true)]
+    [InlineData("tcp[((tcp[12] & 0xf0) >> 2) - 7] = 2", true)]
+    [InlineData("src host 10.10.0.6", false)]
+    public void The_kernels_program_finds_the_inner_packet(string expression, bool isSelected)
+    {
+        var frame = Frames.Vxlan("192.0.2.1", "192.0.2.2", 4096, Request);
+        Assert.Equal(isSelected, new CaptureFilter(expression, false).ForKernel(LinkType.Ethernet, 50).Accepts(frame, frame.Length));
+    }
+
+    [Fact]
+    public void Programs_combine_like_booleans()
+    {
+        var (tcp, udp) = (BpfProgram.Compile("tcp", LinkType.Ethernet), BpfProgram.Compile("udp", LinkType.Ethernet));
+        foreach (var (one, a) in new[] { (tcp, true), (udp, false) })
+        {
+            foreach (var (other, b) in new[] { (tcp, true), (udp, false) })
+                Assert.Equal([a && b, a || b, !a, a == b],
+                    new[] { one.And(other), one.Or(other), one.Not(), one.Choose(other, other.Not()) }
+                    .Select(program => program.Accepts(Request, Request.Length)));
+        }
+    }
+
+    [Theory]
+    [InlineData("fd00::6", true)]
+    [InlineData("fd01::6", false)]
+    [InlineData("fd00::7", false)]
+    public void An_address_is_compared_whole(string destination, bool isListed)
+    {
+        var frame = Frames.Tcp("fd00::1", destination, 1, 2, Traffic.Syn);
+        var listed = BpfProgram.AddressIn(38, AddressFamily.InterNetworkV6, "fd00::5 10.0.0.6 fd00::6".Split(' ').Select(IPAddress.Parse));
+        Assert.Equal(isListed, listed.Accepts(frame, frame.Length));
+    }
+
+    [Fact]
+    public void A_direction_works_live_and_is_refused_for_files()
+    {
+        var (filter, received) = (new CaptureFilter("outbound and tcp", knowsDirection: true), Traffic.Captured(Request));
+        Assert.False(filter.Accepts(received));
+        Assert.True(filter.Accepts(received with { Record = received.Record with { IsOutgoing = true } }));
+        Assert.Throws<CommandFailure>(() => new CaptureFilter("outbound", knowsDirection: false));
+    }
+
+    private static CaptureInterface Point(LinkType link) => new(new CaptureOrigin("test", isLive: false), "", link);
+}

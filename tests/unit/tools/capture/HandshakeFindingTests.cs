@@ -1,0 +1,108 @@
+using static OverlayNet.UnitTests.Tools.Capture.Traffic;
+
+namespace OverlayNet.UnitTests.Tools.Capture;
+
+/// <summary>A missing packet is an error only where the capture would have shown it.</summary>
+public sealed class HandshakeFindingTests
+{
+    private const string NoAnswer = "error tcp.no-answer 10.10.0.6:80", Doubt = "info capture.incomplete 10.10.0.6:80";
+
+    [Theory]
+    [InlineData("dst port 80")]
+    [InlineData("src port 80")]
+    [InlineData("src host 10.10.0.5")]
+    [InlineData("tcp[tcpflags] & tcp-syn != 0")]
+    [InlineData("tcp[tcpflags] & (tcp-syn | tcp-fin | tcp-rst) != 0")]
+    [InlineData("outbound or inbound")]
+    public void A_filter_makes_no_fault_of_a_healthy_connection(string filter) => new Traffic(filter, isLive: true)
+        .See(0, Client(Syn), "client").See(1, Server(SynAck), "client").See(2, Client(Ack, 2), "client").Until(9000).Expect();
+
+    [Theory]
+    [InlineData(1, null, NoAnswer)]
+    [InlineData(1, "port 80", NoAnswer)]
+    [InlineData(1, "dst port 80", Doubt)]
+    [InlineData(2, "dst port 80", NoAnswer)]
+    [InlineData(2, "tcp[tcpflags] == tcp-syn", Doubt)]
+    [InlineData(3, "tcp[tcpflags] == tcp-syn", NoAnswer)]
+    public void Unanswered_SYNs_are_an_error_if_the_filter_would_show_the_rest(int syns, string? filter, string finding)
+    {
+        var traffic = new Traffic(filter, isLive: true);
+        for (var i = 0; i < syns; i++)
+            traffic.See(i * 1000, Client(Syn), "client").See(i * 1000 + 1, Frames.Vxlan("192.0.2.1", "192.0.2.2", 4096, Client(Syn)));
+        traffic.Until(9000).Expect(finding);
+        Assert.DoesNotContain("times", traffic.Findings[0].Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void One_SYN_in_a_file_proves_nothing_unless_the_file_shows_that_servers_replies()
+    {
+        new Traffic().See(0, Client(Syn)).Until(9000).Expect(Doubt);
+        new Traffic().See(0, Client(Syn)).See(1, Client(Syn, port: 1)).See(2, Server(SynAck, port: 1)).Until(9000).Expect(NoAnswer);
+    }
+
+    [Fact]
+    public void Dropped_packets_may_include_the_answer()
+    {
+        var traffic = new Traffic(isLive: true).See(0, Client(Syn), "client").Until(9000);
+        traffic.Origin.HasDrops = true;
+        traffic.Expect(Doubt);
+    }
+
+    [Fact]
+    public void A_SYN_just_before_its_point_ends_is_not_unanswered() =>
+        new Traffic().See(0, Client(Syn, port: 1), "a").See(1, Server(SynAck, port: 1), "a").See(2, Client(Syn), "a")
+            .See(9000, Frames.Arp(1, Frames.MacA, "10.0.0.1", "10.0.0.2"), "b").Expect();
+
+    [Fact]
+    public void Two_files_with_different_clocks_show_one_handshake() => new Traffic()
+        .See(0, Client(Syn), "a").See(1, Server(SynAck), "a").See(1200, Client(Syn), "b").See(1201, Server(SynAck), "b").Until(9000)
+        .Expect();
+
+    [Theory]
+    [InlineData(3, 3, "warning tcp.refused 10.10.0.6:80")]
+    [InlineData(3, 13, "warning tcp.refused 10.10.0.6:80")]
+    [InlineData(3, 1, NoAnswer)]
+    public void An_ICMP_error_is_an_answer(byte type, byte code, string finding) =>
+        new Traffic().See(0, Client(Syn)).See(1, Frames.IcmpError("10.10.0.1", "10.10.0.5", type, code, Client(Syn))).Until(9000)
+            .Expect(finding);
+
+    [Fact]
+    public void A_traceroute_is_no_fault()
+    {
+        var probe = Frames.Ip("10.10.0.5", "10.10.0.6", 6, Client(Syn)[34..], hopLimit: 1);
+        new Traffic(isLive: true).See(0, probe, "client").See(1, Frames.IcmpError("10.10.0.1", "10.10.0.5", 11, 0, probe), "client")
+            .Until(9000).Expect();
+    }
+
+    [Fact]
+    public void A_server_that_is_removed_at_that_time_is_not_blamed()
+    {
+        var cluster = History();
+        cluster.Add(Registry with { Endpoints = [] }, StartNs + 100 * Ms, isCurrent: true);
+        new Traffic(isLive: true, cluster: cluster).See(0, Client(Syn), "client").See(1000, Client(Syn), "client").Until(9000)
+            .Expect(Doubt);
+    }
+
+    [Fact]
+    public void No_snap_length_causes_an_error_or_a_warning()
+    {
+        for (var snap = 14; snap < 140; snap++)
+        {
+            var traffic = new Traffic { SnapLength = snap };
+            byte[][] frames =
+            [
+                Client(Syn), Server(SynAck), Client(Ack, 2), Frames.Udp("10.10.0.5", "10.10.0.1", 4000, 53, Frames.Dns(1, "web")),
+                Frames.Udp("10.10.0.1", "10.10.0.5", 53, 4000, Frames.Dns(1, "web", "10.10.0.2", response: true)),
+                Frames.Vrrp2("192.0.2.1", 100, "secret"), Frames.Vrrp("fe80::1", 51, 100, address: "fe80::5"),
+            ];
+            foreach (var (index, frame) in frames.Index())
+                traffic.See(index, frame, "a").See(index, Frames.Vxlan("192.0.2.1", "192.0.2.2", 4096, frame), "b");
+            Assert.All(traffic.Until(9000).Findings, finding => Assert.Equal((snap, "info"), (snap, finding.Severity)));
+        }
+    }
+
+    private static byte[] Client(byte flags, uint sequence = 1, int port = 40000) =>
+        Frames.Tcp("10.10.0.5", "10.10.0.6", port, 80, flags, sequence);
+
+    private static byte[] Server(byte flags, int port = 40000) => Frames.Tcp("10.10.0.6", "10.10.0.5", 80, port, flags, 7);
+}

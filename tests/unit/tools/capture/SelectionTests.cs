@@ -1,0 +1,163 @@
+using System.Net;
+using OverlayNet.Contracts;
+using OverlayNet.Tools.Capture.Cluster;
+using OverlayNet.Tools.Capture.Decode;
+using OverlayNet.Tools.Capture.Files;
+using OverlayNet.Tools.Capture.Selections;
+
+namespace OverlayNet.UnitTests.Tools.Capture;
+
+/// <summary>Which packets are an object's. web1 (.6) serves web and metrics; db1 (.7) serves db, which forwards every port.</summary>
+public sealed class SelectionTests
+{
+    private static readonly CaptureOrigin Origin = new("test", isLive: true);
+    private static readonly CaptureInterface Port = new(Origin, "client", LinkType.Ethernet) { NetworkLink = "ve1" },
+        Tunnel = new(Origin, "app/vxlan", LinkType.Ethernet) { NetworkLink = ObjectNames.Tunnel },
+        Host = new(Origin, "underlay", LinkType.Ethernet) { HostLink = "eth0" };
+
+    private static readonly RegistrySnapshot Registry = Traffic.Registry with
+    {
+        Services =
+        [
+            Traffic.Registry.Services[0] with
+            {
+                Ports = [new() { Port = 80, Target = 80, Published = 8080 }],
+                Backends = [new() { Host = "198.51.100.1", Port = 81, Servers = [new() { Address = IPAddress.Parse("198.51.100.1") }] }],
+            },
+            new Service { Id = "s2", Name = "db", NetworkId = "w1", Vip4 = IPAddress.Parse("10.10.0.3") },
+            new Service { Id = "s3", Name = "metrics", NetworkId = "w1", Ports = [new() { Port = 9100, Target = 9100, Published = 9100 }] },
+        ],
+        Endpoints =
+        [
+            Traffic.Registry.Endpoints[0] with { FurtherServices = [new() { ServiceId = "s3" }] },
+            new Endpoint
+            {
+                Id = "e2", Name = "db1", NodeId = "n1", NetworkId = "w1", ServiceId = "s2", Mac = "02:00:00:00:00:07",
+                Address4 = IPAddress.Parse("10.10.0.7"),
+            },
+        ],
+        Vips =
+        [
+            new FloatingVip
+            {
+                Id = "v1", Name = "front", Addresses = ["192.0.2.100/24"], Excluded = ["192.0.2.101/24"], Vrid = 51, Interface = "eth0",
+                ServiceId = "s1", Ports = [new() { Port = 443, Target = 80 }, new() { Port = 5432, Target = 5432, ServiceId = "s2" }],
+            },
+        ],
+    };
+
+    private static readonly ClusterView View = new(Registry);
+
+    [Theory]
+    [InlineData("10.10.0.5", "10.10.0.2", 80, "web")]
+    [InlineData("10.10.0.5", "10.10.0.6", 80, "web")]
+    [InlineData("10.10.0.5", "10.10.0.6", 9100, "metrics")]
+    [InlineData("10.10.0.5", "10.10.0.6", 22, "web metrics")]
+    [InlineData("10.10.0.6", "10.10.0.7", 5432, "db")]
+    [InlineData("10.10.0.6", "10.10.0.3", 5432, "db")]
+    [InlineData("10.10.0.7", "10.10.0.6", 80, "web")]
+    [InlineData("10.10.0.7", "203.0.113.1", 443, "db")]
+    [InlineData("10.10.0.7", "192.0.2.2", 8080, "web")]
+    [InlineData("10.10.0.7", "192.0.2.100", 443, "web")]
+    [InlineData("10.10.0.6", "192.0.2.100", 5432, "db")]
+    [InlineData("10.10.0.7", "198.51.100.1", 81, "web")]
+    [InlineData("10.10.0.5", "198.51.100.1", 22, "")]
+    [InlineData("10.10.0.5", "10.10.0.9", 80, "")]
+    public void A_connection_belongs_to_its_servers_service(string client, string server, int port, string services)
+    {
+        var syn = Frames.Tcp(client, server, 40000, port, Traffic.Syn);
+        byte[][] frames =
+        [
+            syn, Frames.Tcp(server, client, port, 40000, Traffic.PushAck), Frames.Tcp(client, server, 40000, port, Traffic.Ack),
+            Frames.IcmpError("10.10.0.1", client, 3, 1, syn),
+        ];
+        // Each alone, as when the capture starts in the middle of the connection.
+        foreach (var frame in frames)
+        {
+            Assert.Equal(services, ServicesOf(frame, Port));
+            Assert.Equal(services, ServicesOf(Frames.Vxlan("192.0.2.1", "192.0.2.2", 4096, frame), Host));
+            Assert.Equal("", ServicesOf(Frames.Vxlan("192.0.2.1", "192.0.2.2", 4097, frame), Host));
+        }
+    }
+
+    [Theory]
+    [InlineData("192.0.2.1", 8080, "web")]
+    [InlineData("203.0.113.1", 9100, "metrics")]
+    [InlineData("203.0.113.2", 8080, "")]
+    [InlineData("192.0.2.100", 443, "web")]
+    [InlineData("192.0.2.100", 5432, "db")]
+    [InlineData("198.51.100.1", 81, "web")]
+    [InlineData("192.0.2.1", 22, "")]
+    [InlineData("10.10.0.6", 22, "")]
+    public void On_the_host_only_published_ports_and_external_backends_are_a_services(string server, int port, string services) =>
+        Assert.Equal(services, ServicesOf(Frames.Tcp("192.0.2.254", server, 40000, port, Traffic.Syn), Host));
+
+    [Fact]
+    public void The_syn_says_which_end_is_the_server_whatever_the_ports()
+    {
+        var web = Select(new() { Service = "web" });
+        Assert.False(web.Contains(Traffic.Captured(Frames.Tcp("10.10.0.6", "10.10.0.7", 80, 50000, Traffic.Syn), Port), View));
+        Assert.False(web.Contains(Traffic.Captured(Frames.Tcp("10.10.0.7", "10.10.0.6", 50000, 80, Traffic.Ack), Port), View));
+    }
+
+    [Fact]
+    public void A_connection_stays_the_services_when_its_backend_leaves()
+    {
+        var (web, without) = (Select(new() { Service = "web" }), new ClusterView(Registry with { Endpoints = [] }));
+        Assert.True(web.Contains(Traffic.Captured(Frames.Tcp("10.10.0.5", "10.10.0.6", 40000, 80, Traffic.Syn), Port), View));
+
+        Assert.True(web.Contains(Traffic.Captured(Frames.Tcp("10.10.0.6", "10.10.0.5", 80, 40000, Traffic.Fin), Port), without));
+        Assert.False(web.Contains(Traffic.Captured(Frames.Tcp("10.10.0.5", "10.10.0.6", 40000, 80, Traffic.Syn), Port), without));
+    }
+
+    [Fact]
+    public void Objects_are_followed_when_they_are_created_again()
+    {
+        var again = new ClusterView(Registry with
+        {
+            Networks = [Registry.Networks[0] with { Id = "w2", Vni = 5000 }],
+            Services = [Registry.Services[0] with { Id = "s9", NetworkId = "w2" }],
+            Endpoints =
+                [Registry.Endpoints[0] with { Id = "e9", NetworkId = "w2", ServiceId = "s9", Address4 = IPAddress.Parse("10.10.0.60") }],
+        });
+        var frame = Frames.Vxlan("192.0.2.1", "192.0.2.2", 5000, Frames.Tcp("10.10.0.5", "10.10.0.60", 40000, 80, Traffic.Syn));
+        CaptureTarget[] targets = [new() { Service = "web" }, new() { Network = "app" }, new() { Endpoint = "web1" }];
+        foreach (var selection in targets.Select(Select))
+        {
+            Assert.False(selection.Contains(Traffic.Captured(frame, Host), View));
+            Assert.True(selection.Contains(Traffic.Captured(frame, Host), again));
+            Assert.NotNull(selection.ScopeIn(new ClusterView(Registry with { Networks = [], Services = [], Endpoints = [] })).Missing);
+        }
+    }
+
+    [Fact]
+    public void A_remote_endpoint_is_known_by_its_addresses_or_with_IPVS_by_its_MAC()
+    {
+        var web1 = Select(new() { Endpoint = "web1" });
+        bool Has(string server, Kernel.MacAddress mac) =>
+            web1.Contains(Traffic.Captured(Frames.Tcp("10.10.0.5", server, 1, 80, Traffic.Syn, destinationMac: mac), Tunnel), View);
+
+        Assert.Equal([true, true, false], [Has("10.10.0.6", Frames.MacA), Has("10.10.0.2", Frames.MacB), Has("10.10.0.7", Frames.MacA)]);
+    }
+
+    [Theory]
+    [InlineData("192.0.2.100")]
+    [InlineData("192.0.2.101")]
+    public void A_floating_VIP_has_its_own_advertisements_and_neighbours_only(string address)
+    {
+        var vip = Select(new() { Vip = IPAddress.Parse(address) });
+        bool Has(byte[] frame) => vip.Contains(Traffic.Captured(frame, Host), View);
+
+        Assert.All([Frames.Vrrp("192.0.2.1", 51, 100), Frames.Vrrp("192.0.2.9", 51, 100, address: "192.0.2.9"),
+            Frames.Arp(1, Frames.MacA, "192.0.2.7", address), Frames.Tcp("192.0.2.7", address, 1, 22, Traffic.Syn)], frame =>
+                Assert.True(Has(frame)));
+        Assert.All([Frames.Vrrp("192.0.2.1", 52, 100, address: "192.0.2.102"), Frames.Arp(1, Frames.MacA, "192.0.2.7", "192.0.2.1"),
+            Frames.Tagged(20, Frames.Vrrp("10.0.20.1", 51, 100, address: "10.0.20.100"))], frame => Assert.False(Has(frame)));
+    }
+
+    private static Selection Select(CaptureTarget target) => Selection.Of(target, View, "n1", IPAddress.Parse("203.0.113.1").Equals);
+
+    private static string ServicesOf(byte[] frame, CaptureInterface point) =>
+        string.Join(' ', Registry.Services.Select(service => service.Name)
+        .Where(name => Select(new() { Service = name }).Contains(Traffic.Captured(frame, point), View)));
+}

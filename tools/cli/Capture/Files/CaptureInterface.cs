@@ -1,0 +1,69 @@
+using OverlayNet.Tools.Capture.Decode;
+
+namespace OverlayNet.Tools.Capture.Files;
+
+/// <summary>One file, one stream, or one node's live capture, and what is known about its completeness.</summary>
+/// <param name="isLive">It was captured for this command, so no filter but the command's own has removed packets.</param>
+internal sealed class CaptureOrigin(string name, bool isLive)
+{
+    public string Name => name;
+
+    public bool IsLive => isLive;
+
+    /// <summary>When its first packet was captured, in nanoseconds since 1970.</summary>
+    public long FirstNs { get; private set; } = long.MaxValue;
+
+    /// <summary>The capture was running at least until then.</summary>
+    public long LastNs { get; private set; }
+
+    /// <summary>The kernel dropped packets from it.</summary>
+    public bool HasDrops { get; set; }
+
+    public void Cover(long timeNs) => (FirstNs, LastNs) = (Math.Min(FirstNs, timeNs), Math.Max(LastNs, timeNs));
+}
+
+/// <summary>A capture point: an interface of a file or of a live capture. Two origins may use the same name for different points.</summary>
+/// <param name="name">As lines and files show it, such as <c>web1</c> or <c>underlay</c>; empty if a file has none.</param>
+internal sealed class CaptureInterface(CaptureOrigin origin, string name, LinkType link)
+{
+    /// <summary>What the description of a container's point starts with, in every release.</summary>
+    public const string PortDescription = "bridge port";
+    private long _lastNs;
+
+    public CaptureOrigin Origin => origin;
+
+    public string Name => name;
+
+    public LinkType Link => link;
+
+    public string Description { get; init; } = "";
+
+    public string Filter { get; init; } = "";
+
+    public string? Comment { get; init; }
+
+    /// <summary>The link's name, if it is in a network's namespace on this node. Its frames are that network's inner packets.</summary>
+    public string? NetworkLink { get; init; }
+
+    /// <summary>The link's name, if it is one of this host's own.</summary>
+    public string? HostLink { get; init; }
+
+    /// <summary>A live point that a reply must pass if its request did. On a host, replies may take another route.</summary>
+    public bool IsTwoWay { get; init; }
+
+    /// <summary>When the link was last known to work, if it has failed or gone since.</summary>
+    public long? LostNs { get; set; }
+
+    /// <summary>A packet that passed before this time would have been captured.</summary>
+    public long CoveredUntilNs => Math.Min(LostNs ?? long.MaxValue, origin.IsLive ? origin.LastNs : _lastNs);
+
+    public void Cover(long timeNs)
+    {
+        _lastNs = Math.Max(_lastNs, timeNs);
+        origin.Cover(timeNs);
+    }
+}
+
+/// <summary>The kernel's totals for a capture point at one time.</summary>
+/// <param name="Comment">Of a pcapng statistics block.</param>
+internal sealed record CaptureCounts(CaptureInterface Interface, long TimeNs, long Received, long Dropped, string? Comment = null);

@@ -1,0 +1,138 @@
+using System.Buffers.Binary;
+using System.Net;
+using System.Net.Sockets;
+using OverlayNet.Kernel;
+using OverlayNet.Tools.Capture.Decode;
+
+namespace OverlayNet.Tools.Capture.Filters;
+
+/// <summary>A classic BPF program that accepts or rejects a frame (linux/filter.h), and the ways to combine such programs.</summary>
+internal sealed unsafe class BpfProgram
+{
+    public const int MaxSnapLength = 262144;
+
+    // linux/bpf_common.h.
+    private const ushort LoadWord = 0x20, LoadHeaderLength = 0xb1, JumpAlways = 0x05, JumpEqual = 0x15, Return = 0x06;
+    private const int ClassMask = 0x07, ClassLoad = 0x00, ClassLoadIndex = 0x01, ModeMask = 0xe0, Absolute = 0x20, Indexed = 0x40,
+        Length = 0x80;
+
+    // SKF_AD_OFF, and the facts about a frame that the kernel offers from there on.
+    private const uint Ancillary = 0xfffff000, PacketType = 4, InterfaceIndex = 8, HardwareType = 28, VlanPresent = 48;
+    private const uint PacketOutgoing = 4;
+
+    private static readonly Lock CompilerLock = new();
+    private readonly SocketFilterInstruction[] _code;
+
+    private BpfProgram(SocketFilterInstruction[] code) => _code = code;
+
+    public static BpfProgram Everything { get; } = new([Verdict(true)]);
+
+    public static BpfProgram Nothing { get; } = new([Verdict(false)]);
+
+    /// <summary>These four run only in the kernel.</summary>
+    public static BpfProgram IsOutgoing => WordIn(Ancillary + PacketType, [PacketOutgoing]);
+
+    public static BpfProgram HasVlanTag => WordIn(Ancillary + VlanPresent, [0]).Not();
+
+    public static BpfProgram IsEthernet => WordIn(Ancillary + HardwareType, [PacketRing.HardwareEthernet, PacketRing.HardwareLoopback]);
+
+    public static BpfProgram IsOnLink(IEnumerable<int> indexes) => WordIn(Ancillary + InterfaceIndex, indexes.Select(index => (uint)index));
+
+    /// <summary>Whether the bytes at an offset are one of the addresses of that family.</summary>
+    public static BpfProgram AddressIn(uint offset, AddressFamily family, IEnumerable<IPAddress> addresses)
+    {
+        // For each address: compare word by word, the last one first because it differs most often. Any difference skips to the next
+        // address.
+        var code = new List<SocketFilterInstruction>();
+        foreach (var bytes in addresses.Where(address => address.AddressFamily == family).Select(address => address.GetAddressBytes()))
+        {
+            for (var word = bytes.Length / 4 - 1; word >= 0; word--)
+            {
+                code.Add(new(LoadWord, 0, 0, offset + 4 * (uint)word));
+                code.Add(new(JumpEqual, 0, (byte)(2 * word + 1), BinaryPrimitives.ReadUInt32BigEndian(bytes.AsSpan(4 * word))));
+            }
+            code.Add(Verdict(true));
+        }
+        return new([.. code, Verdict(false)]);
+    }
+
+    /// <summary>Compiles an expression of pcap-filter(7).</summary>
+    /// <returns>Null, with libpcap's reason: it is invalid, or has no meaning for this link type.</returns>
+    public static BpfProgram? Compile(string expression, LinkType link, out string problem)
+    {
+        lock (CompilerLock)
+        {
+            var handle = LibPcap.OpenDead(LibPcap.ToDataLink(link), MaxSnapLength);
+            try
+            {
+                LibPcap.Program program;
+                var failed = LibPcap.Compile(handle, &program, expression, 1, LibPcap.NetmaskUnknown) != 0;
+                problem = failed ? LibPcap.ErrorOf(handle) : "";
+                if (failed)
+                    return null;
+                var code = new ReadOnlySpan<SocketFilterInstruction>(program.Instructions, (int)program.Length).ToArray();
+                LibPcap.FreeCode(&program);
+                return new(code);
+            }
+            finally
+            {
+                LibPcap.Close(handle);
+            }
+        }
+    }
+
+    /// <summary>For an expression of this program's own, which is valid.</summary>
+    public static BpfProgram Compile(string expression, LinkType link) =>
+        Compile(expression, link, out var problem) ?? throw new InvalidOperationException($"filter '{expression}': {problem}");
+
+    public BpfProgram And(BpfProgram next) => Continue(next, whenAccepted: true);
+
+    public BpfProgram Or(BpfProgram next) => Continue(next, whenAccepted: false);
+
+    public BpfProgram Not() => new(Array.ConvertAll(_code, one => one.Code == Return ? Verdict(one.Value == 0) : one));
+
+    public BpfProgram Choose(BpfProgram ifAccepted, BpfProgram otherwise) => And(ifAccepted).Or(Not().And(otherwise));
+
+    /// <summary>The same test of a frame that starts this many bytes into the packet. A test of the length accepts everything.</summary>
+    public BpfProgram ShiftedBy(uint offset) =>
+        Array.Exists(_code, one => (one.Code & ClassMask) is ClassLoad or ClassLoadIndex && (one.Code & ModeMask) == Length)
+            ? Everything
+            : new(Array.ConvertAll(_code, one => ReadsPacket(one) ? one with { Value = one.Value + offset } : one));
+
+    /// <summary>As a socket filter that keeps this many bytes of an accepted frame.</summary>
+    public SocketFilterInstruction[] Keeping(int snapLength) =>
+        Array.ConvertAll(_code, one => one is { Code: Return, Value: not 0 } ? one with { Value = (uint)snapLength } : one);
+
+    /// <param name="length">On the wire.</param>
+    public bool Accepts(ReadOnlySpan<byte> frame, int length)
+    {
+        var header = new LibPcap.PacketHeader { Captured = (uint)frame.Length, Length = (uint)length };
+        fixed (SocketFilterInstruction* code = _code)
+        fixed (byte* data = frame)
+        {
+            var program = new LibPcap.Program { Length = (uint)_code.Length, Instructions = code };
+            return LibPcap.OfflineFilter(&program, &header, data) != 0;
+        }
+    }
+
+    private static SocketFilterInstruction Verdict(bool accepts) => new(Return, 0, 0, accepts ? 1u : 0);
+
+    private static bool ReadsPacket(SocketFilterInstruction one) => one.Code == LoadHeaderLength
+        || ((one.Code & ClassMask) == ClassLoad && (one.Code & ModeMask) is Absolute or Indexed && one.Value < Ancillary);
+
+    private static BpfProgram WordIn(uint offset, IEnumerable<uint> values) => new(
+    [
+        new(LoadWord, 0, 0, offset),
+        .. values.SelectMany(value => (SocketFilterInstruction[])[new(JumpEqual, 0, 1, value), Verdict(true)]),
+        Verdict(false),
+    ]);
+
+    /// <summary>Replaces one kind of verdict with a jump to the next program. No other jump changes, because nothing is inserted.</summary>
+    private BpfProgram Continue(BpfProgram next, bool whenAccepted) => new(
+    [
+        .. _code.Select((one, at) => one.Code == Return && one.Value != 0 == whenAccepted
+            ? new SocketFilterInstruction(JumpAlways, 0, 0, (uint)(_code.Length - at - 1))
+            : one),
+        .. next._code,
+    ]);
+}

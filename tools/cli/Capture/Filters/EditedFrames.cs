@@ -1,0 +1,107 @@
+using System.Net.Sockets;
+using OverlayNet.Tools.Capture.Decode;
+using OverlayNet.Tools.Capture.Files;
+
+namespace OverlayNet.Tools.Capture.Filters;
+
+/// <summary>
+/// Copies of a frame with some header fields changed, for asking a filter what it would do with them. Their layers lie where the
+/// original's do. Checksums are not corrected.
+/// </summary>
+internal static class EditedFrames
+{
+    private const int MacBytes = 6, TcpFlagsOffset = 13, DnsFlagsOffset = 10, VniOffset = 12, VlanIdOffset = 15, MaxCopyBytes = 2048;
+
+    /// <summary>The same VXLAN packet between hosts that no filter names (0.0.0.0/8, 100::/64), with another port, VLAN and VNI.</summary>
+    public static byte[] InAnotherTunnel(in CapturedPacket captured)
+    {
+        var (frame, outer) = (Copy(captured), captured.Packet);
+        if (outer.Ethernet is { } ethernet)
+        {
+            frame.AsSpan(0, 2 * MacBytes).Fill(0x0e);
+            if (ethernet.Vlan is not null)
+                frame[VlanIdOffset] ^= 0xff;
+        }
+        var addresses = Addresses(frame, outer);
+        addresses.Clear();
+        var size = addresses.Length / 2;
+        addresses[size - 1] = addresses[^1] = 7;
+        if (size > 4)
+            addresses[0] = addresses[size] = 1;
+        frame[outer.TransportStart + 3] ^= 0x40;
+        frame[outer.TransportStart + VniOffset] ^= 0xff;
+        return frame;
+    }
+
+    /// <summary>The next segment of a TCP connection, with these flags.</summary>
+    public static CapturedPacket Segment(in CapturedPacket captured, TcpFlags flags, bool isReply)
+    {
+        var frame = isReply ? Reversed(captured) : Copy(captured);
+        frame[captured.Inner.TransportStart + TcpFlagsOffset] = (byte)flags;
+        return With(captured, frame, isReply, extraLength: isReply ? 0 : -8);
+    }
+
+    /// <summary>A response to a DNS query, longer by this many bytes.</summary>
+    public static CapturedPacket DnsResponse(in CapturedPacket captured, int extraLength)
+    {
+        var frame = Reversed(captured);
+        frame[captured.Inner.TransportStart + DnsFlagsOffset] |= 0x80;
+        return With(captured, frame, isReply: true, extraLength);
+    }
+
+    /// <summary>The same packet from another host.</summary>
+    public static CapturedPacket FromAnotherHost(in CapturedPacket captured)
+    {
+        var (frame, layer) = (Copy(captured), captured.Inner);
+        if (layer.Ethernet is not null)
+            frame[layer.Start + 2 * MacBytes - 1] ^= 1;
+        var addresses = Addresses(frame, layer);
+        addresses[addresses.Length / 2 - 1] ^= 1;
+        return With(captured, frame, isReply: captured.Record.IsOutgoing, extraLength: 0);
+    }
+
+    private static CapturedPacket With(in CapturedPacket captured, byte[] frame, bool isReply, int extraLength) => captured with
+    {
+        Record = captured.Record with
+        {
+            Data = frame,
+            Length = captured.Record.Length + extraLength,
+            IsOutgoing = captured.Record.IsOutgoing != isReply,
+        },
+    };
+
+    private static byte[] Reversed(in CapturedPacket captured)
+    {
+        var frame = Copy(captured);
+        ReverseAddresses(frame, captured.Inner);
+        if (captured.IsEncapsulated)
+            ReverseAddresses(frame, captured.Packet);
+        SwapHalves(frame.AsSpan(captured.Inner.TransportStart, 4));
+        return frame;
+    }
+
+    private static void ReverseAddresses(byte[] frame, DecodedPacket layer)
+    {
+        if (layer.Ethernet is not null)
+            SwapHalves(frame.AsSpan(layer.Start, 2 * MacBytes));
+        SwapHalves(Addresses(frame, layer));
+    }
+
+    /// <summary>The source address, followed by the destination address.</summary>
+    private static Span<byte> Addresses(byte[] frame, DecodedPacket layer) => layer.Ip!.Source.AddressFamily == AddressFamily.InterNetwork
+        ? frame.AsSpan(layer.NetworkStart + 12, 8)
+        : frame.AsSpan(layer.NetworkStart + 8, 32);
+
+    private static void SwapHalves(Span<byte> pair)
+    {
+        for (int i = 0, half = pair.Length / 2; i < half; i++)
+            (pair[i], pair[half + i]) = (pair[half + i], pair[i]);
+    }
+
+    // All headers, and as much of a large payload as filters look at.
+    private static byte[] Copy(in CapturedPacket captured)
+    {
+        var headers = Math.Max(captured.Packet.TransportStart, captured.Inner.TransportStart);
+        return captured.Record.Data.Span[..Math.Min(captured.Record.Data.Length, headers + MaxCopyBytes)].ToArray();
+    }
+}

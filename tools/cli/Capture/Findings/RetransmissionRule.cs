@@ -1,0 +1,128 @@
+using OverlayNet.Contracts;
+using OverlayNet.Tools.Capture.Decode;
+using OverlayNet.Tools.Capture.Files;
+using OverlayNet.Tools.Capture.Flows;
+using OverlayNet.Tools.Output;
+
+namespace OverlayNet.Tools.Capture.Findings;
+
+/// <summary>Retransmissions to and from each server. A connection counts once, at the place that saw most of them.</summary>
+internal sealed class RetransmissionRule : FindingRule
+{
+    // Linux probes for loss by repeating a segment now and then, also on a path that loses nothing.
+    private const int MinRetransmissions = 3, MaxSegmentsForEach = 1000, MaxPlaces = 16;
+    private readonly RecentTable<Flow, Direction> _directions;
+    private readonly RecentTable<SocketEnd, Total> _servers;
+
+    // By initial sequence number, which address translation leaves alone: what has been counted for that connection under another address.
+    private readonly RecentTable<(SocketEnd Server, uint Sequence), (int All, int Data)> _counted = new();
+
+    public RetransmissionRule(RuleContext context) : base(context) => (_directions, _servers) = (new(Add), new(Report));
+
+    public override bool HasOverflowed => _directions.HasOverflowed;
+
+    public override void See(in CapturedPacket captured)
+    {
+        if (captured.Inner is not { Tcp: { } tcp, Ip: { } ip, Flow: { } flow } || tcp.Flags.HasFlag(TcpFlags.Rst))
+            return;
+        var isSyn = tcp.Flags.HasFlag(TcpFlags.Syn);
+        if (!_directions.TryGet(flow, out var direction)
+            || (isSyn && direction.FirstSequence != tcp.Sequence && direction.Counters.Count > 0))
+        {
+            if (direction is not null)
+                Add(flow, direction);
+            _directions.TryGet(flow.Reversed, out var reverse);
+            _directions.Set(flow, direction = new Direction
+            {
+                IsToServer = isSyn ? tcp.Opens : !reverse?.IsToServer ?? flow.To.Port < flow.From.Port,
+                Reverse = reverse,
+            });
+            reverse?.Reverse = direction;
+        }
+        direction.Segments++;
+        if (tcp.PayloadLength == 0 && !isSyn && !tcp.Flags.HasFlag(TcpFlags.Fin))
+            return;
+        direction.FirstSequence ??= tcp.Sequence;
+        direction.CounterAt(captured.Place)?.See(ip, tcp, captured.TimeNs, direction.Reverse?.Segments ?? 0);
+    }
+
+    public override void End()
+    {
+        _directions.ForgetAll();
+        _servers.ForgetAll();
+    }
+
+    private void Add(Flow flow, Direction direction)
+    {
+        // Otherwise the other direction would keep a chain of forgotten ones alive.
+        direction.Reverse = null;
+        if (direction.Counters.MaxBy(counter => counter.Retransmissions) is not { Retransmissions: > 0 } most)
+            return;
+        var server = direction.IsToServer ? flow.To : flow.From;
+        if (!_servers.TryGet(server, out var total))
+            _servers.Set(server, total = new Total(most.Place.Interface));
+        var key = (server, direction.FirstSequence!.Value);
+        if (_counted.TryGet(key, out var counted) && most.Retransmissions <= counted.All)
+            return;
+        _counted.Set(key, (most.Retransmissions, most.DataRetransmissions));
+        total.All += most.Retransmissions - counted.All;
+        total.Data += most.DataRetransmissions - counted.Data;
+        total.Segments += counted.All == 0 ? most.Fresh : 0;
+    }
+
+    private void Report(SocketEnd server, Total total)
+    {
+        if (total.All < MinRetransmissions || total.Data == 0)
+            return;
+        var isFault = total.Data >= MinRetransmissions && total.Data * MaxSegmentsForEach >= total.Segments;
+        Log.Add(new Finding
+        {
+            Severity = isFault ? "warning" : "info",
+            Check = "tcp.retransmissions",
+            Object = server.ToString(),
+            Message = $"{Text.Number(total.All)} TCP segments were retransmitted, seen at capture point {FindingLog.NameOf(total.Point)}",
+            Evidence = $"the affected connections had {Text.Number(total.Segments)} other segments in those directions",
+            Remedy = isFault
+                ? "compare with other backends ('overlaynet service backends'); " +
+                    "look for packet loss or an MTU problem on the path to this address"
+                : null,
+        }, place: null);
+    }
+
+    private sealed class Direction
+    {
+        public bool IsToServer { get; init; }
+
+        public Direction? Reverse { get; set; }
+
+        public uint? FirstSequence { get; set; }
+
+        public long Segments { get; set; }
+
+        public List<SegmentCounter> Counters { get; } = [];
+
+        public SegmentCounter? CounterAt(CapturePlace place)
+        {
+            foreach (var counter in Counters)
+            {
+                if (counter.Place == place)
+                    return counter;
+            }
+            if (Counters.Count == MaxPlaces)
+                return null;
+            Counters.Add(new SegmentCounter(place));
+            return Counters[^1];
+        }
+    }
+
+    private sealed class Total(CaptureInterface point)
+    {
+        public CaptureInterface Point => point;
+
+        public long All { get; set; }
+
+        public long Data { get; set; }
+
+        public long Segments { get; set; }
+    }
+}

@@ -1,0 +1,51 @@
+using System.Diagnostics.CodeAnalysis;
+
+namespace OverlayNet.Tools.Capture.Flows;
+
+/// <summary>A dictionary of bounded size. When it is full, it forgets the half that has been used least recently.</summary>
+/// <param name="forgotten">Gets each entry that is dropped.</param>
+internal sealed class RecentTable<TKey, TValue>(Action<TKey, TValue>? forgotten = null) where TKey : notnull
+{
+    public const int Capacity = 65536;
+    private Dictionary<TKey, TValue> _recent = [], _older = [];
+
+    /// <summary>It has had to drop entries.</summary>
+    public bool HasOverflowed { get; private set; }
+
+    public bool TryGet(TKey key, [MaybeNullWhen(false)] out TValue value)
+    {
+        if (_recent.TryGetValue(key, out value))
+            return true;
+        if (!_older.Remove(key, out value))
+            return false;
+        Set(key, value);
+        return true;
+    }
+
+    public bool Contains(TKey key) => _recent.ContainsKey(key) || _older.ContainsKey(key);
+
+    public void Set(TKey key, TValue value)
+    {
+        _older.Remove(key);
+        if (_recent.Count >= Capacity / 2 && !_recent.ContainsKey(key))
+        {
+            HasOverflowed |= _older.Count > 0;
+            Forget(_older);
+            (_recent, _older) = (_older, _recent);
+        }
+        _recent[key] = value;
+    }
+
+    public void ForgetAll()
+    {
+        Forget(_older);
+        Forget(_recent);
+    }
+
+    private void Forget(Dictionary<TKey, TValue> entries)
+    {
+        foreach (var (key, value) in entries)
+            forgotten?.Invoke(key, value);
+        entries.Clear();
+    }
+}

@@ -1,0 +1,142 @@
+using System.Net;
+using OverlayNet.Contracts;
+using OverlayNet.Tools.Capture.Cluster;
+using OverlayNet.Tools.Capture.Decode;
+
+namespace OverlayNet.Tools.Capture.Selections;
+
+/// <summary>Whose an address and port is. A later value takes precedence over an earlier one.</summary>
+internal enum Claim
+{
+    None,
+
+    /// <summary>A backend of another service that forwards every port.</summary>
+    OtherAnyPort,
+    OwnAnyPort,
+
+    /// <summary>A port that another service names.</summary>
+    Other,
+    Own,
+}
+
+/// <summary>Which addresses and ports are one service's, and which are other services', in one state of the registry. Pure.</summary>
+internal sealed class ServiceAddresses
+{
+    private readonly Dictionary<IPAddress, List<PortClaim>> _claims = [];
+    private readonly List<(PortClaim Ports, IPNetwork? On)> _published = [];
+    private readonly HashSet<IPAddress> _own = [], _otherVips = [];
+    private readonly List<string> _hostFilter = [];
+    private readonly ClusterView _view;
+
+    public ServiceAddresses(Service service, ClusterView view)
+    {
+        (Service, _view) = (service, view);
+        foreach (var backends in ServiceBackends.OfAll(view.Snapshot))
+        {
+            AddPublished(backends.Service);
+            if (backends.Service.NetworkId == service.NetworkId)
+                AddBackends(backends);
+        }
+        foreach (var vip in view.Snapshot.Vips)
+            AddFloating(vip);
+    }
+
+    public Service Service { get; }
+
+    /// <summary>The service's packets outside its network, as a pcap-filter(7) expression; null if it has none there.</summary>
+    public string? HostFilter => _hostFilter.Count == 0 ? null : string.Join(" or ", _hostFilter.Distinct());
+
+    /// <summary>A service VIP, a container or a peer's node: all its traffic is the service's, unless it is another service's.</summary>
+    public bool IsOwn(IPAddress address) => _own.Contains(address);
+
+    public bool IsOwnVip(IPAddress address) => address.Equals(Service.Vip4) || address.Equals(Service.Vip6);
+
+    public bool IsOtherVip(IPAddress address) => _otherVips.Contains(address);
+
+    /// <param name="isLocal">The address is one of this host's.</param>
+    public Claim ClaimOn(PortProtocol protocol, SocketEnd server, bool isLocal)
+    {
+        var best = Claim.None;
+        foreach (var ports in _claims.GetValueOrDefault(server.Address) ?? [])
+            best = ports.Has(protocol, server.Port) && ports.Claim > best ? ports.Claim : best;
+        if (best >= Claim.Other || !(isLocal || _view.NodesAt.Contains(server.Address) || _view.FloatingVipsAt.Contains(server.Address)))
+            return best;
+        foreach (var (ports, on) in _published)
+            best = ports.Has(protocol, server.Port) && on?.Contains(server.Address) != false && ports.Claim > best ? ports.Claim : best;
+        return best;
+    }
+
+    private static string FilterOf(PortClaim ports) =>
+        FormattableString.Invariant($"portrange {ports.First}-{ports.First + ports.Count - 1}");
+
+    private Claim ClaimOf(string? serviceId) => serviceId == Service.Id ? Claim.Own : Claim.Other;
+
+    private void AddPublished(Service service)
+    {
+        foreach (var port in service.Ports.Where(port => port.Published != 0))
+        {
+            _published.Add((new PortClaim(ClaimOf(service.Id), port.Protocol, port.Published, port.Count), port.On));
+            if (service.Id == Service.Id)
+                _hostFilter.Add(FilterOf(_published[^1].Ports));
+        }
+    }
+
+    private void AddFloating(FloatingVip vip)
+    {
+        foreach (var port in vip.Ports)
+        {
+            var ports = new PortClaim(ClaimOf(port.ServiceId ?? vip.ServiceId), port.Protocol, port.Port, port.Further + 1);
+            foreach (var address in ClusterView.AddressesOf(vip))
+                Add(address, ports, isOnHost: true);
+        }
+    }
+
+    private void AddBackends(ServiceBackends backends)
+    {
+        var (service, claim) = (backends.Service, ClaimOf(backends.Service.Id));
+        (claim == Claim.Own ? _own : _otherVips).UnionWith(ClusterView.AddressesOf(service));
+        foreach (var backend in backends.All)
+        {
+            var isExternal = backend.Origin == BackendOrigin.External;
+            foreach (var address in backend.Addresses)
+            {
+                // An external backend's machine may do anything else besides.
+                if (claim == Claim.Own && !isExternal)
+                    _own.Add(address);
+                foreach (var ports in PortsOf(backend, service, claim))
+                    Add(address, ports, isOnHost: isExternal && ports.Claim == Claim.Own);
+            }
+        }
+    }
+
+    private static IEnumerable<PortClaim> PortsOf(Backend backend, Service service, Claim claim)
+    {
+        // A peer's node has a separate address for each export.
+        if (backend.Remote is not null)
+            return [new(claim, null, 0, PortClaim.AllPorts)];
+        if (backend.Port != 0)
+            return [new(claim, null, backend.Port, 1)];
+        var named = service.Ports.Select(port => new PortClaim(claim, port.Protocol, port.Target, port.Count));
+        return service.AllPorts || service.Ports.Count == 0
+            ? named.Append(new(claim == Claim.Own ? Claim.OwnAnyPort : Claim.OtherAnyPort, null, 0, PortClaim.AllPorts))
+            : named;
+    }
+
+    private void Add(IPAddress address, PortClaim ports, bool isOnHost)
+    {
+        if (!_claims.TryGetValue(address, out var claims))
+            _claims[address] = claims = [];
+        claims.Add(ports);
+        // Only the port, so that the kernel already passes the first packets of a backend that is added.
+        if (isOnHost && ports.Claim == Claim.Own)
+            _hostFilter.Add(FilterOf(ports));
+    }
+
+    /// <param name="Protocol">Null: both.</param>
+    private readonly record struct PortClaim(Claim Claim, PortProtocol? Protocol, int First, int Count)
+    {
+        public const int AllPorts = 65536;
+
+        public bool Has(PortProtocol protocol, int port) => (Protocol ?? protocol) == protocol && port >= First && port < First + Count;
+    }
+}

@@ -1,0 +1,98 @@
+using Microsoft.Win32.SafeHandles;
+using OverlayNet.Kernel;
+using OverlayNet.Tools.Capture.Files;
+using OverlayNet.Tools.Output;
+
+namespace OverlayNet.Tools.Capture.Sources;
+
+/// <summary>A capture file, or a pipe that another program is writing one to.</summary>
+internal sealed class FileSource : ICaptureSource
+{
+    private const int BufferBytes = 1 << 18;
+
+    // Ctrl-C reaches the whole pipeline, and the writer then delivers what it still has.
+    private static readonly TimeSpan LastPackets = TimeSpan.FromSeconds(2);
+    private readonly PickOptions _options;
+    private long _position;
+
+    /// <param name="path">"-": standard input.</param>
+    /// <exception cref="CommandFailure">There is no such file.</exception>
+    public FileSource(string path, PickOptions options)
+    {
+        (Name, _options) = (path, options);
+        Path = path == "-" ? Descriptor.PathOf(Descriptor.StandardInput) : path;
+        Length = Descriptor.RegularFileLength(Path) ?? 0;
+        // Opening a FIFO waits for its writer, so that is left to the source's thread.
+        if (Length > 0 || (path != "-" && !File.Exists(path)))
+            Open().Dispose();
+    }
+
+    public string Name { get; }
+
+    /// <summary>Leads to the input, also if that is standard input.</summary>
+    public string Path { get; }
+
+    /// <summary>0 for a stream.</summary>
+    public long Length { get; }
+
+    public long Position => Volatile.Read(ref _position);
+
+    public bool MayFallSilent => Length == 0;
+
+    public void Run(SourceFeed feed, CaptureEnd end)
+    {
+        using var input = Open();
+        var isOpen = false;
+        try
+        {
+            using var reader = CaptureFileReader.Open(input, Name);
+            isOpen = true;
+            feed.Reach(long.MinValue + 1);
+            if (reader is PcapNgReader pcapng)
+                pcapng.Counted += counts => Count(feed, counts);
+            var picker = new PacketPicker(_options, feed);
+            for (var records = 0; end.Elapsed <= (MayFallSilent ? LastPackets : TimeSpan.Zero) && reader.TryRead(out var record); records++)
+            {
+                picker.Pick(record);
+                if (records % 4096 == 0 && !MayFallSilent && input.CanSeek)
+                    Volatile.Write(ref _position, input.Position);
+            }
+        }
+        catch (CaptureFileException e) when (e.BreaksOff || (!isOpen && end.IsRequested))
+        {
+            feed.Tell(listener =>
+            {
+                listener.Say($"{e.Message}; the packets before that point were read");
+                listener.Notice(CaptureNotice.Info(CaptureNotice.Incomplete, Name, "the capture ends in the middle of a block"));
+            });
+        }
+        catch (CaptureFileException e)
+        {
+            throw new CommandFailure(ExitCodes.BadInput, e.Message,
+                "use pcap or pcapng files, as written by tcpdump, tshark or 'overlaynet capture --write'");
+        }
+    }
+
+    private static void Count(SourceFeed feed, CaptureCounts counts)
+    {
+        counts.Interface.Cover(counts.TimeNs);
+        counts.Interface.Origin.HasDrops |= counts.Dropped > 0;
+        feed.Tell(listener => listener.Counted(counts));
+        if (CaptureNotice.FromComment(counts.Comment) is { } notice)
+            feed.Tell(listener => listener.Notice(notice));
+    }
+
+    private FileStream Open()
+    {
+        try
+        {
+            return Name == "-"
+                ? new FileStream(new SafeFileHandle(Descriptor.StandardInput, ownsHandle: false), FileAccess.Read, BufferBytes)
+                : new FileStream(Name, FileMode.Open, FileAccess.Read, FileShare.ReadWrite, BufferBytes);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
+        {
+            throw new CommandFailure(ExitCodes.BadInput, $"--read '{Name}': {e.Message}", "specify an existing, readable file");
+        }
+    }
+}
