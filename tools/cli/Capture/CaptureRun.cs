@@ -33,7 +33,7 @@ internal sealed class CaptureRun(ApiClient api, CaptureOptions options, Func<(st
     public async Task<int> RunAsync(CaptureRequest request, TextWriter output, TextWriter error, CancellationToken cancellation)
     {
         var isLive = request.Read.Count == 0;
-        var filter = string.IsNullOrWhiteSpace(request.Filter) ? null : new CaptureFilter(request.Filter, knowsDirection: isLive);
+        var filter = string.IsNullOrWhiteSpace(request.Filter) ? null : new CaptureFilter(request.Filter, isLive);
         var follower = new ClusterFollower(api);
         var (nodeId, cluster) = await ReadClusterAsync(follower, isLive, cancellation);
         var vxlanPort = cluster is null ? PacketDecoder.IanaVxlanPort : TunnelPort.Of(cluster.Latest.Snapshot, nodeId!);

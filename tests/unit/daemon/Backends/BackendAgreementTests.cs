@@ -93,9 +93,12 @@ public sealed class BackendAgreementTests
         var port = new CaptureInterface(new CaptureOrigin("test", isLive: true), "client", LinkType.Ethernet) { NetworkLink = "ve1" };
         var backends = ServiceBackends.Of(view.Snapshot, view.Snapshot.Services.Single(service => service.Id == Web)).All;
 
-        Assert.All(BackendScenario.Addresses, address => Assert.True(selection.Contains(Traffic.Captured(Frames.Tcp("203.0.113.9", address,
-            40000, backends.Single(backend => $"{backend.Address4}" == address).Port is > 0 and var own ? own : 80, Traffic.Syn), port),
-                view)));
+        Assert.All(BackendScenario.Addresses, address =>
+        {
+            var target = backends.Single(backend => $"{backend.Address}" == address).Port is > 0 and var own ? own : 80;
+            var syn = Frames.Tcp(address.Contains(':') ? "2001:db8:5::9" : "203.0.113.9", address, 40000, target, Traffic.Syn);
+            Assert.True(selection.Contains(Traffic.Captured(syn, port), view));
+        });
     }
 
     [Fact]

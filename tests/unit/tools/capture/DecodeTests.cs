@@ -146,7 +146,7 @@ public sealed class DecodeTests
         ];
         var text = new PacketText(NoNames.Instance);
         using var json = new PacketJson();
-        var filter = new CaptureFilter("not port 22", knowsDirection: false);
+        var filter = new CaptureFilter("not port 22", isLive: false);
         var rules = new FindingRules(new RuleContext(Traffic.History(), filter, PacketDecoder.IanaVxlanPort));
         var origin = new CaptureOrigin("fuzz", isLive: false);
         var points = Enum.GetValues<LinkType>().ToDictionary(link => link, link => new CaptureInterface(origin, "p", link));

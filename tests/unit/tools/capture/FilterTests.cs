@@ -36,7 +36,7 @@ public sealed class FilterTests
     [InlineData("host 192.0.2.3", false)]
     public void It_selects_the_same_over_both_underlay_families(string expression, bool isSelected)
     {
-        var filter = new CaptureFilter(expression, knowsDirection: false);
+        var filter = new CaptureFilter(expression, isLive: false);
         foreach (var (from, to) in new[] { ("192.0.2.1", "192.0.2.2"), ("2001:db8::1", "2001:db8::2") })
         {
             var frame = Frames.Vxlan(from, to, 4096, Request);
@@ -81,12 +81,17 @@ public sealed class FilterTests
     }
 
     [Fact]
-    public void A_direction_works_live_and_is_refused_for_files()
+    public void A_direction_works_live_and_in_captures_on_any_interface()
     {
-        var (filter, received) = (new CaptureFilter("outbound and tcp", knowsDirection: true), Traffic.Captured(Request));
-        Assert.False(filter.Accepts(received));
-        Assert.True(filter.Accepts(received with { Record = received.Record with { IsOutgoing = true } }));
-        Assert.Throws<CommandFailure>(() => new CaptureFilter("outbound", knowsDirection: false));
+        var (filter, unknown) = (new CaptureFilter("outbound and tcp", isLive: true), Traffic.Captured(Request));
+        foreach (var isOutgoing in new[] { false, true })
+        {
+            Assert.Equal(isOutgoing, filter.Accepts(unknown with { Record = unknown.Record with { IsOutgoing = isOutgoing } }));
+            Assert.Equal(isOutgoing,
+                filter.Accepts(Traffic.Captured(Frames.Cooked(Request, (byte)(isOutgoing ? 4 : 0)), Point(LinkType.LinuxCooked))));
+        }
+        Assert.False(filter.AppliesTo(unknown));
+        Assert.Throws<CommandFailure>(() => new CaptureFilter("ifindex 2", isLive: true));
     }
 
     private static CaptureInterface Point(LinkType link) => new(new CaptureOrigin("test", isLive: false), "", link);

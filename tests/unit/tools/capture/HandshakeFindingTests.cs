@@ -13,7 +13,6 @@ public sealed class HandshakeFindingTests
     [InlineData("src host 10.10.0.5")]
     [InlineData("tcp[tcpflags] & tcp-syn != 0")]
     [InlineData("tcp[tcpflags] & (tcp-syn | tcp-fin | tcp-rst) != 0")]
-    [InlineData("outbound or inbound")]
     public void A_filter_makes_no_fault_of_a_healthy_connection(string filter) => new Traffic(filter, isLive: true)
         .See(0, Client(Syn), "client").See(1, Server(SynAck), "client").See(2, Client(Ack, 2), "client").Until(9000).Expect();
 

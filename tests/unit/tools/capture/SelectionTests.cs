@@ -1,5 +1,6 @@
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 using OverlayNet.Tools.Capture.Cluster;
 using OverlayNet.Tools.Capture.Decode;
 using OverlayNet.Tools.Capture.Files;
@@ -134,7 +135,7 @@ public sealed class SelectionTests
     public void A_remote_endpoint_is_known_by_its_addresses_or_with_IPVS_by_its_MAC()
     {
         var web1 = Select(new() { Endpoint = "web1" });
-        bool Has(string server, Kernel.MacAddress mac) =>
+        bool Has(string server, MacAddress mac) =>
             web1.Contains(Traffic.Captured(Frames.Tcp("10.10.0.5", server, 1, 80, Traffic.Syn, destinationMac: mac), Tunnel), View);
 
         Assert.Equal([true, true, false], [Has("10.10.0.6", Frames.MacA), Has("10.10.0.2", Frames.MacB), Has("10.10.0.7", Frames.MacA)]);

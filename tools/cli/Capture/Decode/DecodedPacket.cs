@@ -34,6 +34,9 @@ internal sealed class DecodedPacket
     /// <summary>Tells apart the interfaces and directions of a capture on 'any', as far as its header does; 0 for other captures.</summary>
     public int CookedPlace { get; set; }
 
+    /// <summary>Of a capture on 'any': whether the host sent it.</summary>
+    public bool? IsCookedOutgoing { get; set; }
+
     public EthernetHeader? Ethernet { get; set; }
     public ArpMessage? Arp { get; set; }
     public IpHeader? Ip { get; set; }

@@ -44,12 +44,13 @@ internal sealed class PacketDecoder(int vxlanPort = PacketDecoder.IanaVxlanPort)
                 break;
             case LinkType.LinuxCooked when data.Length >= 16:
                 // Only the packet type: sent, or received for this host or for another.
-                packet.CookedPlace = data[1] + 1;
+                (packet.CookedPlace, packet.IsCookedOutgoing) = (data[1] + 1, data[1] == CookedOutgoing);
                 Network(packet, BinaryPrimitives.ReadUInt16BigEndian(data[14..]), data[16..], 0);
                 break;
             case LinkType.LinuxCooked2 when data.Length >= 20:
                 // The interface index, and whether the packet was sent.
                 packet.CookedPlace = BinaryPrimitives.ReadInt32BigEndian(data[4..]) * 2 + (data[10] == CookedOutgoing ? 1 : 0);
+                packet.IsCookedOutgoing = data[10] == CookedOutgoing;
                 Network(packet, BinaryPrimitives.ReadUInt16BigEndian(data), data[20..], 0);
                 break;
             case LinkType.Raw or LinkType.Ipv4 or LinkType.Ipv6 when data.Length > 0:

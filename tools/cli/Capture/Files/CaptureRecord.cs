@@ -8,7 +8,7 @@ namespace OverlayNet.Tools.Capture.Files;
 internal readonly record struct CaptureRecord(CaptureInterface Interface, long TimeNs, int Length, ReadOnlyMemory<byte> Data)
 {
     /// <summary>Known only for a frame that this process captured.</summary>
-    public bool IsOutgoing { get; init; }
+    public bool? IsOutgoing { get; init; }
 
     public string Point => Interface.Name;
 

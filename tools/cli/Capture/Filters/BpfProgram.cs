@@ -29,6 +29,9 @@ internal sealed unsafe class BpfProgram
 
     public static BpfProgram Nothing { get; } = new([Verdict(false)]);
 
+    /// <summary>It asks the kernel about the frame, which <see cref="Accepts"/> cannot.</summary>
+    public bool NeedsKernel => Array.Exists(_code, one => (one.Code & (ClassMask | ModeMask)) == Absolute && one.Value >= Ancillary);
+
     /// <summary>These four run only in the kernel.</summary>
     public static BpfProgram IsOutgoing => WordIn(Ancillary + PacketType, [PacketOutgoing]);
 

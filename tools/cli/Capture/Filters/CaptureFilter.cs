@@ -15,32 +15,34 @@ internal sealed partial class CaptureFilter
     private readonly ConcurrentDictionary<(LinkType Link, bool IsOutgoing), BpfProgram?> _programs = [];
     private readonly bool _hasDirection;
 
-    /// <param name="knowsDirection">Records say whether they were sent, so 'inbound' and 'outbound' can be used.</param>
+    /// <param name="isLive">Live frames have Ethernet headers, so an expression that needs others is refused.</param>
     /// <exception cref="CommandFailure">The expression is invalid.</exception>
-    public CaptureFilter(string text, bool knowsDirection)
+    public CaptureFilter(string text, bool isLive)
     {
-        (Text, _hasDirection) = (text, knowsDirection && Direction().IsMatch(text));
-        if (Compile(LinkType.Ethernet, isOutgoing: false, out var problem) is null)
-            throw new CommandFailure(ExitCodes.BadInput, $"filter '{text}': {problem}",
+        (Text, _hasDirection) = (text, Direction().IsMatch(text));
+        if (Compile(LinkType.Ethernet, isOutgoing: false, out var problem) is not { } program || (isLive && program.NeedsKernel))
+            throw new CommandFailure(ExitCodes.BadInput,
+                $"filter '{text}': {Output.Text.Or(problem, "a capture has several interfaces, so a filter cannot name one")}",
                 "use tcpdump's filter syntax, such as 'tcp port 80' or 'host 10.10.0.2' (man pcap-filter)");
     }
 
     public string Text { get; }
 
-    /// <summary>
-    /// Whether the expression means anything for frames of this link type. 'ether host' does not without Ethernet headers.
-    /// </summary>
-    public bool AppliesTo(LinkType link) => Program(link, isOutgoing: false) is not null;
+    /// <summary>Whether the frame has what the expression tests. Not all have an Ethernet header, or a direction.</summary>
+    public bool AppliesTo(in CapturedPacket captured) => (!_hasDirection || DirectionOf(captured) is not null)
+        && Program(captured.IsEncapsulated ? LinkType.Ethernet : captured.Record.Link, isOutgoing: false) is { NeedsKernel: false };
 
     public bool Accepts(in CapturedPacket captured)
     {
+        if ((_hasDirection ? DirectionOf(captured) : false) is not { } isOutgoing)
+            return false;
         var record = captured.Record;
         var frame = record.Data.Span;
-        var program = Program(record.Link, record.IsOutgoing);
+        var program = Program(record.Link, isOutgoing);
         var accepts = program?.Accepts(frame, record.Length) == true;
         if (!captured.IsEncapsulated || accepts != (program?.Accepts(EditedFrames.InAnotherTunnel(captured), record.Length) == true))
             return accepts;
-        return captured.Packet.Inner is { } inner && Program(LinkType.Ethernet, record.IsOutgoing) is { } ethernet
+        return captured.Packet.Inner is { } inner && Program(LinkType.Ethernet, isOutgoing) is { } ethernet
             && ethernet.Accepts(frame[inner.Start..Math.Min(inner.End, frame.Length)], record.Length - inner.Start);
     }
 
@@ -54,13 +56,15 @@ internal sealed partial class CaptureFilter
             : program.ShiftedBy(offset);
     }
 
+    private static bool? DirectionOf(in CapturedPacket captured) => captured.Record.IsOutgoing ?? captured.Packet.IsCookedOutgoing;
+
     [GeneratedRegex(@"\b(in|out)bound\b")]
     private static partial Regex Direction();
 
     private BpfProgram? Program(LinkType link, bool isOutgoing) =>
         _programs.GetOrAdd((link, isOutgoing && _hasDirection), static (key, self) => self.Compile(key.Link, key.IsOutgoing, out _), this);
 
-    // libpcap compiles a direction only for a handle of its own, so it is replaced with a length test that is always true or false.
+    // libpcap leaves the direction to the kernel, so here it is replaced with a length test that is always true or false.
     private BpfProgram? Compile(LinkType link, bool isOutgoing, out string problem) => BpfProgram.Compile(
         _hasDirection ? Direction().Replace(Text, word => word.Value == "outbound" == isOutgoing ? "greater 1" : "less 0") : Text,
         link, out problem);

@@ -57,7 +57,7 @@ internal static class EditedFrames
             frame[layer.Start + 2 * MacBytes - 1] ^= 1;
         var addresses = Addresses(frame, layer);
         addresses[addresses.Length / 2 - 1] ^= 1;
-        return With(captured, frame, isReply: captured.Record.IsOutgoing, extraLength: 0);
+        return With(captured, frame, isReply: (captured.Record.IsOutgoing ?? captured.Packet.IsCookedOutgoing) == true, extraLength: 0);
     }
 
     private static CapturedPacket With(in CapturedPacket captured, byte[] frame, bool isReply, int extraLength) => captured with
@@ -66,7 +66,7 @@ internal static class EditedFrames
         {
             Data = frame,
             Length = captured.Record.Length + extraLength,
-            IsOutgoing = captured.Record.IsOutgoing != isReply,
+            IsOutgoing = (captured.Record.IsOutgoing ?? captured.Packet.IsCookedOutgoing) ^ isReply,
         },
     };
 

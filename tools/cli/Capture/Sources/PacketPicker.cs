@@ -40,9 +40,9 @@ internal sealed class PacketPicker(PickOptions options, SourceFeed feed, PacketP
             return true;
         if (captured.Interface.Origin.IsLive)
             return false;
-        if (!captured.IsEncapsulated && !filter.AppliesTo(captured.Record.Link))
+        if (!filter.AppliesTo(captured))
             NoticeOnce(captured,
-                $"the filter cannot match frames of link type {Text.Number((int)captured.Record.Link)}, so they were left out");
+                $"frames of link type {Text.Number((int)captured.Record.Link)} lack what the filter tests, and were left out");
         else if (captured.Inner.LacksHeaders)
             NoticeOnce(captured,
                 "the snap length cut off the headers of some packets, and the filter may have left them out for that reason");
