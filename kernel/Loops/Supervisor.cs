@@ -125,7 +125,8 @@ public static class Supervisor
         var record = Of(name);
         record.Begun();
         var pause = TimeSpan.Zero;
-        while (!stopping())
+        // At least once: a loop that is stopped before its thread has been scheduled may still have work to finish.
+        do
         {
             var begun = TimeProvider.System.GetTimestamp();
             try
@@ -148,6 +149,7 @@ public static class Supervisor
             for (var slept = TimeSpan.Zero; slept < pause && !stopping(); slept += Nap)
                 System.Threading.Thread.Sleep(Nap);
         }
+        while (!stopping());
         record.Ended();
     }
 

@@ -37,6 +37,18 @@ public sealed class SupervisorTests : IDisposable
     }
 
     [Fact]
+    public void A_thread_that_is_stopped_before_it_starts_still_finishes_its_work()
+    {
+        var runs = 0;
+        var thread = Supervisor.Thread(_name, () => runs++, () => true);
+
+        thread.Start();
+        thread.Join();
+
+        Assert.Equal((1, 0L), (runs, Status.Failures));
+    }
+
+    [Fact]
     public async Task A_job_is_tried_until_it_is_done()
     {
         var tries = 0;
