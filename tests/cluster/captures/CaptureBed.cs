@@ -5,12 +5,12 @@ namespace OverlayNet.ClusterTests.Captures;
 /// <summary>A dual-stack network app with a service web, a client on node1, and the backend web1 on node2.</summary>
 public sealed class CaptureBed : IDisposable
 {
-    public CaptureBed(int nodes = 2, int underlayFamily = 4, params string[] networkOptions)
+    public CaptureBed(int nodes = 2, int underlayFamily = 4)
     {
         Cluster = Cluster.Start(nodes, underlayFamily);
         try
         {
-            Manager.Cli(["network", "create", "--subnet", "10.10.0.0/24", "--subnet6", "fd00:10::/64", .. networkOptions, "app"]);
+            Manager.Cli(["network", "create", "--subnet", "10.10.0.0/24", "--subnet6", "fd00:10::/64", "app"]);
             Manager.Cli("service", "create", "--network", "app", "--port", "80", "web");
             Client = Cluster.Attach("client", Manager, "app");
             Web1 = Cluster.AddBackend("web1", Cluster.Nodes[1], "app", "web");

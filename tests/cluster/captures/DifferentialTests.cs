@@ -36,7 +36,8 @@ public sealed class DifferentialTests(ITestOutputHelper output)
             ($"host {bed.Web1.Address6}", $"ipv6.addr == {bed.Web1.Address6}"), ("tcp", "tcp"),
             ("(ip and tcp[tcpflags] & tcp-syn != 0)", "(tcp.flags.syn == 1 and not ipv6)"),
         ];
-        var cases = Enumerable.Range(0, 6).Select(number => (Filter: Expression(2), File: bed.PathOf($"{number}.pcapng"))).ToList();
+        var cases = Enumerable.Range(0, 6)
+            .Select(number => (Filter: Narrowed(Expression(number % 3)), File: bed.PathOf($"{number}.pcapng"))).ToList();
         using var tcpdump = Tcpdump(bed.Manager.Netns, "eth0", bed.PathOf("reference"), "udp port 4789");
         var captures = cases.ConvertAll(one => new RunningCapture(bed.Manager, "--network", "app", "--quiet", "--write", one.File,
             "--filter", one.Filter.Ours, "--snap", Cluster.Number(SnapLengths[random.Next(SnapLengths.Length)])));
@@ -77,12 +78,16 @@ public sealed class DifferentialTests(ITestOutputHelper output)
             Assert.Equal(expected, Frames(filtered, "tcp or icmp"));
         }
 
+        // By a test that no term makes, because libpcap refuses an expression that can never be true.
+        (string Ours, string Theirs) Narrowed((string Ours, string Theirs) filter) => random.Next(2) == 0 ? filter
+            : ($"{filter.Ours} and not (ip and tcp[tcpflags] & tcp-push != 0)",
+                $"{filter.Theirs} and not (tcp.flags.push == 1 and not ipv6)");
+
         (string Ours, string Theirs) Expression(int depth)
         {
             if (depth == 0 || random.Next(4) == 0)
                 return terms[random.Next(terms.Length)];
-            var (left, right, word) =
-                (Expression(depth - 1), Expression(depth - 1), new[] { "or", "or", "and not", "or not" }[random.Next(4)]);
+            var (left, right, word) = (Expression(depth - 1), Expression(depth - 1), random.Next(3) == 0 ? "or not" : "or");
             return ($"({left.Ours} {word} {right.Ours})", $"({left.Theirs} {word} {right.Theirs})");
         }
     }

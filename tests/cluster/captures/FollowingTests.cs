@@ -1,4 +1,5 @@
 using OverlayNet.ClusterTests.Harness;
+using OverlayNet.ClusterTests.Tunnel;
 using static OverlayNet.ClusterTests.Captures.CaptureBed;
 
 namespace OverlayNet.ClusterTests.Captures;
@@ -77,6 +78,7 @@ public sealed class FollowingTests
         using var bed = new CaptureBed();
         using var capture = new RunningCapture(bed.Manager, "--on", "all");
         var node3 = bed.Cluster.AddNode();
+        node3.Start();
         node3.Cli("join", "--token", bed.Manager.Cli("token", "show", "--quiet", "worker").Text, "--address", node3.Address, "--name",
             "node3",
             bed.Manager.Address);
@@ -145,11 +147,11 @@ public sealed class FollowingTests
     [Fact]
     public void An_encrypted_network_is_filtered_inside_WireGuard_across_a_key_rotation()
     {
-        using var bed = new CaptureBed(2, 4, "--encrypted");
+        using var bed = new EncryptedCluster(2);
         using var capture = new RunningCapture(bed.Manager, "--network", "app", "--filter", "tcp port 80");
-        bed.Manager.Cli("tunnel", "rotate", "node1");
-        bed.Client.Exec("ping", "-c", "1", "-w", "20", bed.Web1.Address!).Succeeded();
-        Get(bed.Client.Netns, $"http://{bed.Web1.Address}/rotated");
+        bed.Rotate("node1");
+        bed.Client.Exec("ping", "-c", "1", "-w", "20", bed.Server.Address!).Succeeded();
+        Get(bed.Client.Netns, $"http://{bed.Server.Address}/rotated");
 
         capture.EndHealthy();
         Assert.Equal(["client", "app/vxlan", "wireguard"], capture.PointsOf("/rotated"));

@@ -32,7 +32,7 @@ internal sealed class LivePoints(string prefix, CaptureInterface template, Actio
             if (link.Point?.Name != prefix + plan.Name)
                 (link.Point, link.IsAnnounced) = (Create(tap, link.Link, plan), false);
             if (!isUnknown)
-                Watch(tap, link, plan, isLate: link.IsFilteredOut || (opened.Contains(tap) && plan.IsContainer), nowNs);
+                Watch(tap, link, plan, isLate: plan.IsContainer && (link.IsFilteredOut || opened.Contains(tap)), nowNs);
         }
         foreach (var tap in taps)
             tap.SetPromiscuous(
@@ -99,7 +99,7 @@ internal sealed class LivePoints(string prefix, CaptureInterface template, Actio
             // A new link is down for a moment.
             if (!isWorking && !plan.IsEssential)
                 return;
-            _watched[point.Name] = watched = new Watched { Point = point, Plan = plan, WorkingNs = nowNs };
+            _watched[point.Name] = watched = new Watched { Tap = tap.Kind, Point = point, Plan = plan, WorkingNs = nowNs };
         }
         if (!isWorking)
             return;
@@ -116,7 +116,7 @@ internal sealed class LivePoints(string prefix, CaptureInterface template, Actio
             if (!watched.Plan.IsContainer && nowNs - watched.WorkingNs < GraceNs)
                 continue;
             tell(listener => listener.Say($"capture point {name} is gone"));
-            if (watched.Plan.IsEssential && (watched.Point.HostLink is not null || planner.IsNetworkHere))
+            if (watched.Plan.IsEssential && planner.Needs(watched.Tap))
             {
                 watched.IsReported = true;
                 tell(listener => listener.Notice(CaptureNotice.Warning(CaptureNotice.PointLost, name,
@@ -130,6 +130,8 @@ internal sealed class LivePoints(string prefix, CaptureInterface template, Actio
 
     private sealed class Watched
     {
+        public required TapKind Tap { get; init; }
+
         public required CaptureInterface Point { get; set; }
 
         public required PointPlan Plan { get; set; }

@@ -181,7 +181,7 @@ internal sealed class LiveSource : ICaptureSource, IDisposable
     }
 
     private CaptureInterface? PointOf(Tap tap, int index) => tap.Links.TryGetValue(index, out var link) ? link.Point
-        : tap.Kind == TapKind.Network && _current.Scope is { OnlyLink: null, Network: { } network }
+        : tap.Kind == TapKind.Network && _current.Scope is { OnlyLinks: null, Network: { } network }
             ? _unnamed ??= _points.Unnamed(network.Name)
         : null;
 

@@ -28,7 +28,7 @@ internal sealed class PointPlanner(CaptureScope scope, ClusterView view, string 
     private readonly ILookup<int, LinkAddress> _addresses = hostAddresses.ToLookup(address => address.Interface);
     private readonly Node? _self = view.Node(nodeId);
 
-    public bool IsNetworkHere { get; } = scope.Network is { } network && Selection.HasEndpointsOn(view, network.Id, nodeId);
+    private bool IsNetworkHere { get; } = scope.Network is { } network && Selection.HasEndpointsOn(view, network.Id, nodeId);
 
     /// <summary>The pinned namespace of each tap that is needed; null for the host's.</summary>
     public IEnumerable<(TapKind Kind, string? Netns)> Taps
@@ -43,6 +43,9 @@ internal sealed class PointPlanner(CaptureScope scope, ClusterView view, string 
                 yield return (TapKind.Host, null);
         }
     }
+
+    /// <summary>Whether the object's packets can pass that namespace now.</summary>
+    public bool Needs(TapKind kind) => Taps.Any(tap => tap.Kind == kind) && (kind == TapKind.Host || IsNetworkHere);
 
     /// <summary>A container's port whose endpoint is not in the registry, because it is not there yet or has been removed.</summary>
     public bool IsUnknownPort(TapKind kind, Link link) =>
@@ -60,7 +63,7 @@ internal sealed class PointPlanner(CaptureScope scope, ClusterView view, string 
 
     private static bool IsPort(Link link) => link.Name.StartsWith(PortPrefix, StringComparison.Ordinal);
 
-    private PointPlan? InNetwork(Link link, Network network) => (scope.OnlyLink ?? link.Name) != link.Name ? null : link.Name switch
+    private PointPlan? InNetwork(Link link, Network network) => scope.OnlyLinks?.Contains(link.Name) == false ? null : link.Name switch
     {
         ObjectNames.Tunnel =>
             new($"{network.Name}/vxlan", $"VXLAN device of network {network.Name}, VNI {Text.Number(network.Vni)}, before encapsulation", 1)

@@ -22,8 +22,8 @@ internal sealed record CaptureScope
     /// <summary>The network whose namespace is captured.</summary>
     public Network? Network { get; init; }
 
-    /// <summary>Which links of that namespace: only this one, or with null its containers' ports, VXLAN device and uplink.</summary>
-    public string? OnlyLink { get; init; }
+    /// <summary>Which links of that namespace: only these, or with null its containers' ports, VXLAN device and uplink.</summary>
+    public IReadOnlyList<string>? OnlyLinks { get; init; }
 
     /// <summary>No packet between two of these addresses is wanted.</summary>
     public IReadOnlyList<IPAddress> Unrelated { get; init; } = [];
