@@ -38,9 +38,10 @@ internal sealed class CaptureSession(CaptureOptions options, RuleContext context
     private readonly PacketDecoder _decoder = new(context.VxlanPort);
     private readonly PacketJson _json = new();
     private readonly Dictionary<CaptureInterface, long> _dropped = [];
+    private readonly HashSet<SourceFeed> _silent = [];
     private readonly Stopwatch _running = new(), _sinceTick = Stopwatch.StartNew();
-    private List<Action>? _untilStarted = [];
     private readonly List<string> _firstPoints = [];
+    private List<Action>? _untilStarted = [];
     private CaptureSink? _sink;
     private bool _isLive;
     private volatile bool _isSignalled;
@@ -150,8 +151,8 @@ internal sealed class CaptureSession(CaptureOptions options, RuleContext context
         _running.Start();
     }
 
-    private bool IsOverdue(SourceFeed feed) =>
-        feed.Source.MayFallSilent && feed.Silence > (_isLive ? 4 * LastPackets : SourceMerge.MaxSilence);
+    // A pipe's writer may send nothing before its first packet. A node has answered already, and is only slow.
+    private bool IsOverdue(SourceFeed feed) => feed.IsSilent && (!_isLive || feed.Silence > 4 * LastPackets);
 
     /// <returns>False: packets were left unread.</returns>
     private bool Pump(SourceMerge merge, CaptureInput input)
@@ -163,7 +164,7 @@ internal sealed class CaptureSession(CaptureOptions options, RuleContext context
                 Take(captured, merge, input);
             else if (merge.HasEnded)
                 return !_end.IsRequested || _isLive || merge.Feeds.All(feed => feed.Source.MayFallSilent);
-            else if (_end.Elapsed > LastPackets && merge.Feeds.All(feed => feed.HasEnded || feed.Source.MayFallSilent))
+            else if (_end.Elapsed > LastPackets && merge.Feeds.All(feed => feed.HasEnded || feed.IsSilent))
                 return GiveUp(merge);
             else
                 merge.Wait(Idle);
@@ -192,6 +193,10 @@ internal sealed class CaptureSession(CaptureOptions options, RuleContext context
             _end.RequestNow("standard output was closed");
         if (merge.Failure is not null)
             _end.RequestNow();
+        foreach (var feed in merge.Feeds.Where(feed => _isLive && (feed.IsSilent ? _silent.Add(feed) : _silent.Remove(feed))))
+            screen.Say(feed.IsSilent
+                ? $"node {feed.Source.Name} stopped responding; the capture continues without it"
+                : $"node {feed.Source.Name} is responding again");
         foreach (var source in _end.IsRequested ? [] : input.Tick())
             merge.Start(source, _end);
     }

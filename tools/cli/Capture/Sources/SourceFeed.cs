@@ -57,6 +57,10 @@ internal sealed class SourceFeed(SourceMerge merge, ICaptureSource source)
 
     internal TimeSpan Silence => merge.Time.GetElapsedTime(Volatile.Read(ref _heardAt));
 
+    /// <summary>It is not waited for. A source whose packets are waiting to be taken is not silent, but held up.</summary>
+    internal bool IsSilent => source.MayFallSilent && !HasEnded && _taken.Count == 0 && Volatile.Read(ref _bytes) == 0
+        && Silence > SourceMerge.MaxSilence;
+
     /// <summary>Waits while the queue is full.</summary>
     public void Add(in CapturedPacket captured) => Enqueue(new Item(captured, null), captured.Record.Data.Length, captured.TimeNs);
 
@@ -134,9 +138,12 @@ internal sealed class SourceFeed(SourceMerge merge, ICaptureSource source)
         lock (_gate)
         {
             (_incoming, _taken, _bytes, ReachedNs) = (_taken, _incoming, 0, _incomingReachedNs);
-            if (_taken.Count > 0)
-                Monitor.Pulse(_gate);
-            return _taken.Count > 0;
+            if (_taken.Count == 0)
+                return false;
+            // It may have been waiting for room all this time.
+            _heardAt = merge.Time.GetTimestamp();
+            Monitor.Pulse(_gate);
+            return true;
         }
     }
 

@@ -55,7 +55,7 @@ internal sealed class SourceMerge(ICaptureListener listener, TimeProvider time, 
         foreach (var feed in _feeds)
         {
             if (!feed.TryPeek(listener, out var timeNs))
-                passedNs = IsSilent(feed) ? passedNs : Math.Min(passedNs, feed.ReachedNs);
+                passedNs = feed.IsSilent ? passedNs : Math.Min(passedNs, feed.ReachedNs);
             else if (earliest is null || timeNs < earliestNs)
                 (earliest, earliestNs) = (feed, timeNs);
         }
@@ -81,8 +81,6 @@ internal sealed class SourceMerge(ICaptureListener listener, TimeProvider time, 
 
     /// <summary>A source that is blocked in a read is left behind.</summary>
     public void Dispose() => _feeds.ForEach(feed => feed.Close());
-
-    private static bool IsSilent(SourceFeed feed) => feed.Source.MayFallSilent && feed.Silence > MaxSilence;
 
     private void Run(SourceFeed feed, CaptureEnd end)
     {
