@@ -10,10 +10,13 @@ public static class ObjectNames
 {
     /// <summary>Links inside a network's namespace, as <c>overlay/</c> makes them.</summary>
     public const string Bridge = "br0", Tunnel = "vx0", NodeLink = "node0", NodePort = "node0p", IngressPort = "pub0p",
-        VipPort = "vip0p", Uplink = "up0";
+        VipPort = "vip0p", Uplink = "up0", PeerLinkPrefix = "peer";
 
     /// <summary>What the names of the host's links to networks start with.</summary>
     public const string TransitPrefix = "oe";
+
+    /// <summary>The addresses of those links, to which the host translates published ports.</summary>
+    public static readonly IPNetwork Transit4 = IPNetwork.Parse("169.254.64.0/18"), Transit6 = IPNetwork.Parse("fd6f:7665:726c:6179::/64");
 
     /// <summary>What ARP and ND answer for service VIPs: the same in every network and on every node.</summary>
     public const string VipMac = "0e:76:69:70:00:00";

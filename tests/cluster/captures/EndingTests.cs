@@ -91,7 +91,7 @@ public sealed class EndingTests : IDisposable
         var before = File.ReadAllBytes(_bed.PathOf("file"));
 
         foreach (var script in new[] { "capture -r - -w file <file", "ln file link; capture -r file -w link",
-            "capture -r file -w - >>file" })
+            "capture -r file -w - >>file", "exec 3<file; cat <&3 | capture -r - -w file" })
             Assert.Equal(2, RunningCapture.Shell(_bed.Manager, script).Code);
 
         Assert.Equal(before, File.ReadAllBytes(_bed.PathOf("file")));

@@ -87,8 +87,13 @@ public sealed class FollowingTests
         var (one, other) = (bed.Cluster.Attach("one", bed.Manager, "fresh"), bed.Cluster.Attach("other", node3, "fresh"));
         other.Serve(80);
         Get(one.Netns, $"http://{other.Address}/fresh");
+        Wait.Until("both nodes have shown it", () => capture.PointsOf("/fresh").Count == 2);
+        other.Remove();
+        node3.Cli("leave", "--force");
+        capture.Says("the capture on node3 has ended");
+        Wait.Until("node3 has left", () => !bed.Manager.Cli("node", "ls").Output.Contains("node3", StringComparison.Ordinal));
 
-        Assert.Equal(0, capture.End());
+        capture.EndHealthy();
         Assert.Equal(["node1:underlay", "node3:underlay"], capture.PointsOf("/fresh").Order());
     }
 
@@ -112,6 +117,7 @@ public sealed class FollowingTests
         capture.EndHealthy();
         Assert.Equal(["client", "app/uplink", "underlay"], capture.PointsOf("/inside"));
         Assert.Contains(capture.Packets, line => line.Contains(":8080 (node1) [P.]", StringComparison.Ordinal));
+        Assert.Equal(["underlay", "app/uplink"], capture.PointsOf(":8080"));
         Assert.Empty(capture.PointsOf(":82"));
     }
 
@@ -142,6 +148,24 @@ public sealed class FollowingTests
         Assert.Equal(0, capture.End());
         Assert.Equal(["eth1"], capture.PointsOf(""));
         Assert.Contains("warning: capture.point-lost eth1", capture.Messages, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_floating_VIP_is_captured_when_its_holder_and_the_holders_containers_use_it()
+    {
+        using var bed = new CaptureBed();
+        bed.Manager.Cli("vip", "create", "--address", "192.0.2.100/24", "--vrid", "51", "--interface", "eth0", "--priority", "node1=100",
+            "--service", "web", "--port", "80", "front");
+        Wait.Until("it answers", () => bed.Client.Exec("curl", "-sf", "-m", "2", "http://192.0.2.100/").Code == 0);
+        using var capture = new RunningCapture(bed.Manager, "--vip", "192.0.2.100");
+
+        Get(bed.Client.Netns, "http://192.0.2.100/container");
+        Commands.In(bed.Manager.Netns, "ping", "-c", "1", "192.0.2.100").Succeeded();
+
+        Assert.Equal(0, capture.End());
+        Assert.Equal(["app/uplink"], capture.PointsOf("/container"));
+        Assert.Contains("  lo  ", Assert.Single(capture.Packets, line => line.Contains("echo request", StringComparison.Ordinal)),
+            StringComparison.Ordinal);
     }
 
     [Fact]

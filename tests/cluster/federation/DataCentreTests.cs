@@ -67,7 +67,7 @@ public sealed class DataCentreTests
 
         imported.EndHealthy();
         exported.EndHealthy();
-        Assert.Contains(home.Client.Name, imported.PointsOf("/imported"));
+        Assert.Matches($@"^{home.Client.Name} app/peer\d+$", string.Join(' ', imported.PointsOf("/imported")));
         Assert.Contains(sites[2].Server.Name, exported.PointsOf("/imported"));
         Assert.Empty(imported.PointsOf("/local"));
     }

@@ -21,7 +21,7 @@ internal sealed class CaptureOnNodes(ApiClient api, ClusterHistory cluster, Live
         var nodes = names.Contains(Every) ? All() : [.. names.Select(Find).DistinctBy(node => node.Id)];
         // Before any node is asked, so that a wrong name is one error.
         Selection.Of(local.Target, cluster.Latest, local.NodeId, _ => false);
-        var request = new NodeRequest(Query(), megabytes ?? NodeRequest.DefaultMegabytes);
+        var request = new NodeRequest(Query(), megabytes ?? NodeRequest.DefaultMegabytes, node => cluster.Latest.Node(node.Id) is not null);
         var remote = nodes.Where(node => node.Id != local.NodeId).Select(Remote).ToList();
         await Task.WhenAll(remote.Select(source => source.TryOpenAsync()));
         var failed = remote.FindAll(source => source.Failure is not null);

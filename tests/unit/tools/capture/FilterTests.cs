@@ -20,6 +20,9 @@ public sealed class FilterTests
     [InlineData("not udp", true)]
     [InlineData("port 50000", false)]
     [InlineData("udp portrange 1024-65535", false)]
+    [InlineData("udp portrange 4790-8000 or tcp portrange 80-4788", true)]
+    [InlineData("udp portrange 4789-8000", false)]
+    [InlineData("src net 0.0.0.0/1", true)]
     [InlineData("host 10.10.0.6", true)]
     [InlineData("not net 10.10.0.0/24", false)]
     [InlineData("less 60", true)]
@@ -45,6 +48,21 @@ public sealed class FilterTests
             Assert.Equal(isSelected, filter.Accepts(Traffic.Captured(frame[14..], Point(LinkType.Raw))));
         }
     }
+
+    [Theory]
+    [InlineData("net 10.0.0.0/8 and not port 80", false)]
+    [InlineData("net 10.0.0.0/8 and tcp", true)]
+    [InlineData("net 10.0.0.0/24", true)]
+    public void A_subnet_with_both_the_nodes_and_the_containers_means_the_containers(string expression, bool isSelected) => Assert.Equal(
+        isSelected, new CaptureFilter(expression, false).Accepts(Traffic.Captured(Frames.Vxlan("10.0.0.1", "10.0.0.2", 4096, Request))));
+
+    [Theory]
+    [InlineData("tcp port 80", true)]
+    [InlineData("not port 80", false)]
+    [InlineData("vlan 7 and tcp port 80", true)]
+    [InlineData("vlan 8", false)]
+    public void A_filter_looks_past_a_VLAN_tag_unless_it_asks_for_one(string expression, bool isSelected) =>
+        Assert.Equal(isSelected, new CaptureFilter(expression, false).Accepts(Traffic.Captured(Frames.Tagged(7, Request))));
 
     [Theory]
     [InlineData("tcp dst port 80", true)]

@@ -66,6 +66,16 @@ public sealed class HandshakeFindingTests
             .Expect(finding);
 
     [Fact]
+    public void A_connection_is_one_across_address_translation()
+    {
+        var traffic = new Traffic(isLive: true);
+        for (var ms = 0; ms <= 2000; ms += 1000)
+            traffic.See(ms, Frames.Tcp("192.0.2.254", "192.0.2.1", 50000, 8080, Syn)).See(ms + 1, Client(Syn), "web1");
+        traffic.Until(9000).Expect(NoAnswer);
+        Assert.EndsWith("from 192.0.2.254 are not answered; last seen at web1", traffic.Findings[0].Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void A_traceroute_is_no_fault()
     {
         var probe = Frames.Ip("10.10.0.5", "10.10.0.6", 6, Client(Syn)[34..], hopLimit: 1);

@@ -26,7 +26,11 @@ public sealed class SelectionTests
                 Backends = [new() { Host = "198.51.100.1", Port = 81, Servers = [new() { Address = IPAddress.Parse("198.51.100.1") }] }],
             },
             new Service { Id = "s2", Name = "db", NetworkId = "w1", Vip4 = IPAddress.Parse("10.10.0.3") },
-            new Service { Id = "s3", Name = "metrics", NetworkId = "w1", Ports = [new() { Port = 9100, Target = 9100, Published = 9100 }] },
+            new Service
+            {
+                Id = "s3", Name = "metrics", NetworkId = "w1", Ports = [new() { Port = 9100, Target = 9100, Published = 9100 }],
+                Health = new() { Port = 9101 },
+            },
         ],
         Endpoints =
         [
@@ -53,6 +57,8 @@ public sealed class SelectionTests
     [InlineData("10.10.0.5", "10.10.0.2", 80, "web")]
     [InlineData("10.10.0.5", "10.10.0.6", 80, "web")]
     [InlineData("10.10.0.5", "10.10.0.6", 9100, "metrics")]
+    [InlineData("10.10.0.5", "10.10.0.6", 9101, "metrics")]
+    [InlineData("192.0.2.254", "169.254.64.1", 8080, "web")]
     [InlineData("10.10.0.5", "10.10.0.6", 22, "web metrics")]
     [InlineData("10.10.0.6", "10.10.0.7", 5432, "db")]
     [InlineData("10.10.0.6", "10.10.0.3", 5432, "db")]
@@ -109,6 +115,32 @@ public sealed class SelectionTests
 
         Assert.True(web.Contains(Traffic.Captured(Frames.Tcp("10.10.0.6", "10.10.0.5", 80, 40000, Traffic.Fin), Port), without));
         Assert.False(web.Contains(Traffic.Captured(Frames.Tcp("10.10.0.5", "10.10.0.6", 40000, 80, Traffic.Syn), Port), without));
+    }
+
+    [Fact]
+    public void Another_services_backend_stays_that_services_when_it_is_removed()
+    {
+        var (web, without) = (Select(new() { Service = "web" }), new ClusterView(Registry with { Endpoints = [Registry.Endpoints[0]] }));
+        Assert.False(web.Contains(Traffic.Captured(Frames.Tcp("10.10.0.6", "10.10.0.7", 40000, 5432, Traffic.Ack), Port), View));
+
+        Assert.False(web.Contains(Traffic.Captured(Frames.Tcp("10.10.0.6", "10.10.0.7", 40000, 5432, Traffic.Ack), Port), without));
+        Assert.False(web.Contains(Traffic.Captured(Frames.Tcp("10.10.0.6", "10.10.0.7", 40001, 5432, Traffic.Syn), Port), without));
+    }
+
+    [Fact]
+    public void A_backends_connection_is_followed_through_address_translation()
+    {
+        var web = Select(new() { Service = "web" });
+        var uplink = new CaptureInterface(Origin, "app/uplink", LinkType.Ethernet) { NetworkLink = ObjectNames.Uplink };
+        bool Has(byte[] frame, CaptureInterface point) => web.Contains(Traffic.Captured(frame, point), View);
+
+        Assert.True(Has(Frames.Tcp("10.10.0.6", "203.0.113.9", 40000, 443, Traffic.Syn, 77), Port));
+        Assert.True(Has(Frames.Tcp("169.254.64.1", "203.0.113.9", 50000, 443, Traffic.Syn, 77), uplink));
+        Assert.True(Has(Frames.Tcp("203.0.113.9", "169.254.64.1", 443, 50000, Traffic.SynAck, 5), uplink));
+        Assert.False(Has(Frames.Tcp("169.254.64.1", "203.0.113.9", 50001, 443, Traffic.Syn, 78), uplink));
+        Assert.True(Has(Frames.Udp("10.10.0.6", "203.0.113.9", 40000, 123, [1, 2]), Port));
+        Assert.True(Has(Frames.Udp("169.254.64.1", "203.0.113.9", 50000, 123, [1, 2]), uplink));
+        Assert.False(Has(Frames.Udp("169.254.64.1", "203.0.113.9", 50001, 123, [1, 3]), uplink));
     }
 
     [Fact]

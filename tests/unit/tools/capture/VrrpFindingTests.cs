@@ -85,6 +85,19 @@ public sealed class VrrpFindingTests
         new Traffic(filter).See(0, Frames.Vrrp("192.0.2.1", 51, 200)).See(9000, Frames.Vrrp("192.0.2.1", 51, 200))
             .Expect(isGap ? ["warning vrrp.gap VRID 51 from 192.0.2.1"] : []);
 
+    [Theory]
+    [InlineData(200, true)]
+    [InlineData(0, false)]
+    public void A_master_that_falls_silent_for_good_is_a_gap_unless_it_has_released(byte lastPriority, bool isGap) => new Traffic()
+        .See(0, Frames.Vrrp("192.0.2.1", 51, 200)).See(1000, Frames.Vrrp("192.0.2.1", 51, lastPriority)).Until(9000)
+        .Expect(isGap ? ["warning vrrp.gap VRID 51 from 192.0.2.1"] : []);
+
+    [Fact]
+    public void Two_containers_that_answer_for_one_address_at_their_own_ports_are_two_owners() => new Traffic(isLive: true)
+        .See(0, Frames.Arp(2, Frames.MacA, "10.10.0.6", "10.10.0.5"), "web1")
+        .See(1, Frames.Arp(2, Frames.MacB, "10.10.0.6", "10.10.0.5"), "web2")
+        .Expect("error address.two-owners 10.10.0.6");
+
     [Fact]
     public void A_failover_and_its_return_are_not_two_owners_of_the_address()
     {

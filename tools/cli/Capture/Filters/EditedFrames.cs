@@ -1,8 +1,20 @@
+using System.Buffers.Binary;
 using System.Net.Sockets;
 using OverlayNet.Tools.Capture.Decode;
 using OverlayNet.Tools.Capture.Files;
 
 namespace OverlayNet.Tools.Capture.Filters;
+
+/// <summary>
+/// Tunnels to compare a VXLAN packet with. A range of ports or addresses may contain any one of them by chance. A subnet that contains
+/// both the nodes and the containers is meant for the containers.
+/// </summary>
+internal enum OtherTunnel
+{
+    Low,
+    High,
+    InnerAddresses,
+}
 
 /// <summary>
 /// Copies of a frame with some header fields changed, for asking a filter what it would do with them. Their layers lie where the
@@ -12,8 +24,8 @@ internal static class EditedFrames
 {
     private const int MacBytes = 6, TcpFlagsOffset = 13, DnsFlagsOffset = 10, VniOffset = 12, VlanIdOffset = 15, MaxCopyBytes = 2048;
 
-    /// <summary>The same VXLAN packet between hosts that no filter names (0.0.0.0/8, 100::/64), with another port, VLAN and VNI.</summary>
-    public static byte[] InAnotherTunnel(in CapturedPacket captured)
+    /// <summary>The same VXLAN packet with other addresses, and another destination port, VLAN and VNI.</summary>
+    public static byte[] In(OtherTunnel other, in CapturedPacket captured)
     {
         var (frame, outer) = (Copy(captured), captured.Packet);
         if (outer.Ethernet is { } ethernet)
@@ -23,12 +35,12 @@ internal static class EditedFrames
                 frame[VlanIdOffset] ^= 0xff;
         }
         var addresses = Addresses(frame, outer);
-        addresses.Clear();
-        var size = addresses.Length / 2;
-        addresses[size - 1] = addresses[^1] = 7;
-        if (size > 4)
-            addresses[0] = addresses[size] = 1;
-        frame[outer.TransportStart + 3] ^= 0x40;
+        if (other == OtherTunnel.InnerAddresses && outer.Inner?.Ip?.Source.AddressFamily == outer.Ip!.Source.AddressFamily)
+            Addresses(frame, outer.Inner).CopyTo(addresses);
+        else
+            addresses.Fill(other == OtherTunnel.Low ? (byte)0x01 : (byte)0xdf);
+        var port = frame.AsSpan(outer.TransportStart + 2);
+        BinaryPrimitives.WriteUInt16BigEndian(port, (ushort)(outer.Udp!.DestinationPort + (other == OtherTunnel.Low ? -1 : 1)));
         frame[outer.TransportStart + VniOffset] ^= 0xff;
         return frame;
     }

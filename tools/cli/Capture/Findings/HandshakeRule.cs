@@ -20,6 +20,7 @@ internal sealed class HandshakeRule : FindingRule
     // doctor probes this port and expects the refusal.
     private const int DiscardPort = 9;
     private readonly RecentTable<Flow, Attempt> _attempts;
+    private readonly RecentTable<uint, Attempt> _latest = new();
     private readonly RecentTable<(CaptureInterface Point, IPAddress Server), bool> _answering = new();
 
     public HandshakeRule(RuleContext context) : base(context) => _attempts = new(Judge);
@@ -71,13 +72,23 @@ internal sealed class HandshakeRule : FindingRule
             // The ports are used for another connection.
             Judge(flow, known);
         }
+        // Address translation leaves the sequence number alone.
+        if (_latest.TryGet(tcp.Sequence, out var original) && captured.TimeNs - original.LastNs < MinRepeatNs
+            && captured.Place != original.Place && original.AnsweredAt is null && !original.IsDone)
+        {
+            original.See(captured);
+            _attempts.Set(flow, original);
+            return;
+        }
         var filter = Context.Filter;
-        _attempts.Set(flow, new Attempt(captured, tcp.Sequence)
+        var attempt = new Attempt(captured, tcp.Sequence)
         {
             ShowsReply = filter is null || (filter.Accepts(EditedFrames.Segment(captured, TcpFlags.Syn | TcpFlags.Ack, isReply: true))
                 && filter.Accepts(EditedFrames.Segment(captured, TcpFlags.Rst | TcpFlags.Ack, isReply: true))),
             ShowsAck = filter is null || filter.Accepts(EditedFrames.Segment(captured, TcpFlags.Ack, isReply: false)),
-        });
+        };
+        _attempts.Set(flow, attempt);
+        _latest.Set(tcp.Sequence, attempt);
     }
 
     private void SeeError(in CapturedPacket captured, IcmpMessage icmp, Flow quoted)
@@ -112,8 +123,9 @@ internal sealed class HandshakeRule : FindingRule
 
     private void Judge(Flow flow, Attempt attempt)
     {
-        if (attempt.IsDone)
+        if (attempt.IsDone || flow != attempt.Flow)
             return;
+        flow = flow with { To = attempt.Server };
         var isAnswered = attempt.AnsweredAt is not null;
         // After an answer, only a repeated SYN shows that the client did not get it.
         if (isAnswered ? attempt.Syns == attempt.SynsWhenAnswered || Context.ObservedNs(attempt.Place.Interface, attempt.LastNs) < 0
@@ -178,6 +190,12 @@ internal sealed class HandshakeRule : FindingRule
 
         public uint Sequence => sequence;
 
+        /// <summary>As it was first seen.</summary>
+        public Flow Flow { get; } = first.Inner.Flow!.Value;
+
+        /// <summary>After the last address translation.</summary>
+        public SocketEnd Server { get; private set; } = first.Inner.Flow!.Value.To;
+
         public int HopLimit { get; } = first.Inner.Ip!.HopLimit;
 
         public long FirstNs { get; } = first.TimeNs;
@@ -205,7 +223,10 @@ internal sealed class HandshakeRule : FindingRule
         public void See(in CapturedPacket syn)
         {
             if (Points.Count < MaxPoints && !Points.Contains(syn.Interface))
+            {
                 Points.Add(syn.Interface);
+                Server = syn.Inner.Flow!.Value.To;
+            }
             if (syn.Place == Place && syn.TimeNs - LastNs >= MinRepeatNs)
                 (Syns, LastNs) = (Syns + 1, syn.TimeNs);
         }

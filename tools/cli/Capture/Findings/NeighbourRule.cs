@@ -16,7 +16,7 @@ internal sealed class NeighbourRule(RuleContext context) : FindingRule(context)
 
     // More changes of owner within the window than a failover and its return, with their repeated announcements, explain.
     private const int MaxChanges = 5;
-    private readonly RecentTable<(CapturePlace Place, int? Vlan, int? Vni, IPAddress Address), Claims> _addresses = new();
+    private readonly RecentTable<(object Segment, int? Vlan, int? Vni, IPAddress Address), Claims> _addresses = new();
 
     public override void See(in CapturedPacket captured)
     {
@@ -29,7 +29,9 @@ internal sealed class NeighbourRule(RuleContext context) : FindingRule(context)
 
     private void Claim(in CapturedPacket captured, IPAddress address, MacAddress mac, bool isAnnouncement)
     {
-        var (key, nowNs) = ((captured.Place, captured.Inner.Ethernet?.Vlan, captured.Packet.Vxlan?.Vni, address), captured.TimeNs);
+        // The containers' ports of one node are one segment, and each shows only its own container's answers.
+        object segment = captured.Interface.IsTwoWay ? captured.Interface.Origin : captured.Place;
+        var (key, nowNs) = ((segment, captured.Inner.Ethernet?.Vlan, captured.Packet.Vxlan?.Vni, address), captured.TimeNs);
         if (!_addresses.TryGet(key, out var claims) || nowNs - claims.LastNs > WindowNs)
             _addresses.Set(key, claims = new Claims { Owner = mac });
         if (claims.Owner != mac)

@@ -11,10 +11,12 @@ using OverlayNet.Vip.Vrrp;
 namespace OverlayNet.Tools.Capture.Findings;
 
 /// <summary>Advertisements: two lasting masters, gaps, settings that differ, packets that routers discard, and CARP.</summary>
-internal sealed class VrrpRule(RuleContext context) : FindingRule(context)
+internal sealed class VrrpRule : FindingRule
 {
     private const int MaxRouters = 16, MaxPlaces = 16;
-    private readonly RecentTable<(int? Vlan, int? Vni, AddressFamily Family, int Vrid), List<Router>> _groups = new();
+    private readonly RecentTable<(int? Vlan, int? Vni, AddressFamily Family, int Vrid), List<Router>> _groups;
+
+    public VrrpRule(RuleContext context) : base(context) => _groups = new((_, routers) => CheckLastGaps(routers));
 
     public override void See(in CapturedPacket captured)
     {
@@ -27,12 +29,10 @@ internal sealed class VrrpRule(RuleContext context) : FindingRule(context)
                 "keep CARP and VRRP on different segments, or give CARP another multicast group", captured);
             return;
         }
-        // VLAN 0 only carries a priority.
-        var vlan = packet.Ethernet?.Vlan is > 0 and var id ? id : (int?)null;
-        var group = $"VRID {Text.Number(vrrp.VirtualRouterId)}{(vlan is null ? "" : $" in VLAN {Text.Number(vlan.Value)}")}";
+        var group = GroupOf(packet);
         if ((vrrp.Problem ?? PasswordProblem(vrrp, captured.TimeNs)) is { } problem)
             Discarded(captured, group, problem);
-        var key = (vlan, captured.Packet.Vxlan?.Vni, ip.Source.AddressFamily, vrrp.VirtualRouterId);
+        var key = (VlanOf(packet), captured.Packet.Vxlan?.Vni, ip.Source.AddressFamily, vrrp.VirtualRouterId);
         if (!_groups.TryGet(key, out var routers))
             _groups.Set(key, routers = []);
         var router = routers.Find(known => known.Source.Equals(ip.Source));
@@ -40,16 +40,24 @@ internal sealed class VrrpRule(RuleContext context) : FindingRule(context)
         {
             if (routers.Count == MaxRouters)
                 routers.Remove(routers.MinBy(known => known.LastNs)!);
-            routers.Add(router = new Router(ip.Source, vrrp, captured.TimeNs));
+            routers.Add(router = new Router(captured));
         }
-        CheckGap(captured, group, router, routers);
-        router.Advertise(captured, vrrp);
+        CheckGap(router, routers, captured.TimeNs - router.LastNs, captured);
+        router.Advertise(captured);
         foreach (var rival in routers)
         {
             if (rival != router && router.Competes(rival))
                 Compare(captured, group, router, rival);
         }
     }
+
+    public override void End() => _groups.ForgetAll();
+
+    // VLAN 0 only carries a priority.
+    private static int? VlanOf(DecodedPacket packet) => packet.Ethernet?.Vlan is > 0 and var id ? id : null;
+
+    private static string GroupOf(DecodedPacket packet) =>
+        $"VRID {Text.Number(packet.Vrrp!.VirtualRouterId)}{(VlanOf(packet) is { } vlan ? $" in VLAN {Text.Number(vlan)}" : "")}";
 
     private string? PasswordProblem(VrrpMessage vrrp, long timeNs) =>
         vrrp is { Version: 2, Password: { } password, Addresses: [var address, ..] }
@@ -69,19 +77,28 @@ internal sealed class VrrpRule(RuleContext context) : FindingRule(context)
                 ? "check that the sender is a VRRP router on the same segment; advertisements must not cross a router"
                 : "compare the VRRP version, password, checksum mode and other settings of both routers", captured);
 
-    private void CheckGap(in CapturedPacket captured, string group, Router router, List<Router> routers)
+    /// <summary>A router is silent while another one is master, so the capture must have been able to show both.</summary>
+    private void CheckGap(Router router, List<Router> routers, long gapNs, in CapturedPacket evidence)
     {
-        var (gapNs, origin) = (captured.TimeNs - router.LastNs, captured.Interface.Origin);
-        // It is silent while another router is master, and the capture must have been able to show both.
+        var origin = evidence.Interface.Origin;
         if (gapNs <= 3 * router.IntervalNs || router.HasReleased || router.IntervalNs == 0 || origin.HasDrops
-            || origin.FirstNs > router.LastNs
-            || routers.Exists(other => other.LastNs > router.LastNs && router.Competes(other))
-            || Context.Filter?.Accepts(EditedFrames.FromAnotherHost(captured)) == false)
+            || origin.FirstNs > router.LastNs || routers.Exists(other => other.LastNs > router.LastNs && router.Competes(other))
+            || Context.Filter?.Accepts(EditedFrames.FromAnotherHost(evidence)) == false)
             return;
-        Log.Warning("vrrp.gap", $"{group} from {router.Source}",
+        Log.Warning("vrrp.gap", $"{GroupOf(evidence.Inner)} from {router.Source}",
             $"no VRRP advertisement for {Text.Number(gapNs / 1_000_000)} ms, although the interval is " +
                 $"{Text.Number(router.IntervalNs / 1_000_000)} ms",
-            "look for an overloaded host, a firewall that blocks IP protocol 112, or packet loss between the routers", captured);
+            "look for an overloaded host, a firewall that blocks IP protocol 112, or packet loss between the routers", evidence);
+    }
+
+    /// <summary>A master that has fallen silent for longer than a backup needs to take over.</summary>
+    private void CheckLastGaps(List<Router> routers)
+    {
+        foreach (var router in routers.Where(router => router.LastNs - router.MasterSinceNs > router.IntervalNs / 2))
+        {
+            if (Context.ObservedNs(router.Seen.Interface, router.LastNs) is var gapNs && gapNs > 5 * router.IntervalNs)
+                CheckGap(router, routers, gapNs, router.Seen);
+        }
     }
 
     private void Compare(in CapturedPacket captured, string group, Router router, Router rival)
@@ -110,29 +127,32 @@ internal sealed class VrrpRule(RuleContext context) : FindingRule(context)
                 "give each router a different priority", captured);
     }
 
-    private sealed class Router(IPAddress source, VrrpMessage first, long firstNs)
+    private sealed class Router(CapturedPacket first)
     {
         // Where it was heard by multicast on a known segment.
         private readonly HashSet<CapturePlace> _places = [];
 
-        public IPAddress Source => source;
+        /// <summary>Its latest advertisement.</summary>
+        public CapturedPacket Seen { get; private set; } = first;
 
-        public VrrpMessage Last { get; private set; } = first;
+        public IPAddress Source => Seen.Inner.Ip!.Source;
 
-        public long LastNs { get; private set; } = firstNs;
+        public VrrpMessage Last => Seen.Inner.Vrrp!;
+
+        public long LastNs => Seen.TimeNs;
 
         /// <summary>Since when it has advertised at every interval.</summary>
-        public long MasterSinceNs { get; private set; } = firstNs;
+        public long MasterSinceNs { get; private set; } = first.TimeNs;
 
         public long IntervalNs => Last.IntervalCs * 10_000_000L;
 
         public bool HasReleased => Last.Priority == VrrpPacket.ReleasePriority;
 
-        public void Advertise(in CapturedPacket captured, VrrpMessage advertisement)
+        public void Advertise(in CapturedPacket captured)
         {
             if (HasReleased || captured.TimeNs - LastNs > IntervalNs * 3 / 2)
                 MasterSinceNs = captured.TimeNs;
-            (Last, LastNs) = (advertisement, captured.TimeNs);
+            Seen = captured;
             // The first version of the 'any' header names no interface, and the direction says nothing about the segment.
             if (_places.Count < MaxPlaces && VrrpDecoder.IsMulticast(captured.Inner.Ip!) && captured.Record.Link != LinkType.LinuxCooked)
                 _places.Add(captured.Place with { CookedPlace = captured.Place.CookedPlace / 2 });

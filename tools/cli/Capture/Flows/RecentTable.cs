@@ -6,7 +6,7 @@ namespace OverlayNet.Tools.Capture.Flows;
 /// <param name="forgotten">Gets each entry that is dropped.</param>
 internal sealed class RecentTable<TKey, TValue>(Action<TKey, TValue>? forgotten = null) where TKey : notnull
 {
-    public const int Capacity = 65536;
+    public const int Capacity = 32768;
     private Dictionary<TKey, TValue> _recent = [], _older = [];
 
     /// <summary>It has had to drop entries.</summary>

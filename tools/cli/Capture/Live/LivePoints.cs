@@ -34,6 +34,10 @@ internal sealed class LivePoints(string prefix, CaptureInterface template, Actio
             if (!isUnknown)
                 Watch(tap, link, plan, isLate: plan.IsContainer && (link.IsFilteredOut || opened.Contains(tap)), nowNs);
         }
+        // Drops belong to a ring. They stand under the point that carries everybody's packets, not under some container.
+        foreach (var (tap, link, _) in planned.OrderBy(one =>
+            one.Plan is { IsEssential: true } ? 0 : one.Plan is { IsContainer: false } ? 1 : 2))
+            tap.CountPoint ??= link.IsAnnounced ? link.Point : null;
         foreach (var tap in taps)
             tap.SetPromiscuous(
                 [.. planned.Where(one => one.Tap == tap && one.Plan?.IsPromiscuous == true).Select(one => one.Link.Link.Index)]);
@@ -85,7 +89,6 @@ internal sealed class LivePoints(string prefix, CaptureInterface template, Actio
     private void Watch(Tap tap, TapLink link, PointPlan plan, bool isLate, long nowNs)
     {
         var point = link.Point!;
-        tap.FirstPoint ??= point;
         var isNew = !link.IsAnnounced;
         link.IsAnnounced = true;
         if (isNew)

@@ -1,4 +1,5 @@
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Netlink;
 using OverlayNet.Tools.Capture.Cluster;
 using OverlayNet.Tools.Capture.Decode;
 using OverlayNet.Tools.Capture.Files;
@@ -155,7 +156,8 @@ internal sealed class LiveSource : ICaptureSource, IDisposable
     {
         if (!tap.Links.TryGetValue(frame.Interface, out var link))
             _hasUnknownLink |= frame.TimeNs > tap.ReadNs;
-        else if (link.IsFilteredOut)
+        // A loopback interface shows each packet twice.
+        else if (link.IsFilteredOut || (frame.IsOutgoing && link.Link.Flags.HasFlag(LinkFlags.Loopback)))
             return;
         _held.Enqueue((tap, frame), (frame.TimeNs, _number++));
         _heldBytes += frame.Data.Length + HeldPacketBytes;
@@ -211,7 +213,7 @@ internal sealed class LiveSource : ICaptureSource, IDisposable
     {
         var (received, dropped) = tap.Counts;
         _origin.HasDrops |= dropped > 0;
-        if (tap.FirstPoint is { } point)
+        if (tap.CountPoint is { } point)
             _news.Add(listener => listener.Counted(new CaptureCounts(point, reachedNs, received, dropped)));
     }
 

@@ -63,12 +63,17 @@ internal sealed class PointPlanner(CaptureScope scope, ClusterView view, string 
 
     private static bool IsPort(Link link) => link.Name.StartsWith(PortPrefix, StringComparison.Ordinal);
 
+    private static PointPlan Uplink(Network network) =>
+        new($"{network.Name}/uplink", $"link between network {network.Name} and the host", 2);
+
     private PointPlan? InNetwork(Link link, Network network) => scope.OnlyLinks?.Contains(link.Name) == false ? null : link.Name switch
     {
         ObjectNames.Tunnel =>
             new($"{network.Name}/vxlan", $"VXLAN device of network {network.Name}, VNI {Text.Number(network.Vni)}, before encapsulation", 1)
             { IsEssential = IsNetworkHere },
-        ObjectNames.Uplink => new($"{network.Name}/uplink", $"link between network {network.Name} and the host", 2),
+        ObjectNames.Uplink => Uplink(network),
+        _ when link.Name.StartsWith(ObjectNames.PeerLinkPrefix, StringComparison.Ordinal) =>
+            new($"{network.Name}/{link.Name}", $"link between network {network.Name} and a peer cluster", 2),
         _ when IsPort(link) && (view.EndpointsByPort[link.Name].FirstOrDefault()?.Name ?? link.Name) is var name =>
             new(name, $"{CaptureInterface.PortDescription} of endpoint {name} in network {network.Name}", 0),
         _ => null,
@@ -82,9 +87,14 @@ internal sealed class PointPlanner(CaptureScope scope, ClusterView view, string 
     {
         if (IsUnderlay(link))
             return new(Underlay, "underlay interface of this node", 4) { IsPromiscuous = true, IsEssential = true };
-        // A macvlan's frames pass its parent, and a transit link's pass the network's uplink.
-        if (link.Flags.HasFlag(LinkFlags.Loopback) || link.Kind == "dummy" || link is { Kind: "macvlan", LinkNetnsId: null }
-            || link.Alias?.StartsWith("overlaynet:", StringComparison.Ordinal) == true)
+        // Containers and the host itself reach a floating VIP of this node without passing its segment.
+        if (link.Flags.HasFlag(LinkFlags.Loopback))
+            return scope.SegmentAddress is null ? null : new(link.Name, "loopback interface of this node", 5);
+        if (link.Alias?.Split(':') is ["overlaynet", _, _, var networkId]
+            && link.Name.StartsWith(ObjectNames.TransitPrefix, StringComparison.Ordinal))
+            return scope.SegmentAddress is not null && view.Network(networkId) is { } network ? Uplink(network) : null;
+        // A macvlan's frames pass its parent.
+        if (link.Kind == "dummy" || link is { Kind: "macvlan", LinkNetnsId: null })
             return null;
         var isSegment = scope.SegmentInterface is { } name ? link.Name == name : scope.SegmentAddress is { } vip
             && _addresses[link.Index].Any(address => NetworkPrefix.Containing(address.Address, address.PrefixLength).Contains(vip));

@@ -80,7 +80,7 @@ internal sealed class Tap : IDisposable
     public IEnumerable<TapLink> Present => Links.Values.Where(link => link.SeenNs == ReadNs);
 
     /// <summary>The point under whose name its counts are reported.</summary>
-    public CaptureInterface? FirstPoint { get; set; }
+    public CaptureInterface? CountPoint { get; set; }
 
     /// <summary>The kernel's totals.</summary>
     public (long Received, long Dropped) Counts

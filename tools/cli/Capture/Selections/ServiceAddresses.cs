@@ -22,13 +22,15 @@ internal enum Claim
 /// <summary>Which addresses and ports are one service's, and which are other services', in one state of the registry. Pure.</summary>
 internal sealed class ServiceAddresses
 {
+    private const int MaxFormerAddresses = 10_000;
     private readonly Dictionary<IPAddress, List<PortClaim>> _claims = [];
     private readonly List<(PortClaim Ports, IPNetwork? On)> _published = [];
     private readonly HashSet<IPAddress> _own = [], _otherVips = [];
     private readonly List<string> _hostFilter = [];
     private readonly ClusterView _view;
 
-    public ServiceAddresses(Service service, ClusterView view)
+    /// <param name="before">Of an earlier state. Clients may go on using the addresses that other services had there.</param>
+    public ServiceAddresses(Service service, ClusterView view, ServiceAddresses? before)
     {
         (Service, _view) = (service, view);
         foreach (var backends in ServiceBackends.OfAll(view.Snapshot))
@@ -39,6 +41,8 @@ internal sealed class ServiceAddresses
         }
         foreach (var vip in view.Snapshot.Vips)
             AddFloating(vip);
+        if (before is not null)
+            KeepFormerAddresses(before);
     }
 
     public Service Service { get; }
@@ -59,6 +63,7 @@ internal sealed class ServiceAddresses
         var best = Claim.None;
         foreach (var ports in _claims.GetValueOrDefault(server.Address) ?? [])
             best = ports.Has(protocol, server.Port) && ports.Claim > best ? ports.Claim : best;
+        isLocal |= ObjectNames.Transit4.Contains(server.Address) || ObjectNames.Transit6.Contains(server.Address);
         if (best >= Claim.Other || !(isLocal || _view.NodesAt.Contains(server.Address) || _view.FloatingVipsAt.Contains(server.Address)))
             return best;
         foreach (var (ports, on) in _published)
@@ -70,6 +75,19 @@ internal sealed class ServiceAddresses
         FormattableString.Invariant($"portrange {ports.First}-{ports.First + ports.Count - 1}");
 
     private Claim ClaimOf(string? serviceId) => serviceId == Service.Id ? Claim.Own : Claim.Other;
+
+    private void KeepFormerAddresses(ServiceAddresses before)
+    {
+        _otherVips.UnionWith(before._otherVips.Where(IsUnused).Take(MaxFormerAddresses));
+        var former = before._claims.Where(one => IsUnused(one.Key) && !_claims.ContainsKey(one.Key));
+        foreach (var (address, claims) in former.Take(MaxFormerAddresses))
+        {
+            if (claims.FindAll(ports => ports.Claim is Claim.Other or Claim.OtherAnyPort) is [_, ..] others)
+                _claims[address] = others;
+        }
+
+        bool IsUnused(IPAddress address) => !_view.EndpointsAt.Contains(address) && !_view.ServicesAt.Contains(address);
+    }
 
     private void AddPublished(Service service)
     {
@@ -103,6 +121,8 @@ internal sealed class ServiceAddresses
                 // An external backend's machine may do anything else besides.
                 if (claim == Claim.Own && !isExternal)
                     _own.Add(address);
+                if ((backend.OwnCheck ?? service.Health) is { Port: > 0 } check)
+                    Add(address, new PortClaim(claim, null, check.Port, 1), isOnHost: isExternal);
                 foreach (var ports in PortsOf(backend, service, claim))
                     Add(address, ports, isOnHost: isExternal && ports.Claim == Claim.Own);
             }

@@ -16,22 +16,24 @@ internal sealed class ServiceSelection(Service first, NetworkSelection network, 
     // The kernel compares each packet with all of them.
     private const int MaxUnrelated = 64;
 
-    private readonly PerView<ServiceAddresses> _addresses = new(view =>
-        (view.Snapshot.Services.FirstOrDefault(service => service.Id == first.Id)
-            ?? view.Snapshot.Services.FirstOrDefault(service => service.Name == first.Name && service.NetworkId == network.In(view)?.Id))
-        is { } service ? new ServiceAddresses(service, view) : null);
-
-    // By the direction from client to server. A connection that was the service's stays so when its backend is removed.
-    private readonly RecentTable<Flow, bool> _connections = new();
+    // By the direction from client to server; null: undecided. A connection keeps its service when its backend is removed.
+    private readonly RecentTable<Flow, bool?> _connections = new();
     private readonly FragmentDecisions _fragments = new();
+    private readonly RecentPackets _selected = new();
+    private ServiceAddresses? _latest;
 
     // Containers that have been backends during the capture, and may still have such connections.
     private readonly HashSet<string> _backends = [];
 
+    private PerView<ServiceAddresses> Addresses => field ??= new(view =>
+        (view.Snapshot.Services.FirstOrDefault(service => service.Id == first.Id)
+            ?? view.Snapshot.Services.FirstOrDefault(service => service.Name == first.Name && service.NetworkId == network.In(view)?.Id))
+        is { } service ? _latest = new ServiceAddresses(service, view, _latest) : null);
+
     public override CaptureScope ScopeIn(ClusterView view)
     {
         var scope = network.ScopeIn(view);
-        if (_addresses[view] is not { } addresses)
+        if (Addresses[view] is not { } addresses)
             return scope with { Missing = $"service {first.Name}" };
         var members = view.Snapshot.Endpoints.Where(endpoint => endpoint.NetworkId == addresses.Service.NetworkId).ToList();
         _backends.IntersectWith(members.Select(endpoint => endpoint.Id));
@@ -55,42 +57,52 @@ internal sealed class ServiceSelection(Service first, NetworkSelection network, 
         if (frame is null && captured.Packet.Vxlan is not null)
             return false;
         var packet = frame ?? captured.Packet;
-        return _fragments.Of(packet) ?? _fragments.Remember(packet, Contains(packet, _addresses[view], isInNetwork: frame is not null));
-    }
-
-    private bool Contains(DecodedPacket packet, ServiceAddresses? addresses, bool isInNetwork)
-    {
-        if (packet.Quoted is { Ip: not null } quoted)
-            return Contains(quoted, addresses, isInNetwork);
-        if (packet.Flow is not { } flow)
-            return isInNetwork && addresses is not null && Mentions(packet, addresses.IsOwn) && !Mentions(packet, addresses.IsOtherVip);
-        var (isOwn, opens) = (false, packet.Tcp is { Opens: true });
-        if (!opens && !_connections.TryGet(flow, out isOwn)
-            && (_connections.TryGet(flow.Reversed, out isOwn) || IsReply(packet, addresses)))
-            flow = flow.Reversed;
+        var isOwn = _fragments.Of(packet) ?? _fragments.Remember(packet, Contains(captured, packet, Addresses[view], frame is not null));
         if (isOwn)
-            return true;
-        isOwn = addresses is not null && IsOwn(flow, addresses, isInNetwork);
-        if (isOwn || opens)
-            _connections.Set(flow, isOwn);
+            _selected.Add(captured, packet);
         return isOwn;
     }
 
-    private bool IsOwn(Flow request, ServiceAddresses addresses, bool isInNetwork)
+    private bool Contains(in CapturedPacket captured, DecodedPacket packet, ServiceAddresses? addresses, bool isInNetwork)
+    {
+        if (packet.Quoted is { Ip: not null } quoted)
+            return Contains(captured, quoted, addresses, isInNetwork);
+        if (packet.Flow is not { } flow)
+            return isInNetwork && addresses is not null && Mentions(packet, addresses.IsOwn) && !Mentions(packet, addresses.IsOtherVip);
+        bool? isOwn = null;
+        var opens = packet.Tcp is { Opens: true };
+        if (!opens && !_connections.TryGet(flow, out isOwn)
+            && (_connections.TryGet(flow.Reversed, out isOwn) || IsReply(packet, addresses)))
+            flow = flow.Reversed;
+        // Another service's connection stays so, unless its server has become this service's backend too.
+        if (isOwn is { } known)
+            return known || addresses?.ClaimOn(flow.Protocol, flow.To, isLocal: false) == Claim.Own;
+        isOwn = addresses is null ? null : IsOwn(flow, addresses, isInNetwork);
+        // The same packet after address translation. At a container's port, an equal datagram is more likely another client's.
+        if (isOwn is null && isInNetwork && !captured.Interface.IsTwoWay && _selected.Contains(captured, packet))
+            isOwn = true;
+        if (isOwn is not null || opens)
+            _connections.Set(flow, isOwn);
+        return isOwn == true;
+    }
+
+    /// <returns>Null: it is no service's.</returns>
+    private bool? IsOwn(Flow request, ServiceAddresses addresses, bool isInNetwork)
     {
         var (client, server) = (request.From.Address, request.To.Address);
         var claim = addresses.ClaimOn(request.Protocol, request.To, isLocal(server));
         if (!isInNetwork)
-            return claim == Claim.Own;
+            return claim == Claim.Own ? true : null;
         if (addresses.IsOtherVip(server) || addresses.IsOtherVip(client))
             return false;
-        return addresses.IsOwnVip(server) || addresses.IsOwnVip(client) || claim is Claim.Own or Claim.OwnAnyPort
-            || (claim == Claim.None && (addresses.IsOwn(server) || addresses.IsOwn(client)));
+        if (addresses.IsOwnVip(server) || addresses.IsOwnVip(client))
+            return true;
+        return claim != Claim.None ? claim is Claim.Own or Claim.OwnAnyPort
+            : addresses.IsOwn(server) || addresses.IsOwn(client) ? true
+            : null;
     }
 
-    /// <summary>
-    /// For a connection whose SYN was not seen: the server is the end with a service's port, or else with the lower port.
-    /// </summary>
+    /// <summary>For a connection whose SYN was not seen: the server is the end with a service's port, or else the lower port.</summary>
     private bool IsReply(DecodedPacket packet, ServiceAddresses? addresses)
     {
         if (packet.Tcp?.Flags.HasFlag(TcpFlags.Syn) == true)

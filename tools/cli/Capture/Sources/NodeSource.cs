@@ -11,7 +11,7 @@ namespace OverlayNet.Tools.Capture.Sources;
 /// <summary>What other nodes are asked for.</summary>
 /// <param name="Query">Of <c>/v1/nodes/ID/capture</c>, without its limits.</param>
 /// <param name="Megabytes">What each node sends at most.</param>
-internal sealed record NodeRequest(string Query, int Megabytes)
+internal sealed record NodeRequest(string Query, int Megabytes, Func<Node, bool> IsMember)
 {
     public const int DefaultMegabytes = 256;
 
@@ -27,7 +27,7 @@ internal sealed class NodeSource(ApiClient api, Node node, NodeRequest request, 
 {
     // The daemon does not send the chunk that would pass the limit.
     private const long ChunkBytes = 1 << 16;
-    private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(500), MaxJoinTime = TimeSpan.FromSeconds(10);
     private readonly Stopwatch _running = Stopwatch.StartNew();
     private long _bytes;
     private (NodeStream Stream, Stream Input)? _opened;
@@ -64,44 +64,45 @@ internal sealed class NodeSource(ApiClient api, Node node, NodeRequest request, 
 
     public void Run(SourceFeed feed, CaptureEnd end)
     {
-        if (_opened is null && Failure is null && !TryOpenAsync().GetAwaiter().GetResult())
-            Lose(feed, Failure!.Message);
-        while (!end.IsRequested || _opened is not null)
+        // One that failed at the start has been reported. One that has not been tried has just joined.
+        var isOpen = _opened is not null || Reopen(feed, end, Failure is null ? null : Lost(Failure.Message));
+        while (isOpen)
         {
-            if (_opened is null && !Reopen(feed))
-                continue;
             var problem = Read(feed, end);
             if (end.IsRequested && problem is null)
                 return;
-            if (LimitReached() is { } limit)
-            {
-                Report(feed, limit, $"the capture on {node.Name} has ended: {limit.Message}");
-                return;
-            }
-            Lose(feed, problem ?? "its daemon ended the capture");
+            var limit = LimitReached();
+            var reason = limit?.Message ?? problem ?? "its daemon ended the capture";
+            feed.Tell(listener => listener.Say($"the capture on {node.Name} has ended: {reason}"));
+            if (limit is not null)
+                feed.Tell(listener => listener.Notice(limit));
+            isOpen = limit is null && Reopen(feed, end, Lost(reason));
         }
     }
 
     public Finding Lost(string reason) => CaptureNotice.Warning(CaptureNotice.PointLost, node.Name,
         $"this node's packets are missing for all or part of the capture: {reason}", "check the node with 'overlaynet node ls'");
 
-    private static void Report(SourceFeed feed, Finding notice, string line) => feed.Tell(listener =>
+    /// <param name="loss">Reported unless the node turns out to have left the cluster; null: the node is new.</param>
+    /// <returns>False: the capture has ended, or the node has left.</returns>
+    private bool Reopen(SourceFeed feed, CaptureEnd end, Finding? loss)
     {
-        listener.Say(line);
-        listener.Notice(notice);
-    });
-
-    private void Lose(SourceFeed feed, string reason) => Report(feed, Lost(reason), $"the capture on {node.Name} has ended: {reason}");
-
-    private bool Reopen(SourceFeed feed)
-    {
-        // Nothing from before the pause will come, so the other sources need not wait.
-        feed.Reach(WallClock.Nanoseconds + (long)RetryPause.TotalNanoseconds);
-        Thread.Sleep(RetryPause);
-        if (!TryOpenAsync().GetAwaiter().GetResult())
-            return false;
-        feed.Tell(listener => listener.Say($"the capture on {node.Name} has started"));
-        return true;
+        var waiting = Stopwatch.StartNew();
+        while (!end.IsRequested && request.IsMember(node) && _opened is null)
+        {
+            // Nothing from before the pause will come, so the other sources need not wait.
+            feed.Reach(WallClock.Nanoseconds + (long)RetryPause.TotalNanoseconds);
+            Thread.Sleep(RetryPause);
+            if (!TryOpenAsync().GetAwaiter().GetResult() && waiting.Elapsed > MaxJoinTime)
+                loss ??= Lost(Failure!.Message);
+        }
+        var notice = !request.IsMember(node)
+            ? CaptureNotice.Info(CaptureNotice.PointLost, node.Name, "it left the cluster during the capture")
+            : loss ?? CaptureNotice.Info(CaptureNotice.Late, node.Name, "it joined during the capture, so its first packets are missing");
+        feed.Tell(listener => listener.Notice(notice));
+        if (_opened is not null)
+            feed.Tell(listener => listener.Say($"the capture on {node.Name} has started"));
+        return _opened is not null;
     }
 
     /// <returns>Null: the stream ended properly.</returns>
