@@ -48,6 +48,9 @@ public static class ObjectNames
     /// <summary>The network's own namespace on a node: <c>on-NODE-NETWORK</c>.</summary>
     public static string Netns(string nodeId, Network network) => NetnsPrefix(nodeId) + network.Name;
 
+    /// <summary>The host's end of the network's <see cref="Uplink"/>.</summary>
+    public static string TransitLink(string nodeId, Network network) => $"{TransitPrefix}{ShortId(nodeId)}{network.Vni:x6}";
+
     /// <summary>The namespace of a node's WireGuard devices. No network's name has an underscore.</summary>
     public static string TunnelNetns(string nodeId) => NetnsPrefix(nodeId) + "_tunnel";
 

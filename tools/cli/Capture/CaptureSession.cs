@@ -27,7 +27,10 @@ internal sealed record CaptureInput(IReadOnlyList<ICaptureSource> Sources, bool 
 /// <summary>One run of <c>overlaynet capture</c>: packets come in, go to the rules, the file and the screen; findings come out.</summary>
 internal sealed class CaptureSession(CaptureOptions options, RuleContext context, CaptureScreen screen) : ICaptureListener, IDisposable
 {
-    private const long LiveQueueBytes = 16 << 20, FileQueueBytes = 2 << 20;
+    private const long LiveQueueBytes = 16 << 20, FileQueueBytes = 1 << 20;
+
+    // Reading the clock costs as much as a rule.
+    private const int PacketsPerLook = 16;
     private static readonly TimeSpan Idle = TimeSpan.FromMilliseconds(20), TickInterval = TimeSpan.FromMilliseconds(50);
 
     // After the end, how long a source that sends nothing is waited for, and a screen that takes nothing after a signal.
@@ -40,7 +43,7 @@ internal sealed class CaptureSession(CaptureOptions options, RuleContext context
     private readonly Dictionary<CaptureInterface, long> _dropped = [];
     private readonly HashSet<SourceFeed> _silent = [];
     private readonly Stopwatch _running = new(), _sinceTick = Stopwatch.StartNew();
-    private readonly List<string> _firstPoints = [];
+    private readonly List<CaptureInterface> _firstPoints = [];
     private List<Action>? _untilStarted = [];
     private CaptureSink? _sink;
     private bool _isLive;
@@ -89,7 +92,7 @@ internal sealed class CaptureSession(CaptureOptions options, RuleContext context
         if (_untilStarted is null)
             screen.Say($"also capturing at {point.Name}");
         else
-            _firstPoints.Add(point.Name);
+            _firstPoints.Add(point);
         OnceStarted(() => _sink?.Describe(point));
     }
 
@@ -142,8 +145,9 @@ internal sealed class CaptureSession(CaptureOptions options, RuleContext context
         _untilStarted = null;
         deferred.ForEach(action => action());
         _sink?.Flush(long.MinValue);
+        var names = _firstPoints.OrderBy(point => point.Origin.Name, StringComparer.Ordinal).Select(point => point.Name).Distinct();
         if (_isLive)
-            screen.Say($"capturing at {string.Join(", ", _firstPoints.Distinct())}");
+            screen.Say($"capturing at {string.Join(", ", names)}");
         foreach (var line in input.Remarks)
             screen.Say(line);
         foreach (var notice in input.Notices)
@@ -168,7 +172,7 @@ internal sealed class CaptureSession(CaptureOptions options, RuleContext context
                 return GiveUp(merge);
             else
                 merge.Wait(Idle);
-            if (_sinceTick.Elapsed >= TickInterval)
+            if ((!hasPacket || _packets % PacketsPerLook == 0) && _sinceTick.Elapsed >= TickInterval)
                 Tick(merge, input, hasPacket ? _lastNs : merge.ReachedNs);
         }
         _end.RequestNow($"reached --count {Text.Number(_packets)}");

@@ -72,7 +72,7 @@ internal sealed class DecodedPacket
     public DecodedPacket? Quoted => Icmp is null ? null : Inner;
 
     /// <summary>Null without a TCP or UDP header.</summary>
-    public Flow? Flow =>
+    public Flow? Flow => field ??=
         Tcp is { } tcp ? new Flow(PortProtocol.Tcp, new(Ip!.Source, tcp.SourcePort), new(Ip.Destination, tcp.DestinationPort))
         : Udp is { } udp ? new Flow(PortProtocol.Udp, new(Ip!.Source, udp.SourcePort), new(Ip.Destination, udp.DestinationPort))
         : null;
@@ -85,8 +85,21 @@ internal sealed class DecodedPacket
     }
 }
 
-internal readonly record struct SocketEnd(IPAddress Address, int Port)
+internal readonly struct SocketEnd(IPAddress address, int port) : IEquatable<SocketEnd>
 {
+    // Each packet is looked up in several tables.
+    private readonly int _hash = HashCode.Combine(address, port);
+
+    public IPAddress Address => address;
+
+    public int Port => port;
+
+    public bool Equals(SocketEnd other) => _hash == other._hash && Port == other.Port && Address.Equals(other.Address);
+
+    public override bool Equals(object? obj) => obj is SocketEnd other && Equals(other);
+
+    public override int GetHashCode() => _hash;
+
     public override string ToString() => new IPEndPoint(Address, Port).ToString();
 }
 

@@ -18,7 +18,7 @@ internal sealed class RecentTable<TKey, TValue>(Action<TKey, TValue>? forgotten 
             return true;
         if (!_older.Remove(key, out value))
             return false;
-        Set(key, value);
+        Add(key, value);
         return true;
     }
 
@@ -27,6 +27,17 @@ internal sealed class RecentTable<TKey, TValue>(Action<TKey, TValue>? forgotten 
     public void Set(TKey key, TValue value)
     {
         _older.Remove(key);
+        Add(key, value);
+    }
+
+    public void ForgetAll()
+    {
+        Forget(_older);
+        Forget(_recent);
+    }
+
+    private void Add(TKey key, TValue value)
+    {
         if (_recent.Count >= Capacity / 2 && !_recent.ContainsKey(key))
         {
             HasOverflowed |= _older.Count > 0;
@@ -34,12 +45,6 @@ internal sealed class RecentTable<TKey, TValue>(Action<TKey, TValue>? forgotten 
             (_recent, _older) = (_older, _recent);
         }
         _recent[key] = value;
-    }
-
-    public void ForgetAll()
-    {
-        Forget(_older);
-        Forget(_recent);
     }
 
     private void Forget(Dictionary<TKey, TValue> entries)

@@ -90,9 +90,11 @@ internal sealed class PointPlanner(CaptureScope scope, ClusterView view, string 
         // Containers and the host itself reach a floating VIP of this node without passing its segment.
         if (link.Flags.HasFlag(LinkFlags.Loopback))
             return scope.SegmentAddress is null ? null : new(link.Name, "loopback interface of this node", 5);
-        if (link.Alias?.Split(':') is ["overlaynet", _, _, var networkId]
-            && link.Name.StartsWith(ObjectNames.TransitPrefix, StringComparison.Ordinal))
-            return scope.SegmentAddress is not null && view.Network(networkId) is { } network ? Uplink(network) : null;
+        if (link.Name.StartsWith(ObjectNames.TransitPrefix + ObjectNames.ShortId(nodeId), StringComparison.Ordinal))
+            return scope.SegmentAddress is not null
+                && view.Snapshot.Networks.FirstOrDefault(one => link.Name == ObjectNames.TransitLink(nodeId, one)) is { } network
+                ? Uplink(network)
+                : null;
         // A macvlan's frames pass its parent.
         if (link.Kind == "dummy" || link is { Kind: "macvlan", LinkNetnsId: null })
             return null;

@@ -112,7 +112,9 @@ internal sealed class SourceFeed(SourceMerge merge, ICaptureSource source)
     {
         if (_isClosed)
             throw new OperationCanceledException();
-        (_incomingReachedNs, _heardAt) = (Math.Max(_incomingReachedNs, timeNs), merge.Time.GetTimestamp());
+        _incomingReachedNs = Math.Max(_incomingReachedNs, timeNs);
+        if (source.MayFallSilent)
+            _heardAt = merge.Time.GetTimestamp();
     }
 
     private void Enqueue(in Item item, int frameBytes, long timeNs)
