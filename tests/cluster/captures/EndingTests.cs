@@ -98,6 +98,15 @@ public sealed class EndingTests : IDisposable
     }
 
     [Fact]
+    public void Standard_output_is_the_file_under_its_other_name_too()
+    {
+        RunningCapture.Shell(_bed.Manager, $"ip netns exec {_bed.Client.Netns} ping -qc 100 -i 0.05 {_bed.Web1.Address} >/dev/null & " +
+            "capture --endpoint client --filter icmp --count 2 -w /dev/stdout >file; wait").Succeeded();
+
+        Assert.Equal(2, Tshark(_bed.PathOf("file"), "icmp", "frame.number").Count);
+    }
+
+    [Fact]
     public void Each_limit_is_named()
     {
         using var flood = _bed.Client.Start("ping", "-q", "-i", "0.002", "-s", "1300", _bed.Web1.Address!);

@@ -169,6 +169,56 @@ public sealed class FollowingTests
     }
 
     [Fact]
+    public void A_published_port_on_another_nodes_second_address_belongs_to_its_service()
+    {
+        using var bed = new CaptureBed();
+        var url = $"http://[{bed.Cluster.Nodes[1].Address6}]:8080/";
+        bed.Manager.Cli("service", "update", "--port", "8080:80", "web");
+        bed.Manager.Cli("service", "create", "--network", "app", "--port", "81", "front");
+        var front = bed.Cluster.Attach("front1", bed.Manager, "app", "front");
+        Wait.Until("it answers", () => front.Exec("curl", "-sfg", "-m", "2", url).Code == 0);
+        using var own = new RunningCapture(bed.Manager, "--service", "web");
+        using var other = new RunningCapture(bed.Manager, "--service", "front");
+
+        Get(front.Netns, $"{url}second");
+
+        own.EndHealthy();
+        other.EndHealthy();
+        Assert.Contains("front1", own.PointsOf("/second"));
+        Assert.Empty(other.PointsOf("/second"));
+    }
+
+    [Fact]
+    public void What_passes_no_capture_point_is_named()
+    {
+        using var bed = new CaptureBed();
+        bed.Manager.Cli("service", "create", "--network", "app", "--vip", "10.10.0.60", "--port", "80", "empty");
+
+        var said = RunningCapture.Shell(bed.Manager, "capture --service empty --filter 'host 10.10.0.60' --duration 1").Succeeded().Output;
+
+        Assert.Matches("(?s)the filter names a service VIP.*service empty: it had no backends", said);
+    }
+
+    [Fact]
+    public void A_master_that_is_preempted_leaves_no_gap_in_a_capture_of_its_node()
+    {
+        using var cluster = Cluster.Start(2);
+        var manager = cluster.Nodes[0];
+        manager.Cli("vip", "create", "--address", "192.0.2.100/24", "--vrid", "51", "--interface", "eth0", "--mode", "vrrp", "--advert",
+            "200ms",
+            "--priority", "node2=100", "front");
+        using var node = new RunningCapture(manager, "--node", "node2", "--filter", "proto 112");
+        using var all = new RunningCapture(manager, "--vip", "192.0.2.100");
+        Wait.Until("node2 is master", () => node.Packets.Count > 3);
+
+        manager.Cli("vip", "update", "--priority", "node2=100", "--priority", "node1=150", "front");
+        Wait.Until("node1 has been master for two seconds",
+            () => all.Packets.Count(line => line.Contains("priority 150", StringComparison.Ordinal)) > 10);
+
+        node.EndHealthy();
+    }
+
+    [Fact]
     public void An_encrypted_network_is_filtered_inside_WireGuard_across_a_key_rotation()
     {
         using var bed = new EncryptedCluster(2);

@@ -94,14 +94,14 @@ internal static class CaptureCommand
             if (result.GetValue(files) is not null && result.GetValue(size) is null)
                 result.AddError(Inputs.Complaint("--files is given without --file-size",
                     "set the size of each file in megabytes, such as --file-size 100"));
-            if (result.GetValue(size) is not null && result.GetValue(write) is null or "-")
+            if (result.GetValue(size) is not null && FileOf(result.GetValue(write)) is null or "-")
                 result.AddError(Inputs.Complaint("--file-size is given without a file to write", "give an output file with --write"));
         });
         command.SetAction(async (parsed, cancellation) =>
         {
             var options = new CaptureOptions
             {
-                Write = parsed.GetValue(write),
+                Write = FileOf(parsed.GetValue(write)),
                 MaxPackets = parsed.GetValue(count),
                 Duration = duration.ValueIn(parsed),
                 SnapLength = parsed.GetValue(snap) ?? BpfProgram.MaxSnapLength,
@@ -130,6 +130,8 @@ internal static class CaptureCommand
         });
         return command;
     }
+
+    private static string? FileOf(string? path) => path is "/dev/stdout" or "/dev/fd/1" or "/proc/self/fd/1" ? "-" : path;
 
     private static (string? NodeId, RegistrySnapshot? Snapshot) ReadDisk(string state)
     {

@@ -74,6 +74,18 @@ public sealed class FilterTests
         Assert.Equal(isSelected, new CaptureFilter(expression, false).ForKernel(LinkType.Ethernet, 50).Accepts(frame, frame.Length));
     }
 
+    [Theory]
+    [InlineData("tcp[32:4] = 0x47455420")]
+    [InlineData("tcp[((tcp[12] & 0xf0) >> 2):4] = 0x47455420")]
+    [InlineData("ether[100] = 1")]
+    public void The_kernel_tries_the_outer_packet_also_if_the_inner_one_is_too_short(string payloadTest)
+    {
+        var frame = Frames.Vxlan("192.0.2.1", "192.0.2.2", 4096, Request);
+        var filter = new CaptureFilter($"udp port 4789 or {payloadTest}", isLive: true);
+        Assert.True(filter.ForKernel(LinkType.Ethernet, 50).AcceptingShortPackets(50).Or(filter.ForKernel(LinkType.Ethernet))
+            .Accepts(frame, frame.Length));
+    }
+
     [Fact]
     public void Programs_combine_like_booleans()
     {

@@ -1,3 +1,5 @@
+using System.Net;
+using OverlayNet.Contracts;
 using static OverlayNet.UnitTests.Tools.Capture.Traffic;
 
 namespace OverlayNet.UnitTests.Tools.Capture;
@@ -90,6 +92,18 @@ public sealed class HandshakeFindingTests
         cluster.Add(Registry with { Endpoints = [] }, StartNs + 100 * Ms, isCurrent: true);
         new Traffic(isLive: true, cluster: cluster).See(0, Client(Syn), "client").See(1000, Client(Syn), "client").Until(9000)
             .Expect(Doubt);
+    }
+
+    [Theory]
+    [InlineData(EndpointState.Starting, false)]
+    [InlineData(EndpointState.Draining, false)]
+    [InlineData(EndpointState.Healthy, true)]
+    public void A_refused_health_check_is_a_fault_only_of_a_backend_in_service(EndpointState state, bool isFault)
+    {
+        var web1 = Registry.Endpoints[0] with { State = state };
+        var node = web1 with { Id = "e2", Kind = EndpointKind.Node, ServiceId = null, Address4 = IPAddress.Parse("10.10.0.5") };
+        new Traffic(cluster: History(Registry with { Endpoints = [web1, node] })).See(0, Client(Syn)).See(1, Server(Rst))
+            .Expect(isFault ? ["warning tcp.refused 10.10.0.6:80"] : []);
     }
 
     [Fact]

@@ -60,6 +60,35 @@ public sealed class RetransmissionFindingTests
     }
 
     [Fact]
+    public void Short_connections_that_a_merged_file_has_twice_have_none()
+    {
+        var traffic = new Traffic();
+        for (var port = 40000; port < 40005; port++)
+        {
+            foreach (var (index, flags) in new[] { Syn, PushAck, Fin }.Index())
+            {
+                var frame = Frames.Tcp("10.10.0.5", "10.10.0.6", port, 80, flags, (uint)(port * 100 + index), flags == PushAck ? [1] : [],
+                    id: (ushort)(index + 7), timestamp: 1);
+                traffic.See(port, frame).See(port, frame);
+            }
+        }
+        traffic.Expect();
+    }
+
+    [Fact]
+    public void A_connection_through_a_published_port_counts_once_for_its_backend()
+    {
+        var traffic = new Traffic();
+        for (ushort id = 1; id < 6; id++)
+        {
+            foreach (var (server, point) in new[] { ("192.0.2.1", "underlay"), ("169.254.64.1", "app/uplink"), ("10.10.0.6", "web1") })
+                traffic.See(id * 300, Frames.Tcp("192.0.2.254", server, 40000, 80, PushAck, 77, new byte[9], id: id), point);
+        }
+        traffic.Expect("warning tcp.retransmissions 10.10.0.6:80");
+        Assert.StartsWith("4 TCP segments", traffic.Findings[0].Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void Downloads_add_up_under_their_server()
     {
         var traffic = new Traffic();

@@ -93,6 +93,14 @@ public sealed class VrrpFindingTests
         .Expect(isGap ? ["warning vrrp.gap VRID 51 from 192.0.2.1"] : []);
 
     [Fact]
+    public void The_captures_own_interruption_is_no_gap()
+    {
+        var traffic = new Traffic(isLive: true).See(0, Frames.Vrrp("192.0.2.1", 51, 200));
+        traffic.Origin.InterruptedNs = StartNs + 8000 * Ms;
+        traffic.See(9000, Frames.Vrrp("192.0.2.1", 51, 200)).Expect();
+    }
+
+    [Fact]
     public void Two_containers_that_answer_for_one_address_at_their_own_ports_are_two_owners() => new Traffic(isLive: true)
         .See(0, Frames.Arp(2, Frames.MacA, "10.10.0.6", "10.10.0.5"), "web1")
         .See(1, Frames.Arp(2, Frames.MacB, "10.10.0.6", "10.10.0.5"), "web2")

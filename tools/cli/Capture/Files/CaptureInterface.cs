@@ -1,3 +1,4 @@
+using OverlayNet.Contracts;
 using OverlayNet.Tools.Capture.Decode;
 
 namespace OverlayNet.Tools.Capture.Files;
@@ -18,6 +19,9 @@ internal sealed class CaptureOrigin(string name, bool isLive)
 
     /// <summary>The kernel dropped packets from it.</summary>
     public bool HasDrops { get; set; }
+
+    /// <summary>The last time at which one of its interfaces was known not to be captured.</summary>
+    public long InterruptedNs { get; set; }
 
     public void Cover(long timeNs) => (FirstNs, LastNs) = (Math.Min(FirstNs, timeNs), Math.Max(LastNs, timeNs));
 }
@@ -66,4 +70,17 @@ internal sealed class CaptureInterface(CaptureOrigin origin, string name, LinkTy
 
 /// <summary>The kernel's totals for a capture point at one time.</summary>
 /// <param name="Comment">Of a pcapng statistics block.</param>
-internal sealed record CaptureCounts(CaptureInterface Interface, long TimeNs, long Received, long Dropped, string? Comment = null);
+internal sealed record CaptureCounts(CaptureInterface Interface, long TimeNs, long Received, long Dropped, string? Comment = null)
+{
+    /// <summary>Records in the origin what was read from a file or a stream.</summary>
+    /// <returns>The notice in the comment, if any.</returns>
+    public Finding? ApplyToOrigin()
+    {
+        var notice = CaptureNotice.FromComment(Comment);
+        Interface.Cover(TimeNs);
+        Interface.Origin.HasDrops |= Dropped > 0;
+        if (notice is { Check: CaptureNotice.PointLost, Severity: "warning" })
+            Interface.Origin.InterruptedNs = Interface.Origin.LastNs;
+        return notice;
+    }
+}

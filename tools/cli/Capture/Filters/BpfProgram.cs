@@ -13,6 +13,7 @@ internal sealed unsafe class BpfProgram
 
     // linux/bpf_common.h.
     private const ushort LoadWord = 0x20, LoadHeaderLength = 0xb1, JumpAlways = 0x05, JumpEqual = 0x15, Return = 0x06;
+    private const ushort LoadLength = 0x80, CopyToIndex = 0x07, JumpAtLeast = 0x35;
     private const int ClassMask = 0x07, ClassLoad = 0x00, ClassLoadIndex = 0x01, ModeMask = 0xe0, Absolute = 0x20, Indexed = 0x40,
         Length = 0x80;
 
@@ -101,6 +102,22 @@ internal sealed unsafe class BpfProgram
         Array.Exists(_code, one => (one.Code & ClassMask) is ClassLoad or ClassLoadIndex && (one.Code & ModeMask) == Length)
             ? Everything
             : new(Array.ConvertAll(_code, one => ReadsPacket(one) ? one with { Value = one.Value + offset } : one));
+
+    /// <summary>
+    /// For use before <see cref="Or"/>. Reading past a packet's end rejects it without trying the alternative, so a program that looks
+    /// beyond the headers accepts packets that may be too short for it.
+    /// </summary>
+    /// <param name="offset">Where the frame starts that it tests.</param>
+    public BpfProgram AcceptingShortPackets(uint offset)
+    {
+        const uint tcpHeaderEnd = 34, ip6TcpHeaderEnd = 74, maxHeaderLengths = 124;
+        var reads = Array.FindAll(_code, ReadsPacket);
+        var looksAtPayload = Array.Exists(_code, one => one.Code == CopyToIndex)
+            || Array.Exists(reads, one => one.Value >= offset + ((one.Code & ModeMask) == Indexed ? tcpHeaderEnd : ip6TcpHeaderEnd));
+        return !looksAtPayload || reads.Length == 0 ? this
+            : new([new(LoadLength, 0, 0, 0), new(JumpAtLeast, 1, 0, reads.Max(one => one.Value) + maxHeaderLengths), Verdict(true),
+                .. _code]);
+    }
 
     /// <summary>As a socket filter that keeps this many bytes of an accepted frame.</summary>
     public SocketFilterInstruction[] Keeping(int snapLength) =>

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Net;
 using System.Text.RegularExpressions;
 using OverlayNet.Tools.Capture.Decode;
 using OverlayNet.Tools.Capture.Files;
@@ -28,6 +29,10 @@ internal sealed partial class CaptureFilter
     }
 
     public string Text { get; }
+
+    /// <summary>The addresses that the expression spells out.</summary>
+    public IEnumerable<IPAddress> Addresses =>
+        Text.Split(' ', '(', ')').Select(word => IPAddress.TryParse(word, out var address) ? address : null).OfType<IPAddress>();
 
     /// <summary>Whether the frame has what the expression tests. Not all have an Ethernet header, or a direction.</summary>
     public bool AppliesTo(in CapturedPacket captured) => (!_hasDirection || DirectionOf(captured) is not null)

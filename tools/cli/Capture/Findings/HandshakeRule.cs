@@ -115,11 +115,12 @@ internal sealed class HandshakeRule : FindingRule
                 "and that the service's target port is correct", captured);
     }
 
-    /// <summary>A node checks a backend that is still starting, or has just stopped, and the check's failure is how it finds out.</summary>
+    /// <summary>A node checks a backend that is starting, drained or just gone, and the check's failure is how it finds out.</summary>
     private bool IsCheckOfChangingBackend(Flow flow, Attempt attempt) => Context.Cluster is { } cluster
         && cluster.At(attempt.FirstNs).EndpointsAt[flow.From.Address].Any(client => client.Kind == EndpointKind.Node)
         && (cluster.WasRemoved(flow.To.Address, attempt.FirstNs)
-            || cluster.At(attempt.FirstNs).EndpointsAt[flow.To.Address].Any(server => server.State == EndpointState.Starting));
+            || cluster.At(attempt.FirstNs).EndpointsAt[flow.To.Address].Any(server =>
+                server.State is EndpointState.Starting or EndpointState.Draining or EndpointState.Maintenance));
 
     private void Judge(Flow flow, Attempt attempt)
     {
@@ -143,6 +144,8 @@ internal sealed class HandshakeRule : FindingRule
     {
         if (Context.Cluster?.WasRemoved(flow.To.Address, attempt.FirstNs) == true)
             return "its server was removed at that time";
+        if (IsCheckOfChangingBackend(flow, attempt))
+            return "it is a health check of a backend that is not in service";
         if (attempt.Syns >= SynsThatProve || attempt.IsUnreachable)
             return null;
         if (attempt.Place.Interface.Origin.HasDrops)

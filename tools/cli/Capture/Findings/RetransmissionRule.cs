@@ -11,13 +11,16 @@ internal sealed class RetransmissionRule : FindingRule
 {
     // Linux probes for loss by repeating a segment now and then, also on a path that loses nothing.
     private const int MinRetransmissions = 3, MaxSegmentsForEach = 1000, MaxPlaces = 16;
+
+    // Between the clocks of two files.
+    private const long MaxOffsetNs = 10_000_000_000;
     private readonly RecentTable<Flow, Direction> _directions;
     private readonly RecentTable<SocketEnd, Total> _servers;
 
-    // By initial sequence number, which address translation leaves alone: what has been counted for that connection under another address.
-    private readonly RecentTable<(SocketEnd Server, uint Sequence), (int All, int Data)> _counted = new();
+    // By first sequence number, which address translation leaves alone.
+    private readonly RecentTable<uint, Transfer> _transfers = new();
 
-    public RetransmissionRule(RuleContext context) : base(context) => (_directions, _servers) = (new(Add), new(Report));
+    public RetransmissionRule(RuleContext context) : base(context) => (_directions, _servers) = (new((_, one) => Add(one)), new(Report));
 
     public override bool HasOverflowed => _directions.HasOverflowed;
 
@@ -27,10 +30,10 @@ internal sealed class RetransmissionRule : FindingRule
             return;
         var isSyn = tcp.Flags.HasFlag(TcpFlags.Syn);
         if (!_directions.TryGet(flow, out var direction)
-            || (isSyn && direction.FirstSequence != tcp.Sequence && direction.Counters.Count > 0))
+            || (isSyn && direction.Transfer is { } known && known.Sequence != tcp.Sequence))
         {
             if (direction is not null)
-                Add(flow, direction);
+                Add(direction);
             _directions.TryGet(flow.Reversed, out var reverse);
             _directions.Set(flow, direction = new Direction
             {
@@ -42,7 +45,7 @@ internal sealed class RetransmissionRule : FindingRule
         direction.Segments++;
         if (tcp.PayloadLength == 0 && !isSyn && !tcp.Flags.HasFlag(TcpFlags.Fin))
             return;
-        direction.FirstSequence ??= tcp.Sequence;
+        direction.Transfer ??= TransferOf(captured, tcp.Sequence, direction.IsToServer ? flow.To : flow.From, direction.IsToServer);
         direction.CounterAt(captured.Place)?.See(ip, tcp, captured.TimeNs, direction.Reverse?.Segments ?? 0);
     }
 
@@ -52,19 +55,29 @@ internal sealed class RetransmissionRule : FindingRule
         _servers.ForgetAll();
     }
 
-    private void Add(Flow flow, Direction direction)
+    private Transfer TransferOf(in CapturedPacket captured, uint sequence, SocketEnd server, bool isToServer)
+    {
+        if (!_transfers.TryGet(sequence, out var transfer) || transfer.Place == captured.Place
+            || captured.TimeNs - transfer.FirstNs > MaxOffsetNs)
+            _transfers.Set(sequence, transfer = new Transfer(sequence, captured.Place, captured.TimeNs) { Server = server });
+        // The real server is where requests are seen last, and replies first.
+        else if (isToServer)
+            transfer.Server = server;
+        return transfer;
+    }
+
+    private void Add(Direction direction)
     {
         // Otherwise the other direction would keep a chain of forgotten ones alive.
         direction.Reverse = null;
         if (direction.Counters.MaxBy(counter => counter.Retransmissions) is not { Retransmissions: > 0 } most)
             return;
-        var server = direction.IsToServer ? flow.To : flow.From;
-        if (!_servers.TryGet(server, out var total))
-            _servers.Set(server, total = new Total(most.Place.Interface));
-        var key = (server, direction.FirstSequence!.Value);
-        if (_counted.TryGet(key, out var counted) && most.Retransmissions <= counted.All)
+        var (transfer, counted) = (direction.Transfer!, direction.Transfer!.Counted);
+        if (most.Retransmissions <= counted.All)
             return;
-        _counted.Set(key, (most.Retransmissions, most.DataRetransmissions));
+        if (!_servers.TryGet(transfer.Server, out var total))
+            _servers.Set(transfer.Server, total = new Total(most.Place.Interface));
+        transfer.Counted = (most.Retransmissions, most.DataRetransmissions);
         total.All += most.Retransmissions - counted.All;
         total.Data += most.DataRetransmissions - counted.Data;
         total.Segments += counted.All == 0 ? most.Fresh : 0;
@@ -95,7 +108,7 @@ internal sealed class RetransmissionRule : FindingRule
 
         public Direction? Reverse { get; set; }
 
-        public uint? FirstSequence { get; set; }
+        public Transfer? Transfer { get; set; }
 
         public long Segments { get; set; }
 
@@ -113,6 +126,14 @@ internal sealed class RetransmissionRule : FindingRule
             Counters.Add(new SegmentCounter(place));
             return Counters[^1];
         }
+    }
+
+    /// <summary>One direction of a connection under all the addresses that it has on its path.</summary>
+    private sealed record Transfer(uint Sequence, CapturePlace Place, long FirstNs)
+    {
+        public SocketEnd Server { get; set; }
+
+        public (int All, int Data) Counted { get; set; }
     }
 
     private sealed class Total(CaptureInterface point)

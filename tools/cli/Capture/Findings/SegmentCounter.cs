@@ -19,7 +19,7 @@ internal sealed class SegmentCounter(CapturePlace place)
     private long _lastNs, _gapNs, _repliesAtGap;
     private int? _id;
     private bool? _hasSequentialIds;
-    private int _certain, _likely, _certainData, _likelyData;
+    private int _certain, _likely, _certainData, _likelyData, _older;
 
     public CapturePlace Place => place;
 
@@ -32,7 +32,8 @@ internal sealed class SegmentCounter(CapturePlace place)
     public int DataRetransmissions => _certainData + (IsDuplicated ? 0 : _likelyData);
 
     // No path loses three quarters of its packets and carries on. A capture on 'any', or a merged file, has most of them twice.
-    private bool IsDuplicated => _likely * 4L >= Fresh * 3;
+    // Where the IDs count up, every real retransmission is certain.
+    private bool IsDuplicated => _hasSequentialIds == true || (_likely + _older) * 4L >= Fresh * 3;
 
     /// <param name="replies">How many segments have been seen in the other direction.</param>
     public void See(IpHeader ip, TcpHeader tcp, long timeNs, long replies)
@@ -73,7 +74,10 @@ internal sealed class SegmentCounter(CapturePlace place)
             return;
         }
         if ((_hasSequentialIds == true && idStep is not null) || age < 0)
+        {
+            _older++;
             return;
+        }
         // A sender learns of a gap only from a reply.
         var isReordered = tcp.Sequence - _gapStart < _gapEnd - _gapStart && replies == _repliesAtGap && timeNs - _gapNs < MaxReorderNs;
         if (!isReordered)

@@ -83,13 +83,18 @@ internal sealed class VrrpRule : FindingRule
         var origin = evidence.Interface.Origin;
         if (gapNs <= 3 * router.IntervalNs || router.HasReleased || router.IntervalNs == 0 || origin.HasDrops
             || origin.FirstNs > router.LastNs || routers.Exists(other => other.LastNs > router.LastNs && router.Competes(other))
-            || Context.Filter?.Accepts(EditedFrames.FromAnotherHost(evidence)) == false)
+            || origin.InterruptedNs >= router.LastNs || !ShowsOtherRouters(evidence))
             return;
         Log.Warning("vrrp.gap", $"{GroupOf(evidence.Inner)} from {router.Source}",
             $"no VRRP advertisement for {Text.Number(gapNs / 1_000_000)} ms, although the interval is " +
                 $"{Text.Number(router.IntervalNs / 1_000_000)} ms",
             "look for an overloaded host, a firewall that blocks IP protocol 112, or packet loss between the routers", evidence);
     }
+
+    // A filter that was applied elsewhere is not compiled, because libpcap would look up the host names in it.
+    private bool ShowsOtherRouters(in CapturedPacket evidence) => Context.Filter?.Accepts(EditedFrames.FromAnotherHost(evidence)) != false
+        && (evidence.Interface.Filter == Context.Filter?.Text
+            || !evidence.Interface.Filter.Split(' ', '(').Any(word => word is "host" or "src"));
 
     /// <summary>A master that has fallen silent for longer than a backup needs to take over.</summary>
     private void CheckLastGaps(List<Router> routers)

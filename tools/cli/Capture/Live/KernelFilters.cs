@@ -55,8 +55,9 @@ internal sealed class KernelFilters(CaptureFilter? filter, int vxlanPort, string
         BpfProgram Vxlan(string protocol, string vniField, uint ipBytes)
         {
             var vni = scope.Network is { } network ? FormattableString.Invariant($" and {vniField} >> 8 = {network.Vni}") : "";
+            var inner = linkBytes + ipBytes + UdpAndVxlanBytes;
             return Compile(FormattableString.Invariant($"{protocol} and udp dst port {vxlanPort}{vni}"), link)
-                .And(User(LinkType.Ethernet, linkBytes + ipBytes + UdpAndVxlanBytes).Or(User(link)));
+                .And(User(LinkType.Ethernet, inner).AcceptingShortPackets(inner).Or(User(link)));
         }
     }
 }

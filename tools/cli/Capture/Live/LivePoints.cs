@@ -1,3 +1,4 @@
+using OverlayNet.Contracts;
 using OverlayNet.Kernel.Netlink;
 using OverlayNet.Tools.Capture.Decode;
 using OverlayNet.Tools.Capture.Files;
@@ -13,6 +14,7 @@ internal sealed class LivePoints(string prefix, CaptureInterface template, Actio
     // A link that is replaced, or is removed with its last container, is no fault.
     private const long GraceNs = 1_000_000_000;
     private readonly Dictionary<string, Watched> _watched = [];
+    private readonly HashSet<Finding> _noticed = [];
     private bool _hasStarted;
     private string? _missing;
 
@@ -55,6 +57,12 @@ internal sealed class LivePoints(string prefix, CaptureInterface template, Actio
         var (before, now) = (_missing, _missing = missing);
         if (now != before)
             tell(listener => listener.Say(now is null ? $"{before} exists again" : $"{now} has been removed; waiting for it to return"));
+    }
+
+    public void Notice(Finding notice)
+    {
+        if (_noticed.Add(notice))
+            tell(listener => listener.Notice(notice));
     }
 
     public void End()
@@ -113,6 +121,8 @@ internal sealed class LivePoints(string prefix, CaptureInterface template, Actio
 
     private void ReportLost(PointPlanner planner, long nowNs)
     {
+        if (_watched.Values.Any(watched => watched.WorkingNs != nowNs && watched.Tap == TapKind.Host && planner.Needs(watched.Tap)))
+            template.Origin.InterruptedNs = nowNs;
         foreach (var (name, watched) in _watched.Where(one => one.Value.WorkingNs != nowNs && !one.Value.IsReported).ToList())
         {
             watched.Point.LostNs ??= watched.WorkingNs;

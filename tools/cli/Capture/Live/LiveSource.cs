@@ -49,12 +49,19 @@ internal sealed class LiveSource : ICaptureSource, IDisposable
             : string.Join(" or ", pick.ExcludedPorts.Select(port => $"tcp port {Text.Number(port)}"));
         _taps = new LiveTaps(new KernelFilters(pick.Filter, options.VxlanPort, excluded),
             Math.Max(options.SnapLength, pick.Filter is null ? HeaderBytes : FilterBytes));
+        _selection = Selection.Of(options.Target, history.Latest, options.NodeId, new NodeAddresses(_taps, history).Contains);
+        var view = history.Latest;
+        _current = (view, _selection.ScopeIn(view));
+        // A reader of the file must know if it has only one host's packets.
+        string?[] filters = [_current.Scope.IsOneHost ? _current.Scope.HostFilter : null, pick.Filter?.Text];
         _points = new LivePoints(options.NodeName is { } node ? $"{node}:" : "", new CaptureInterface(_origin, "", LinkType.Ethernet)
         {
-            Filter = pick.Filter?.Text ?? "",
+            Filter = filters is [{ } ofNode, { } own] ? $"({ofNode}) and ({own})" : filters[0] ?? filters[1] ?? "",
             Comment = options.NodeName is null ? null : "timestamps of all nodes are relative to this node's clock",
         }, _news.Add);
-        _selection = Selection.Of(options.Target, history.Latest, options.NodeId, address => _taps.LocalAddresses.Contains(address));
+        if (pick.Filter?.Addresses.FirstOrDefault(view.ServicesAt.Contains) is { } vip)
+            _points.Notice(CaptureNotice.Info(CaptureNotice.Incomplete, vip.ToString(),
+                "the filter names a service VIP, which most containers replace with a backend's address before any capture point"));
         try
         {
             Refresh(WallClock.Nanoseconds);
@@ -127,6 +134,8 @@ internal sealed class LiveSource : ICaptureSource, IDisposable
         _taps.ReadLinks(nowNs);
         var planner = Planner();
         _points.Follow(_current.Scope.Missing);
+        if (_current.Scope.Caveat is { } caveat)
+            _points.Notice(caveat);
         _points.Update(_taps.Open, planner, opened, nowNs);
         foreach (var tap in _taps.Open)
             _taps.SetFilter(tap, _current.Scope, link => link.Point is null && !planner.IsUnknownPort(tap.Kind, link.Link));

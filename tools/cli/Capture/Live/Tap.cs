@@ -99,6 +99,8 @@ internal sealed class Tap : IDisposable
 
     public IReadOnlyList<LinkAddress> ReadAddresses() => new RouteAddresses(_socket).Dump();
 
+    public IReadOnlyList<Neighbour> ReadNeighbours() => new RouteNeighbours(_socket).Dump();
+
     public void ReadLinks(long nowNs)
     {
         foreach (var link in new RouteLinks(_socket).Dump())

@@ -34,6 +34,9 @@ internal sealed record CaptureScope
     /// <summary>The other packets on the host that are wanted, as a pcap-filter(7) expression; null: none.</summary>
     public string? HostFilter { get; init; }
 
+    /// <summary><see cref="HostFilter"/> names one host, whose packets are all that is wanted.</summary>
+    public bool IsOneHost { get; init; }
+
     /// <summary>They may pass any of the host's interfaces, not only the underlay.</summary>
     public bool OnAllInterfaces { get; init; }
 
@@ -42,6 +45,9 @@ internal sealed record CaptureScope
 
     /// <summary>The interface to that segment, if the registry names one.</summary>
     public string? SegmentInterface { get; init; }
+
+    /// <summary>Says which of the object's packets cannot be captured in this state.</summary>
+    public Finding? Caveat { get; init; }
 
     /// <summary>The object, such as "service web", if it does not exist in this state.</summary>
     public string? Missing { get; init; }

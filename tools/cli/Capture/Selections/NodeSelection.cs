@@ -16,6 +16,7 @@ internal sealed class NodeSelection(Node? first, string nodeId) : Selection
     public override CaptureScope ScopeIn(ClusterView view) => new()
     {
         HasVxlan = true,
+        IsOneHost = IsOtherNode,
         HostFilter = first is null ? VrrpFilter
             : IsOtherNode ? $"host {(_node[view] ?? first).Address}"
             : $"{VrrpFilter} or tcp port {Text.Number(first.ApiPort)}",

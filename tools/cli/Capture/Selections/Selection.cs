@@ -16,9 +16,9 @@ internal abstract class Selection
 
     public abstract bool Contains(in CapturedPacket captured, ClusterView view);
 
-    /// <param name="isLocal">Whether an address is one of this host's.</param>
+    /// <param name="isHost">Whether an address that the registry does not list is a node's.</param>
     /// <exception cref="CommandFailure">There is no such object.</exception>
-    public static Selection Of(CaptureTarget target, ClusterView view, string nodeId, Func<IPAddress, bool> isLocal)
+    public static Selection Of(CaptureTarget target, ClusterView view, string nodeId, Func<IPAddress, bool> isHost)
     {
         var all = view.Snapshot;
         if (target.Endpoint is { } endpointName)
@@ -32,7 +32,7 @@ internal abstract class Selection
             : target.Vip is { } address ? view.ServicesAt[address].MaxBy(one => HasEndpointsOn(view, one.NetworkId, nodeId))
             : null;
         if (service is not null)
-            return new ServiceSelection(service, new NetworkSelection(view.Network(service.NetworkId)!), nodeId, isLocal);
+            return new ServiceSelection(service, new NetworkSelection(view.Network(service.NetworkId)!), nodeId, isHost);
         if (target.Vip is { } vip)
             return new FloatingVipSelection(vip, nodeId);
         return new NodeSelection(target.Node is { } name ? Find(all.Nodes, "node", name, one => one.Id, one => one.Name) : null, nodeId);

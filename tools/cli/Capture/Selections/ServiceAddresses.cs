@@ -47,6 +47,8 @@ internal sealed class ServiceAddresses
 
     public Service Service { get; }
 
+    public bool HasBackends { get; private set; }
+
     /// <summary>The service's packets outside its network, as a pcap-filter(7) expression; null if it has none there.</summary>
     public string? HostFilter => _hostFilter.Count == 0 ? null : string.Join(" or ", _hostFilter.Distinct());
 
@@ -57,18 +59,21 @@ internal sealed class ServiceAddresses
 
     public bool IsOtherVip(IPAddress address) => _otherVips.Contains(address);
 
-    /// <param name="isLocal">The address is one of this host's.</param>
-    public Claim ClaimOn(PortProtocol protocol, SocketEnd server, bool isLocal)
+    /// <param name="isHost">Whether an address that the registry does not list is a node's.</param>
+    public Claim ClaimOn(PortProtocol protocol, SocketEnd server, Func<IPAddress, bool> isHost)
     {
-        var best = Claim.None;
-        foreach (var ports in _claims.GetValueOrDefault(server.Address) ?? [])
+        var (best, published, address) = (Claim.None, Claim.None, server.Address);
+        foreach (var ports in _claims.GetValueOrDefault(address) ?? [])
             best = ports.Has(protocol, server.Port) && ports.Claim > best ? ports.Claim : best;
-        isLocal |= ObjectNames.Transit4.Contains(server.Address) || ObjectNames.Transit6.Contains(server.Address);
-        if (best >= Claim.Other || !(isLocal || _view.NodesAt.Contains(server.Address) || _view.FloatingVipsAt.Contains(server.Address)))
+        if (best >= Claim.Other || _view.EndpointsAt.Contains(address))
             return best;
         foreach (var (ports, on) in _published)
-            best = ports.Has(protocol, server.Port) && on?.Contains(server.Address) != false && ports.Claim > best ? ports.Claim : best;
-        return best;
+            published = ports.Has(protocol, server.Port) && on?.Contains(address) != false && ports.Claim > published ? ports.Claim
+                : published;
+        return published != Claim.None && (_view.NodesAt.Contains(address) || _view.FloatingVipsAt.Contains(address)
+            || ObjectNames.Transit4.Contains(address) || ObjectNames.Transit6.Contains(address) || isHost(address))
+            ? published
+            : best;
     }
 
     private static string FilterOf(PortClaim ports) =>
@@ -112,6 +117,7 @@ internal sealed class ServiceAddresses
     private void AddBackends(ServiceBackends backends)
     {
         var (service, claim) = (backends.Service, ClaimOf(backends.Service.Id));
+        HasBackends |= claim == Claim.Own && backends.All.Count > 0;
         (claim == Claim.Own ? _own : _otherVips).UnionWith(ClusterView.AddressesOf(service));
         foreach (var backend in backends.All)
         {

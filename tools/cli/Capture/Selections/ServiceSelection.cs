@@ -11,7 +11,7 @@ namespace OverlayNet.Tools.Capture.Selections;
 /// The traffic of a service's VIPs, published ports and backends. A connection belongs to the service of its server, so a backend's
 /// requests to another service are left out, and so are requests to another service that shares the container.
 /// </summary>
-internal sealed class ServiceSelection(Service first, NetworkSelection network, string nodeId, Func<IPAddress, bool> isLocal) : Selection
+internal sealed class ServiceSelection(Service first, NetworkSelection network, string nodeId, Func<IPAddress, bool> isHost) : Selection
 {
     // The kernel compares each packet with all of them.
     private const int MaxUnrelated = 64;
@@ -40,6 +40,8 @@ internal sealed class ServiceSelection(Service first, NetworkSelection network, 
         _backends.UnionWith(members.Where(endpoint => endpoint.Serves(addresses.Service.Id)).Select(endpoint => endpoint.Id));
         return scope with
         {
+            Caveat = addresses.HasBackends ? null : CaptureNotice.Info(CaptureNotice.Incomplete, $"service {first.Name}",
+                "it had no backends for all or part of the capture; containers are then refused before any capture point"),
             HostFilter = addresses.HostFilter,
             OnAllInterfaces = addresses.HostFilter is not null,
             // A container without a service may be about to join this one, and its first packets must not be lost.
@@ -76,7 +78,7 @@ internal sealed class ServiceSelection(Service first, NetworkSelection network, 
             flow = flow.Reversed;
         // Another service's connection stays so, unless its server has become this service's backend too.
         if (isOwn is { } known)
-            return known || addresses?.ClaimOn(flow.Protocol, flow.To, isLocal: false) == Claim.Own;
+            return known || addresses?.ClaimOn(flow.Protocol, flow.To, isHost) == Claim.Own;
         isOwn = addresses is null ? null : IsOwn(flow, addresses, isInNetwork);
         // The same packet after address translation. At a container's port, an equal datagram is more likely another client's.
         if (isOwn is null && isInNetwork && !captured.Interface.IsTwoWay && _selected.Contains(captured, packet))
@@ -90,7 +92,7 @@ internal sealed class ServiceSelection(Service first, NetworkSelection network, 
     private bool? IsOwn(Flow request, ServiceAddresses addresses, bool isInNetwork)
     {
         var (client, server) = (request.From.Address, request.To.Address);
-        var claim = addresses.ClaimOn(request.Protocol, request.To, isLocal(server));
+        var claim = addresses.ClaimOn(request.Protocol, request.To, isHost);
         if (!isInNetwork)
             return claim == Claim.Own ? true : null;
         if (addresses.IsOtherVip(server) || addresses.IsOtherVip(client))
@@ -111,6 +113,6 @@ internal sealed class ServiceSelection(Service first, NetworkSelection network, 
         var (from, to) = (IsNamed(flow.From), IsNamed(flow.To));
         return from != to ? from : flow.From.Port < flow.To.Port;
 
-        bool IsNamed(SocketEnd end) => addresses?.ClaimOn(flow.Protocol, end, isLocal(end.Address)) >= Claim.Other;
+        bool IsNamed(SocketEnd end) => addresses?.ClaimOn(flow.Protocol, end, isHost) >= Claim.Other;
     }
 }

@@ -75,10 +75,8 @@ internal sealed class FileSource : ICaptureSource
 
     private static void Count(SourceFeed feed, CaptureCounts counts)
     {
-        counts.Interface.Cover(counts.TimeNs);
-        counts.Interface.Origin.HasDrops |= counts.Dropped > 0;
         feed.Tell(listener => listener.Counted(counts));
-        if (CaptureNotice.FromComment(counts.Comment) is { } notice)
+        if (counts.ApplyToOrigin() is { } notice)
             feed.Tell(listener => listener.Notice(notice));
     }
 

@@ -66,10 +66,8 @@ internal sealed class NodeStream(string node, ClockOffset? clock, PacketDecoder 
 
     private void Count(CaptureCounts counts, SourceFeed feed)
     {
-        _origin.Cover(counts.TimeNs);
-        _origin.HasDrops |= counts.Dropped > 0;
         feed.Tell(listener => listener.Counted(counts));
-        if (CaptureNotice.FromComment(counts.Comment) is { } notice)
+        if (counts.ApplyToOrigin() is { } notice)
             feed.Tell(listener => listener.Notice(notice with { Object = $"{node}:{notice.Object}" }));
         feed.Reach(counts.TimeNs);
     }
