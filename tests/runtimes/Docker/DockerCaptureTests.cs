@@ -14,7 +14,8 @@ public sealed class DockerCaptureTests(DockerCluster cluster) : IClassFixture<Do
         var server = cluster.Cluster.Attach("server", cluster.Manager, "app");
         server.Serve(80);
         host.Run("run", "-d", "--name", "web1", "--network", "app", "--label", "overlaynet.service=web", Images.Busybox, "sh", "-c",
-            $"echo >>/starts; wget -qO- http://{server.Address}/start$(wc -l </starts); exec sleep 600");
+            $"echo >>/starts; wget -qO- http://{server.Address}/start$(wc -l </starts); " +
+                $"while sleep 1; do wget -qO- http://{server.Address}/later$(wc -l </starts); done");
         Wait.Until("it has its name", () =>
             cluster.Endpoints("app").Any(endpoint => endpoint.Name == "web1") && server.ServerLog.Length > 0);
         using var endpoint = new RunningCapture(host.Node, "--endpoint", "web1");
@@ -22,10 +23,11 @@ public sealed class DockerCaptureTests(DockerCluster cluster) : IClassFixture<Do
 
         host.Run("restart", "-t", "0", "web1");
 
-        foreach (var capture in new[] { endpoint, service })
+        // It is a backend only once its labels are known.
+        foreach (var (capture, request) in new[] { (endpoint, "GET /start2"), (service, "GET /later2") })
         {
-            Assert.Equal(0, capture.Says("GET /start2").End());
-            Assert.Contains("web1", capture.PointsOf("GET /start2"));
+            Assert.Equal(0, capture.Says(request).End());
+            Assert.Contains("web1", capture.PointsOf(request));
         }
     }
 }

@@ -20,6 +20,9 @@ internal sealed record LiveOptions(CaptureTarget Target, string NodeId, string? 
 internal sealed class LiveSource : ICaptureSource, IDisposable
 {
     private const long OrderNs = 3 * PacketRing.BlockTimeoutMs * 1_000_000, HoldNs = 250_000_000;
+
+    // Docker tells a restarted container's name only after its process has started.
+    private const long NamingNs = 5_000_000_000;
     private const long RefreshNs = 250_000_000, CountNs = 50_000_000;
     private const int MaxHeldBytes = 16 << 20, HeldPacketBytes = 128, MaxAtOnce = 256;
 
@@ -39,6 +42,9 @@ internal sealed class LiveSource : ICaptureSource, IDisposable
     private CaptureInterface? _unnamed;
     private long _heldBytes, _number, _refreshedNs, _countedNs;
     private bool _hasUnknownLink;
+
+    // From when to when the captured endpoint was last missing.
+    private (long SinceNs, long UntilNs) _unnamedSpan;
 
     /// <summary>Starts to capture.</summary>
     /// <exception cref="CommandFailure">There is no such object, nothing of it is on this node, or there is no permission.</exception>
@@ -93,7 +99,7 @@ internal sealed class LiveSource : ICaptureSource, IDisposable
                 Refresh(nowNs);
             Deliver(feed);
             var orderedNs = Math.Min(readNs, nowNs - OrderNs);
-            reachedNs = Release(picker, end.IsRequested ? orderedNs : Math.Min(readNs, nowNs - HoldNs), orderedNs, end);
+            reachedNs = Release(picker, end.IsRequested ? orderedNs : Math.Min(readNs, DueNs(nowNs)), orderedNs, end);
             if (Math.Abs(nowNs - _countedNs) > CountNs)
                 Count(Math.Min(reachedNs, end.TimeNs), nowNs);
             Deliver(feed);
@@ -123,12 +129,18 @@ internal sealed class LiveSource : ICaptureSource, IDisposable
                 "run the command on the node itself, in the same network namespace as overlaynetd");
     }
 
+    private long DueNs(long nowNs) =>
+        Math.Min(nowNs - HoldNs, _current.Scope.AwaitsName ? Math.Max(_unnamedSpan.SinceNs, nowNs - NamingNs) : long.MaxValue);
+
     private PointPlanner Planner() => new(_current.Scope, _current.View, _options.NodeId, _taps.HostAddresses);
 
     private void Refresh(long nowNs)
     {
+        var awaited = _current.Scope.AwaitsName;
         if (_history.Latest is var view && view != _current.View)
             _current = (view, _selection.ScopeIn(view));
+        if (awaited || _current.Scope.AwaitsName)
+            _unnamedSpan = (awaited ? _unnamedSpan.SinceNs : nowNs, nowNs);
         _taps.Reconcile(Planner().Taps, _current.Scope, Close);
         var opened = _taps.Open.Where(tap => tap.ReadNs == 0).ToList();
         _taps.ReadLinks(nowNs);
@@ -138,7 +150,9 @@ internal sealed class LiveSource : ICaptureSource, IDisposable
             _points.Notice(caveat);
         _points.Update(_taps.Open, planner, opened, nowNs);
         foreach (var tap in _taps.Open)
-            _taps.SetFilter(tap, _current.Scope, link => link.Point is null && !planner.IsUnknownPort(tap.Kind, link.Link));
+            _taps.SetFilter(tap, _current.Scope, link => link.Point is null && !planner.IsUnknownPort(tap.Kind, link.Link)
+                && !(_current.Scope.AwaitsName && tap.Kind == TapKind.Network && link.FirstSeenNs >= _unnamedSpan.SinceNs
+                    && nowNs - link.FirstSeenNs < NamingNs));
         (_refreshedNs, _hasUnknownLink) = (nowNs, false);
     }
 
@@ -198,7 +212,8 @@ internal sealed class LiveSource : ICaptureSource, IDisposable
 
     private bool IsOfObject(in CapturedPacket captured)
     {
-        var (then, soon) = (_history.At(captured.TimeNs), _history.At(captured.TimeNs + HoldNs));
+        var wasUnnamed = captured.TimeNs >= _unnamedSpan.SinceNs && captured.TimeNs <= _unnamedSpan.UntilNs;
+        var (then, soon) = (_history.At(captured.TimeNs), _history.At((wasUnnamed ? _unnamedSpan.UntilNs : captured.TimeNs) + HoldNs));
         return _selection.Contains(captured, then) || (soon != then && _selection.Contains(captured, soon));
     }
 

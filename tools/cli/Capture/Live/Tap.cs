@@ -28,6 +28,8 @@ internal sealed class TapLink(Link link)
     /// <summary>The kernel's filter drops its packets.</summary>
     public bool IsFilteredOut { get; set; }
 
+    public required long FirstSeenNs { get; init; }
+
     /// <summary>When the kernel last listed it.</summary>
     public long SeenNs { get; set; }
 }
@@ -106,7 +108,7 @@ internal sealed class Tap : IDisposable
         foreach (var link in new RouteLinks(_socket).Dump())
         {
             if (!Links.TryGetValue(link.Index, out var known))
-                Links[link.Index] = known = new TapLink(link);
+                Links[link.Index] = known = new TapLink(link) { FirstSeenNs = nowNs };
             (known.Link, known.SeenNs) = (link, nowNs);
         }
         ReadNs = nowNs;

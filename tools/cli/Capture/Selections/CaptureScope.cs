@@ -46,6 +46,9 @@ internal sealed record CaptureScope
     /// <summary>The interface to that segment, if the registry names one.</summary>
     public string? SegmentInterface { get; init; }
 
+    /// <summary>The object is a missing endpoint. Any new container may turn out to be it, once its name is known.</summary>
+    public bool AwaitsName { get; init; }
+
     /// <summary>Says which of the object's packets cannot be captured in this state.</summary>
     public Finding? Caveat { get; init; }
 

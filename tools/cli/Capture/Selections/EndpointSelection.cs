@@ -20,6 +20,7 @@ internal sealed class EndpointSelection(Endpoint first, NetworkSelection network
         return network.ScopeIn(view) with
         {
             HasVxlan = _hasBeenAway,
+            AwaitsName = _endpoint[view] is null,
             OnlyLinks = [.. new[] { port, _hasBeenAway ? ObjectNames.Tunnel : null }.OfType<string>()],
             Missing = _endpoint[view] is null ? $"endpoint {first.Name}" : null,
         };
