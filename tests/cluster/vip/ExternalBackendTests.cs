@@ -105,12 +105,18 @@ public sealed class ExternalBackendTests : IDisposable
         return process;
     }
 
-    /// <summary>The name's addresses from now on.</summary>
+    /// <summary>
+    /// The name's addresses from now on. The server is not restarted: a query that met the gap would be answered from the cache, and
+    /// with the old addresses for the next 30 s.
+    /// </summary>
     private void Answer(string address4, string address6)
     {
-        _nameServer?.Dispose();
-        _nameServer = BackgroundProcess.In(
+        var hosts = Path.Combine(_cluster.Directory, "hosts");
+        File.WriteAllText(hosts, $"{address4} {Host}\n{address6} {Host}\n");
+        if (_nameServer is not null)
+            Commands.Run("kill", "-HUP", Cluster.Number(_nameServer.Pid)).Succeeded();
+        _nameServer ??= BackgroundProcess.In(
             _cluster.Outside, "dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--bind-interfaces",
-            $"--listen-address={Cluster.OutsideAddress}", $"--host-record={Host},{address4},{address6}", "--local-ttl=1").Says("started");
+            $"--listen-address={Cluster.OutsideAddress}", $"--addn-hosts={hosts}", "--local-ttl=1").Says($"read {hosts}");
     }
 }
