@@ -37,6 +37,8 @@ public static class ObjectNames
     /// <param name="mac">Its 48 bits.</param>
     public static bool IsIngressNode(ulong mac) => (mac & ~0xffff_fffful) == IngressMacs;
 
+    public static bool IsTransit(IPAddress address) => Transit4.Contains(address) || Transit6.Contains(address);
+
     public static bool IsIngressNode(IPAddress address) => IngressNodes4.Contains(address) || IngressNodes6.Contains(address);
 
     /// <summary>The part of a node's id that its kernel objects carry, so that several daemons on one machine never collide.</summary>

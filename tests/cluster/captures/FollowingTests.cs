@@ -196,7 +196,7 @@ public sealed class FollowingTests
 
         var said = RunningCapture.Shell(bed.Manager, "capture --service empty --filter 'host 10.10.0.60' --duration 1").Succeeded().Output;
 
-        Assert.Matches("(?s)the filter names a service VIP.*service empty: it had no backends", said);
+        Assert.Matches("(?s)the filter names a service VIP.*service empty: it had no usable backend", said);
     }
 
     [Fact]

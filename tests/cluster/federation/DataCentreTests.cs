@@ -69,6 +69,7 @@ public sealed class DataCentreTests
         exported.EndHealthy();
         Assert.Matches($@"^{home.Client.Name} app/peer\d+$", string.Join(' ', imported.PointsOf("/imported")));
         Assert.Contains(sites[2].Server.Name, exported.PointsOf("/imported"));
+        Assert.Contains(exported.PointsOf("[S]"), point => point.StartsWith("app/peer", StringComparison.Ordinal));
         Assert.Empty(imported.PointsOf("/local"));
     }
 

@@ -56,6 +56,14 @@ public sealed class FilterTests
     public void A_subnet_with_both_the_nodes_and_the_containers_means_the_containers(string expression, bool isSelected) => Assert.Equal(
         isSelected, new CaptureFilter(expression, false).Accepts(Traffic.Captured(Frames.Vxlan("10.0.0.1", "10.0.0.2", 4096, Request))));
 
+    [Fact]
+    public void Such_a_subnet_also_means_the_containers_for_an_outside_client()
+    {
+        var packet = Traffic.Captured(Frames.Vxlan("10.0.0.1", "10.0.0.2", 4096, Frames.Tcp("240.0.0.1", "10.10.0.6", 1, 80, Traffic.Syn)));
+        Assert.False(new CaptureFilter("src net 10.0.0.0/8", false).Accepts(packet));
+        Assert.True(new CaptureFilter("not src net 10.0.0.0/8", false).Accepts(packet));
+    }
+
     [Theory]
     [InlineData("tcp port 80", true)]
     [InlineData("not port 80", false)]
@@ -78,9 +86,11 @@ public sealed class FilterTests
     [InlineData("tcp[32:4] = 0x47455420")]
     [InlineData("tcp[((tcp[12] & 0xf0) >> 2):4] = 0x47455420")]
     [InlineData("ether[100] = 1")]
+    [InlineData("udp[12:4] = 1")]
     public void The_kernel_tries_the_outer_packet_also_if_the_inner_one_is_too_short(string payloadTest)
     {
-        var frame = Frames.Vxlan("192.0.2.1", "192.0.2.2", 4096, Request);
+        var frame = Frames.Vxlan("192.0.2.1", "192.0.2.2", 4096,
+            payloadTest.StartsWith("udp", StringComparison.Ordinal) ? Frames.Udp("10.10.0.5", "10.10.0.6", 1, 2, [1]) : Request);
         var filter = new CaptureFilter($"udp port 4789 or {payloadTest}", isLive: true);
         Assert.True(filter.ForKernel(LinkType.Ethernet, 50).AcceptingShortPackets(50).Or(filter.ForKernel(LinkType.Ethernet))
             .Accepts(frame, frame.Length));

@@ -39,6 +39,8 @@ public sealed class HandshakeFindingTests
     {
         new Traffic().See(0, Client(Syn)).Until(9000).Expect(Doubt);
         new Traffic().See(0, Client(Syn)).See(1, Client(Syn, port: 1)).See(2, Server(SynAck, port: 1)).Until(9000).Expect(NoAnswer);
+        new Traffic().See(0, Client(Syn)).See(1, Client(Syn, port: 1)).See(2, Server(Rst, port: 1)).Until(9000)
+            .Expect("warning tcp.refused 10.10.0.6:80", Doubt);
     }
 
     [Fact]
@@ -103,7 +105,7 @@ public sealed class HandshakeFindingTests
         var web1 = Registry.Endpoints[0] with { State = state };
         var node = web1 with { Id = "e2", Kind = EndpointKind.Node, ServiceId = null, Address4 = IPAddress.Parse("10.10.0.5") };
         new Traffic(cluster: History(Registry with { Endpoints = [web1, node] })).See(0, Client(Syn)).See(1, Server(Rst))
-            .Expect(isFault ? ["warning tcp.refused 10.10.0.6:80"] : []);
+            .Expect(isFault ? ["warning tcp.refused 10.10.0.6:80"] : [Doubt]);
     }
 
     [Fact]

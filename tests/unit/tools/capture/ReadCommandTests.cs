@@ -101,19 +101,40 @@ public sealed class ReadCommandTests : IDisposable
             Assert.Contains("it stopped", (await Read("-q", "-r", Path.Combine(_directory.Path, file))).Output, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task Retransmissions_add_up_over_the_files_of_a_series()
+    {
+        var files = Enumerable.Range(0, 4).Select(file => Save($"{file}", Pcapng(Enumerable.Range(2 * file + 1, 2).Select(id =>
+            (id * 1000L, Frames.Tcp("10.0.0.1", "10.0.0.2", 40000, 80, Traffic.PushAck, (uint)(9 * file), new byte[9], id: (ushort)id))))));
+
+        Assert.Contains("4 TCP segments", (await Read([.. files.SelectMany(file => new[] { "-r", file })])).Output,
+            StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_handover_in_two_files_with_different_clocks_is_not_two_masters()
+    {
+        var files = new[] { 0, 300 }.Select(offset => Save($"{offset}", Pcapng(Enumerable.Range(0, 20).Select(tick =>
+            ((offset + tick * 100) * Traffic.Ms, Frames.Vrrp(tick < 10 ? "192.0.2.1" : "192.0.2.2", 51, (byte)(100 + tick / 10), 10))))));
+
+        Assert.Contains(" 0 errors, 0 warnings", (await Read([.. files.SelectMany(file => new[] { "-r", file })])).Error,
+            StringComparison.Ordinal);
+    }
+
     private static byte[] Pcapng(params int[] times) => Pcapng(null, times);
 
-    private static byte[] Pcapng(string? comment, int[] times)
+    private static byte[] Pcapng(string? comment, int[] times) => Pcapng(times.Select(time =>
+        ((long)time, Frames.Vxlan("192.0.2.1", "192.0.2.2", 4096, Frames.Udp("10.0.0.1", "10.0.0.2", time, 9, new byte[1000])))), comment);
+
+    private static byte[] Pcapng(IEnumerable<(long TimeNs, byte[] Frame)> packets, string? comment = null)
     {
         var stream = new MemoryStream();
         var writer = new PcapNgWriter(stream, "test");
         writer.AddInterface("underlay", "", LinkType.Ethernet, 0, "");
-        writer.Statistics(0, 0, 0, 0, comment);
-        foreach (var time in times)
-        {
-            var frame = Frames.Vxlan("192.0.2.1", "192.0.2.2", 4096, Frames.Udp("10.0.0.1", "10.0.0.2", time, 9, new byte[1000]));
-            writer.Packet(0, time, frame, frame.Length);
-        }
+        if (comment is not null)
+            writer.Statistics(0, 0, 0, 0, comment);
+        foreach (var (timeNs, frame) in packets)
+            writer.Packet(0, timeNs, frame, frame.Length);
         return stream.ToArray();
     }
 

@@ -59,6 +59,7 @@ public sealed class SelectionTests
     [InlineData("10.10.0.5", "10.10.0.6", 9100, "metrics")]
     [InlineData("10.10.0.5", "10.10.0.6", 9101, "metrics")]
     [InlineData("192.0.2.254", "169.254.64.1", 8080, "web")]
+    [InlineData("192.0.2.254", "169.254.64.1", 443, "web")]
     [InlineData("10.10.0.5", "10.10.0.6", 22, "web metrics")]
     [InlineData("10.10.0.6", "10.10.0.7", 5432, "db")]
     [InlineData("10.10.0.6", "10.10.0.3", 5432, "db")]
@@ -139,7 +140,9 @@ public sealed class SelectionTests
         Assert.True(Has(Frames.Tcp("203.0.113.9", "169.254.64.1", 443, 50000, Traffic.SynAck, 5), uplink));
         Assert.False(Has(Frames.Tcp("169.254.64.1", "203.0.113.9", 50001, 443, Traffic.Syn, 78), uplink));
         Assert.True(Has(Frames.Udp("10.10.0.6", "203.0.113.9", 40000, 123, [1, 2]), Port));
-        Assert.True(Has(Frames.Udp("169.254.64.1", "203.0.113.9", 50000, 123, [1, 2]), uplink));
+        Assert.True(Has(Frames.Udp("169.254.64.1", "203.0.113.9", 40000, 123, [1, 2]), uplink));
+        Assert.False(Has(Frames.Udp("10.10.0.5", "10.10.0.9", 40000, 123, [1, 2]), Tunnel));
+        Assert.False(Has(Frames.Udp("169.254.64.1", "203.0.113.9", 40002, 123, [1, 2]), uplink));
         Assert.False(Has(Frames.Udp("169.254.64.1", "203.0.113.9", 50001, 123, [1, 3]), uplink));
     }
 

@@ -32,7 +32,7 @@ internal sealed class CaptureInterface(CaptureOrigin origin, string name, LinkTy
 {
     /// <summary>What the description of a container's point starts with, in every release.</summary>
     public const string PortDescription = "bridge port";
-    private long _lastNs;
+    private long _firstNs = long.MaxValue, _lastNs;
 
     public CaptureOrigin Origin => origin;
 
@@ -55,15 +55,24 @@ internal sealed class CaptureInterface(CaptureOrigin origin, string name, LinkTy
     /// <summary>A live point that a reply must pass if its request did. On a host, replies may take another route.</summary>
     public bool IsTwoWay { get; init; }
 
+    /// <summary>
+    /// Its file says that a filter has removed packets. That filter is not compiled, because libpcap would look up its host names.
+    /// </summary>
+    public bool WasFiltered => !origin.IsLive && Filter.Length > 0;
+
     /// <summary>When the link was last known to work, if it has failed or gone since.</summary>
     public long? LostNs { get; set; }
 
     /// <summary>A packet that passed before this time would have been captured.</summary>
     public long CoveredUntilNs => Math.Min(LostNs ?? long.MaxValue, origin.IsLive ? origin.LastNs : _lastNs);
 
+    /// <summary>Whether it is the same point in the next file of a series.</summary>
+    public bool Continues(CaptureInterface earlier) =>
+        !origin.IsLive && earlier != this && earlier.Name == name && earlier._lastNs <= _firstNs;
+
     public void Cover(long timeNs)
     {
-        _lastNs = Math.Max(_lastNs, timeNs);
+        (_firstNs, _lastNs) = (Math.Min(_firstNs, timeNs), Math.Max(_lastNs, timeNs));
         origin.Cover(timeNs);
     }
 }

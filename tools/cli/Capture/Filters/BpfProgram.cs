@@ -110,10 +110,10 @@ internal sealed unsafe class BpfProgram
     /// <param name="offset">Where the frame starts that it tests.</param>
     public BpfProgram AcceptingShortPackets(uint offset)
     {
-        const uint tcpHeaderEnd = 34, ip6TcpHeaderEnd = 74, maxHeaderLengths = 124;
+        const uint udpHeaderEnd = 22, ip6UdpHeaderEnd = 62, maxHeaderLengths = 124;
         var reads = Array.FindAll(_code, ReadsPacket);
         var looksAtPayload = Array.Exists(_code, one => one.Code == CopyToIndex)
-            || Array.Exists(reads, one => one.Value >= offset + ((one.Code & ModeMask) == Indexed ? tcpHeaderEnd : ip6TcpHeaderEnd));
+            || Array.Exists(reads, one => one.Value >= offset + ((one.Code & ModeMask) == Indexed ? udpHeaderEnd : ip6UdpHeaderEnd));
         return !looksAtPayload || reads.Length == 0 ? this
             : new([new(LoadLength, 0, 0, 0), new(JumpAtLeast, 1, 0, reads.Max(one => one.Value) + maxHeaderLengths), Verdict(true),
                 .. _code]);

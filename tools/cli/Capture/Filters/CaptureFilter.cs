@@ -71,7 +71,7 @@ internal sealed partial class CaptureFilter
 
     private bool NamesTunnel(in CapturedPacket captured, bool isOutgoing, bool accepts)
     {
-        for (var other = OtherTunnel.Low; other <= OtherTunnel.InnerAddresses; other++)
+        for (var other = OtherTunnel.Low; other <= OtherTunnel.InnerDestination; other++)
         {
             if (Run(captured.Record.Link, isOutgoing, EditedFrames.In(other, captured), captured.Record.Length) == accepts)
                 return false;

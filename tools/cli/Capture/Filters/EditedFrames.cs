@@ -13,7 +13,8 @@ internal enum OtherTunnel
 {
     Low,
     High,
-    InnerAddresses,
+    InnerSource,
+    InnerDestination,
 }
 
 /// <summary>
@@ -35,8 +36,11 @@ internal static class EditedFrames
                 frame[VlanIdOffset] ^= 0xff;
         }
         var addresses = Addresses(frame, outer);
-        if (other == OtherTunnel.InnerAddresses && outer.Inner?.Ip?.Source.AddressFamily == outer.Ip!.Source.AddressFamily)
-            Addresses(frame, outer.Inner).CopyTo(addresses);
+        var inner = other == OtherTunnel.InnerSource ? outer.Inner?.Ip?.Source
+            : other == OtherTunnel.InnerDestination ? outer.Inner?.Ip?.Destination
+            : null;
+        if (inner?.AddressFamily == outer.Ip!.Source.AddressFamily && inner.TryWriteBytes(addresses, out var size))
+            addresses[..size].CopyTo(addresses[size..]);
         else
             addresses.Fill(other == OtherTunnel.Low ? (byte)0x01 : (byte)0xdf);
         var port = frame.AsSpan(outer.TransportStart + 2);
@@ -59,17 +63,6 @@ internal static class EditedFrames
         var frame = Reversed(captured);
         frame[captured.Inner.TransportStart + DnsFlagsOffset] |= 0x80;
         return With(captured, frame, isReply: true, extraLength);
-    }
-
-    /// <summary>The same packet from another host.</summary>
-    public static CapturedPacket FromAnotherHost(in CapturedPacket captured)
-    {
-        var (frame, layer) = (Copy(captured), captured.Inner);
-        if (layer.Ethernet is not null)
-            frame[layer.Start + 2 * MacBytes - 1] ^= 1;
-        var addresses = Addresses(frame, layer);
-        addresses[addresses.Length / 2 - 1] ^= 1;
-        return With(captured, frame, isReply: (captured.Record.IsOutgoing ?? captured.Packet.IsCookedOutgoing) == true, extraLength: 0);
     }
 
     private static CapturedPacket With(in CapturedPacket captured, byte[] frame, bool isReply, int extraLength) => captured with

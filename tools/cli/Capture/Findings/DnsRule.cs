@@ -58,7 +58,9 @@ internal sealed class DnsRule : FindingRule
 
     private void SeeAnswer(in CapturedPacket captured, Flow flow, DnsMessage? answer, UdpHeader udp)
     {
-        _answering.Set((captured.Interface, flow.From.Address), true);
+        // A filter may keep only the failures.
+        if (answer?.Rcode is null or "NOERROR")
+            _answering.Set((captured.Interface, flow.From.Address), true);
         if (answer?.Length != udp.PayloadLength)
             _unreadableNs.Set(flow.Reversed, captured.TimeNs);
         if (answer is null)
@@ -80,7 +82,7 @@ internal sealed class DnsRule : FindingRule
         var example = $"{query.Type} {query.Name.ToLowerInvariant()}";
         var doubt = !query.ShowsAnswer ? FilterHidesReplies
             : point.Origin.HasDrops ? "the kernel dropped packets from the capture"
-            : query.IsRepeated || point.IsTwoWay || _answering.Contains((point, flow.To.Address)) ? null
+            : query.IsRepeated || point.IsTwoWay || (!point.WasFiltered && _answering.Contains((point, flow.To.Address))) ? null
             : "the capture may not include this server's replies";
         if (doubt is not null)
         {

@@ -1,4 +1,3 @@
-using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Capture.Decode;
 using OverlayNet.Tools.Capture.Files;
@@ -21,7 +20,7 @@ internal sealed class HandshakeRule : FindingRule
     private const int DiscardPort = 9;
     private readonly RecentTable<Flow, Attempt> _attempts;
     private readonly RecentTable<uint, Attempt> _latest = new();
-    private readonly RecentTable<(CaptureInterface Point, IPAddress Server), bool> _answering = new();
+    private readonly RecentTable<(CaptureInterface Point, SocketEnd Server), bool> _answering = new();
 
     public HandshakeRule(RuleContext context) : base(context) => _attempts = new(Judge);
 
@@ -50,8 +49,8 @@ internal sealed class HandshakeRule : FindingRule
             own.IsDone = true;
         if (!_attempts.TryGet(flow.Reversed, out var attempt))
             return;
-        if (isSynAck || isReset)
-            _answering.Set((captured.Interface, flow.From.Address), true);
+        if (isSynAck)
+            _answering.Set((captured.Interface, flow.From), true);
         if (isReset)
             Refuse(captured, attempt, flow.Reversed, "RST");
         if (isSynAck)
@@ -108,8 +107,14 @@ internal sealed class HandshakeRule : FindingRule
 
     private void Refuse(in CapturedPacket captured, Attempt attempt, Flow flow, string means)
     {
-        if (attempt.IsDone || attempt.AnsweredAt is not null || flow.To.Port == DiscardPort || IsCheckOfChangingBackend(flow, attempt))
+        if (attempt.IsDone || attempt.AnsweredAt is not null || flow.To.Port == DiscardPort)
             return;
+        if (IsCheckOfChangingBackend(flow, attempt))
+        {
+            Log.Doubt(flow.To.ToString(), "it refuses health checks, but it is starting, drained or being removed",
+                "if it stays so, see 'overlaynet service backends'");
+            return;
+        }
         Log.Warning("tcp.refused", flow.To.ToString(), $"connections are refused ({means})",
             "check that the server listens on this port, that no firewall rejects the connection, " +
                 "and that the service's target port is correct", captured);
@@ -153,7 +158,7 @@ internal sealed class HandshakeRule : FindingRule
         if (attempt.Syns > 1)
             return attempt.ShowsAck || (attempt.ShowsReply && attempt.AnsweredAt is null) ? null : "the filter hides the rest of it";
         return !attempt.ShowsReply ? FilterHidesReplies
-            : attempt.Points.Exists(point => point.IsTwoWay || _answering.Contains((point, flow.To.Address))) ? null
+            : attempt.Points.Exists(point => point.IsTwoWay || (!point.WasFiltered && _answering.Contains((point, flow.To)))) ? null
             : "the capture may not include this server's replies";
     }
 

@@ -121,6 +121,13 @@ internal sealed class RetransmissionRule : FindingRule
                 if (counter.Place == place)
                     return counter;
             }
+            if (Counters.Find(one =>
+                (one.Place with { Interface = place.Interface }) == place && place.Interface.Continues(one.Place.Interface))
+                is { } earlier)
+            {
+                earlier.Place = place;
+                return earlier;
+            }
             if (Counters.Count == MaxPlaces)
                 return null;
             Counters.Add(new SegmentCounter(place));

@@ -21,7 +21,7 @@ internal sealed class SegmentCounter(CapturePlace place)
     private bool? _hasSequentialIds;
     private int _certain, _likely, _certainData, _likelyData, _older;
 
-    public CapturePlace Place => place;
+    public CapturePlace Place { get; set; } = place;
 
     /// <summary>Segments with new data, or with a SYN or FIN.</summary>
     public long Fresh { get; private set; }

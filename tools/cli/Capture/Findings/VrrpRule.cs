@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Capture.Decode;
 using OverlayNet.Tools.Capture.Files;
-using OverlayNet.Tools.Capture.Filters;
 using OverlayNet.Tools.Capture.Flows;
 using OverlayNet.Tools.Output;
 using OverlayNet.Vip.Vrrp;
@@ -14,6 +13,8 @@ namespace OverlayNet.Tools.Capture.Findings;
 internal sealed class VrrpRule : FindingRule
 {
     private const int MaxRouters = 16, MaxPlaces = 16;
+    private const long MaxClockOffsetNs = 3_000_000_000;
+    private readonly HashSet<CaptureOrigin> _files = [];
     private readonly RecentTable<(int? Vlan, int? Vni, AddressFamily Family, int Vrid), List<Router>> _groups;
 
     public VrrpRule(RuleContext context) : base(context) => _groups = new((_, routers) => CheckLastGaps(routers));
@@ -29,6 +30,8 @@ internal sealed class VrrpRule : FindingRule
                 "keep CARP and VRRP on different segments, or give CARP another multicast group", captured);
             return;
         }
+        if (!captured.Interface.Origin.IsLive)
+            _files.Add(captured.Interface.Origin);
         var group = GroupOf(packet);
         if ((vrrp.Problem ?? PasswordProblem(vrrp, captured.TimeNs)) is { } problem)
             Discarded(captured, group, problem);
@@ -91,10 +94,9 @@ internal sealed class VrrpRule : FindingRule
             "look for an overloaded host, a firewall that blocks IP protocol 112, or packet loss between the routers", evidence);
     }
 
-    // A filter that was applied elsewhere is not compiled, because libpcap would look up the host names in it.
-    private bool ShowsOtherRouters(in CapturedPacket evidence) => Context.Filter?.Accepts(EditedFrames.FromAnotherHost(evidence)) != false
-        && (evidence.Interface.Filter == Context.Filter?.Text
-            || !evidence.Interface.Filter.Split(' ', '(').Any(word => word is "host" or "src"));
+    // The other routers' addresses are not known, so any test of the sender may hide them.
+    private bool ShowsOtherRouters(in CapturedPacket evidence) => !$"{Context.Filter?.Text} {evidence.Interface.Filter}"
+        .Split(' ', '(', '!').Any(word => word is "host" or "src" or "net" or "inbound" or "outbound");
 
     /// <summary>A master that has fallen silent for longer than a backup needs to take over.</summary>
     private void CheckLastGaps(List<Router> routers)
@@ -117,8 +119,15 @@ internal sealed class VrrpRule : FindingRule
                     "give both routers the same advertisement interval",
                 captured);
         // In an election or a preemption, the loser stops at the winner's first advertisement, or at worst at its second.
-        if (intervalNs == 0 || rival.LastNs - Math.Max(router.MasterSinceNs, rival.MasterSinceNs) < intervalNs * 3 / 2)
+        var overlapNs = rival.LastNs - Math.Max(router.MasterSinceNs, rival.MasterSinceNs);
+        if (intervalNs == 0 || overlapNs < intervalNs * 3 / 2)
             return;
+        if (_files.Count > 1 && overlapNs < MaxClockOffsetNs)
+        {
+            Log.Doubt(group, "two routers seem to have been master at once for a moment, but the files' clocks may differ",
+                "read each file alone, or capture with --on, which corrects the clocks");
+            return;
+        }
         var pair = string.Join(" and ", new[] { rival.Source, router.Source }.Select(one => one.ToString()).Order(StringComparer.Ordinal));
         var cause = router.Last.Password is { } one && rival.Last.Password is { } other && one != other ? "; their passwords differ"
             : router.Last.Version != rival.Last.Version ? "; their VRRP versions differ"

@@ -31,6 +31,7 @@ internal sealed class RecentPackets
         var payload = captured.Record.Data.Span[(packet.TransportStart + UdpHeaderBytes)..packet.End];
         var hash = new HashCode();
         hash.AddBytes(payload[..Math.Min(payload.Length, Math.Clamp(udp.PayloadLength, 0, PayloadBytes))]);
-        return HashCode.Combine(hash.ToHashCode(), udp.PayloadLength, packet.Ip!.Identification);
+        // IPv6 has no ID to tell equal datagrams of two senders apart. Translation keeps the source port where it can.
+        return HashCode.Combine(hash.ToHashCode(), udp.PayloadLength, packet.Ip!.Identification is > 0 and var id ? id : udp.SourcePort);
     }
 }

@@ -67,11 +67,14 @@ internal sealed class ServiceAddresses
             best = ports.Has(protocol, server.Port) && ports.Claim > best ? ports.Claim : best;
         if (best >= Claim.Other || _view.EndpointsAt.Contains(address))
             return best;
+        var isTransit = ObjectNames.IsTransit(address);
         foreach (var (ports, on) in _published)
-            published = ports.Has(protocol, server.Port) && on?.Contains(address) != false && ports.Claim > published ? ports.Claim
-                : published;
-        return published != Claim.None && (_view.NodesAt.Contains(address) || _view.FloatingVipsAt.Contains(address)
-            || ObjectNames.Transit4.Contains(address) || ObjectNames.Transit6.Contains(address) || isHost(address))
+        {
+            if (ports.Has(protocol, server.Port) && (isTransit || on?.Contains(address) != false) && ports.Claim > published)
+                published = ports.Claim;
+        }
+        return published != Claim.None
+            && (isTransit || _view.NodesAt.Contains(address) || _view.FloatingVipsAt.Contains(address) || isHost(address))
             ? published
             : best;
     }
@@ -109,6 +112,8 @@ internal sealed class ServiceAddresses
         foreach (var port in vip.Ports)
         {
             var ports = new PortClaim(ClaimOf(port.ServiceId ?? vip.ServiceId), port.Protocol, port.Port, port.Further + 1);
+            // The host passes it on to the network's uplink.
+            _published.Add((ports, ObjectNames.Transit4));
             foreach (var address in ClusterView.AddressesOf(vip))
                 Add(address, ports, isOnHost: true);
         }
@@ -117,8 +122,10 @@ internal sealed class ServiceAddresses
     private void AddBackends(ServiceBackends backends)
     {
         var (service, claim) = (backends.Service, ClaimOf(backends.Service.Id));
-        HasBackends |= claim == Claim.Own && backends.All.Count > 0;
+        HasBackends |= claim == Claim.Own && backends.Eligible.Any();
         (claim == Claim.Own ? _own : _otherVips).UnionWith(ClusterView.AddressesOf(service));
+        foreach (var address in ExportAddressesOf(service))
+            Add(address, new PortClaim(claim, null, 0, PortClaim.AllPorts), isOnHost: false);
         foreach (var backend in backends.All)
         {
             var isExternal = backend.Origin == BackendOrigin.External;
@@ -134,6 +141,15 @@ internal sealed class ServiceAddresses
             }
         }
     }
+
+    /// <summary>Where peer clusters reach it, on any node.</summary>
+    private IEnumerable<IPAddress> ExportAddressesOf(Service service) =>
+        from peer in _view.Snapshot.Peers ?? []
+        where peer.Numbers.ContainsKey(service.Id)
+        from node in peer.NodeNumbers.Values
+        let export = PeerAddress.Of(peer, ours: true, node, peer.Numbers[service.Id])
+        from address in new[] { export.Ip4, export.Ip6 }
+        select address;
 
     private static IEnumerable<PortClaim> PortsOf(Backend backend, Service service, Claim claim)
     {

@@ -41,7 +41,7 @@ internal sealed class ServiceSelection(Service first, NetworkSelection network, 
         return scope with
         {
             Caveat = addresses.HasBackends ? null : CaptureNotice.Info(CaptureNotice.Incomplete, $"service {first.Name}",
-                "it had no backends for all or part of the capture; containers are then refused before any capture point"),
+                "it had no usable backend for all or part of the capture; containers are then refused before any capture point"),
             HostFilter = addresses.HostFilter,
             OnAllInterfaces = addresses.HostFilter is not null,
             // A container without a service may be about to join this one, and its first packets must not be lost.
@@ -80,13 +80,15 @@ internal sealed class ServiceSelection(Service first, NetworkSelection network, 
         if (isOwn is { } known)
             return known || addresses?.ClaimOn(flow.Protocol, flow.To, isHost) == Claim.Own;
         isOwn = addresses is null ? null : IsOwn(flow, addresses, isInNetwork);
-        // The same packet after address translation. At a container's port, an equal datagram is more likely another client's.
-        if (isOwn is null && isInNetwork && !captured.Interface.IsTwoWay && _selected.Contains(captured, packet))
+        // The same packet after address translation. An equal datagram between untranslated addresses is another one.
+        if (isOwn is null && isInNetwork && (IsTranslated(flow.From) || IsTranslated(flow.To)) && _selected.Contains(captured, packet))
             isOwn = true;
         if (isOwn is not null || opens)
             _connections.Set(flow, isOwn);
         return isOwn == true;
     }
+
+    private static bool IsTranslated(SocketEnd end) => ObjectNames.IsTransit(end.Address) || ObjectNames.IsIngressNode(end.Address);
 
     /// <returns>Null: it is no service's.</returns>
     private bool? IsOwn(Flow request, ServiceAddresses addresses, bool isInNetwork)
