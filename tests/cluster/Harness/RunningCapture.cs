@@ -52,8 +52,8 @@ public sealed partial class RunningCapture : IDisposable
 
     public void EndHealthy()
     {
-        var code = End();
-        Assert.True(code == 0 && Messages.Contains(" 0 dropped by the kernel, 0 errors, 0 warnings", StringComparison.Ordinal), Messages);
+        if (End() != 0 || !Messages.Contains(" 0 dropped by the kernel, 0 errors, 0 warnings", StringComparison.Ordinal))
+            throw new InvalidOperationException(Messages);
     }
 
     /// <summary>The capture points that have shown a packet with this text.</summary>

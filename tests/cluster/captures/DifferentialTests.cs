@@ -67,7 +67,7 @@ public sealed class DifferentialTests(ITestOutputHelper output)
 
         foreach (var ((ours, theirs), file) in cases)
         {
-            // Neighbour discovery goes on by itself. The outer header's ID tells the packets apart, whatever the snap length.
+            // Neighbour discovery never stops. The outer header's ID tells the packets apart, whatever the snap length.
             var ignored = Frames(bed.PathOf("reference"), "not (tcp or icmp)").ToHashSet();
             var expected = Frames(bed.PathOf("reference"), $"(tcp or icmp) and {theirs}");
             output.WriteLine($"{ours}: {expected.Count} packets");
