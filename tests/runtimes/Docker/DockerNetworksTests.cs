@@ -263,9 +263,16 @@ public abstract class DockerNetworksScenarios(DockerCluster cluster)
 
     private void AssertEgress(string container) => _one.Exec(container, "ping", "-c", "1", "-W", "5", Cluster.OutsideAddress).Succeeded();
 
-    private List<string> DefaultGateways(string container) =>
-        [.. Ip(container, "route", "show", "default").Concat(Ip(container, "-6", "route", "show", "default"))
-            .Select(route => (string)route!["gateway"]!)];
+    /// <summary>Until the next resync, our fallback route may duplicate Docker's. That pair counts once.</summary>
+    private List<string> DefaultGateways(string container)
+    {
+        const int FallbackMetric = 28534;
+        var routes = Ip(container, "route", "show", "default").Concat(Ip(container, "-6", "route", "show", "default"))
+            .Select(route => (Gateway: (string)route!["gateway"]!, Metric: (int?)route["metric"] ?? 0)).ToList();
+        return routes.Where(route => route.Metric != FallbackMetric
+                || !routes.Exists(other => other.Gateway == route.Gateway && other.Metric < FallbackMetric))
+            .Select(route => route.Gateway).ToList();
+    }
 
     private JsonArray Ip(string container, params string[] arguments) => JsonNode.Parse(Commands.Run("nsenter",
         [$"--net=/proc/{_one.Inspect(container)["State"]!["Pid"]}/ns/net", "ip", "-j", .. arguments]).Succeeded().Output)!.AsArray();
