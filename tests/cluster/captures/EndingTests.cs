@@ -107,6 +107,29 @@ public sealed class EndingTests : IDisposable
     }
 
     [Fact]
+    public void A_running_ring_is_not_overwritten_whichever_file_it_has_reached()
+    {
+        using var first = new RunningCapture(_bed.Manager, "--endpoint", "client", "-q", "--file-size", "1", "-w", _bed.PathOf("ring"));
+        _bed.Client.Exec("ping", "-qc", "500", "-i", "0.002", "-s", "1300", _bed.Web1.Address!).Succeeded();
+        Wait.Until("it has started its second file", () => new FileInfo(_bed.PathOf("ring-1")) is { Exists: true, Length: > 0 });
+        var before = File.ReadAllBytes(_bed.PathOf("ring-0"));
+
+        Assert.Equal(2, RunningCapture.Shell(_bed.Manager, "capture --network app --duration 1 --file-size 1 -w ring").Code);
+        Assert.Equal(before, File.ReadAllBytes(_bed.PathOf("ring-0")));
+    }
+
+    [Fact]
+    public void A_capture_that_was_suspended_says_so()
+    {
+        using var capture = new RunningCapture(_bed.Manager, "--service", "web");
+        Commands.Run("sh", "-ec", $"kill -STOP {capture.Pid}; sleep 6; kill -CONT {capture.Pid}").Succeeded();
+        Get(_bed.Client.Netns, "http://web/resumed");
+
+        capture.Says("/resumed").EndHealthy();
+        Assert.Contains("the capture was suspended", capture.Messages, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void Each_limit_is_named()
     {
         using var flood = _bed.Client.Start("ping", "-q", "-i", "0.002", "-s", "1300", _bed.Web1.Address!);

@@ -222,13 +222,36 @@ public sealed class FollowingTests
     public void An_encrypted_network_is_filtered_inside_WireGuard_across_a_key_rotation()
     {
         using var bed = new EncryptedCluster(2);
-        using var capture = new RunningCapture(bed.Manager, "--network", "app", "--filter", "tcp port 80");
+        var file = $"{bed.Manager.Directory}/encrypted.pcapng";
+        using var capture = new RunningCapture(bed.Manager, "--network", "app", "--filter", "tcp port 80", "--write", file);
         bed.Rotate("node1");
         bed.Client.Exec("ping", "-c", "1", "-w", "20", bed.Server.Address!).Succeeded();
         Get(bed.Client.Netns, $"http://{bed.Server.Address}/rotated");
 
         capture.EndHealthy();
         Assert.Equal(["client", "app/vxlan", "wireguard"], capture.PointsOf("/rotated"));
+        Assert.Empty(capture.PointsOf("ICMP"));
+        Assert.Equal($"{capture.Packets.Count} packets", Commands.Run("tcpdump", "-Z", "root", "-r", file, "--count").Succeeded().Text);
+    }
+
+    [Fact]
+    public void A_tunnel_that_is_routed_through_another_interface_is_captured_and_filtered_there()
+    {
+        using var bed = new CaptureBed();
+        var (one, two) = (bed.Manager, bed.Cluster.Nodes[1]);
+        using var capture = new RunningCapture(one, "--network", "app", "--filter", $"dst host {two.Address} and tcp port 80");
+        Commands.Run("sh", "-ec", $"""
+            ip -n {one.Netns} link add eth1 up type veth peer name second netns {bed.Cluster.Lan}
+            ip -n {bed.Cluster.Lan} link set second master br0 up
+            ip -n {one.Netns} addr add 203.0.113.1/24 dev eth1
+            ip -n {one.Netns} route add {two.Address} dev eth1 src {one.Address}
+            """).Succeeded();
+        capture.Says("also capturing at eth1");
+        bed.Client.Exec("ping", "-c", "1", "-w", "3", bed.Web1.Address!);
+        bed.Client.Exec("curl", "-s", "-m", "3", "http://web/");
+
+        capture.Says("[S]").End();
+        Assert.Contains("eth1", capture.PointsOf("[S]"));
         Assert.Empty(capture.PointsOf("ICMP"));
     }
 

@@ -73,7 +73,7 @@ internal sealed class CaptureRun(ApiClient api, CaptureOptions options, Func<(st
     {
         if (paths.Count(path => path == "-") > 1)
             throw new CommandFailure(ExitCodes.BadInput, "--read '-' is given more than once", "standard input can be read only once");
-        var files = paths.Select(path => new FileSource(path, pick)).ToList();
+        var files = paths.Select(path => new FileSource(path, pick, paths.Count)).ToList();
         CaptureSink.Protect(options, files.Select(file => (file.Name, file.Path)));
         // As in 'cat FILE | overlaynet capture --read - --write FILE'.
         if (options.Write is not (null or "-") && files.Find(file => file.MayFallSilent) is { } stream)

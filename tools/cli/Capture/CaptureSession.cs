@@ -40,6 +40,7 @@ internal sealed class CaptureSession(CaptureOptions options, RuleContext context
     private readonly FindingRules _rules = new(context);
     private readonly PacketDecoder _decoder = new(context.VxlanPort);
     private readonly PacketJson _json = new();
+    private readonly FileSeries _series = new();
     private readonly Dictionary<CaptureInterface, long> _dropped = [];
     private readonly HashSet<SourceFeed> _silent = [];
     private readonly Stopwatch _running = new(), _sinceTick = Stopwatch.StartNew();
@@ -98,6 +99,7 @@ internal sealed class CaptureSession(CaptureOptions options, RuleContext context
 
     public void Counted(CaptureCounts counts)
     {
+        _series.See(counts);
         if (counts.Dropped > 0)
             _dropped[counts.Interface] = counts.Dropped;
         OnceStarted(() => _sink?.Count(counts));
@@ -140,7 +142,7 @@ internal sealed class CaptureSession(CaptureOptions options, RuleContext context
             merge.Wait(Idle / 4);
         if (merge.Failure is not null && merge.Feeds.Any(feed => feed.HasEnded))
             merge.Failure.Throw();
-        _sink = options.Write is null ? null : new CaptureSink(options, screen.Say);
+        _sink = options.Write is null ? null : new CaptureSink(options, _isLive ? null : context.Filter?.Text, screen.Say);
         var deferred = _untilStarted!;
         _untilStarted = null;
         deferred.ForEach(action => action());
@@ -235,7 +237,8 @@ internal sealed class CaptureSession(CaptureOptions options, RuleContext context
 
     private int Report(SourceMerge merge, bool isComplete)
     {
-        var dropped = _dropped.Values.Sum();
+        // Each file of a series has the totals since the start of the capture.
+        var dropped = _dropped.Where(one => one.Key.Origin.Next is null).Sum(one => one.Value);
         if (dropped > 0)
             context.Log.Notice(
                 CaptureNotice.Info("capture.dropped", "kernel", $"{Text.Count(dropped, "packet")} did not fit into the capture's buffer",

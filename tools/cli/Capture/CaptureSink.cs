@@ -18,14 +18,16 @@ internal sealed class CaptureSink : IDisposable
     private readonly List<Finding> _notices = [];
     private readonly Dictionary<CaptureInterface, CaptureCounts> _counts = [];
     private readonly CaptureOptions _options;
+    private readonly string? _filter;
     private readonly Action<string> _say;
     private PcapNgWriter _writer;
     private long _files, _lastNs;
 
+    /// <param name="filter">It has removed packets, and the points do not say so.</param>
     /// <exception cref="CommandFailure">The file cannot be created, or another capture is writing it.</exception>
-    public CaptureSink(CaptureOptions options, Action<string> say)
+    public CaptureSink(CaptureOptions options, string? filter, Action<string> say)
     {
-        (_options, _say) = (options, say);
+        (_options, _filter, _say) = (options, filter, say);
         _writer = Start();
         if (options.FileBytes is not null && File.Exists(PathOf(options, 1)))
             say($"{PathOf(options, 1)} and any later files are from an earlier capture until this one overwrites them");
@@ -58,7 +60,7 @@ internal sealed class CaptureSink : IDisposable
     public void Write(in CaptureRecord record, string? comment)
     {
         if (_writer.Written > _options.FileBytes)
-            Next();
+            Next(record.Interface);
         _lastNs = record.TimeNs;
         _writer.Packet(NumberOf(record.Interface), record.TimeNs, record.Data.Span, record.Length, comment);
     }
@@ -125,6 +127,14 @@ internal sealed class CaptureSink : IDisposable
             select PathOf(options, file);
     }
 
+    private static void CheckNotWritten(string path)
+    {
+        if (Descriptor.RegularFileLength(path) is null)
+            return;
+        using var file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite);
+        file.Lock(0, 1);
+    }
+
     private static FileStream Create(string path)
     {
         var file = new FileStream(path, new FileStreamOptions
@@ -155,8 +165,8 @@ internal sealed class CaptureSink : IDisposable
     private int NumberOf(CaptureInterface point)
     {
         if (!_numbers.TryGetValue(point, out var number))
-            _numbers[point] = number =
-                _writer.AddInterface(point.Name, point.Description, point.Link, _options.SnapLength, point.Filter, point.Comment);
+            _numbers[point] = number = _writer.AddInterface(point.Name, point.Description, point.Link, _options.SnapLength,
+                CaptureInterface.BothFilters(point.Filter, _filter), point.Comment);
         return number;
     }
 
@@ -169,11 +179,11 @@ internal sealed class CaptureSink : IDisposable
     // It needs some interface, and must not make that one seem to have been captured for longer than it was.
     private void WriteNotice(Finding notice)
     {
-        if (_numbers.Keys.Concat(_counts.Keys).FirstOrDefault() is { } point)
+        if (_numbers.Keys.Concat(_counts.Keys).MaxBy(point => point.CoveredUntilNs) is { } point)
             WriteCounts(point, Math.Min(point.CoveredUntilNs, _lastNs), CaptureNotice.ToComment(notice));
     }
 
-    private void Next()
+    private void Next(CaptureInterface working)
     {
         Finish(_lastNs);
         _writer.Dispose();
@@ -183,6 +193,8 @@ internal sealed class CaptureSink : IDisposable
         _writer = Start();
         _points.RemoveAll(point => point.LostNs < _lastNs && !_counts.ContainsKey(point));
         _points.ForEach(point => NumberOf(point));
+        // See FileSeries.
+        WriteCounts(working, _lastNs, null);
         _notices.ForEach(WriteNotice);
     }
 
@@ -190,6 +202,9 @@ internal sealed class CaptureSink : IDisposable
     {
         try
         {
+            // A running capture holds only the file that it is writing now.
+            foreach (var path in _files == 0 && _options.FileBytes is not null ? ExistingSeries(_options with { Files = null }) : [])
+                CheckNotWritten(path);
             // Not the console's stream, which ignores a closed pipe.
             return new PcapNgWriter(_options.Write == "-"
                 ? new FileStream(new SafeFileHandle(Descriptor.StandardOutput, ownsHandle: false), FileAccess.Write, BufferBytes)

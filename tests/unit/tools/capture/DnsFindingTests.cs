@@ -14,6 +14,7 @@ public sealed class DnsFindingTests
     [InlineData("dst port 53", Doubt)]
     [InlineData("udp[10] & 0x80 = 0", Doubt)]
     [InlineData("less 100", Doubt)]
+    [InlineData("ip[8] > 63", Doubt)]
     public void A_missing_answer_is_an_error_if_the_filter_would_show_it(string? filter, string finding) =>
         new Traffic(filter, isLive: true).See(0, Query(1), "client").Until(9000).Expect(finding);
 
@@ -52,6 +53,22 @@ public sealed class DnsFindingTests
         foreach (var cluster in new[] { dnsrr, null })
             new Traffic(cluster: cluster).See(0, Answer(1, "10.10.0.6"), "a").See(1, Answer(2, "10.10.0.8", "10.10.0.7"), "b").Expect();
     }
+
+    [Fact]
+    public void An_answer_must_reach_the_clients_port()
+    {
+        Traffic Answered() => new Traffic(isLive: true).See(0, Query(1), "client").See(1, Query(1), "dns").See(2, Answer(1, null), "dns");
+        Answered().See(3, Answer(1, null), "client").Until(9000).Expect();
+        Assert.Contains("last seen at dns", Assert.Single(Answered().Until(9000).Findings).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_port_and_ID_that_are_used_again_need_another_answer() =>
+        new Traffic(isLive: true).See(0, Query(1), "a").See(1, Answer(1, null), "a").See(1000, Query(1), "a").Until(9000).Expect(NoAnswer);
+
+    [Fact]
+    public void The_redirected_queries_of_Docker_containers_are_analysed() => new Traffic(isLive: true)
+        .See(0, Frames.Udp("10.10.0.5", "10.10.0.1", 4000, 10053, Frames.Dns(1, "web")), "a").Until(9000).Expect(NoAnswer);
 
     [Fact]
     public void A_service_that_is_created_again_changes_its_answer()

@@ -92,8 +92,7 @@ public sealed class FilterTests
         var frame = Frames.Vxlan("192.0.2.1", "192.0.2.2", 4096,
             payloadTest.StartsWith("udp", StringComparison.Ordinal) ? Frames.Udp("10.10.0.5", "10.10.0.6", 1, 2, [1]) : Request);
         var filter = new CaptureFilter($"udp port 4789 or {payloadTest}", isLive: true);
-        Assert.True(filter.ForKernel(LinkType.Ethernet, 50).AcceptingShortPackets(50).Or(filter.ForKernel(LinkType.Ethernet))
-            .Accepts(frame, frame.Length));
+        Assert.True(filter.ForKernel(LinkType.Ethernet, 50).Accepts(frame, frame.Length));
     }
 
     [Fact]
@@ -118,6 +117,52 @@ public sealed class FilterTests
         var frame = Frames.Tcp("fd00::1", destination, 1, 2, Traffic.Syn);
         var listed = BpfProgram.AddressIn(38, AddressFamily.InterNetworkV6, "fd00::5 10.0.0.6 fd00::6".Split(' ').Select(IPAddress.Parse));
         Assert.Equal(isListed, listed.Accepts(frame, frame.Length));
+    }
+
+    [Theory]
+    [InlineData("host 192.0.2.2 and tcp port 80", true)]
+    [InlineData("host 192.0.2.2 and not port 80", false)]
+    [InlineData("host 192.0.2.2 and udp", false)]
+    [InlineData("host 192.0.2.3 and tcp port 80", false)]
+    [InlineData("host 192.0.2.2 and 10.10.0.6", true)]
+    [InlineData("tcp port 80 and not host 192.0.2.2", false)]
+    [InlineData("udp port 4789 && dst host 10.10.0.6", true)]
+    [InlineData("udp and port 4789", true)]
+    [InlineData("!(src or dst host 192.0.2.1 and (port 443 or 80))", false)]
+    [InlineData("port 80 or 443 and host 192.0.2.9", false)]
+    [InlineData("host (192.0.2.9 or 192.0.2.2) and (tcp[13] & 2) != (1 - 1)", true)]
+    [InlineData("not ip broadcast", true)]
+    public void Each_term_tests_the_packet_that_it_names(string expression, bool isSelected)
+    {
+        var (filter, frame) = (new CaptureFilter(expression, isLive: true), Frames.Vxlan("192.0.2.1", "192.0.2.2", 4096, Request));
+        Assert.Equal(isSelected, filter.Accepts(Traffic.Captured(frame)));
+        Assert.True(!isSelected || filter.ForKernel(LinkType.Ethernet, 50).Accepts(frame, frame.Length));
+    }
+
+    [Fact]
+    public void Split_expressions_mean_what_libpcap_says()
+    {
+        var random = new Random(41);
+        string[] terms = ["port 80", "port 81 or 80", "host 10.10.0.5 and not 10.10.0.6", "src or dst port 9", "greater 20", "udp"];
+        for (var round = 0; round < 300; round++)
+        {
+            var whole = new FilterExpression(Generate(3));
+            var split = new FilterTerms(whole);
+            Assert.Equal((whole.Text, Accepts(whole)),
+                (whole.Text, split.Evaluate((ulong)split.All.Select((term, index) => Accepts(term) ? 1L << index : 0).Sum())));
+        }
+
+        static bool Accepts(FilterExpression expression) => expression.Accepts(LinkType.Ethernet, false, Request, Request.Length);
+
+        string Generate(int depth) => (depth == 0 ? 0 : random.Next(6)) switch
+        {
+            0 => terms[random.Next(terms.Length)],
+            1 => $"not {Generate(depth - 1)}",
+            2 => $"!({Generate(depth - 1)})",
+            3 => $"{Generate(depth - 1)} and {Generate(depth - 1)}",
+            4 => $"{Generate(depth - 1)}||{Generate(depth - 1)}",
+            _ => $"{Generate(depth - 1)} and ({Generate(depth - 1)})",
+        };
     }
 
     [Fact]

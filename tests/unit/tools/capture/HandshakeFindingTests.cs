@@ -20,7 +20,8 @@ public sealed class HandshakeFindingTests
 
     [Theory]
     [InlineData(1, null, NoAnswer)]
-    [InlineData(1, "port 80", NoAnswer)]
+    [InlineData(1, "port 80", Doubt)]
+    [InlineData(2, "port 80", NoAnswer)]
     [InlineData(1, "dst port 80", Doubt)]
     [InlineData(2, "dst port 80", NoAnswer)]
     [InlineData(2, "tcp[tcpflags] == tcp-syn", Doubt)]
@@ -106,6 +107,41 @@ public sealed class HandshakeFindingTests
         var node = web1 with { Id = "e2", Kind = EndpointKind.Node, ServiceId = null, Address4 = IPAddress.Parse("10.10.0.5") };
         new Traffic(cluster: History(Registry with { Endpoints = [web1, node] })).See(0, Client(Syn)).See(1, Server(Rst))
             .Expect(isFault ? ["warning tcp.refused 10.10.0.6:80"] : [Doubt]);
+    }
+
+    [Fact]
+    public void A_refusal_that_the_filter_hides_is_not_a_missing_answer() => new Traffic("tcp port 80", isLive: true)
+        .See(0, Client(Syn), "client").See(1, Frames.IcmpError("10.10.0.6", "10.10.0.5", 3, 3, Client(Syn)), "client").Until(9000)
+        .Expect(Doubt);
+
+    [Fact]
+    public void A_second_SYN_in_a_file_of_SYNs_may_have_succeeded()
+    {
+        new Traffic().See(0, Client(Syn)).See(1000, Client(Syn)).Until(9000).Expect(Doubt);
+        new Traffic().See(0, Client(Syn)).See(1, Client(Ack, port: 1)).See(1000, Client(Syn)).Until(9000).Expect(NoAnswer);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void The_last_point_does_not_depend_on_the_nodes_clocks(bool isServerBehind)
+    {
+        var tunnelled = Frames.Vxlan("192.0.2.1", "192.0.2.2", 4096, Client(Syn));
+        (byte[] Frame, string Point)[] sender = [(Client(Syn), "node1:client"), (tunnelled, "node1:underlay")],
+            receiver = [(tunnelled, "node2:underlay"), (Client(Syn), "node2:app/vxlan")];
+        var traffic = new Traffic(isLive: true);
+        foreach (var (index, (frame, point)) in (isServerBehind ? receiver.Concat(sender) : sender.Concat(receiver)).Index())
+            traffic.See(index, frame, point);
+        traffic.Until(9000).Expect(NoAnswer);
+        Assert.EndsWith("last seen at node2:app/vxlan", traffic.Findings[0].Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_lost_answer_is_found_although_the_client_tries_only_once()
+    {
+        var traffic = new Traffic(isLive: true).See(0, Client(Syn), "client").See(1, Client(Syn), "web1").See(2, Server(SynAck), "web1");
+        traffic.Until(9000).Expect("error tcp.answer-lost 10.10.0.6:80");
+        Assert.Contains("last seen at web1", traffic.Findings[0].Message, StringComparison.Ordinal);
     }
 
     [Fact]

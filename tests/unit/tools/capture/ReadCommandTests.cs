@@ -112,6 +112,35 @@ public sealed class ReadCommandTests : IDisposable
     }
 
     [Fact]
+    public async Task The_files_of_a_ring_have_the_findings_of_the_whole_capture()
+    {
+        var bulk = Frames.Udp("10.0.0.1", "10.0.0.2", 9, 9, new byte[20_000]);
+        var whole = Save("whole", Pcapng(Enumerable.Range(1, 500).Select(tick => (tick * 10 * Traffic.Ms, tick switch
+        {
+            1 or 101 or 301 => Frames.Tcp("10.0.0.1", "10.0.0.2", 40000, 80, Traffic.Syn),
+            2 or 402 => Frames.Vrrp("192.0.2.1", 51, 100),
+            3 => Frames.Udp("10.0.0.2", "10.0.0.1", 53, 4000, Frames.Dns(1, "web", "10.0.0.9", response: true)),
+            4 => Frames.Udp("10.0.0.1", "10.0.0.2", 4000, 53, Frames.Dns(2, "web")),
+            5 or 205 or 405 => Frames.TooBig("10.0.0.9", "10.0.0.1", 1400, bulk[..100]),
+            _ => bulk,
+        }))));
+        var expected = (await Read("-q", "-r", whole, "--file-size", "1", "-w", Path.Combine(_directory.Path, "ring"))).Output;
+        Assert.Matches("dns.no-answer.*tcp.no-answer.*path.mtu.*3 times.*vrrp.gap", expected);
+        var files = Directory.GetFiles(_directory.Path, "ring-*").OrderDescending().SelectMany(file => new[] { "-r", file });
+        Assert.Equal(expected, (await Read(["-q", .. files])).Output);
+    }
+
+    [Fact]
+    public async Task A_filtered_copy_says_how_it_was_filtered()
+    {
+        var copy = Path.Combine(_directory.Path, "copy");
+        var whole = Save("whole", Pcapng(Enumerable.Range(0, 20).Select(second =>
+            (second * 1000 * Traffic.Ms, Frames.Vrrp(second is < 5 or > 15 ? "192.0.2.1" : "192.0.2.2", 51, 100)))));
+        await Read("-r", whole, "--filter", "src host 192.0.2.1", "-w", copy);
+        Assert.Contains("9 packets, 0 errors, 0 warnings", (await Read("-r", copy)).Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_handover_in_two_files_with_different_clocks_is_not_two_masters()
     {
         var files = new[] { 0, 300 }.Select(offset => Save($"{offset}", Pcapng(Enumerable.Range(0, 20).Select(tick =>

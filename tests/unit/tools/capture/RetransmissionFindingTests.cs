@@ -45,7 +45,9 @@ public sealed class RetransmissionFindingTests
                 cooked.See(i / 100.0, Frames.Cooked(Data(prefix, i, i), 0), "", LinkType.LinuxCooked);
             reordered.See(i / 100.0, Data(prefix, i < 2 ? i : i ^ 1, i < 2 ? i : i ^ 1));
         }
-        Assert.All([merged, cooked, reordered], traffic => traffic.Expect());
+        Assert.All([merged, cooked], traffic => traffic.Expect());
+        // Without an IPv4 ID and without the ACKs, fast retransmissions would look the same.
+        reordered.Expect(prefix == "fd00::" ? ["info capture.incomplete [fd00::6]:80"] : []);
     }
 
     [Theory]

@@ -4,6 +4,8 @@ using OverlayNet.Kernel;
 using OverlayNet.Tools.Capture.Cluster;
 using OverlayNet.Tools.Capture.Decode;
 using OverlayNet.Tools.Capture.Files;
+using OverlayNet.Tools.Capture.Filters;
+using OverlayNet.Tools.Capture.Live;
 using OverlayNet.Tools.Capture.Selections;
 
 namespace OverlayNet.UnitTests.Tools.Capture;
@@ -115,7 +117,12 @@ public sealed class SelectionTests
         Assert.True(web.Contains(Traffic.Captured(Frames.Tcp("10.10.0.5", "10.10.0.6", 40000, 80, Traffic.Syn), Port), View));
 
         Assert.True(web.Contains(Traffic.Captured(Frames.Tcp("10.10.0.6", "10.10.0.5", 80, 40000, Traffic.Fin), Port), without));
-        Assert.False(web.Contains(Traffic.Captured(Frames.Tcp("10.10.0.5", "10.10.0.6", 40000, 80, Traffic.Syn), Port), without));
+        // A node that still sends requests there has a fault, which this service's capture must show.
+        var syn = Frames.Tcp("10.10.0.5", "10.10.0.6", 40000, 80, Traffic.Syn);
+        var datagram = Frames.Udp("10.10.0.5", "10.10.0.6", 9, 7, []);
+        Assert.All([syn, datagram], frame => Assert.True(web.Contains(Traffic.Captured(frame, Port), without)));
+        var reused = new ClusterView(Registry with { Endpoints = [Registry.Endpoints[0] with { Id = "e9", ServiceId = "s2" }] });
+        Assert.All([syn, datagram], frame => Assert.False(web.Contains(Traffic.Captured(frame, Port), reused)));
     }
 
     [Fact]
@@ -174,6 +181,20 @@ public sealed class SelectionTests
             web1.Contains(Traffic.Captured(Frames.Tcp("10.10.0.5", server, 1, 80, Traffic.Syn, destinationMac: mac), Tunnel), View);
 
         Assert.Equal([true, true, false], [Has("10.10.0.6", Frames.MacA), Has("10.10.0.2", Frames.MacB), Has("10.10.0.7", Frames.MacA)]);
+    }
+
+    [Theory]
+    [InlineData("tcp port 80", "port 80")]
+    [InlineData("port 80 or 8000", null)]
+    [InlineData("udp port 53", "port 53")]
+    [InlineData("port 53 or 10053", null)]
+    [InlineData("host 10.10.0.2", "10.10.0.2")]
+    public void A_filter_for_what_containers_translate_gets_a_hint(string filter, string? subject)
+    {
+        var web = Registry.Services[0] with { Ports = [new() { Port = 80, Target = 8000 }] };
+        var view = new ClusterView(Registry with { Services = [web] });
+        var hints = FilterHints.Of(new CaptureFilter(filter, isLive: true), Select(new() { Network = "app" }).ScopeIn(view), view);
+        Assert.Equal(subject, hints.SingleOrDefault()?.Object);
     }
 
     [Theory]

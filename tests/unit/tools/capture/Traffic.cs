@@ -103,8 +103,10 @@ internal sealed class Traffic
     private CaptureInterface PointOf(string name, LinkType link)
     {
         if (!_points.TryGetValue((name, link), out var point))
-            _points[(name, link)] = point =
-                new CaptureInterface(Origin, name, link) { IsTwoWay = Origin.IsLive && name != "underlay" && !name.Contains('/') };
+            _points[(name, link)] = point = new CaptureInterface(Origin, name, link)
+            {
+                Description = Origin.IsLive && !name.Contains("underlay") && !name.Contains('/') ? CaptureInterface.PortDescription : "",
+            };
         return point;
     }
 }

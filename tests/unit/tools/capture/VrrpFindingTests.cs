@@ -82,9 +82,10 @@ public sealed class VrrpFindingTests
     [InlineData(null, true)]
     [InlineData("src host 192.0.2.1", false)]
     [InlineData("not host 192.0.2.2", false)]
+    [InlineData("ip[22] = 200", false)]
     public void A_gap_needs_a_capture_that_would_show_another_master(string? filter, bool isGap) =>
         new Traffic(filter).See(0, Frames.Vrrp("192.0.2.1", 51, 200)).See(9000, Frames.Vrrp("192.0.2.1", 51, 200))
-            .Expect(isGap ? ["warning vrrp.gap VRID 51 from 192.0.2.1"] : []);
+            .Expect($"{(isGap ? "warning vrrp.gap" : "info capture.incomplete")} VRID 51 from 192.0.2.1");
 
     [Theory]
     [InlineData(200, true)]

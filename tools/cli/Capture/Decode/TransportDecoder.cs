@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
+using OverlayNet.Dns;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.Tools.Capture.Decode;
@@ -7,7 +8,8 @@ namespace OverlayNet.Tools.Capture.Decode;
 /// <summary>TCP (RFC 9293) and UDP (RFC 768), and what is known by its port.</summary>
 internal static class TransportDecoder
 {
-    internal const int DnsPort = 53;
+    /// <summary>The queries of Docker containers are redirected to another port.</summary>
+    public static bool IsDnsPort(int port) => port is DnsPorts.Standard or DnsPorts.Redirected;
 
     /// <param name="wireLength">Of the segment, however much was captured.</param>
     public static void Tcp(DecodedPacket packet, ReadOnlySpan<byte> data, int wireLength, bool complete)
@@ -34,7 +36,7 @@ internal static class TransportDecoder
             Math.Max(0, wireLength - header),
             complete ? Checksum(packet, data, IpDecoder.Tcp, at: 16) : ChecksumState.Unknown,
             data.Length > least ? Timestamp(data[least..Math.Min(header, data.Length)]) : null);
-        if (packet.Tcp.SourcePort == DnsPort || packet.Tcp.DestinationPort == DnsPort)
+        if (IsDnsPort(packet.Tcp.SourcePort) || IsDnsPort(packet.Tcp.DestinationPort))
         {
             // Each message has its length in front (RFC 1035 section 4.2.2); one that spans segments is not put together.
             if (payload.Length > 2 && BinaryPrimitives.ReadUInt16BigEndian(payload) is var length && length <= payload.Length - 2)
@@ -69,9 +71,9 @@ internal static class TransportDecoder
         var payload = data[header..Math.Max(header, Math.Min((int)length, data.Length))];
         if (decoder.IsVxlan(packet.Udp.DestinationPort, payload))
             Vxlan(decoder, packet, payload, complete, depth);
-        else if (packet.Udp.SourcePort == DnsPort || packet.Udp.DestinationPort == DnsPort)
+        else if (IsDnsPort(packet.Udp.SourcePort) || IsDnsPort(packet.Udp.DestinationPort))
             packet.Dns = DnsDecoder.Decode(payload);
-        if (packet.Udp is { SourcePort: DnsPort } or { DestinationPort: DnsPort } && packet.Dns is null && complete)
+        if (packet.Udp is { SourcePort: DnsPorts.Standard } or { DestinationPort: DnsPorts.Standard } && packet.Dns is null && complete)
             packet.Malformed ??= "DNS: the message cannot be parsed";
     }
 

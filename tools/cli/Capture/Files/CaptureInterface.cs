@@ -23,6 +23,9 @@ internal sealed class CaptureOrigin(string name, bool isLive)
     /// <summary>The last time at which one of its interfaces was known not to be captured.</summary>
     public long InterruptedNs { get; set; }
 
+    /// <summary>The next file of its series, which starts at the very time at which this one ends.</summary>
+    public CaptureOrigin? Next { get; set; }
+
     public void Cover(long timeNs) => (FirstNs, LastNs) = (Math.Min(FirstNs, timeNs), Math.Max(LastNs, timeNs));
 }
 
@@ -52,8 +55,11 @@ internal sealed class CaptureInterface(CaptureOrigin origin, string name, LinkTy
     /// <summary>The link's name, if it is one of this host's own.</summary>
     public string? HostLink { get; init; }
 
-    /// <summary>A live point that a reply must pass if its request did. On a host, replies may take another route.</summary>
-    public bool IsTwoWay { get; init; }
+    /// <summary>A container's port, which a reply must pass if its request did. On a host, replies may take another route.</summary>
+    public bool IsContainer => Description.StartsWith(PortDescription, StringComparison.Ordinal);
+
+    /// <summary>It shows every reply that the filter accepts. A file may have been filtered by any tool.</summary>
+    public bool IsTwoWay => origin.IsLive && IsContainer;
 
     /// <summary>
     /// Its file says that a filter has removed packets. That filter is not compiled, because libpcap would look up its host names.
@@ -65,6 +71,12 @@ internal sealed class CaptureInterface(CaptureOrigin origin, string name, LinkTy
 
     /// <summary>A packet that passed before this time would have been captured.</summary>
     public long CoveredUntilNs => Math.Min(LostNs ?? long.MaxValue, origin.IsLive ? origin.LastNs : _lastNs);
+
+    /// <summary>Equal for the points of one host in one origin, whose packets are in their true order.</summary>
+    public (CaptureOrigin Origin, string Node) Clock => (origin, name[..(name.IndexOf(':') + 1)]);
+
+    public static string BothFilters(string? one, string? other) =>
+        string.IsNullOrEmpty(one) || string.IsNullOrEmpty(other) ? one + other : $"({one}) and ({other})";
 
     /// <summary>Whether it is the same point in the next file of a series.</summary>
     public bool Continues(CaptureInterface earlier) =>

@@ -3,7 +3,12 @@ using OverlayNet.Tools.Capture.Decode;
 namespace OverlayNet.Tools.Capture.Files;
 
 /// <summary>Where a packet passed. A packet that is seen twice at one place has, as a rule, been sent twice.</summary>
-internal readonly record struct CapturePlace(CaptureInterface Interface, int CookedPlace, bool IsEncapsulated);
+internal readonly record struct CapturePlace(CaptureInterface Interface, int CookedPlace, bool IsEncapsulated)
+{
+    /// <summary>Whether it is that place, perhaps in a later file of a series.</summary>
+    public bool Repeats(CapturePlace earlier) => CookedPlace == earlier.CookedPlace && IsEncapsulated == earlier.IsEncapsulated
+        && (Interface == earlier.Interface || Interface.Continues(earlier.Interface));
+}
 
 /// <summary>A frame with its decoded layers.</summary>
 internal readonly record struct CapturedPacket(CaptureRecord Record, DecodedPacket Packet)

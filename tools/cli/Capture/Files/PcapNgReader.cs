@@ -99,7 +99,7 @@ internal sealed class PcapNgReader : CaptureFileReader
         var link = (LinkType)U16(body);
         string? comment = null;
         string name = "", description = "", filter = "";
-        var perSecond = 1_000_000L;
+        long perSecond = 1_000_000, offsetNs = 0;
         var options = body[8..];
         while (Option(ref options, out var code, out var value))
         {
@@ -113,10 +113,12 @@ internal sealed class PcapNgReader : CaptureFileReader
                 perSecond = (value[0] & 0x80) != 0 ? 1L << Math.Min(value[0] & 0x7f, 62) : (long)Math.Pow(10, Math.Min((int)value[0], 18));
             else if (code == 11 && value.Length > 1 && value[0] == 0)
                 filter = Text(value[1..]);
+            else if (code == 14 && value.Length == 8)
+                offsetNs = I64(value) * 1_000_000_000;
         }
         _interfaces.Add(new Interface(
             Describing(new CaptureInterface(Origin, name, link) { Description = description, Filter = filter, Comment = comment }),
-                perSecond));
+                perSecond, offsetNs));
     }
 
     /// <summary>Without control characters, because it may reach a terminal.</summary>
@@ -138,7 +140,7 @@ internal sealed class PcapNgReader : CaptureFileReader
                 comment = Text(value);
             if (value.Length != 8 || code is not (4 or 5))
                 continue;
-            var count = (long)(_bigEndian ? BinaryPrimitives.ReadUInt64BigEndian(value) : BinaryPrimitives.ReadUInt64LittleEndian(value));
+            var count = I64(value);
             if (code == 4)
                 received = count;
             else
@@ -171,7 +173,7 @@ internal sealed class PcapNgReader : CaptureFileReader
     private long Nanoseconds(Interface at, ReadOnlySpan<byte> halves)
     {
         var time = (ulong)U32(halves) << 32 | U32(halves[4..]);
-        return at.PerSecond == 1_000_000_000 ? (long)time : (long)((UInt128)time * 1_000_000_000 / (UInt128)at.PerSecond);
+        return at.OffsetNs + (at.PerSecond == 1_000_000_000 ? (long)time : (long)((UInt128)time * 1_000_000_000 / (UInt128)at.PerSecond));
     }
 
     private CaptureRecord Enhanced(ReadOnlyMemory<byte> body)
@@ -193,5 +195,8 @@ internal sealed class PcapNgReader : CaptureFileReader
     private uint U32(ReadOnlySpan<byte> span) =>
         _bigEndian ? BinaryPrimitives.ReadUInt32BigEndian(span) : BinaryPrimitives.ReadUInt32LittleEndian(span);
 
-    private sealed record Interface(CaptureInterface Point, long PerSecond);
+    private long I64(ReadOnlySpan<byte> span) =>
+        _bigEndian ? BinaryPrimitives.ReadInt64BigEndian(span) : BinaryPrimitives.ReadInt64LittleEndian(span);
+
+    private sealed record Interface(CaptureInterface Point, long PerSecond, long OffsetNs);
 }

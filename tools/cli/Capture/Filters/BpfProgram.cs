@@ -70,7 +70,7 @@ internal sealed unsafe class BpfProgram
             try
             {
                 LibPcap.Program program;
-                var failed = LibPcap.Compile(handle, &program, expression, 1, LibPcap.NetmaskUnknown) != 0;
+                var failed = LibPcap.Compile(handle, &program, expression, 1, netmask: 0) != 0;
                 problem = failed ? LibPcap.ErrorOf(handle) : "";
                 if (failed)
                     return null;

@@ -23,7 +23,7 @@ internal enum OtherTunnel
 /// </summary>
 internal static class EditedFrames
 {
-    private const int MacBytes = 6, TcpFlagsOffset = 13, DnsFlagsOffset = 10, VniOffset = 12, VlanIdOffset = 15, MaxCopyBytes = 2048;
+    private const int MacBytes = 6, TcpFlagsOffset = 13, VniOffset = 12, VlanIdOffset = 15, MaxCopyBytes = 2048;
 
     /// <summary>The same VXLAN packet with other addresses, and another destination port, VLAN and VNI.</summary>
     public static byte[] In(OtherTunnel other, in CapturedPacket captured)
@@ -57,13 +57,8 @@ internal static class EditedFrames
         return With(captured, frame, isReply, extraLength: isReply ? 0 : -8);
     }
 
-    /// <summary>A response to a DNS query, longer by this many bytes.</summary>
-    public static CapturedPacket DnsResponse(in CapturedPacket captured, int extraLength)
-    {
-        var frame = Reversed(captured);
-        frame[captured.Inner.TransportStart + DnsFlagsOffset] |= 0x80;
-        return With(captured, frame, isReply: true, extraLength);
-    }
+    /// <summary>A datagram in the other direction.</summary>
+    public static CapturedPacket Reply(in CapturedPacket captured) => With(captured, Reversed(captured), isReply: true, extraLength: 0);
 
     private static CapturedPacket With(in CapturedPacket captured, byte[] frame, bool isReply, int extraLength) => captured with
     {

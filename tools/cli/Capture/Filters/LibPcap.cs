@@ -8,7 +8,6 @@ namespace OverlayNet.Tools.Capture.Filters;
 internal static unsafe partial class LibPcap
 {
     private const string Library = "libpcap.so.0.8";
-    internal const uint NetmaskUnknown = 0xffffffff;
 
     // DLT_RAW of pcap/dlt.h on Linux. Files have another number for it, and the same for the other link types that are read here.
     private const int DltRaw = 12;

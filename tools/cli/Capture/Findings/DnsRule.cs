@@ -14,14 +14,13 @@ namespace OverlayNet.Tools.Capture.Findings;
 internal sealed class DnsRule : FindingRule
 {
     private const long AnswerNs = 2_000_000_000;
-    private const int ShortAnswerBytes = 16, LongAnswerBytes = 1200;
-    private readonly RecentTable<(Flow Flow, int Id), Query> _queries;
+    private readonly RecentTable<(Flow Flow, int Id), Exchange> _queries;
 
     // When a socket last got a datagram that may answer any of its queries: one that is cut, fragmented, or several answers in one.
     private readonly RecentTable<Flow, long> _unreadableNs = new();
     private readonly RecentTable<(CaptureInterface Point, IPAddress Server), bool> _answering = new();
 
-    public DnsRule(RuleContext context) : base(context) => _queries = new((key, query) => Judge(key.Flow, key.Id, query));
+    public DnsRule(RuleContext context) : base(context) => _queries = new((key, exchange) => Judge(key.Flow, key.Id, exchange.Open));
 
     public override bool HasOverflowed => _queries.HasOverflowed;
 
@@ -33,9 +32,9 @@ internal sealed class DnsRule : FindingRule
                 $"see 'overlaynet dns query --explain {name}' on the node that answered", captured);
         if (packet is not { Udp: { } udp, Flow: { } flow })
             return;
-        if (packet.Dns is { Response: false } question && udp.DestinationPort == TransportDecoder.DnsPort)
+        if (packet.Dns is { Response: false, Name.Length: > 0 } question && TransportDecoder.IsDnsPort(udp.DestinationPort))
             SeeQuery(captured, flow, question);
-        else if (udp.SourcePort == TransportDecoder.DnsPort)
+        else if (TransportDecoder.IsDnsPort(udp.SourcePort))
             SeeAnswer(captured, flow, packet.Dns, udp);
     }
 
@@ -43,17 +42,17 @@ internal sealed class DnsRule : FindingRule
 
     private void SeeQuery(in CapturedPacket captured, Flow flow, DnsMessage question)
     {
+        // A client may use its port and ID again.
         if (_queries.TryGet((flow, question.Id), out var known)
-            && (captured.Place != known.Place || captured.TimeNs - known.FirstNs < MinRepeatNs || !known.IsAnswered))
+            && (known.Open is not null || captured.Interface != known.AnsweredAt || captured.TimeNs - known.AnsweredNs < MinRepeatNs))
         {
-            known.IsRepeated |= captured.Place == known.Place && captured.TimeNs - known.FirstNs >= MinRepeatNs;
+            known.Open?.SeeQuery(captured);
             return;
         }
-        _queries.Set((flow, question.Id), new Query(captured.Place, captured.TimeNs, question.Name, question.Type)
+        _queries.Set((flow, question.Id), new Exchange(new Query(captured, question)
         {
-            ShowsAnswer = Context.Filter is not { } filter || (filter.Accepts(EditedFrames.DnsResponse(captured, ShortAnswerBytes))
-                && filter.Accepts(EditedFrames.DnsResponse(captured, LongAnswerBytes))),
-        });
+            ShowsAnswer = Context.Filter is not { } filter || (!filter.TestsContent && filter.Accepts(EditedFrames.Reply(captured))),
+        }));
     }
 
     private void SeeAnswer(in CapturedPacket captured, Flow flow, DnsMessage? answer, UdpHeader udp)
@@ -63,27 +62,22 @@ internal sealed class DnsRule : FindingRule
             _answering.Set((captured.Interface, flow.From.Address), true);
         if (answer?.Length != udp.PayloadLength)
             _unreadableNs.Set(flow.Reversed, captured.TimeNs);
-        if (answer is null)
-            return;
-        // In merged files, a clock offset may put the answer first.
-        if (_queries.TryGet((flow.Reversed, answer.Id), out var query))
-            query.IsAnswered = true;
-        else
-            _queries.Set((flow.Reversed, answer.Id),
-                new Query(captured.Place, captured.TimeNs, answer.Name, answer.Type) { IsAnswered = true });
+        // In merged files, a clock offset may put the answer before its query.
+        if (answer is not null && (!_queries.TryGet((flow.Reversed, answer.Id), out var known) || known.Open?.SeeAnswer(captured) == true))
+            _queries.Set((flow.Reversed, answer.Id), new Exchange(null, captured.Interface, captured.TimeNs));
     }
 
-    private void Judge(Flow flow, int id, Query query)
+    private void Judge(Flow flow, int id, Query? query)
     {
-        var point = query.Place.Interface;
-        if (query.IsAnswered || Context.ObservedNs(point, query.FirstNs) <= AnswerNs
+        if (query is null || (!query.IsRepeated && !Context.Covers(query.Place.Interface, query.FirstNs + AnswerNs))
             || (_unreadableNs.TryGet(flow, out var unreadableNs) && unreadableNs >= query.FirstNs))
             return;
-        var example = $"{query.Type} {query.Name.ToLowerInvariant()}";
-        var doubt = !query.ShowsAnswer ? FilterHidesReplies
-            : point.Origin.HasDrops ? "the kernel dropped packets from the capture"
+        var point = query.Place.Interface;
+        var doubt = !query.ShowsAnswer ? "the filter may hide the replies"
+            : point.Origin.HasDrops ? KernelDropped
             : query.IsRepeated || point.IsTwoWay || (!point.WasFiltered && _answering.Contains((point, flow.To.Address))) ? null
-            : "the capture may not include this server's replies";
+            : MayLackReplies;
+        var example = $"{query.Type} {query.Name.ToLowerInvariant()}";
         if (doubt is not null)
         {
             Log.Doubt(flow.To.ToString(), $"no answer was seen to DNS queries such as {example}, but {doubt}",
@@ -95,20 +89,46 @@ internal sealed class DnsRule : FindingRule
             Severity = "error",
             Check = "dns.no-answer",
             Object = flow.To.Address.ToString(),
-            Message = $"DNS queries are not answered, such as {example} from {flow.From.Address}",
+            Message = query.Answer.IsEmpty ? $"DNS queries are not answered, such as {example} from {flow.From.Address}"
+                : $"DNS answers, such as for {example}, were last seen at {query.Answer.LastName()} and do not reach {flow.From.Address}",
             Evidence = string.Create(CultureInfo.InvariantCulture,
                 $"#{id} {example} from {flow.From} at {PacketText.TimeOf(query.FirstNs)}"),
-            Remedy = "check that the DNS server is running and that UDP and TCP port 53 are open; run 'overlaynet doctor' on its node",
+            Remedy = query.Answer.IsEmpty
+                ? "check that the DNS server is running and that UDP and TCP port 53 are open; run 'overlaynet doctor' on its node"
+                : "run 'overlaynet doctor' on the client's node to find where answers are dropped; the path to the server works",
         }, query.Place);
     }
 
-    private sealed record Query(CapturePlace Place, long FirstNs, string Name, string Type)
+    /// <param name="Open">Null once it is answered, so that healthy traffic leaves little for the garbage collector to keep.</param>
+    private readonly record struct Exchange(Query? Open, CaptureInterface? AnsweredAt = null, long AnsweredNs = 0);
+
+    private sealed class Query(CapturedPacket first, DnsMessage question)
     {
+        private PacketPath _answer;
+
+        public CapturePlace Place { get; } = first.Place;
+
+        public long FirstNs { get; } = first.TimeNs;
+
+        public string Name { get; } = question.Name;
+
+        public string Type { get; } = question.Type;
+
+        public ref readonly PacketPath Answer => ref _answer;
+
         /// <summary>The filter would pass its answer.</summary>
         public bool ShowsAnswer { get; init; }
 
-        public bool IsRepeated { get; set; }
+        public bool IsRepeated { get; private set; }
 
-        public bool IsAnswered { get; set; }
+        public void SeeQuery(in CapturedPacket captured) =>
+            IsRepeated |= captured.Place.Repeats(Place) && captured.TimeNs - FirstNs >= MinRepeatNs;
+
+        /// <returns>Whether the answer has come as far as the capture can tell. Only a container's port must show it.</returns>
+        public bool SeeAnswer(in CapturedPacket captured)
+        {
+            _answer.Add(captured);
+            return !Place.Interface.IsContainer || captured.Interface.Name == Place.Interface.Name;
+        }
     }
 }

@@ -71,6 +71,9 @@ internal sealed class FindingLog
             }, evidence.Place);
     }
 
+    /// <summary>Whether another doubt would be kept. If not, its text need not be built.</summary>
+    public bool HasRoomForDoubts() => HasRoomFor("info");
+
     // Half of the room is kept for errors, which decide the exit code.
     private bool HasRoomFor(string severity)
     {
@@ -85,6 +88,9 @@ internal sealed class FindingLog
 
         public void Count(CapturePlace place, int times)
         {
+            if (!_counts.ContainsKey(place) && _counts.Keys.FirstOrDefault(place.Repeats) is { Interface: not null } earlier
+                && _counts.Remove(earlier, out var count))
+                _counts[place] = count;
             if (_counts.Count < MaxPlaces || _counts.ContainsKey(place))
                 _counts[place] = _counts.GetValueOrDefault(place) + times;
         }

@@ -14,8 +14,17 @@ internal sealed record RuleContext(ClusterHistory? Cluster, CaptureFilter? Filte
     /// <summary>The rules have seen every packet up to this time. The sources may have read further.</summary>
     public long AnalysedUntilNs { get; set; }
 
-    /// <summary>For how long after a time a packet at that point would have been seen.</summary>
-    public long ObservedNs(CaptureInterface point, long sinceNs) => Math.Min(AnalysedUntilNs, point.CoveredUntilNs) - sinceNs;
+    /// <summary>Whether a packet at that point would still have been seen at that time.</summary>
+    public bool Covers(CaptureInterface point, long timeNs) => CoveredUntilNs(point, timeNs) >= timeNs;
+
+    /// <summary>It includes the later files of a series, until that is enough.</summary>
+    public long CoveredUntilNs(CaptureInterface point, long enoughNs = long.MaxValue)
+    {
+        var untilNs = point.CoveredUntilNs;
+        for (var file = point.Origin.Next; untilNs < enoughNs && file?.FirstNs == untilNs && !file.HasDrops; file = file.Next)
+            untilNs = file.LastNs;
+        return Math.Min(AnalysedUntilNs, untilNs);
+    }
 }
 
 /// <summary>One kind of fault that packets show. It sees every packet in time order, and its memory is bounded.</summary>
@@ -25,6 +34,8 @@ internal abstract class FindingRule(RuleContext context)
     protected const long MinRepeatNs = 150_000_000;
 
     protected const string FilterHidesReplies = "the filter hides the replies";
+    protected const string KernelDropped = "the kernel dropped packets from the capture";
+    protected const string MayLackReplies = "the capture may not include this server's replies";
 
     protected RuleContext Context => context;
 

@@ -14,21 +14,26 @@ namespace OverlayNet.Tools.Capture.Findings;
 internal sealed class HandshakeRule : FindingRule
 {
     private const long AnswerNs = 1_000_000_000;
-    private const int SynsThatProve = 3, MaxPoints = 16;
+    private const int RepeatsThatProve = 2;
 
     // doctor probes this port and expects the refusal.
     private const int DiscardPort = 9;
-    private readonly RecentTable<Flow, Attempt> _attempts;
-    private readonly RecentTable<uint, Attempt> _latest = new();
+    private readonly RecentTable<Flow, Handshake> _attempts;
+    private readonly RecentTable<uint, Handshake> _latest = new();
     private readonly RecentTable<(CaptureInterface Point, SocketEnd Server), bool> _answering = new();
+    private readonly RecentTable<CaptureInterface, bool> _showsMoreThanSyns = new();
+    private CaptureInterface? _lastWithMore;
 
-    public HandshakeRule(RuleContext context) : base(context) => _attempts = new(Judge);
+    public HandshakeRule(RuleContext context) : base(context) => _attempts = new((_, attempt) => Judge(attempt));
 
     public override bool HasOverflowed => _attempts.HasOverflowed;
 
     public override void See(in CapturedPacket captured)
     {
         var packet = captured.Inner;
+        // A filter for SYNs often lets FINs and resets pass too.
+        if (captured.Interface != _lastWithMore && ((packet.Tcp?.Flags ?? 0) & (TcpFlags.Syn | TcpFlags.Fin | TcpFlags.Rst)) == 0)
+            _showsMoreThanSyns.Set(_lastWithMore = captured.Interface, true);
         if (packet is { Quoted.Flow: { Protocol: PortProtocol.Tcp } quoted, Icmp: { } icmp })
             SeeError(captured, icmp, quoted);
         else if (packet is { Tcp: { } tcp, Flow: { } flow })
@@ -54,7 +59,7 @@ internal sealed class HandshakeRule : FindingRule
         if (isReset)
             Refuse(captured, attempt, flow.Reversed, "RST");
         if (isSynAck)
-            attempt.Answer(captured.Interface);
+            attempt.SeeAnswer(captured);
         else
             attempt.IsDone = true;
     }
@@ -65,22 +70,22 @@ internal sealed class HandshakeRule : FindingRule
         {
             if (known.Sequence == tcp.Sequence)
             {
-                known.See(captured);
+                known.SeeSyn(captured, MinRepeatNs);
                 return;
             }
             // The ports are used for another connection.
-            Judge(flow, known);
+            Judge(known);
         }
         // Address translation leaves the sequence number alone.
         if (_latest.TryGet(tcp.Sequence, out var original) && captured.TimeNs - original.LastNs < MinRepeatNs
-            && captured.Place != original.Place && original.AnsweredAt is null && !original.IsDone)
+            && captured.Place != original.Place && !original.IsAnswered && !original.IsDone)
         {
-            original.See(captured);
+            original.SeeSyn(captured, MinRepeatNs);
             _attempts.Set(flow, original);
             return;
         }
         var filter = Context.Filter;
-        var attempt = new Attempt(captured, tcp.Sequence)
+        var attempt = new Handshake(captured)
         {
             ShowsReply = filter is null || (filter.Accepts(EditedFrames.Segment(captured, TcpFlags.Syn | TcpFlags.Ack, isReply: true))
                 && filter.Accepts(EditedFrames.Segment(captured, TcpFlags.Rst | TcpFlags.Ack, isReply: true))),
@@ -101,13 +106,13 @@ internal sealed class HandshakeRule : FindingRule
             attempt.IsDone = true;
         }
         // One SYN whose hop limit runs out is a traceroute's.
-        attempt.IsDone |= icmp.TimeExceeded && attempt.Syns == 1 && attempt.HopLimit < 32;
+        attempt.IsDone |= icmp.TimeExceeded && attempt.Syns == 1 && attempt.Request.First.HopLimit < 32;
         attempt.IsUnreachable |= icmp.Unreachable;
     }
 
-    private void Refuse(in CapturedPacket captured, Attempt attempt, Flow flow, string means)
+    private void Refuse(in CapturedPacket captured, Handshake attempt, Flow flow, string means)
     {
-        if (attempt.IsDone || attempt.AnsweredAt is not null || flow.To.Port == DiscardPort)
+        if (attempt.IsDone || attempt.IsAnswered || flow.To.Port == DiscardPort)
             return;
         if (IsCheckOfChangingBackend(flow, attempt))
         {
@@ -121,125 +126,85 @@ internal sealed class HandshakeRule : FindingRule
     }
 
     /// <summary>A node checks a backend that is starting, drained or just gone, and the check's failure is how it finds out.</summary>
-    private bool IsCheckOfChangingBackend(Flow flow, Attempt attempt) => Context.Cluster is { } cluster
+    private bool IsCheckOfChangingBackend(Flow flow, Handshake attempt) => Context.Cluster is { } cluster
         && cluster.At(attempt.FirstNs).EndpointsAt[flow.From.Address].Any(client => client.Kind == EndpointKind.Node)
         && (cluster.WasRemoved(flow.To.Address, attempt.FirstNs)
             || cluster.At(attempt.FirstNs).EndpointsAt[flow.To.Address].Any(server =>
                 server.State is EndpointState.Starting or EndpointState.Draining or EndpointState.Maintenance));
 
-    private void Judge(Flow flow, Attempt attempt)
+    private void Judge(Handshake attempt)
     {
-        if (attempt.IsDone || flow != attempt.Flow)
+        if (attempt.IsDone || !HasFailed(attempt))
             return;
-        flow = flow with { To = attempt.Server };
-        var isAnswered = attempt.AnsweredAt is not null;
-        // After an answer, only a repeated SYN shows that the client did not get it.
-        if (isAnswered ? attempt.Syns == attempt.SynsWhenAnswered || Context.ObservedNs(attempt.Place.Interface, attempt.LastNs) < 0
-            : !attempt.IsUnreachable && Context.ObservedNs(attempt.Place.Interface, attempt.FirstNs) <= AnswerNs)
-            return;
-        if (Doubt(flow, attempt) is { } doubt)
+        attempt.IsDone = true;
+        var hops = attempt.Request.InOrder();
+        var flow = new Flow(PortProtocol.Tcp, attempt.Client, hops[^1].To);
+        if (Doubt(flow, attempt, hops) is not { } doubt)
+            Log.Add(attempt.IsAnswered ? AnswerLost(flow, attempt) : NoAnswer(flow, attempt, hops), hops[0].Place);
+        else if (Log.HasRoomForDoubts())
             Log.Doubt(flow.To.ToString(), $"a connection from {flow.From.Address} was not seen to complete, but {doubt}",
-                "capture both directions at the client, without a filter on flags");
-        else
-            Log.Add(isAnswered ? AnswerLost(flow, attempt) : NoAnswer(flow, attempt), attempt.Place);
+                "capture both directions at the client, without a filter");
+    }
+
+    private bool HasFailed(Handshake attempt)
+    {
+        if (attempt.Repeats > 0 || (attempt.IsUnreachable && !attempt.IsAnswered))
+            return true;
+        if (!Context.Covers(attempt.Place.Interface, attempt.LastNs + AnswerNs))
+            return false;
+        // A client with a short timeout does not repeat its SYN, but its own port shows that the answer never came.
+        return !attempt.IsAnswered
+            || (attempt.Place.Interface is { IsContainer: true } port && attempt.ShowsReply && !attempt.Answer.Passed(port.Name));
     }
 
     /// <returns>Null: the connection has certainly failed.</returns>
-    private string? Doubt(Flow flow, Attempt attempt)
+    private string? Doubt(Flow flow, Handshake attempt, List<Hop> hops)
     {
         if (Context.Cluster?.WasRemoved(flow.To.Address, attempt.FirstNs) == true)
             return "its server was removed at that time";
         if (IsCheckOfChangingBackend(flow, attempt))
             return "it is a health check of a backend that is not in service";
-        if (attempt.Syns >= SynsThatProve || attempt.IsUnreachable)
+        if (attempt.Repeats >= RepeatsThatProve || attempt.IsUnreachable)
             return null;
-        if (attempt.Place.Interface.Origin.HasDrops)
-            return "the kernel dropped packets from the capture";
-        if (attempt.Syns > 1)
-            return attempt.ShowsAck || (attempt.ShowsReply && attempt.AnsweredAt is null) ? null : "the filter hides the rest of it";
-        return !attempt.ShowsReply ? FilterHidesReplies
-            : attempt.Points.Exists(point => point.IsTwoWay || (!point.WasFiltered && _answering.Contains((point, flow.To)))) ? null
-            : "the capture may not include this server's replies";
+        var point = attempt.Place.Interface;
+        if (point.Origin.HasDrops)
+            return KernelDropped;
+        // One lost packet is no failed connection, so the capture must have been able to show the second attempt's success.
+        if (attempt.Repeats > 0)
+            return !attempt.ShowsAck && (!attempt.ShowsReply || attempt.IsAnswered) ? "the filter hides the rest of it"
+                : point.Origin.IsLive || _showsMoreThanSyns.Contains(point) ? null
+                : "the capture may include nothing but SYNs";
+        // Most filters hide a refusal by ICMP.
+        if (Context.Filter is not null)
+            return attempt.ShowsReply ? "the filter may hide the reply" : FilterHidesReplies;
+        return hops.Exists(hop => hop.Point.IsTwoWay || (!hop.Point.WasFiltered && _answering.Contains((hop.Point, hop.To)))) ? null
+            : MayLackReplies;
     }
 
-    private static Finding AnswerLost(Flow flow, Attempt attempt) => new()
+    private static Finding AnswerLost(Flow flow, Handshake attempt) => new()
     {
         Severity = "error",
         Check = "tcp.answer-lost",
         Object = flow.To.ToString(),
-        Message = $"the server's replies to {flow.From.Address} were last seen at {FindingLog.NameOf(attempt.AnsweredAt!)} and do not " +
-            "reach the client, which retransmits its SYN",
-        Evidence = $"{Text.Number(attempt.Syns)} SYNs from {flow.From}, answered by the server, but the client never sent the final ACK",
+        Message = $"the server's replies to {flow.From.Address} were last seen at {attempt.Answer.LastName()} and do not " +
+            $"reach the client{(attempt.Repeats > 0 ? ", which retransmits its SYN" : "")}",
+        Evidence = $"{Text.Count(attempt.Syns, "SYN")} from {flow.From}, answered by the server, but the client never sent the final ACK",
         Remedy = "run 'overlaynet doctor' on the client's node to find where replies are dropped; the path to the server works",
     };
 
-    private static Finding NoAnswer(Flow flow, Attempt attempt)
+    private static Finding NoAnswer(Flow flow, Handshake attempt, List<Hop> hops)
     {
-        var points = attempt.Points.ConvertAll(FindingLog.NameOf);
+        var (points, last) = (hops.Select(hop => attempt.Request.NameOf(hop)).Distinct().ToList(), attempt.Request.LastName());
         return new()
         {
             Severity = "error",
             Check = "tcp.no-answer",
             Object = flow.To.ToString(),
-            Message = $"SYNs from {flow.From.Address} are not answered; last seen at {points[^1]}",
-            Evidence = $"{Text.Number(attempt.Syns)} SYNs from {flow.From}{(attempt.IsUnreachable ? ", and ICMP unreachable" : "")}",
+            Message = $"SYNs from {flow.From.Address} are not answered; last seen at {last}",
+            Evidence = $"{Text.Count(attempt.Syns, "SYN")} from {flow.From}{(attempt.IsUnreachable ? ", and ICMP unreachable" : "")}",
             Remedy = !attempt.ShowsReply ? $"{FilterHidesReplies}; capture both directions to see whether the server sends any"
-                : points.Count > 1 ? $"check the next hop after {points[^1]}; the SYNs passed {string.Join(", then ", points)}"
-                : $"capture at the next hop after {points[^1]}, or run 'overlaynet trace' to {flow.To.Address}",
+                : points.Count > 1 ? $"check the next hop after {last}; the SYNs passed {string.Join(", then ", points)}"
+                : $"capture closer to the server, or run 'overlaynet trace' to {flow.To.Address}",
         };
-    }
-
-    private sealed class Attempt(CapturedPacket first, uint sequence)
-    {
-        /// <summary>Where its SYNs are counted.</summary>
-        public CapturePlace Place { get; } = first.Place;
-
-        public List<CaptureInterface> Points { get; } = [first.Interface];
-
-        public uint Sequence => sequence;
-
-        /// <summary>As it was first seen.</summary>
-        public Flow Flow { get; } = first.Inner.Flow!.Value;
-
-        /// <summary>After the last address translation.</summary>
-        public SocketEnd Server { get; private set; } = first.Inner.Flow!.Value.To;
-
-        public int HopLimit { get; } = first.Inner.Ip!.HopLimit;
-
-        public long FirstNs { get; } = first.TimeNs;
-
-        public long LastNs { get; private set; } = first.TimeNs;
-
-        public int Syns { get; private set; } = 1;
-
-        public int SynsWhenAnswered { get; private set; }
-
-        /// <summary>The last point where an answer was seen.</summary>
-        public CaptureInterface? AnsweredAt { get; private set; }
-
-        /// <summary>The filter would pass the server's answer, and the client's ACK of it.</summary>
-        public bool ShowsReply { get; init; }
-
-        /// <inheritdoc cref="ShowsReply"/>
-        public bool ShowsAck { get; init; }
-
-        public bool IsUnreachable { get; set; }
-
-        /// <summary>It was established or refused.</summary>
-        public bool IsDone { get; set; }
-
-        public void See(in CapturedPacket syn)
-        {
-            if (Points.Count < MaxPoints && !Points.Contains(syn.Interface))
-            {
-                Points.Add(syn.Interface);
-                Server = syn.Inner.Flow!.Value.To;
-            }
-            if (syn.Place == Place && syn.TimeNs - LastNs >= MinRepeatNs)
-                (Syns, LastNs) = (Syns + 1, syn.TimeNs);
-        }
-
-        public void Answer(CaptureInterface point) =>
-            (SynsWhenAnswered, AnsweredAt) = (AnsweredAt is null ? Syns : SynsWhenAnswered, point);
     }
 }

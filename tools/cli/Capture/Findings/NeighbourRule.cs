@@ -30,7 +30,7 @@ internal sealed class NeighbourRule(RuleContext context) : FindingRule(context)
     private void Claim(in CapturedPacket captured, IPAddress address, MacAddress mac, bool isAnnouncement)
     {
         // The containers' ports of one node are one segment, and each shows only its own container's answers.
-        object segment = captured.Interface.IsTwoWay ? captured.Interface.Origin : captured.Place;
+        object segment = captured.Interface.IsContainer ? captured.Interface.Origin : captured.Place;
         var (key, nowNs) = ((segment, captured.Inner.Ethernet?.Vlan, captured.Packet.Vxlan?.Vni, address), captured.TimeNs);
         if (!_addresses.TryGet(key, out var claims) || nowNs - claims.LastNs > WindowNs)
             _addresses.Set(key, claims = new Claims { Owner = mac });

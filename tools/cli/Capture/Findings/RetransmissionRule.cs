@@ -70,7 +70,13 @@ internal sealed class RetransmissionRule : FindingRule
     {
         // Otherwise the other direction would keep a chain of forgotten ones alive.
         direction.Reverse = null;
-        if (direction.Counters.MaxBy(counter => counter.Retransmissions) is not { Retransmissions: > 0 } most)
+        SegmentCounter? most = null;
+        for (var counter = direction.Counters; counter is not null; counter = counter.Next)
+            most = most is null || counter.Retransmissions > most.Retransmissions ? counter : most;
+        if (most?.Unclear >= MinRetransmissions)
+            Log.Doubt(direction.Transfer!.Server.ToString(), "some segments came late, and may have been reordered or retransmitted",
+                "capture both directions, or capture at the sender");
+        if (most is not { Retransmissions: > 0 })
             return;
         var (transfer, counted) = (direction.Transfer!, direction.Transfer!.Counted);
         if (most.Retransmissions <= counted.All)
@@ -112,26 +118,20 @@ internal sealed class RetransmissionRule : FindingRule
 
         public long Segments { get; set; }
 
-        public List<SegmentCounter> Counters { get; } = [];
+        /// <summary>The first of a linked list.</summary>
+        public SegmentCounter? Counters { get; private set; }
 
         public SegmentCounter? CounterAt(CapturePlace place)
         {
-            foreach (var counter in Counters)
+            var (places, last) = (0, Counters);
+            for (var counter = Counters; counter is not null; (places, last, counter) = (places + 1, counter, counter.Next))
             {
-                if (counter.Place == place)
-                    return counter;
+                if (!place.Repeats(counter.Place))
+                    continue;
+                counter.Place = place;
+                return counter;
             }
-            if (Counters.Find(one =>
-                (one.Place with { Interface = place.Interface }) == place && place.Interface.Continues(one.Place.Interface))
-                is { } earlier)
-            {
-                earlier.Place = place;
-                return earlier;
-            }
-            if (Counters.Count == MaxPlaces)
-                return null;
-            Counters.Add(new SegmentCounter(place));
-            return Counters[^1];
+            return places == MaxPlaces ? null : last is null ? Counters = new(place) : last.Next = new(place);
         }
     }
 

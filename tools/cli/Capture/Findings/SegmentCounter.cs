@@ -23,6 +23,9 @@ internal sealed class SegmentCounter(CapturePlace place)
 
     public CapturePlace Place { get; set; } = place;
 
+    /// <summary>For the same direction at another place.</summary>
+    public SegmentCounter? Next { get; set; }
+
     /// <summary>Segments with new data, or with a SYN or FIN.</summary>
     public long Fresh { get; private set; }
 
@@ -30,6 +33,9 @@ internal sealed class SegmentCounter(CapturePlace place)
 
     /// <summary>Without SYNs and FINs, which a delayed ACK is enough to repeat.</summary>
     public int DataRetransmissions => _certainData + (IsDuplicated ? 0 : _likelyData);
+
+    /// <summary>Segments that were either reordered or retransmitted; only the other direction would tell.</summary>
+    public int Unclear { get; private set; }
 
     // No path loses three quarters of its packets and carries on. A capture on 'any', or a merged file, has most of them twice.
     // Where the IDs count up, every real retransmission is certain.
@@ -82,5 +88,7 @@ internal sealed class SegmentCounter(CapturePlace place)
         var isReordered = tcp.Sequence - _gapStart < _gapEnd - _gapStart && replies == _repliesAtGap && timeNs - _gapNs < MaxReorderNs;
         if (!isReordered)
             (_likely, _likelyData) = (_likely + 1, _likelyData + data);
+        else if (replies == 0)
+            Unclear++;
     }
 }

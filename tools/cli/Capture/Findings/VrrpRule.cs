@@ -83,27 +83,35 @@ internal sealed class VrrpRule : FindingRule
     /// <summary>A router is silent while another one is master, so the capture must have been able to show both.</summary>
     private void CheckGap(Router router, List<Router> routers, long gapNs, in CapturedPacket evidence)
     {
-        var origin = evidence.Interface.Origin;
-        if (gapNs <= 3 * router.IntervalNs || router.HasReleased || router.IntervalNs == 0 || origin.HasDrops
-            || origin.FirstNs > router.LastNs || routers.Exists(other => other.LastNs > router.LastNs && router.Competes(other))
-            || origin.InterruptedNs >= router.LastNs || !ShowsOtherRouters(evidence))
+        if (gapNs <= 3 * router.IntervalNs || router.HasReleased || router.IntervalNs == 0
+            || routers.Exists(other => other.LastNs > router.LastNs && router.Competes(other)))
             return;
+        var origin = evidence.Interface.Origin;
+        if (origin.HasDrops || origin.InterruptedNs >= router.LastNs
+            || (origin.FirstNs > router.LastNs && !Context.Covers(router.Seen.Interface, router.LastNs + gapNs)))
+            return;
+        if (!ShowsOtherRouters(evidence))
+        {
+            Log.Doubt($"{GroupOf(evidence.Inner)} from {router.Source}",
+                "this router stopped advertising, but the filter may hide another master", "capture with --vip and without a filter");
+            return;
+        }
         Log.Warning("vrrp.gap", $"{GroupOf(evidence.Inner)} from {router.Source}",
             $"no VRRP advertisement for {Text.Number(gapNs / 1_000_000)} ms, although the interval is " +
                 $"{Text.Number(router.IntervalNs / 1_000_000)} ms",
             "look for an overloaded host, a firewall that blocks IP protocol 112, or packet loss between the routers", evidence);
     }
 
-    // The other routers' addresses are not known, so any test of the sender may hide them.
+    // The other routers' addresses and priorities are not known, so any test of the sender or of the content may hide them.
     private bool ShowsOtherRouters(in CapturedPacket evidence) => !$"{Context.Filter?.Text} {evidence.Interface.Filter}"
-        .Split(' ', '(', '!').Any(word => word is "host" or "src" or "net" or "inbound" or "outbound");
+        .Split(' ', '(', ')', '!').Any(word => word is "host" or "src" or "net" or "inbound" or "outbound" || word.Contains('['));
 
     /// <summary>A master that has fallen silent for longer than a backup needs to take over.</summary>
     private void CheckLastGaps(List<Router> routers)
     {
         foreach (var router in routers.Where(router => router.LastNs - router.MasterSinceNs > router.IntervalNs / 2))
         {
-            if (Context.ObservedNs(router.Seen.Interface, router.LastNs) is var gapNs && gapNs > 5 * router.IntervalNs)
+            if (Context.CoveredUntilNs(router.Seen.Interface) - router.LastNs is var gapNs && gapNs > 5 * router.IntervalNs)
                 CheckGap(router, routers, gapNs, router.Seen);
         }
     }

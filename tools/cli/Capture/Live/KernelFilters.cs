@@ -39,7 +39,7 @@ internal sealed class KernelFilters(CaptureFilter? filter, int vxlanPort, string
         Compile(protocol, LinkType.Ethernet).And(BpfProgram.AddressIn(source, family, addresses))
             .And(BpfProgram.AddressIn(source + size, family, addresses));
 
-    private BpfProgram User(LinkType link, uint offset = 0) => filter?.ForKernel(link, offset) ?? BpfProgram.Everything;
+    private BpfProgram User(LinkType link) => filter?.ForKernel(link) ?? BpfProgram.Everything;
 
     private string Wanted(CaptureScope scope) =>
         FormattableString.Invariant($"udp dst port {vxlanPort} or {Undecided}{(scope.HostFilter is { } host ? $" or {host}" : "")}");
@@ -57,7 +57,7 @@ internal sealed class KernelFilters(CaptureFilter? filter, int vxlanPort, string
             var vni = scope.Network is { } network ? FormattableString.Invariant($" and {vniField} >> 8 = {network.Vni}") : "";
             var inner = linkBytes + ipBytes + UdpAndVxlanBytes;
             return Compile(FormattableString.Invariant($"{protocol} and udp dst port {vxlanPort}{vni}"), link)
-                .And(User(LinkType.Ethernet, inner).AcceptingShortPackets(inner).Or(User(link)));
+                .And(filter?.ForKernel(link, inner) ?? BpfProgram.Everything);
         }
     }
 }

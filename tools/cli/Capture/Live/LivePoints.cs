@@ -84,14 +84,13 @@ internal sealed class LivePoints(string prefix, CaptureInterface template, Actio
     }
 
     private CaptureInterface Create(Tap tap, Link link, PointPlan plan) =>
-        new(template.Origin, prefix + plan.Name, link.Mac is null ? LinkType.Raw : LinkType.Ethernet)
+        new(template.Origin, prefix + plan.Name, LinkType.Ethernet)
         {
             Description = plan.Description,
             Filter = template.Filter,
             Comment = template.Comment,
             NetworkLink = tap.Kind == TapKind.Network ? link.Name : null,
             HostLink = tap.Kind == TapKind.Host ? link.Name : null,
-            IsTwoWay = plan.IsContainer,
         };
 
     private void Watch(Tap tap, TapLink link, PointPlan plan, bool isLate, long nowNs)

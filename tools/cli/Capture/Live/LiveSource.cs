@@ -22,7 +22,10 @@ internal sealed class LiveSource : ICaptureSource, IDisposable
     private const long OrderNs = 3 * PacketRing.BlockTimeoutMs * 1_000_000, HoldNs = 250_000_000;
 
     // Docker tells a restarted container's name only after its process has started.
-    private const long NamingNs = 5_000_000_000;
+    private const long NamingNs = 15_000_000_000;
+
+    // Longer than a busy host delays a thread.
+    private const long MaxPauseNs = 5_000_000_000;
     private const long RefreshNs = 250_000_000, CountNs = 50_000_000;
     private const int MaxHeldBytes = 16 << 20, HeldPacketBytes = 128, MaxAtOnce = 256;
 
@@ -58,16 +61,12 @@ internal sealed class LiveSource : ICaptureSource, IDisposable
         _selection = Selection.Of(options.Target, history.Latest, options.NodeId, new NodeAddresses(_taps, history).Contains);
         var view = history.Latest;
         _current = (view, _selection.ScopeIn(view));
-        // A reader of the file must know if it has only one host's packets.
-        string?[] filters = [_current.Scope.IsOneHost ? _current.Scope.HostFilter : null, pick.Filter?.Text];
         _points = new LivePoints(options.NodeName is { } node ? $"{node}:" : "", new CaptureInterface(_origin, "", LinkType.Ethernet)
         {
-            Filter = filters is [{ } ofNode, { } own] ? $"({ofNode}) and ({own})" : filters[0] ?? filters[1] ?? "",
+            // A reader of the file must know if it has only one host's packets.
+            Filter = CaptureInterface.BothFilters(_current.Scope.IsOneHost ? _current.Scope.HostFilter : null, pick.Filter?.Text),
             Comment = options.NodeName is null ? null : "timestamps of all nodes are relative to this node's clock",
         }, _news.Add);
-        if (pick.Filter?.Addresses.FirstOrDefault(view.ServicesAt.Contains) is { } vip)
-            _points.Notice(CaptureNotice.Info(CaptureNotice.Incomplete, vip.ToString(),
-                "the filter names a service VIP, which most containers replace with a backend's address before any capture point"));
         try
         {
             Refresh(WallClock.Nanoseconds);
@@ -137,6 +136,10 @@ internal sealed class LiveSource : ICaptureSource, IDisposable
     private void Refresh(long nowNs)
     {
         var awaited = _current.Scope.AwaitsName;
+        var hasChanged = _refreshedNs == 0 || _history.Latest != _current.View;
+        if (_refreshedNs != 0 && nowNs - _refreshedNs > MaxPauseNs)
+            _points.Notice(CaptureNotice.Info(CaptureNotice.Incomplete, "pause",
+                "the capture was suspended or blocked, and may lack the packets of containers that came or went meanwhile"));
         if (_history.Latest is var view && view != _current.View)
             _current = (view, _selection.ScopeIn(view));
         if (awaited || _current.Scope.AwaitsName)
@@ -148,6 +151,8 @@ internal sealed class LiveSource : ICaptureSource, IDisposable
         _points.Follow(_current.Scope.Missing);
         if (_current.Scope.Caveat is { } caveat)
             _points.Notice(caveat);
+        foreach (var hint in hasChanged && _pick.Filter is { } filter ? FilterHints.Of(filter, _current.Scope, _current.View) : [])
+            _points.Notice(hint);
         _points.Update(_taps.Open, planner, opened, nowNs);
         foreach (var tap in _taps.Open)
             _taps.SetFilter(tap, _current.Scope, link => link.Point is null && !planner.IsUnknownPort(tap.Kind, link.Link)
@@ -198,11 +203,22 @@ internal sealed class LiveSource : ICaptureSource, IDisposable
         {
             var (tap, frame) = _held.Dequeue();
             _heldBytes -= frame.Data.Length + HeldPacketBytes;
+            if (key.TimeNs > dueNs && _current.Scope is { AwaitsName: true, Missing: { } missing })
+                _points.Notice(CaptureNotice.Info(CaptureNotice.Late, missing,
+                    "there was too much traffic to hold while it was missing, so its first packets after that may be missing"));
             dueNs = key.TimeNs > futureNs ? dueNs : Math.Max(dueNs, key.TimeNs);
             if (frame.TimeNs <= end.TimeNs && PointOf(tap, frame.Interface) is { } point)
-                picker.Pick(new CaptureRecord(point, frame.TimeNs, frame.Length, frame.Data) { IsOutgoing = frame.IsOutgoing });
+                picker.Pick(RecordOf(frame, point));
         }
         return dueNs;
+    }
+
+    /// <summary>A bare IP packet gets an Ethernet header, because tcpdump cannot read a file with two link types.</summary>
+    private static CaptureRecord RecordOf(in RingPacket frame, CaptureInterface point)
+    {
+        var type = frame.Data is [>= 0x60, ..] ? PacketDecoder.EtherTypeIpv6 : PacketDecoder.EtherTypeIpv4;
+        var data = frame.IsEthernet ? frame.Data : [.. new byte[12], (byte)(type >> 8), (byte)type, .. frame.Data];
+        return new(point, frame.TimeNs, frame.Length + data.Length - frame.Data.Length, data) { IsOutgoing = frame.IsOutgoing };
     }
 
     private CaptureInterface? PointOf(Tap tap, int index) => tap.Links.TryGetValue(index, out var link) ? link.Point

@@ -83,6 +83,8 @@ internal sealed class PointPlanner(CaptureScope scope, ClusterView view, string 
     private bool IsUnderlay(Link link) => !link.Flags.HasFlag(LinkFlags.Loopback) && link.Kind != "dummy"
         && _addresses[link.Index].Any(address => address.Address.Equals(_self?.Address));
 
+    private bool HasGlobalAddress(int link) => _addresses[link].Any(address => !address.Address.IsIPv6LinkLocal);
+
     private PointPlan? OnHost(Link link, bool hasUnderlay)
     {
         if (IsUnderlay(link))
@@ -95,13 +97,14 @@ internal sealed class PointPlanner(CaptureScope scope, ClusterView view, string 
                 && view.Snapshot.Networks.FirstOrDefault(one => link.Name == ObjectNames.TransitLink(nodeId, one)) is { } network
                 ? Uplink(network)
                 : null;
-        // A macvlan's frames pass its parent.
-        if (link.Kind == "dummy" || link is { Kind: "macvlan", LinkNetnsId: null })
+        // A macvlan's frames pass its parent, which is captured if it has an address too.
+        if (link.Kind == "dummy" || (link is { Kind: "macvlan", LinkNetnsId: null } && link.Name != scope.SegmentInterface
+            && HasGlobalAddress(link.Parent)))
             return null;
         var isSegment = scope.SegmentInterface is { } name ? link.Name == name : scope.SegmentAddress is { } vip
             && _addresses[link.Index].Any(address => NetworkPrefix.Containing(address.Address, address.PrefixLength).Contains(vip));
-        var isRouted = (scope.OnAllInterfaces || !hasUnderlay) && link.IsUp && link.Master == 0 && _addresses[link.Index].Any(
-            address => !address.Address.IsIPv6LinkLocal || !hasUnderlay);
+        // The route to another node, or its route back, need not use the interface that has this node's address.
+        var isRouted = link.IsUp && (HasGlobalAddress(link.Index) || (!hasUnderlay && link.Master == 0 && _addresses.Contains(link.Index)));
         return isSegment || isRouted
             ? new(link.Name, $"interface {link.Name} of this node", 5) { IsPromiscuous = isSegment, IsEssential = isSegment }
             : null;

@@ -43,7 +43,7 @@ internal sealed class Tap : IDisposable
     private const int RingBytes = 32 << 20;
 
     // A link that is gone is remembered for as long as its packets may be waiting.
-    private const long MemoryNs = 10_000_000_000;
+    private const long MemoryNs = 20_000_000_000;
     private readonly NetlinkSocket _socket;
     private readonly int _snapLength;
     private readonly HashSet<int> _promiscuous = [];

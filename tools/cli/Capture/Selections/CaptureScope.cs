@@ -37,9 +37,6 @@ internal sealed record CaptureScope
     /// <summary><see cref="HostFilter"/> names one host, whose packets are all that is wanted.</summary>
     public bool IsOneHost { get; init; }
 
-    /// <summary>They may pass any of the host's interfaces, not only the underlay.</summary>
-    public bool OnAllInterfaces { get; init; }
-
     /// <summary>A floating VIP's address, whose segment is captured in promiscuous mode.</summary>
     public IPAddress? SegmentAddress { get; init; }
 

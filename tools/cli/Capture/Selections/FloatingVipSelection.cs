@@ -16,7 +16,6 @@ internal sealed class FloatingVipSelection(IPAddress address, string nodeId) : S
     public override CaptureScope ScopeIn(ClusterView view) => new()
     {
         HostFilter = $"host {address} or {VrrpFilter} or icmp or icmp6",
-        OnAllInterfaces = true,
         SegmentAddress = address,
         SegmentInterface = InterfaceIn(view),
     };

@@ -29,7 +29,7 @@ internal sealed class ServiceAddresses
     private readonly List<string> _hostFilter = [];
     private readonly ClusterView _view;
 
-    /// <param name="before">Of an earlier state. Clients may go on using the addresses that other services had there.</param>
+    /// <param name="before">Of an earlier state. Clients may go on using the addresses that services had there.</param>
     public ServiceAddresses(Service service, ClusterView view, ServiceAddresses? before)
     {
         (Service, _view) = (service, view);
@@ -87,11 +87,13 @@ internal sealed class ServiceAddresses
     private void KeepFormerAddresses(ServiceAddresses before)
     {
         _otherVips.UnionWith(before._otherVips.Where(IsUnused).Take(MaxFormerAddresses));
+        _own.UnionWith(before._own.Where(IsUnused).Take(MaxFormerAddresses));
         var former = before._claims.Where(one => IsUnused(one.Key) && !_claims.ContainsKey(one.Key));
         foreach (var (address, claims) in former.Take(MaxFormerAddresses))
         {
-            if (claims.FindAll(ports => ports.Claim is Claim.Other or Claim.OtherAnyPort) is [_, ..] others)
-                _claims[address] = others;
+            // A removed external backend has other clients.
+            if (claims.FindAll(ports => IsOwn(address) || ports.Claim is Claim.Other or Claim.OtherAnyPort) is [_, ..] kept)
+                _claims[address] = kept;
         }
 
         bool IsUnused(IPAddress address) => !_view.EndpointsAt.Contains(address) && !_view.ServicesAt.Contains(address);

@@ -43,7 +43,6 @@ internal sealed class ServiceSelection(Service first, NetworkSelection network, 
             Caveat = addresses.HasBackends ? null : CaptureNotice.Info(CaptureNotice.Incomplete, $"service {first.Name}",
                 "it had no usable backend for all or part of the capture; containers are then refused before any capture point"),
             HostFilter = addresses.HostFilter,
-            OnAllInterfaces = addresses.HostFilter is not null,
             // A container without a service may be about to join this one, and its first packets must not be lost.
             Unrelated =
             [
@@ -77,8 +76,14 @@ internal sealed class ServiceSelection(Service first, NetworkSelection network, 
             && (_connections.TryGet(flow.Reversed, out isOwn) || IsReply(packet, addresses)))
             flow = flow.Reversed;
         // Another service's connection stays so, unless its server has become this service's backend too.
+        // A UDP flow has no SYN, and continues when another service's backend gets its server's address.
         if (isOwn is { } known)
-            return known || addresses?.ClaimOn(flow.Protocol, flow.To, isHost) == Claim.Own;
+            return (known && packet.Tcp is not null) || addresses?.ClaimOn(flow.Protocol, flow.To, isHost) switch
+            {
+                Claim.Own => true,
+                Claim.Other or Claim.OtherAnyPort => known && addresses.IsOwnVip(flow.From.Address),
+                _ => known,
+            };
         isOwn = addresses is null ? null : IsOwn(flow, addresses, isInNetwork);
         // The same packet after address translation. An equal datagram between untranslated addresses is another one.
         if (isOwn is null && isInNetwork && (IsTranslated(flow.From) || IsTranslated(flow.To)) && _selected.Contains(captured, packet))

@@ -8,18 +8,20 @@ namespace OverlayNet.Tools.Capture.Sources;
 /// <summary>A capture file, or a pipe that another program is writing one to.</summary>
 internal sealed class FileSource : ICaptureSource
 {
-    private const int BufferBytes = 1 << 18;
+    private const int MinBufferBytes = 1 << 12, AllBuffersBytes = 1 << 18;
 
     // Ctrl-C reaches the whole pipeline, and the writer then delivers what it still has.
     private static readonly TimeSpan LastPackets = TimeSpan.FromSeconds(2);
     private readonly PickOptions _options;
+    private readonly int _bufferBytes;
     private long _position;
 
     /// <param name="path">"-": standard input.</param>
+    /// <param name="files">How many are read at once.</param>
     /// <exception cref="CommandFailure">There is no such file.</exception>
-    public FileSource(string path, PickOptions options)
+    public FileSource(string path, PickOptions options, int files)
     {
-        (Name, _options) = (path, options);
+        (Name, _options, _bufferBytes) = (path, options, Math.Max(MinBufferBytes, AllBuffersBytes / files));
         Path = path == "-" ? Descriptor.PathOf(Descriptor.StandardInput) : path;
         Length = Descriptor.RegularFileLength(Path) ?? 0;
         // Opening a FIFO waits for its writer, so that is left to the source's thread.
@@ -85,8 +87,8 @@ internal sealed class FileSource : ICaptureSource
         try
         {
             return Name == "-"
-                ? new FileStream(new SafeFileHandle(Descriptor.StandardInput, ownsHandle: false), FileAccess.Read, BufferBytes)
-                : new FileStream(Name, FileMode.Open, FileAccess.Read, FileShare.ReadWrite, BufferBytes);
+                ? new FileStream(new SafeFileHandle(Descriptor.StandardInput, ownsHandle: false), FileAccess.Read, _bufferBytes)
+                : new FileStream(Name, FileMode.Open, FileAccess.Read, FileShare.ReadWrite, _bufferBytes);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {

@@ -58,7 +58,6 @@ internal sealed class NodeStream(string node, ClockOffset? clock, PacketDecoder 
             Description = theirs.Description,
             Filter = theirs.Filter,
             Comment = Comment,
-            IsTwoWay = theirs.Description.StartsWith(CaptureInterface.PortDescription, StringComparison.Ordinal),
         };
         feed.Tell(listener => listener.Described(point));
         return point;

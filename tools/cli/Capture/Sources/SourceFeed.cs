@@ -121,7 +121,7 @@ internal sealed class SourceFeed(SourceMerge merge, ICaptureSource source)
     {
         lock (_gate)
         {
-            while (_bytes > merge.BytesOfEachFeed && !_isClosed)
+            while (_bytes > merge.BytesOf(this) && !_isClosed)
             {
                 merge.Wake();
                 Monitor.Wait(_gate);
