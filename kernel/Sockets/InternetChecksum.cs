@@ -8,6 +8,12 @@ public static class InternetChecksum
 {
     public static ulong Add(ulong sum, ReadOnlySpan<byte> data)
     {
+        // Wider words give the same sum once it is folded (RFC 1071 section 2).
+        for (; data.Length >= 8; data = data[8..])
+        {
+            var words = BinaryPrimitives.ReadUInt64BigEndian(data);
+            sum += (words >> 32) + (uint)words;
+        }
         while (data.Length >= 2)
         {
             sum += BinaryPrimitives.ReadUInt16BigEndian(data);

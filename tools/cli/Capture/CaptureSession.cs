@@ -27,7 +27,7 @@ internal sealed record CaptureInput(IReadOnlyList<ICaptureSource> Sources, bool 
 /// <summary>One run of <c>overlaynet capture</c>: packets come in, go to the rules, the file and the screen; findings come out.</summary>
 internal sealed class CaptureSession(CaptureOptions options, RuleContext context, CaptureScreen screen) : ICaptureListener, IDisposable
 {
-    private const long LiveQueueBytes = 16 << 20, FileQueueBytes = 1 << 20;
+    private const long LiveQueueBytes = 16 << 20, FileQueueBytes = 1 << 19;
 
     // Reading the clock costs as much as a rule.
     private const int PacketsPerLook = 16;

@@ -85,30 +85,6 @@ internal sealed class DecodedPacket
     }
 }
 
-internal readonly struct SocketEnd(IPAddress address, int port) : IEquatable<SocketEnd>
-{
-    // Each packet is looked up in several tables.
-    private readonly int _hash = HashCode.Combine(address, port);
-
-    public IPAddress Address => address;
-
-    public int Port => port;
-
-    public bool Equals(SocketEnd other) => _hash == other._hash && Port == other.Port && Address.Equals(other.Address);
-
-    public override bool Equals(object? obj) => obj is SocketEnd other && Equals(other);
-
-    public override int GetHashCode() => _hash;
-
-    public override string ToString() => new IPEndPoint(Address, Port).ToString();
-}
-
-/// <summary>One direction of a connection.</summary>
-internal readonly record struct Flow(PortProtocol Protocol, SocketEnd From, SocketEnd To)
-{
-    public Flow Reversed => new(Protocol, To, From);
-}
-
 /// <param name="Vlan">802.1Q tag's id; null when untagged.</param>
 internal sealed record EthernetHeader(MacAddress Source, MacAddress Destination, ushort Type, int? Vlan);
 

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Capture.Decode;
 using OverlayNet.Tools.Capture.Files;
@@ -18,7 +17,7 @@ internal sealed class DnsRule : FindingRule
 
     // When a socket last got a datagram that may answer any of its queries: one that is cut, fragmented, or several answers in one.
     private readonly RecentTable<Flow, long> _unreadableNs = new();
-    private readonly RecentTable<(CaptureInterface Point, IPAddress Server), bool> _answering = new();
+    private readonly RecentTable<(CaptureInterface Point, SocketEnd Server), bool> _answering = new();
 
     public DnsRule(RuleContext context) : base(context) => _queries = new((key, exchange) => Judge(key.Flow, key.Id, exchange.Open));
 
@@ -59,7 +58,7 @@ internal sealed class DnsRule : FindingRule
     {
         // A filter may keep only the failures.
         if (answer?.Rcode is null or "NOERROR")
-            _answering.Set((captured.Interface, flow.From.Address), true);
+            _answering.Set((captured.Interface, flow.From), true);
         if (answer?.Length != udp.PayloadLength)
             _unreadableNs.Set(flow.Reversed, captured.TimeNs);
         // In merged files, a clock offset may put the answer before its query.
@@ -75,7 +74,7 @@ internal sealed class DnsRule : FindingRule
         var point = query.Place.Interface;
         var doubt = !query.ShowsAnswer ? "the filter may hide the replies"
             : point.Origin.HasDrops ? KernelDropped
-            : query.IsRepeated || point.IsTwoWay || (!point.WasFiltered && _answering.Contains((point, flow.To.Address))) ? null
+            : query.IsRepeated || point.IsTwoWay || (!point.WasFiltered && _answering.Contains((point, flow.To))) ? null
             : MayLackReplies;
         var example = $"{query.Type} {query.Name.ToLowerInvariant()}";
         if (doubt is not null)

@@ -1,4 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 
 namespace OverlayNet.Tools.Capture.Flows;
 
@@ -26,6 +28,12 @@ internal sealed class RecentTable<TKey, TValue>(Action<TKey, TValue>? forgotten 
 
     public void Set(TKey key, TValue value)
     {
+        ref var slot = ref CollectionsMarshal.GetValueRefOrNullRef(_recent, key);
+        if (!Unsafe.IsNullRef(ref slot))
+        {
+            slot = value;
+            return;
+        }
         _older.Remove(key);
         Add(key, value);
     }
@@ -38,7 +46,7 @@ internal sealed class RecentTable<TKey, TValue>(Action<TKey, TValue>? forgotten 
 
     private void Add(TKey key, TValue value)
     {
-        if (_recent.Count >= Capacity / 2 && !_recent.ContainsKey(key))
+        if (_recent.Count >= Capacity / 2)
         {
             HasOverflowed |= _older.Count > 0;
             Forget(_older);
