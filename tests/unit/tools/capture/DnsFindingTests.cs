@@ -29,7 +29,7 @@ public sealed class DnsFindingTests
     public void Slow_batched_and_early_answers_are_answers()
     {
         new Traffic(isLive: true).See(0, Query(1), "a").See(1000, Query(1), "a").See(4000, Answer(1, "10.10.0.2"), "a").Until(9000)
-            .Expect();
+            .Expect("warning dns.slow 10.10.0.1");
         new Traffic().See(0, Answer(1, "10.10.0.2"), "a").See(300, Query(1), "b").See(301, Answer(2, "10.10.0.2"), "b").Until(9000)
             .Expect();
         var batch = Frames.Udp("10.10.0.1", "10.10.0.5", 53, 4000, [.. Answer(1, "10.10.0.2")[42..], .. Answer(2, "10.10.0.2")[42..]]);

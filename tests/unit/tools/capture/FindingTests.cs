@@ -156,7 +156,7 @@ public sealed class FindingTests
         See(Second, Frames.Tcp("10.10.0.5", "10.10.0.6", 40000, 80, Syn));
         See(Second + 1, Frames.Tcp("10.10.0.6", "10.10.0.5", 80, 40000, SynAck));
         See(Second + 2, Frames.Tcp("10.10.0.5", "10.10.0.6", 40000, 80, PushAck, 2, new byte[3]));
-        _traffic.Expect();
+        _traffic.Expect("info tcp.slow-connect 10.10.0.6:80");
     }
 
     [Fact]

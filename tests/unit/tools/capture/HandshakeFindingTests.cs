@@ -144,6 +144,37 @@ public sealed class HandshakeFindingTests
         Assert.Contains("last seen at web1", traffic.Findings[0].Message, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(2, "info")]
+    [InlineData(3, "warning")]
+    public void An_outage_that_ends_is_reported(int syns, string severity)
+    {
+        var traffic = new Traffic();
+        for (var i = 0; i < syns; i++)
+            traffic.See(i * 1000, Client(Syn));
+        traffic.See(2001, Server(SynAck)).See(2002, Client(Ack, 2)).Expect($"{severity} tcp.slow-connect 10.10.0.6:80");
+    }
+
+    [Fact]
+    public void A_SYN_from_before_all_points_had_started_does_not_name_the_last_point()
+    {
+        var traffic = new Traffic(isLive: true).See(0, Client(Syn, 7, port: 1), "client")
+            .See(500, Client(Syn), "client").See(501, Client(Syn), "web1").Until(9000);
+        Assert.EndsWith("last seen at web1 (2 times)", Assert.Single(traffic.Findings).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_connection_that_leaves_by_the_interface_where_it_came_in_is_one()
+    {
+        var traffic = new Traffic(isLive: true);
+        for (var ms = 0; ms <= 2000; ms += 1000)
+            traffic.See(ms, Frames.Ip("192.0.2.254", "192.0.2.1", 6, Client(Syn)[34..], hopLimit: 64))
+                .See(ms, Frames.Ip("192.0.2.254", "169.254.64.1", 6, Client(Syn)[34..], hopLimit: 63), "app/uplink")
+                .See(ms, Frames.Ip("192.0.2.1", "198.51.100.1", 6, Client(Syn)[34..], hopLimit: 61));
+        traffic.Until(9000).Expect("error tcp.no-answer 198.51.100.1:80");
+        Assert.EndsWith("underlay, then app/uplink, then underlay", traffic.Findings[0].Remedy, StringComparison.Ordinal);
+    }
+
     [Fact]
     public void No_snap_length_causes_an_error_or_a_warning()
     {

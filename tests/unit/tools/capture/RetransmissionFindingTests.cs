@@ -90,6 +90,21 @@ public sealed class RetransmissionFindingTests
         Assert.StartsWith("4 TCP segments", traffic.Findings[0].Message, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(false, "warning")]
+    [InlineData(true, "info")]
+    public void Segments_that_the_receiver_already_had_show_no_loss(bool isReported, string severity)
+    {
+        var ack = Frames.Tcp("10.10.0.6", "10.10.0.5", 80, 40000, Ack, timestamp: 1);
+        // A SACK block below the acknowledged number takes the place of the timestamps.
+        if (isReported)
+            (ack[56], ack[58]) = (5, 0xff);
+        var traffic = new Traffic();
+        for (var i = 0; i < 5; i++)
+            traffic.See(i * 50, Data("10.10.0.", i, 2 * i)).See(i * 50 + 10, Data("10.10.0.", i, 2 * i + 1)).See(i * 50 + 11, ack);
+        traffic.Expect($"{severity} tcp.retransmissions 10.10.0.6:80");
+    }
+
     [Fact]
     public void Downloads_add_up_under_their_server()
     {

@@ -36,11 +36,15 @@ public sealed class SelectionTests
         ],
         Endpoints =
         [
-            Traffic.Registry.Endpoints[0] with { FurtherServices = [new() { ServiceId = "s3" }] },
+            Traffic.Registry.Endpoints[0] with
+            {
+                FurtherServices = [new() { ServiceId = "s3" }],
+                Labels = new Dictionary<string, string> { [HostPorts.Label] = "8888:80,8889:9100" },
+            },
             new Endpoint
             {
                 Id = "e2", Name = "db1", NodeId = "n1", NetworkId = "w1", ServiceId = "s2", Mac = "02:00:00:00:00:07",
-                Address4 = IPAddress.Parse("10.10.0.7"),
+                Address4 = IPAddress.Parse("10.10.0.7"), Labels = new Dictionary<string, string> { [HostPorts.Label] = "8888:5432" },
             },
         ],
         Vips =
@@ -73,6 +77,10 @@ public sealed class SelectionTests
     [InlineData("10.10.0.7", "198.51.100.1", 81, "web")]
     [InlineData("10.10.0.5", "198.51.100.1", 22, "")]
     [InlineData("10.10.0.5", "10.10.0.9", 80, "")]
+    [InlineData("10.10.0.7", "192.0.2.2", 8888, "web")]
+    [InlineData("10.10.0.7", "192.0.2.2", 8889, "metrics")]
+    [InlineData("10.10.0.6", "192.0.2.1", 8888, "db")]
+    [InlineData("192.0.2.254", "169.254.64.1", 8888, "db")]
     public void A_connection_belongs_to_its_servers_service(string client, string server, int port, string services)
     {
         var syn = Frames.Tcp(client, server, 40000, port, Traffic.Syn);

@@ -135,6 +135,12 @@ internal enum TcpFlags : byte
 internal sealed record TcpHeader(int SourcePort, int DestinationPort, uint Sequence, uint Acknowledgement, TcpFlags Flags,
     int PayloadLength, ChecksumState Checksum, uint? Timestamp)
 {
+    /// <summary>The start of the first SACK block.</summary>
+    public uint? SelectiveAck { get; init; }
+
+    /// <summary>Its sender has received a segment twice (RFC 2883).</summary>
+    public bool ReportsDuplicate => (int?)(SelectiveAck - Acknowledgement) < 0;
+
     /// <summary>A client's SYN.</summary>
     public bool Opens => (Flags & (TcpFlags.Syn | TcpFlags.Ack)) == TcpFlags.Syn;
 }

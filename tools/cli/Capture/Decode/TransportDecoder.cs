@@ -8,6 +8,8 @@ namespace OverlayNet.Tools.Capture.Decode;
 /// <summary>TCP (RFC 9293) and UDP (RFC 768), and what is known by its port.</summary>
 internal static class TransportDecoder
 {
+    private const byte SelectiveAcks = 5, Timestamps = 8;
+
     /// <summary>The queries of Docker containers are redirected to another port.</summary>
     public static bool IsDnsPort(int port) => port is DnsPorts.Standard or DnsPorts.Redirected;
 
@@ -27,6 +29,7 @@ internal static class TransportDecoder
             return;
         }
         var payload = header <= data.Length ? data[header..] : default;
+        var options = data.Length > least ? data[least..Math.Min(header, data.Length)] : default;
         packet.Tcp = new TcpHeader(
             BinaryPrimitives.ReadUInt16BigEndian(data),
             BinaryPrimitives.ReadUInt16BigEndian(data[2..]),
@@ -35,7 +38,8 @@ internal static class TransportDecoder
             (TcpFlags)(data[13] & 0x3f),
             Math.Max(0, wireLength - header),
             complete ? Checksum(packet, data, IpDecoder.Tcp, at: 16) : ChecksumState.Unknown,
-            data.Length > least ? Timestamp(data[least..Math.Min(header, data.Length)]) : null);
+            OptionValue(options, Timestamps))
+        { SelectiveAck = OptionValue(options, SelectiveAcks) };
         if (IsDnsPort(packet.Tcp.SourcePort) || IsDnsPort(packet.Tcp.DestinationPort))
         {
             // Each message has its length in front (RFC 1035 section 4.2.2); one that spans segments is not put together.
@@ -100,12 +104,13 @@ internal static class TransportDecoder
         return InternetChecksum.Finish(InternetChecksum.Add(pseudo, segment)) == 0 ? ChecksumState.Right : ChecksumState.Wrong;
     }
 
-    private static uint? Timestamp(ReadOnlySpan<byte> options)
+    /// <summary>The first four bytes of a TCP option.</summary>
+    private static uint? OptionValue(ReadOnlySpan<byte> options, byte kind)
     {
-        const byte padding = 1, timestamps = 8;
+        const byte padding = 1;
         while (true)
         {
-            if (options is [timestamps, _, _, _, _, _, ..])
+            if (options.Length >= 6 && options[0] == kind)
                 return BinaryPrimitives.ReadUInt32BigEndian(options[2..]);
             if (options is [padding, ..])
                 options = options[1..];

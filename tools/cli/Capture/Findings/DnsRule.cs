@@ -4,6 +4,7 @@ using OverlayNet.Tools.Capture.Decode;
 using OverlayNet.Tools.Capture.Files;
 using OverlayNet.Tools.Capture.Filters;
 using OverlayNet.Tools.Capture.Flows;
+using OverlayNet.Tools.Output;
 
 namespace OverlayNet.Tools.Capture.Findings;
 
@@ -39,6 +40,9 @@ internal sealed class DnsRule : FindingRule
 
     public override void End() => _queries.ForgetAll();
 
+    private static string Evidence(Flow flow, int id, Query query) => string.Create(CultureInfo.InvariantCulture,
+        $"#{id} {query.Type} {query.Name.ToLowerInvariant()} from {flow.From} at {PacketText.TimeOf(query.FirstNs)}");
+
     private void SeeQuery(in CapturedPacket captured, Flow flow, DnsMessage question)
     {
         // A client may use its port and ID again.
@@ -61,9 +65,28 @@ internal sealed class DnsRule : FindingRule
             _answering.Set((captured.Interface, flow.From), true);
         if (answer?.Length != udp.PayloadLength)
             _unreadableNs.Set(flow.Reversed, captured.TimeNs);
-        // In merged files, a clock offset may put the answer before its query.
-        if (answer is not null && (!_queries.TryGet((flow.Reversed, answer.Id), out var known) || known.Open?.SeeAnswer(captured) == true))
-            _queries.Set((flow.Reversed, answer.Id), new Exchange(null, captured.Interface, captured.TimeNs));
+        if (answer is null || (_queries.TryGet((flow.Reversed, answer.Id), out var known) && known.Open?.SeeAnswer(captured) != true))
+            return;
+        // Also without a query: in merged files, a clock offset may put the answer first.
+        _queries.Set((flow.Reversed, answer.Id), new Exchange(null, captured.Interface, captured.TimeNs));
+        if (known.Open is { } query && (query.IsRepeated || captured.TimeNs - query.FirstNs > AnswerNs))
+            ReportSlow(captured, flow.Reversed, answer.Id, query);
+    }
+
+    private void ReportSlow(in CapturedPacket answer, Flow flow, int id, Query query)
+    {
+        var (point, delayNs) = (query.Place.Interface, answer.TimeNs - query.FirstNs);
+        if (!query.ShowsAnswer || point.Origin.HasDrops || (answer.Interface != point && !answer.Interface.Continues(point)))
+            return;
+        Log.Add(new Finding
+        {
+            Severity = delayNs > AnswerNs ? "warning" : "info",
+            Check = "dns.slow",
+            Object = flow.To.Address.ToString(),
+            Message = $"DNS answers take up to {Text.Seconds(delayNs / 1e9)}{(query.IsRepeated ? ", and the client asks again" : "")}",
+            Evidence = Evidence(flow, id, query),
+            Remedy = "look for packet loss on the path to this server, or for a slow upstream server",
+        }, query.Place, weight: (int)(delayNs / 1_000_000));
     }
 
     private void Judge(Flow flow, int id, Query? query)
@@ -79,8 +102,10 @@ internal sealed class DnsRule : FindingRule
         var example = $"{query.Type} {query.Name.ToLowerInvariant()}";
         if (doubt is not null)
         {
-            Log.Doubt(flow.To.ToString(), $"no answer was seen to DNS queries such as {example}, but {doubt}",
-                "capture both directions at the client");
+            // The same query has been judged at its container, before the address translation.
+            if (!ObjectNames.IsTransit(flow.From.Address))
+                Log.Doubt(flow.To.ToString(), $"no answer was seen to DNS queries such as {example}, but {doubt}",
+                    "capture both directions at the client");
             return;
         }
         Log.Add(new Finding
@@ -90,12 +115,11 @@ internal sealed class DnsRule : FindingRule
             Object = flow.To.Address.ToString(),
             Message = query.Answer.IsEmpty ? $"DNS queries are not answered, such as {example} from {flow.From.Address}"
                 : $"DNS answers, such as for {example}, were last seen at {query.Answer.LastName()} and do not reach {flow.From.Address}",
-            Evidence = string.Create(CultureInfo.InvariantCulture,
-                $"#{id} {example} from {flow.From} at {PacketText.TimeOf(query.FirstNs)}"),
+            Evidence = Evidence(flow, id, query),
             Remedy = query.Answer.IsEmpty
                 ? "check that the DNS server is running and that UDP and TCP port 53 are open; run 'overlaynet doctor' on its node"
                 : "run 'overlaynet doctor' on the client's node to find where answers are dropped; the path to the server works",
-        }, query.Place);
+        }, query.Place, weight: query.Answer.Length);
     }
 
     /// <param name="Open">Null once it is answered, so that healthy traffic leaves little for the garbage collector to keep.</param>

@@ -43,7 +43,8 @@ internal sealed class FindingLog
         HasRoomFor(notice.Severity) && _entries.TryAdd((notice.Check, notice.Object, notice.Message), new(notice));
 
     /// <param name="place">Null: it is not counted.</param>
-    public void Add(Finding finding, CapturePlace? place, int times = 1)
+    /// <param name="weight">Of all occurrences, the first with the highest weight provides the text.</param>
+    public void Add(Finding finding, CapturePlace? place, int times = 1, int weight = 0)
     {
         if (!_entries.TryGetValue((finding.Check, finding.Object, null), out var entry))
         {
@@ -51,6 +52,8 @@ internal sealed class FindingLog
                 return;
             _entries[(finding.Check, finding.Object, null)] = entry = new Entry(finding);
         }
+        if (weight > entry.Weight)
+            (entry.Example, entry.Weight) = (finding, weight);
         if (place is { } at)
             entry.Count(at, times);
     }
@@ -86,6 +89,10 @@ internal sealed class FindingLog
     {
         private readonly Dictionary<CapturePlace, long> _counts = [];
 
+        public Finding Example { get; set; } = first;
+
+        public int Weight { get; set; }
+
         public void Count(CapturePlace place, int times)
         {
             if (!_counts.ContainsKey(place) && _counts.Keys.FirstOrDefault(place.Repeats) is { Interface: not null } earlier
@@ -96,7 +103,7 @@ internal sealed class FindingLog
         }
 
         public Finding ToFinding() => _counts.Values.DefaultIfEmpty().Max() is > 1 and var count
-            ? first with { Message = $"{first.Message} ({Text.Number(count)} times)" }
-            : first;
+            ? Example with { Message = $"{Example.Message} ({Text.Number(count)} times)" }
+            : Example;
     }
 }

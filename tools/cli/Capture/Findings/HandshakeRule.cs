@@ -51,7 +51,7 @@ internal sealed class HandshakeRule : FindingRule
         }
         var (isSynAck, isReset) = (tcp.Flags.HasFlag(TcpFlags.Syn), tcp.Flags.HasFlag(TcpFlags.Rst));
         if (!isSynAck && _attempts.TryGet(flow, out var own))
-            own.IsDone = true;
+            Complete(own, isReset);
         if (!_attempts.TryGet(flow.Reversed, out var attempt))
             return;
         if (isSynAck)
@@ -61,7 +61,23 @@ internal sealed class HandshakeRule : FindingRule
         if (isSynAck)
             attempt.SeeAnswer(captured);
         else
-            attempt.IsDone = true;
+            Complete(attempt, isReset);
+    }
+
+    /// <summary>An outage that ends during the capture leaves no failed connection, only slow ones.</summary>
+    private void Complete(Handshake attempt, bool isReset)
+    {
+        if (!attempt.IsDone && !isReset && attempt.Syns > 1)
+            Log.Add(new Finding
+            {
+                Severity = attempt.Syns > RepeatsThatProve ? "warning" : "info",
+                Check = "tcp.slow-connect",
+                Object = attempt.Request.InOrder()[^1].To.ToString(),
+                Message = $"connections need repeated SYNs, and open up to {Text.Seconds((attempt.LastNs - attempt.FirstNs) / 1e9)} late",
+                Evidence = $"{Text.Number(attempt.Syns)} SYNs from {attempt.Client}, the first at {PacketText.TimeOf(attempt.FirstNs)}",
+                Remedy = "look for an outage or packet loss at that time, or for a full listen queue on the server",
+            }, attempt.Place, weight: attempt.Syns);
+        attempt.IsDone = true;
     }
 
     private void SeeSyn(in CapturedPacket captured, TcpHeader tcp, Flow flow)
@@ -78,7 +94,8 @@ internal sealed class HandshakeRule : FindingRule
         }
         // Address translation leaves the sequence number alone.
         if (_latest.TryGet(tcp.Sequence, out var original) && captured.TimeNs - original.LastNs < MinRepeatNs
-            && captured.Place != original.Place && !original.IsAnswered && !original.IsDone)
+            && (captured.Place != original.Place || captured.Inner.Ip!.HopLimit < original.Request.First.HopLimit)
+            && !original.IsAnswered && !original.IsDone)
         {
             original.SeeSyn(captured, MinRepeatNs);
             _attempts.Set(flow, original);
@@ -139,8 +156,10 @@ internal sealed class HandshakeRule : FindingRule
         attempt.IsDone = true;
         var hops = attempt.Request.InOrder();
         var flow = new Flow(PortProtocol.Tcp, attempt.Client, hops[^1].To);
+        // Points start and end at slightly different times, so the longest path is the true one.
         if (Doubt(flow, attempt, hops) is not { } doubt)
-            Log.Add(attempt.IsAnswered ? AnswerLost(flow, attempt) : NoAnswer(flow, attempt, hops), hops[0].Place);
+            Log.Add(attempt.IsAnswered ? AnswerLost(flow, attempt) : NoAnswer(flow, attempt, hops), hops[0].Place,
+                weight: hops.Count + attempt.Answer.Length);
         else if (Log.HasRoomForDoubts())
             Log.Doubt(flow.To.ToString(), $"a connection from {flow.From.Address} was not seen to complete, but {doubt}",
                 "capture both directions at the client, without a filter");
@@ -194,7 +213,8 @@ internal sealed class HandshakeRule : FindingRule
 
     private static Finding NoAnswer(Flow flow, Handshake attempt, List<Hop> hops)
     {
-        var (points, last) = (hops.Select(hop => attempt.Request.NameOf(hop)).Distinct().ToList(), attempt.Request.LastName());
+        var (names, last) = (hops.ConvertAll(hop => attempt.Request.NameOf(hop)), attempt.Request.LastName());
+        var points = names.Where((name, index) => index == 0 || name != names[index - 1]).ToList();
         return new()
         {
             Severity = "error",

@@ -7,6 +7,9 @@ namespace OverlayNet.Tools.Capture.Findings;
 internal readonly record struct Hop(CapturePlace Place, int HopLimit, SocketEnd To)
 {
     public CaptureInterface Point => Place.Interface;
+
+    /// <summary>A packet that a router sends back passes the same place again, with a lower hop limit.</summary>
+    public bool Repeats(Hop earlier) => HopLimit == earlier.HopLimit && Place.Repeats(earlier.Place);
 }
 
 /// <summary>The places that a packet and its repeats have passed. A mutable struct, because every handshake and query has two.</summary>
@@ -20,25 +23,27 @@ internal struct PacketPath
 
     public readonly bool IsEmpty => First.Point is null;
 
+    public readonly int Length => IsEmpty ? 0 : 1 + (_later?.Count ?? 0);
+
     public void Add(in CapturedPacket captured)
     {
         var hop = new Hop(captured.Place, captured.Inner.Ip!.HopLimit, captured.Inner.Flow!.Value.To);
         if (IsEmpty)
             First = hop;
-        else if (_later is not { Count: MaxHops } && !Contains(hop.Place))
+        else if (_later is not { Count: MaxHops } && !Contains(hop))
             (_later ??= []).Add(hop);
     }
 
     public readonly bool Passed(string point) => First.Point?.Name == point || _later?.Exists(hop => hop.Point.Name == point) == true;
 
-    private readonly bool Contains(CapturePlace place)
+    private readonly bool Contains(Hop hop)
     {
         for (var i = 0; i < _later?.Count; i++)
         {
-            if (place.Repeats(_later[i].Place))
+            if (hop.Repeats(_later[i]))
                 return true;
         }
-        return place.Repeats(First.Place);
+        return hop.Repeats(First);
     }
 
     /// <summary>From the sender onwards.</summary>

@@ -43,6 +43,8 @@ internal sealed class RetransmissionRule : FindingRule
             reverse?.Reverse = direction;
         }
         direction.Segments++;
+        if (tcp.ReportsDuplicate)
+            direction.Reverse?.Transfer?.SeeDuplicateReport(captured.Place, ip.HopLimit);
         if (tcp.PayloadLength == 0 && !isSyn && !tcp.Flags.HasFlag(TcpFlags.Fin))
             return;
         direction.Transfer ??= TransferOf(captured, tcp.Sequence, direction.IsToServer ? flow.To : flow.From, direction.IsToServer);
@@ -57,9 +59,10 @@ internal sealed class RetransmissionRule : FindingRule
 
     private Transfer TransferOf(in CapturedPacket captured, uint sequence, SocketEnd server, bool isToServer)
     {
-        if (!_transfers.TryGet(sequence, out var transfer) || transfer.Place == captured.Place
+        var hopLimit = captured.Inner.Ip!.HopLimit;
+        if (!_transfers.TryGet(sequence, out var transfer) || (transfer.Place == captured.Place && transfer.HopLimit == hopLimit)
             || captured.TimeNs - transfer.FirstNs > MaxOffsetNs)
-            _transfers.Set(sequence, transfer = new Transfer(sequence, captured.Place, captured.TimeNs) { Server = server });
+            _transfers.Set(sequence, transfer = new Transfer(sequence, captured.Place, hopLimit, captured.TimeNs) { Server = server });
         // The real server is where requests are seen last, and replies first.
         else if (isToServer)
             transfer.Server = server;
@@ -86,6 +89,7 @@ internal sealed class RetransmissionRule : FindingRule
         transfer.Counted = (most.Retransmissions, most.DataRetransmissions);
         total.All += most.Retransmissions - counted.All;
         total.Data += most.DataRetransmissions - counted.Data;
+        (total.Needless, transfer.Needless) = (total.Needless + Math.Min(transfer.Needless, most.DataRetransmissions), 0);
         total.Segments += counted.All == 0 ? most.Fresh : 0;
     }
 
@@ -93,13 +97,16 @@ internal sealed class RetransmissionRule : FindingRule
     {
         if (total.All < MinRetransmissions || total.Data == 0)
             return;
-        var isFault = total.Data >= MinRetransmissions && total.Data * MaxSegmentsForEach >= total.Segments;
+        var lost = total.Data - total.Needless;
+        var isFault = lost >= MinRetransmissions && lost * MaxSegmentsForEach >= total.Segments;
         Log.Add(new Finding
         {
             Severity = isFault ? "warning" : "info",
             Check = "tcp.retransmissions",
             Object = server.ToString(),
-            Message = $"{Text.Number(total.All)} TCP segments were retransmitted, seen at capture point {FindingLog.NameOf(total.Point)}",
+            Message = $"{Text.Number(total.All)} TCP segments were retransmitted"
+                + (total.Point.Name.Length > 0 ? $", seen at capture point {total.Point.Name}" : "")
+                + (total.Needless > 0 ? $"; the receiver already had {Text.Number(total.Needless)} of them" : ""),
             Evidence = $"the affected connections had {Text.Number(total.Segments)} other segments in those directions",
             Remedy = isFault
                 ? "compare with other backends ('overlaynet service backends'); " +
@@ -136,11 +143,22 @@ internal sealed class RetransmissionRule : FindingRule
     }
 
     /// <summary>One direction of a connection under all the addresses that it has on its path.</summary>
-    private sealed record Transfer(uint Sequence, CapturePlace Place, long FirstNs)
+    private sealed record Transfer(uint Sequence, CapturePlace Place, int HopLimit, long FirstNs)
     {
+        private (CapturePlace Place, int HopLimit) _reportedAt;
+
+        /// <summary>Retransmitted segments that the receiver already had, and that are not yet in a total.</summary>
+        public int Needless { get; set; }
+
         public SocketEnd Server { get; set; }
 
         public (int All, int Data) Counted { get; set; }
+
+        public void SeeDuplicateReport(CapturePlace place, int hopLimit)
+        {
+            if (_reportedAt.Place.Interface is null || (place.Repeats(_reportedAt.Place) && hopLimit == _reportedAt.HopLimit))
+                (_reportedAt, Needless) = ((place, hopLimit), Needless + 1);
+        }
     }
 
     private sealed class Total(CaptureInterface point)
@@ -150,6 +168,8 @@ internal sealed class RetransmissionRule : FindingRule
         public long All { get; set; }
 
         public long Data { get; set; }
+
+        public long Needless { get; set; }
 
         public long Segments { get; set; }
     }

@@ -33,8 +33,9 @@ internal sealed class LivePoints(string prefix, CaptureInterface template, Actio
                 continue;
             if (link.Point?.Name != prefix + plan.Name)
                 (link.Point, link.IsAnnounced) = (Create(tap, link.Link, plan), false);
+            var hasMissed = link.IsFilteredOut || opened.Contains(tap);
             if (!isUnknown)
-                Watch(tap, link, plan, isLate: plan.IsContainer && (link.IsFilteredOut || opened.Contains(tap)), nowNs);
+                Watch(tap, link, plan, isLate: (plan.IsContainer || tap.Kind == TapKind.WireGuard) && hasMissed, nowNs);
         }
         // Drops belong to a ring. They stand under the point that carries everybody's packets, not under some container.
         foreach (var (tap, link, _) in planned.OrderBy(one =>

@@ -27,12 +27,17 @@ internal sealed class ServiceAddresses
     private readonly List<(PortClaim Ports, IPNetwork? On)> _published = [];
     private readonly HashSet<IPAddress> _own = [], _otherVips = [];
     private readonly List<string> _hostFilter = [];
+    private readonly List<(Endpoint Endpoint, HostPorts Ports)> _containerPorts;
     private readonly ClusterView _view;
+    private readonly string _nodeId;
 
     /// <param name="before">Of an earlier state. Clients may go on using the addresses that services had there.</param>
-    public ServiceAddresses(Service service, ClusterView view, ServiceAddresses? before)
+    public ServiceAddresses(Service service, ClusterView view, string nodeId, ServiceAddresses? before)
     {
-        (Service, _view) = (service, view);
+        (Service, _view, _nodeId) = (service, view, nodeId);
+        _containerPorts = [.. view.Snapshot.Endpoints.Where(endpoint => endpoint.ServiceId is not null)
+            .OrderBy(endpoint => endpoint.NodeId != nodeId).SelectMany(HostPorts.Of, (endpoint, ports) => (endpoint, ports))];
+        _hostFilter.AddRange(_containerPorts.Where(one => one.Endpoint.Serves(service.Id)).Select(one => FilterOf(OnHost(one.Ports))));
         foreach (var backends in ServiceBackends.OfAll(view.Snapshot))
         {
             AddPublished(backends.Service);
@@ -73,14 +78,38 @@ internal sealed class ServiceAddresses
             if (ports.Has(protocol, server.Port) && (isTransit || on?.Contains(address) != false) && ports.Claim > published)
                 published = ports.Claim;
         }
-        return published != Claim.None
-            && (isTransit || _view.NodesAt.Contains(address) || _view.FloatingVipsAt.Contains(address) || isHost(address))
-            ? published
-            : best;
+        if (published == Claim.None)
+            return ClaimOnContainerPort(protocol, address, server.Port, isHost) ?? best;
+        return IsNode(address, isHost) ? published : best;
     }
 
     private static string FilterOf(PortClaim ports) =>
         FormattableString.Invariant($"portrange {ports.First}-{ports.First + ports.Count - 1}");
+
+    private static PortClaim OnHost(HostPorts ports) => new(Claim.None, ports.Protocol, ports.Published, ports.Count);
+
+    private bool IsNode(IPAddress address, Func<IPAddress, bool> isHost) =>
+        ObjectNames.IsTransit(address) || _view.NodesAt.Contains(address) || _view.FloatingVipsAt.Contains(address) || isHost(address);
+
+    /// <summary>A port that one container publishes on its own node belongs to the service of its target.</summary>
+    private Claim? ClaimOnContainerPort(PortProtocol protocol, IPAddress address, int port, Func<IPAddress, bool> isHost)
+    {
+        foreach (var (endpoint, ports) in _containerPorts)
+        {
+            if (!OnHost(ports).Has(protocol, port) || !IsPublishedAt(address, endpoint.NodeId, ports, isHost))
+                continue;
+            var target = new SocketEnd(ClusterView.AddressesOf(endpoint).First(), ports.Target + port - ports.Published);
+            return endpoint.Serves(Service.Id) && ClaimOn(protocol, target, isHost) is not (Claim.Other or Claim.OtherAnyPort)
+                ? Claim.Own
+                : Claim.Other;
+        }
+        return null;
+    }
+
+    private bool IsPublishedAt(IPAddress address, string nodeId, HostPorts ports, Func<IPAddress, bool> isHost) =>
+        ObjectNames.IsTransit(address) ? nodeId == _nodeId
+        : !ports.IsOnAllAddresses ? address.Equals(ports.Address)
+        : IsNode(address, isHost) && _view.NodesAt[address].All(node => node.Id == nodeId);
 
     private Claim ClaimOf(string? serviceId) => serviceId == Service.Id ? Claim.Own : Claim.Other;
 

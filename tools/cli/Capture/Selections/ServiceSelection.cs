@@ -28,7 +28,7 @@ internal sealed class ServiceSelection(Service first, NetworkSelection network, 
     private PerView<ServiceAddresses> Addresses => field ??= new(view =>
         (view.Snapshot.Services.FirstOrDefault(service => service.Id == first.Id)
             ?? view.Snapshot.Services.FirstOrDefault(service => service.Name == first.Name && service.NetworkId == network.In(view)?.Id))
-        is { } service ? _latest = new ServiceAddresses(service, view, _latest) : null);
+        is { } service ? _latest = new ServiceAddresses(service, view, nodeId, _latest) : null);
 
     public override CaptureScope ScopeIn(ClusterView view)
     {
