@@ -18,6 +18,7 @@ public sealed class EndingTests : IDisposable
             var file = _bed.PathOf(signal);
             using var capture = new RunningCapture(_bed.Manager, "--network", "app", "--write", file);
             _bed.Client.Exec("curl", "-s", $"http://{_bed.Web1.Address}:81/");
+            Commands.Run("sh", "-ec", $"kill -USR1 {capture.Pid}; kill -USR2 {capture.Pid}").Succeeded();
             Get(_bed.Client.Netns, "http://web/marker");
             if (signal == "KILL")
                 Wait.Until("the file has been flushed", () => File.ReadAllText(file).Split("GET /marker").Length == 4);

@@ -28,6 +28,7 @@ internal sealed record CaptureInput(IReadOnlyList<ICaptureSource> Sources, bool 
 internal sealed class CaptureSession(CaptureOptions options, RuleContext context, CaptureScreen screen) : ICaptureListener, IDisposable
 {
     private const long LiveQueueBytes = 16 << 20, FileQueueBytes = 1 << 19;
+    private const PosixSignal User1 = (PosixSignal)10, User2 = (PosixSignal)12;
 
     // Reading the clock costs as much as a rule.
     private const int PacketsPerLook = 16;
@@ -61,6 +62,9 @@ internal sealed class CaptureSession(CaptureOptions options, RuleContext context
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, OnSignal);
         using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, OnSignal);
         using var hangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, OnSignal);
+        // Scripts send these to tcpdump for statistics and for a flush. They must not end the capture.
+        using var statistics = PosixSignalRegistration.Create(User1, signal => signal.Cancel = true);
+        using var flush = PosixSignalRegistration.Create(User2, signal => signal.Cancel = true);
         using var cancelled = cancellation.Register(() => _end.RequestNow());
         using var merge = new SourceMerge(this, TimeProvider.System, _isLive ? LiveQueueBytes : FileQueueBytes);
         foreach (var source in input.Sources)

@@ -70,6 +70,40 @@ public sealed class DnsFindingTests
     public void The_redirected_queries_of_Docker_containers_are_analysed() => new Traffic(isLive: true)
         .See(0, Frames.Udp("10.10.0.5", "10.10.0.1", 4000, 10053, Frames.Dns(1, "web")), "a").Until(9000).Expect(NoAnswer);
 
+    [Theory]
+    [InlineData(false, NoAnswer)]
+    [InlineData(true, Doubt)]
+    public void The_servers_node_notices_lost_answers(bool entersTunnel, string finding)
+    {
+        var traffic = new Traffic(isLive: true);
+        for (var ms = 0; ms <= 2500; ms += 2500)
+        {
+            traffic.See(ms, Frames.Vxlan("192.0.2.2", "192.0.2.1", 4096, Query(1))).See(ms + 1, Answer(1, null), "app/vxlan");
+            if (entersTunnel)
+                traffic.See(ms + 2, Frames.Vxlan("192.0.2.1", "192.0.2.2", 4096, Answer(1, null)));
+        }
+        traffic.Expect(finding);
+    }
+
+    [Fact]
+    public void A_port_filter_may_hide_a_fragmented_IPv6_answer()
+    {
+        byte[] query = [.. Frames.Dns(1, "big"), 0, 0, 41, 16, 0, 0, 0, 0, 0, 0, 0];
+        query[11] = 1;
+        new Traffic("port 53", isLive: true).See(0, Frames.Udp("fd00::5", "fd00::1", 4000, 53, query), "client").Until(9000)
+            .Expect("info capture.incomplete [fd00::1]:53");
+    }
+
+    [Fact]
+    public void A_dual_stack_service_may_lose_the_record_of_one_family() =>
+        new Traffic(cluster: History(Registry with { Services = [Registry.Services[0] with { Vip6 = IPAddress.Parse("fd00::2") }] }))
+            .See(0, Answer(1, "10.10.0.2")).See(1, Frames.Udp("10.10.0.1", "10.10.0.7", 53, 4000, Frames.Dns(2, "web", response: true)))
+            .Expect();
+
+    [Fact]
+    public void A_UDP_health_check_is_no_malformed_query() =>
+        new Traffic().See(0, Frames.Udp("10.10.0.5", "10.10.0.1", 4000, 53, [])).Expect();
+
     [Fact]
     public void A_service_that_is_created_again_changes_its_answer()
     {

@@ -21,9 +21,10 @@ public sealed class HandshakeFindingTests
     [Theory]
     [InlineData(1, null, NoAnswer)]
     [InlineData(1, "port 80", Doubt)]
-    [InlineData(2, "port 80", NoAnswer)]
+    [InlineData(2, "port 80", Doubt)]
+    [InlineData(3, "port 80", NoAnswer)]
     [InlineData(1, "dst port 80", Doubt)]
-    [InlineData(2, "dst port 80", NoAnswer)]
+    [InlineData(3, "dst port 80", NoAnswer)]
     [InlineData(2, "tcp[tcpflags] == tcp-syn", Doubt)]
     [InlineData(3, "tcp[tcpflags] == tcp-syn", NoAnswer)]
     public void Unanswered_SYNs_are_an_error_if_the_filter_would_show_the_rest(int syns, string? filter, string finding)

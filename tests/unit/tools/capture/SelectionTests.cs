@@ -197,12 +197,25 @@ public sealed class SelectionTests
     [InlineData("udp port 53", "port 53")]
     [InlineData("port 53 or 10053", null)]
     [InlineData("host 10.10.0.2", "10.10.0.2")]
+    [InlineData("port 8080", "port 8080")]
+    [InlineData("host 192.0.2.2", "192.0.2.2")]
     public void A_filter_for_what_containers_translate_gets_a_hint(string filter, string? subject)
     {
-        var web = Registry.Services[0] with { Ports = [new() { Port = 80, Target = 8000 }] };
-        var view = new ClusterView(Registry with { Services = [web] });
+        var web = Registry.Services[0] with { Ports = [new() { Port = 80, Target = 8000, Published = 8080 }] };
+        var view = new ClusterView(Registry with { Services = [web], Networks = [Registry.Networks[0] with { Encrypted = true }] });
         var hints = FilterHints.Of(new CaptureFilter(filter, isLive: true), Select(new() { Network = "app" }).ScopeIn(view), view);
         Assert.Equal(subject, hints.SingleOrDefault()?.Object);
+    }
+
+    [Fact]
+    public void Requests_to_an_external_backend_without_a_port_are_followed_to_the_underlay()
+    {
+        var service = Registry.Services[0] with { Ports = [], Backends = [Registry.Services[0].Backends![0] with { Port = 0 }] };
+        var (web, view) = (Select(new() { Service = "web" }), new ClusterView(Registry with { Services = [service] }));
+        bool Has(string client, int port, CaptureInterface point) =>
+            web.Contains(Traffic.Captured(Frames.Tcp(client, "198.51.100.1", port, 22, Traffic.Syn, (uint)port), point), view);
+        Assert.Equal([true, true, false], [Has("10.10.0.5", 40000, Port), Has("192.0.2.1", 40000, Host), Has("192.0.2.1", 40001, Host)]);
+        Assert.Contains("host 198.51.100.1", web.ScopeIn(view).HostFilter, StringComparison.Ordinal);
     }
 
     [Theory]

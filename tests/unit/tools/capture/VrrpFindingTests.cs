@@ -109,6 +109,26 @@ public sealed class VrrpFindingTests
         .Expect("error address.two-owners 10.10.0.6");
 
     [Fact]
+    public void Masters_with_different_passwords_that_take_turns_are_two_masters() => new Traffic()
+        .See(0, Frames.Vrrp2("192.0.2.1", 100, "secret")).See(1000, Frames.Vrrp2("192.0.2.2", 90, "other")).Expect(TwoMasters);
+
+    [Fact]
+    public void Two_nodes_that_answer_one_request_are_two_owners()
+    {
+        byte[] Answer(OverlayNet.Kernel.MacAddress mac) => [2, 0, 0, 0, 0, 7, .. Frames.Arp(2, mac, "192.0.2.100", "192.0.2.7")[6..]];
+        new Traffic(isLive: true).See(0, Answer(Frames.MacA), "node1:underlay").See(1, Answer(Frames.MacB), "node2:underlay")
+            .Expect("error address.two-owners 192.0.2.100");
+    }
+
+    [Fact]
+    public void A_change_to_unicast_is_no_gap()
+    {
+        var vip = new FloatingVip { Id = "v", Name = "front", Addresses = ["192.0.2.100/24"], Vrid = 51, Interface = "e", Unicast = true };
+        new Traffic(cluster: History(Registry with { Vips = [vip] })).See(0, Frames.Vrrp("192.0.2.1", 51, 200))
+            .See(1000, Frames.Vrrp("192.0.2.1", 51, 200)).Until(9000).Expect("info capture.incomplete VRID 51 from 192.0.2.1");
+    }
+
+    [Fact]
     public void A_failover_and_its_return_are_not_two_owners_of_the_address()
     {
         var traffic = new Traffic();

@@ -13,8 +13,7 @@ internal sealed class ClusterView(RegistrySnapshot snapshot)
 
     /// <summary>By underlay address, and by address inside WireGuard.</summary>
     public ILookup<IPAddress, Node> NodesAt => field ??= snapshot.Nodes
-        .SelectMany(node => (node.Tunnel?.Keys() ?? []).Select(key => TunnelAddresses.Of(snapshot.ClusterId, node.Id, key.Generation))
-            .Append(node.Address), (node, address) => (address, node))
+        .SelectMany(node => AddressesOf(node, snapshot.ClusterId), (node, address) => (address, node))
         .ToLookup(one => one.address, one => one.node);
 
     public ILookup<int, Network> NetworksByVni => field ??= snapshot.Networks.ToLookup(network => network.Vni);
@@ -39,6 +38,9 @@ internal sealed class ClusterView(RegistrySnapshot snapshot)
         .ToLookup(endpoint => (endpoint.NetworkId, MacOf(endpoint)));
 
     private ILookup<string, Node> NodesById => field ??= snapshot.Nodes.ToLookup(node => node.Id);
+
+    public static IEnumerable<IPAddress> AddressesOf(Node node, string clusterId) =>
+        (node.Tunnel?.Keys() ?? []).Select(key => TunnelAddresses.Of(clusterId, node.Id, key.Generation)).Append(node.Address);
 
     public static IEnumerable<IPAddress> AddressesOf(Endpoint endpoint) => new Backend(endpoint).Addresses;
 

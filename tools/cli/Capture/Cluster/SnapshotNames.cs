@@ -16,7 +16,10 @@ internal sealed class SnapshotNames : IPacketNames
         foreach (var network in snapshot.Networks)
             _networks[network.Vni] = network;
         foreach (var node in snapshot.Nodes)
-            _names[(node.Address, null)] = node.Name;
+        {
+            foreach (var address in ClusterView.AddressesOf(node, snapshot.ClusterId))
+                _names[(address, null)] = node.Name;
+        }
         foreach (var service in snapshot.Services)
             Add([service.Vip4, service.Vip6], vnis.GetValueOrDefault(service.NetworkId), $"VIP of {service.Name}");
         foreach (var endpoint in snapshot.Endpoints)

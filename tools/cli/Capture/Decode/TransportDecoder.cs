@@ -77,7 +77,9 @@ internal static class TransportDecoder
             Vxlan(decoder, packet, payload, complete, depth);
         else if (IsDnsPort(packet.Udp.SourcePort) || IsDnsPort(packet.Udp.DestinationPort))
             packet.Dns = DnsDecoder.Decode(payload);
-        if (packet.Udp is { SourcePort: DnsPorts.Standard } or { DestinationPort: DnsPorts.Standard } && packet.Dns is null && complete)
+        // A UDP health check sends an empty datagram.
+        if (packet.Udp is { SourcePort: DnsPorts.Standard } or { DestinationPort: DnsPorts.Standard } && packet.Dns is null && complete
+            && payload.Length > 0)
             packet.Malformed ??= "DNS: the message cannot be parsed";
     }
 

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Net.Sockets;
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Capture.Decode;
 using OverlayNet.Tools.Capture.Files;
@@ -13,7 +14,7 @@ namespace OverlayNet.Tools.Capture.Findings;
 /// </summary>
 internal sealed class DnsRule : FindingRule
 {
-    private const long AnswerNs = 2_000_000_000;
+    private const long AnswerNs = 2_000_000_000, MaxRetryNs = 6_000_000_000;
     private readonly RecentTable<(Flow Flow, int Id), Exchange> _queries;
 
     // When a socket last got a datagram that may answer any of its queries: one that is cut, fragmented, or several answers in one.
@@ -55,6 +56,10 @@ internal sealed class DnsRule : FindingRule
         _queries.Set((flow, question.Id), new Exchange(new Query(captured, question)
         {
             ShowsAnswer = Context.Filter is not { } filter || (!filter.TestsContent && filter.Accepts(EditedFrames.Reply(captured))),
+            // A port filter matches no IPv6 fragment, and EDNS allows an answer that needs fragments.
+            MayHideLargeAnswer = question.AdditionalCount > 0 && (Context.Filter is not null || captured.Interface.WasFiltered)
+                && captured.Inner.Ip!.Source.AddressFamily == AddressFamily.InterNetworkV6,
+            WasAnsweredBefore = known.AnsweredAt is not null && captured.TimeNs - known.AnsweredNs < MaxRetryNs,
         }));
     }
 
@@ -71,6 +76,9 @@ internal sealed class DnsRule : FindingRule
         _queries.Set((flow.Reversed, answer.Id), new Exchange(null, captured.Interface, captured.TimeNs));
         if (known.Open is { } query && (query.IsRepeated || captured.TimeNs - query.FirstNs > AnswerNs))
             ReportSlow(captured, flow.Reversed, answer.Id, query);
+        else if (known.Open is { WasAnsweredBefore: true })
+            Log.Doubt(flow.From.ToString(), $"{flow.To.Address} repeats DNS queries that were answered, so the answers may not reach it",
+                "capture at the client");
     }
 
     private void ReportSlow(in CapturedPacket answer, Flow flow, int id, Query query)
@@ -95,7 +103,7 @@ internal sealed class DnsRule : FindingRule
             || (_unreadableNs.TryGet(flow, out var unreadableNs) && unreadableNs >= query.FirstNs))
             return;
         var point = query.Place.Interface;
-        var doubt = !query.ShowsAnswer ? "the filter may hide the replies"
+        var doubt = !query.ShowsAnswer || (query.MayHideLargeAnswer && !query.IsRepeated) ? "the filter may hide the replies"
             : point.Origin.HasDrops ? KernelDropped
             : query.IsRepeated || point.IsTwoWay || (!point.WasFiltered && _answering.Contains((point, flow.To))) ? null
             : MayLackReplies;
@@ -142,16 +150,22 @@ internal sealed class DnsRule : FindingRule
         /// <summary>The filter would pass its answer.</summary>
         public bool ShowsAnswer { get; init; }
 
+        public bool MayHideLargeAnswer { get; init; }
+
+        /// <summary>A query with the same port and ID got its answer a moment ago.</summary>
+        public bool WasAnsweredBefore { get; init; }
+
         public bool IsRepeated { get; private set; }
 
         public void SeeQuery(in CapturedPacket captured) =>
             IsRepeated |= captured.Place.Repeats(Place) && captured.TimeNs - FirstNs >= MinRepeatNs;
 
-        /// <returns>Whether the answer has come as far as the capture can tell. Only a container's port must show it.</returns>
+        /// <returns>Whether the answer has reached the client's port or the tunnel, if the query came from there.</returns>
         public bool SeeAnswer(in CapturedPacket captured)
         {
             _answer.Add(captured);
-            return !Place.Interface.IsContainer || captured.Interface.Name == Place.Interface.Name;
+            return Place.Interface.IsContainer ? captured.Interface.Name == Place.Interface.Name
+                : captured.IsEncapsulated || !Place.IsEncapsulated;
         }
     }
 }

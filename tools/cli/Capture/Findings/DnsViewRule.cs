@@ -53,6 +53,9 @@ internal sealed class DnsViewRule(RuleContext context) : FindingRule(context)
         if (right.Client.Equals(other.Client) || Math.Abs(rightNs - otherNs) > MaxApartNs
             || otherNs - service.CreatedAtUnixMs * 1_000_000 < ClusterHistory.GraceNs)
             return false;
+        // A dual-stack service has no record of a family while its backends listen only on the other.
+        if (other.Text == "NOERROR" && service is { Vip4: not null, Vip6: not null })
+            return false;
         // The service must have been the same all around the other answer. Outside the history, an earlier answer may predate a change.
         return (cluster.Knows(otherNs) || otherNs > rightNs) && cluster.Around(otherNs).All(view =>
             view.Network(service.NetworkId) is { } network && ClusterView.Contains(network, other.Client)

@@ -188,14 +188,14 @@ internal sealed class HandshakeRule : FindingRule
         var point = attempt.Place.Interface;
         if (point.Origin.HasDrops)
             return KernelDropped;
+        // Most filters hide a refusal by ICMP, after which Linux may still send a second SYN.
+        if ((Context.Filter is not null || point.WasFiltered) && !(attempt.IsAnswered && attempt.Repeats > 0))
+            return attempt.ShowsReply ? "the filter may hide the reply" : FilterHidesReplies;
         // One lost packet is no failed connection, so the capture must have been able to show the second attempt's success.
         if (attempt.Repeats > 0)
-            return !attempt.ShowsAck && (!attempt.ShowsReply || attempt.IsAnswered) ? "the filter hides the rest of it"
+            return !attempt.ShowsAck ? "the filter hides the rest of it"
                 : point.Origin.IsLive || _showsMoreThanSyns.Contains(point) ? null
                 : "the capture may include nothing but SYNs";
-        // Most filters hide a refusal by ICMP.
-        if (Context.Filter is not null)
-            return attempt.ShowsReply ? "the filter may hide the reply" : FilterHidesReplies;
         return hops.Exists(hop => hop.Point.IsTwoWay || (!hop.Point.WasFiltered && _answering.Contains((hop.Point, hop.To)))) ? null
             : MayLackReplies;
     }

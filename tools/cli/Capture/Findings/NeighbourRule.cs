@@ -18,6 +18,9 @@ internal sealed class NeighbourRule(RuleContext context) : FindingRule(context)
     private const int MaxChanges = 5;
     private readonly RecentTable<(object Segment, int? Vlan, int? Vni, IPAddress Address), Claims> _addresses = new();
 
+    // Two hosts' answers to one request may each be seen only on their own host.
+    private readonly RecentTable<(MacAddress Asker, int? Vlan, IPAddress Address), (MacAddress Owner, long TimeNs)> _answers = new();
+
     public override void See(in CapturedPacket captured)
     {
         var packet = captured.Inner;
@@ -34,6 +37,7 @@ internal sealed class NeighbourRule(RuleContext context) : FindingRule(context)
         var (key, nowNs) = ((segment, captured.Inner.Ethernet?.Vlan, captured.Packet.Vxlan?.Vni, address), captured.TimeNs);
         if (!_addresses.TryGet(key, out var claims) || nowNs - claims.LastNs > WindowNs)
             _addresses.Set(key, claims = new Claims { Owner = mac });
+        var rival = isAnnouncement ? null : OtherAnswer(captured, address, mac);
         if (claims.Owner != mac)
         {
             var isReturn = claims.Former == mac && nowNs - claims.ChangedNs < WindowNs;
@@ -42,15 +46,26 @@ internal sealed class NeighbourRule(RuleContext context) : FindingRule(context)
                 : (1, nowNs);
             // Both answer one request, or the former owner answers again without having taken the address back.
             var bothAnswer = !isAnnouncement && !claims.WasAnnounced && nowNs - claims.LastNs < SameRequestNs;
-            if ((bothAnswer || (!isAnnouncement && isReturn && nowNs - claims.ChangedNs > SameRequestNs) || claims.Changes > MaxChanges)
-                && Context.Cluster?.WasRemoved(address, nowNs) != true)
-                Log.Error("address.two-owners", address.ToString(),
-                    $"duplicate address: {claims.Owner} and {mac} both answer ARP or ND for it",
-                    "find both owners by their MAC addresses ('overlaynet endpoint ls', 'ip neigh'), " +
-                        "and remove the IP address from one of them", captured);
+            if (bothAnswer || (!isAnnouncement && isReturn && nowNs - claims.ChangedNs > SameRequestNs) || claims.Changes > MaxChanges)
+                rival = claims.Owner;
             (claims.Former, claims.Owner, claims.ChangedNs) = (claims.Owner, mac, nowNs);
         }
         (claims.LastNs, claims.WasAnnounced) = (nowNs, isAnnouncement);
+        if (rival is not null && Context.Cluster?.WasRemoved(address, nowNs) != true)
+            Log.Error("address.two-owners", address.ToString(), $"duplicate address: {rival} and {mac} both answer ARP or ND for it",
+                "find both owners by their MAC addresses ('overlaynet endpoint ls', 'ip neigh'), " +
+                    "and remove the IP address from one of them", captured);
+    }
+
+    /// <summary>Another MAC address that has just answered the same host.</summary>
+    private MacAddress? OtherAnswer(in CapturedPacket captured, IPAddress address, MacAddress mac)
+    {
+        if (captured.Inner.Ethernet is not { } frame)
+            return null;
+        var key = (frame.Destination, frame.Vlan, address);
+        var isOther = _answers.TryGet(key, out var last) && last.Owner != mac && captured.TimeNs - last.TimeNs < SameRequestNs;
+        _answers.Set(key, (mac, captured.TimeNs));
+        return isOther ? last.Owner : null;
     }
 
     private sealed class Claims

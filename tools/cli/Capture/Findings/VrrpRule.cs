@@ -90,10 +90,11 @@ internal sealed class VrrpRule : FindingRule
         if (origin.HasDrops || origin.InterruptedNs >= router.LastNs
             || (origin.FirstNs > router.LastNs && !Context.Covers(router.Seen.Interface, router.LastNs + gapNs)))
             return;
-        if (!ShowsOtherRouters(evidence))
+        if (!ShowsOtherRouters(evidence) || HasTurnedToUnicast(router))
         {
             Log.Doubt($"{GroupOf(evidence.Inner)} from {router.Source}",
-                "this router stopped advertising, but the filter may hide another master", "capture with --vip and without a filter");
+                "its advertisements stopped, but a filter or unicast may hide those of the current master",
+                "capture with --vip and without a filter, on a node that can hold the address");
             return;
         }
         Log.Warning("vrrp.gap", $"{GroupOf(evidence.Inner)} from {router.Source}",
@@ -101,6 +102,10 @@ internal sealed class VrrpRule : FindingRule
                 $"{Text.Number(router.IntervalNs / 1_000_000)} ms",
             "look for an overloaded host, a firewall that blocks IP protocol 112, or packet loss between the routers", evidence);
     }
+
+    private bool HasTurnedToUnicast(Router router) => VrrpDecoder.IsMulticast(router.Seen.Inner.Ip!) && Context.Cluster is { } cluster
+        && cluster.Around(router.LastNs)
+            .Any(view => router.Last.Addresses.SelectMany(one => view.FloatingVipsAt[one]).Any(vip => vip.Unicast));
 
     // The other routers' addresses and priorities are not known, so any test of the sender or of the content may hide them.
     private bool ShowsOtherRouters(in CapturedPacket evidence) => !$"{Context.Filter?.Text} {evidence.Interface.Filter}"
@@ -128,16 +133,18 @@ internal sealed class VrrpRule : FindingRule
                 captured);
         // In an election or a preemption, the loser stops at the winner's first advertisement, or at worst at its second.
         var overlapNs = rival.LastNs - Math.Max(router.MasterSinceNs, rival.MasterSinceNs);
-        if (intervalNs == 0 || overlapNs < intervalNs * 3 / 2)
+        // keepalived masters with different passwords take turns: each delays its advertisement when it discards the other's.
+        var passwordsDiffer = router.Last.Password is { } one && rival.Last.Password is { } other && one != other;
+        if (intervalNs == 0 || (overlapNs < intervalNs * 3 / 2 && !(passwordsDiffer && router.LastNs - rival.LastNs < 2 * intervalNs)))
             return;
-        if (_files.Count > 1 && overlapNs < MaxClockOffsetNs)
+        if (_files.Count > 1 && !passwordsDiffer && overlapNs < MaxClockOffsetNs)
         {
             Log.Doubt(group, "two routers seem to have been master at once for a moment, but the files' clocks may differ",
                 "read each file alone, or capture with --on, which corrects the clocks");
             return;
         }
         var pair = string.Join(" and ", new[] { rival.Source, router.Source }.Select(one => one.ToString()).Order(StringComparer.Ordinal));
-        var cause = router.Last.Password is { } one && rival.Last.Password is { } other && one != other ? "; their passwords differ"
+        var cause = passwordsDiffer ? "; their passwords differ"
             : router.Last.Version != rival.Last.Version ? "; their VRRP versions differ"
             : "";
         Log.Error("vrrp.two-masters", group,

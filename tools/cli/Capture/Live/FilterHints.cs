@@ -8,7 +8,7 @@ using OverlayNet.Tools.Output;
 
 namespace OverlayNet.Tools.Capture.Live;
 
-/// <summary>Says when a filter names an address or port that a container replaces before the first capture point. Pure.</summary>
+/// <summary>Says when a filter names an address or port that packets do not have at the capture points. Pure.</summary>
 internal static class FilterHints
 {
     public static IEnumerable<Finding> Of(CaptureFilter filter, CaptureScope scope, ClusterView view)
@@ -16,10 +16,17 @@ internal static class FilterHints
         if (filter.Addresses.FirstOrDefault(view.ServicesAt.Contains) is { } vip)
             yield return CaptureNotice.Info(CaptureNotice.Incomplete, vip.ToString(),
                 "the filter names a service VIP, which most containers replace with a backend's address before any capture point");
+        if ((scope.Network?.Encrypted ?? (scope.HasVxlan && view.Snapshot.Networks.Any(network => network.Encrypted)))
+            && view.Snapshot.Nodes.FirstOrDefault(one => filter.Addresses.Contains(one.Address)) is { } node)
+            yield return CaptureNotice.Info(CaptureNotice.Incomplete, node.Address.ToString(),
+                "the filter names a node's address, but the tunnels of encrypted networks have other addresses", $"use --node {node.Name}");
         foreach (var service in view.Snapshot.Services.Where(service => service.NetworkId == scope.Network?.Id))
         {
-            foreach (var port in service.Ports.Where(port => Names(port.Port) && !Names(port.Target)))
-                yield return Replaced(port.Port, port.Target, $"requests to service {service.Name}");
+            foreach (var port in service.Ports.Where(port => !Names(port.Target)))
+            {
+                if (Array.Find([port.Port, port.Published], Names) is > 0 and var named)
+                    yield return Replaced(named, port.Target, $"requests to service {service.Name}");
+            }
         }
         if ((Names(DnsPorts.Standard) || filter.Words.Contains("domain")) && !Names(DnsPorts.Redirected) && scope.Network is not null)
             yield return Replaced(DnsPorts.Standard, DnsPorts.Redirected, "the DNS queries of Docker and podman containers");

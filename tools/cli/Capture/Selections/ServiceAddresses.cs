@@ -168,7 +168,7 @@ internal sealed class ServiceAddresses
                 if ((backend.OwnCheck ?? service.Health) is { Port: > 0 } check)
                     Add(address, new PortClaim(claim, null, check.Port, 1), isOnHost: isExternal);
                 foreach (var ports in PortsOf(backend, service, claim))
-                    Add(address, ports, isOnHost: isExternal && ports.Claim == Claim.Own);
+                    Add(address, ports, isOnHost: isExternal);
             }
         }
     }
@@ -203,6 +203,8 @@ internal sealed class ServiceAddresses
         // Only the port, so that the kernel already passes the first packets of a backend that is added.
         if (isOnHost && ports.Claim == Claim.Own)
             _hostFilter.Add(FilterOf(ports));
+        else if (isOnHost && ports.Claim == Claim.OwnAnyPort)
+            _hostFilter.Add($"host {address}");
     }
 
     /// <param name="Protocol">Null: both.</param>

@@ -86,7 +86,8 @@ internal sealed class ServiceSelection(Service first, NetworkSelection network, 
             };
         isOwn = addresses is null ? null : IsOwn(flow, addresses, isInNetwork);
         // The same packet after address translation. An equal datagram between untranslated addresses is another one.
-        if (isOwn is null && isInNetwork && (IsTranslated(flow.From) || IsTranslated(flow.To)) && _selected.Contains(captured, packet))
+        if (isOwn is null && (isInNetwork ? IsTranslated(flow.From) || IsTranslated(flow.To)
+                : addresses?.ClaimOn(flow.Protocol, flow.To, isHost) == Claim.OwnAnyPort) && _selected.Contains(captured, packet))
             isOwn = true;
         if (isOwn is not null || opens)
             _connections.Set(flow, isOwn);
