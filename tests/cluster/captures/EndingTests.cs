@@ -63,6 +63,7 @@ public sealed class EndingTests : IDisposable
         Assert.Equal(0, result.Code);
         Assert.Contains("stopped: standard output was closed", result.Error, StringComparison.Ordinal);
         Assert.Empty(Tshark(_bed.PathOf("kept"), "frame", "frame.number"));
+        Assert.Equal(0, RunningCapture.Shell(_bed.Manager, "capture --endpoint client -w - | head -c 1; exit ${PIPESTATUS[0]}").Code);
     }
 
     [Fact]

@@ -256,6 +256,32 @@ public sealed class FollowingTests
     }
 
     [Fact]
+    public void Services_with_one_port_on_two_floating_VIPs_are_told_apart()
+    {
+        using var bed = new CaptureBed();
+        bed.Manager.Cli("service", "create", "--network", "app", "--port", "80", "api");
+        bed.Cluster.AddBackend("api1", bed.Cluster.Nodes[1], "app", "api");
+        foreach (var (service, host) in new[] { ("web", "100"), ("api", "102") })
+        {
+            bed.Manager.Cli("vip", "create", "--address", $"192.0.2.{host}/24", "--vrid", host, "--interface", "eth0",
+                "--priority", "node1=100", "--service", service, "--port", "80", service);
+            Wait.Until("it answers", () => Commands.In(bed.Cluster.Outside, "curl", "-sf", "-m", "2", $"http://192.0.2.{host}/").Code == 0);
+        }
+        using var web = new RunningCapture(bed.Manager, "--service", "web");
+        using var api = new RunningCapture(bed.Manager, "--service", "api");
+
+        Get(bed.Cluster.Outside, "http://192.0.2.100/of-web");
+        Get(bed.Cluster.Outside, "http://192.0.2.102/of-api");
+
+        foreach (var (capture, own, other) in new[] { (web, "/of-web", "/of-api"), (api, "/of-api", "/of-web") })
+        {
+            capture.EndHealthy();
+            Assert.Equal(["underlay", "app/uplink", "app/vxlan"], capture.PointsOf(own));
+            Assert.Empty(capture.PointsOf(other));
+        }
+    }
+
+    [Fact]
     public void It_starts_without_the_daemon_and_follows_the_cluster_once_that_is_back()
     {
         using var bed = new CaptureBed();

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Runtime.InteropServices;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 using OverlayNet.Tools.Capture.Cluster;
 using OverlayNet.Tools.Capture.Decode;
 using OverlayNet.Tools.Capture.Files;
@@ -29,6 +30,7 @@ internal sealed class CaptureSession(CaptureOptions options, RuleContext context
 {
     private const long LiveQueueBytes = 16 << 20, FileQueueBytes = 1 << 19;
     private const PosixSignal User1 = (PosixSignal)10, User2 = (PosixSignal)12;
+    private const string OutputClosed = "standard output was closed";
 
     // Reading the clock costs as much as a rule.
     private const int PacketsPerLook = 16;
@@ -76,6 +78,10 @@ internal sealed class CaptureSession(CaptureOptions options, RuleContext context
             Start(merge, input);
             isComplete = Pump(merge, input);
             _sink?.Finish(isComplete ? long.MaxValue : _lastNs);
+        }
+        catch (IOException) when (options.Write == "-" && Descriptor.IsBroken(Descriptor.StandardOutput))
+        {
+            _end.RequestNow(OutputClosed);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException && _sink is not null)
         {
@@ -200,7 +206,7 @@ internal sealed class CaptureSession(CaptureOptions options, RuleContext context
         if (_running.Elapsed >= options.Duration)
             _end.RequestNow($"reached --duration {Text.Seconds(options.Duration.Value.TotalSeconds)}");
         if (screen.IsBroken && options.Write != "-")
-            _end.RequestNow("standard output was closed");
+            _end.RequestNow(OutputClosed);
         if (merge.Failure is not null)
             _end.RequestNow();
         foreach (var feed in merge.Feeds.Where(feed => _isLive && (feed.IsSilent ? _silent.Add(feed) : _silent.Remove(feed))))

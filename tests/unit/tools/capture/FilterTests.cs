@@ -128,6 +128,7 @@ public sealed class FilterTests
     [InlineData("tcp port 80 and not host 192.0.2.2", false)]
     [InlineData("udp port 4789 && dst host 10.10.0.6", true)]
     [InlineData("udp and port 4789", true)]
+    [InlineData("ip proto 17 and port 4789", true)]
     [InlineData("!(src or dst host 192.0.2.1 and (port 443 or 80))", false)]
     [InlineData("port 80 or 443 and host 192.0.2.9", false)]
     [InlineData("host (192.0.2.9 or 192.0.2.2) and (tcp[13] & 2) != (1 - 1)", true)]

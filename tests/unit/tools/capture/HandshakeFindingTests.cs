@@ -176,6 +176,21 @@ public sealed class HandshakeFindingTests
         Assert.EndsWith("underlay, then app/uplink, then underlay", traffic.Findings[0].Remedy, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("app/uplink", "error tcp.answer-lost 10.10.0.6:80")]
+    [InlineData("underlay", Doubt)]
+    public void A_repeated_answer_is_lost_unless_it_has_left_towards_the_client(string lastPoint, string finding) =>
+        new Traffic(isLive: true).See(0, Client(Syn)).See(1, Client(Syn), "web1").See(2, Server(SynAck), "web1")
+            .See(3, Server(SynAck), lastPoint).See(1002, Server(SynAck), "web1").Expect(finding);
+
+    [Fact]
+    public void A_stopping_container_may_refuse_its_health_check()
+    {
+        var web1 = Registry.Endpoints[0] with { State = EndpointState.Healthy, Labels = RuntimeStates.With(null, RuntimeState.Stopping) };
+        var node = web1 with { Id = "e2", Kind = EndpointKind.Node, ServiceId = null, Address4 = IPAddress.Parse("10.10.0.5") };
+        new Traffic(cluster: History(Registry with { Endpoints = [web1, node] })).See(0, Client(Syn)).See(1, Server(Rst)).Expect(Doubt);
+    }
+
     [Fact]
     public void No_snap_length_causes_an_error_or_a_warning()
     {

@@ -218,6 +218,18 @@ public sealed class SelectionTests
         Assert.Contains("host 198.51.100.1", web.ScopeIn(view).HostFilter, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void A_port_that_two_services_have_on_different_addresses_is_followed_to_the_uplink()
+    {
+        var second = Registry.Vips[0] with { Id = "v2", Addresses = ["192.0.2.102/24"], Excluded = [], ServiceId = "s2" };
+        var (web, view) = (Select(new() { Service = "web" }), new ClusterView(Registry with { Vips = [Registry.Vips[0], second] }));
+        bool Has(string server, int port, uint connection, CaptureInterface point) =>
+            web.Contains(Traffic.Captured(Frames.Tcp("192.0.2.254", server, (int)connection, port, Traffic.Syn, connection), point), view);
+        Assert.Equal([false, false], [Has("192.0.2.102", 443, 40000, Host), Has("169.254.64.1", 443, 40000, Port)]);
+        Assert.Equal([true, true], [Has("192.0.2.100", 443, 40001, Host), Has("169.254.64.1", 65535, 40001, Port)]);
+        Assert.Equal([true, true], [Has("192.0.2.100", 443, 40002, Host), Has("169.254.64.1", 443, 40002, Port)]);
+    }
+
     [Theory]
     [InlineData("192.0.2.100")]
     [InlineData("192.0.2.101")]

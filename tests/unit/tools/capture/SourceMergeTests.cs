@@ -102,6 +102,14 @@ public sealed class SourceMergeTests
     public void A_clock_is_corrected_by_what_is_beyond_doubt(long offset, long uncertainty, long shift) =>
         Assert.Equal(shift, NodeStream.Shift(new ClockOffset { Node = "node2", OffsetNs = offset, UncertaintyNs = uncertainty }));
 
+    [Fact]
+    public void A_nodes_stream_that_ends_after_an_hour_has_reached_its_limit()
+    {
+        var request = new NodeRequest("", NodeRequest.DefaultMegabytes, _ => true);
+        Assert.Null(request.LimitReached("node2", 0, TimeSpan.FromMinutes(59)));
+        Assert.Contains("limit of one hour", request.LimitReached("node2", 0, TimeSpan.FromHours(1))?.Message, StringComparison.Ordinal);
+    }
+
     /// <summary>Another node's stream: its points named, its counts and notices, its packets in this node's time.</summary>
     [Fact]
     public void A_stream_is_read_as_it_comes()

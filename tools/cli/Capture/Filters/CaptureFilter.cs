@@ -30,7 +30,7 @@ internal sealed partial class CaptureFilter
         (_terms, TestsContent) = (new FilterTerms(_whole), ContentTest().IsMatch(text));
         foreach (var (index, term) in _terms.All.Index())
         {
-            _protocolTerms |= term.Text is "udp" or "ip" or "ip6" ? 1ul << index : 0;
+            _protocolTerms |= TunnelProtocol().IsMatch(term.Text) ? 1ul << index : 0;
             _addressTerms |= PortOrOffset().IsMatch(term.Text) ? 0 : 1ul << index;
         }
         Words = text.Split([' ', '\t', '\n', '(', ')', '&', '|'], StringSplitOptions.RemoveEmptyEntries);
@@ -84,6 +84,9 @@ internal sealed partial class CaptureFilter
 
     [GeneratedRegex(@"\[|\b(len|length|less|greater)\b")]
     private static partial Regex ContentTest();
+
+    [GeneratedRegex(@"^(udp|ip6?|(ip6?\s+)?proto\s+(17|\\udp))$")]
+    private static partial Regex TunnelProtocol();
 
     [GeneratedRegex(@"\[|\bport")]
     private static partial Regex PortOrOffset();

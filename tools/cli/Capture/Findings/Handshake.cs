@@ -7,6 +7,7 @@ namespace OverlayNet.Tools.Capture.Findings;
 internal sealed class Handshake
 {
     private PacketPath _request, _answer;
+    private long _answeredNs;
 
     public Handshake(in CapturedPacket syn)
     {
@@ -37,6 +38,9 @@ internal sealed class Handshake
 
     public bool IsAnswered => !_answer.IsEmpty;
 
+    /// <summary>The server has waited in vain for the client's ACK.</summary>
+    public bool IsAnswerRepeated { get; private set; }
+
     /// <summary>The filter would pass the server's answer, and the client's ACK of it.</summary>
     public bool ShowsReply { get; init; }
 
@@ -55,9 +59,12 @@ internal sealed class Handshake
             (Syns, Repeats, LastNs) = (Syns + 1, Repeats + 1, syn.TimeNs);
     }
 
-    public void SeeAnswer(in CapturedPacket synAck)
+    public void SeeAnswer(in CapturedPacket synAck, long minRepeatNs)
     {
-        Repeats = IsAnswered ? Repeats : 0;
+        if (!IsAnswered)
+            (Repeats, _answeredNs) = (0, synAck.TimeNs);
+        else if (synAck.Place.Repeats(_answer.First.Place) && synAck.TimeNs - _answeredNs >= minRepeatNs)
+            IsAnswerRepeated = true;
         _answer.Add(synAck);
     }
 }

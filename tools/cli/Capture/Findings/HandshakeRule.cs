@@ -59,7 +59,7 @@ internal sealed class HandshakeRule : FindingRule
         if (isReset)
             Refuse(captured, attempt, flow.Reversed, "RST");
         if (isSynAck)
-            attempt.SeeAnswer(captured);
+            attempt.SeeAnswer(captured, MinRepeatNs);
         else
             Complete(attempt, isReset);
     }
@@ -147,7 +147,8 @@ internal sealed class HandshakeRule : FindingRule
         && cluster.At(attempt.FirstNs).EndpointsAt[flow.From.Address].Any(client => client.Kind == EndpointKind.Node)
         && (cluster.WasRemoved(flow.To.Address, attempt.FirstNs)
             || cluster.At(attempt.FirstNs).EndpointsAt[flow.To.Address].Any(server =>
-                server.State is EndpointState.Starting or EndpointState.Draining or EndpointState.Maintenance));
+                server.State is EndpointState.Starting or EndpointState.Draining or EndpointState.Maintenance
+                || RuntimeStates.Of(server) is RuntimeState.Starting or RuntimeState.Stopping));
 
     private void Judge(Handshake attempt)
     {
@@ -167,7 +168,7 @@ internal sealed class HandshakeRule : FindingRule
 
     private bool HasFailed(Handshake attempt)
     {
-        if (attempt.Repeats > 0 || (attempt.IsUnreachable && !attempt.IsAnswered))
+        if (attempt.Repeats > 0 || attempt.IsAnswerRepeated || (attempt.IsUnreachable && !attempt.IsAnswered))
             return true;
         if (!Context.Covers(attempt.Place.Interface, attempt.LastNs + AnswerNs))
             return false;
@@ -196,6 +197,10 @@ internal sealed class HandshakeRule : FindingRule
             return !attempt.ShowsAck ? "the filter hides the rest of it"
                 : point.Origin.IsLive || _showsMoreThanSyns.Contains(point) ? null
                 : "the capture may include nothing but SYNs";
+        // A port scanner does not acknowledge the answer either.
+        if (attempt.IsAnswered && attempt.Answer.InOrder()[^1] is var last && last.Point.Name == hops[0].Point.Name
+            && last.Place.IsEncapsulated == hops[0].Place.IsEncapsulated)
+            return "the server's answers left towards the client, which may have ignored them";
         return hops.Exists(hop => hop.Point.IsTwoWay || (!hop.Point.WasFiltered && _answering.Contains((hop.Point, hop.To)))) ? null
             : MayLackReplies;
     }

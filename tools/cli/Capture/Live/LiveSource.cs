@@ -149,10 +149,10 @@ internal sealed class LiveSource : ICaptureSource, IDisposable
         _taps.ReadLinks(nowNs);
         var planner = Planner();
         _points.Follow(_current.Scope.Missing);
-        if (_current.Scope.Caveat is { } caveat)
-            _points.Notice(caveat);
         foreach (var hint in hasChanged && _pick.Filter is { } filter ? FilterHints.Of(filter, _current.Scope, _current.View) : [])
             _points.Notice(hint);
+        if (_current.Scope.Caveat is { } caveat)
+            _points.Notice(caveat);
         _points.Update(_taps.Open, planner, opened, nowNs);
         foreach (var tap in _taps.Open)
             _taps.SetFilter(tap, _current.Scope, link => link.Point is null && !planner.IsUnknownPort(tap.Kind, link.Link)

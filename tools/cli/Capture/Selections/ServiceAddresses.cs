@@ -72,15 +72,21 @@ internal sealed class ServiceAddresses
             best = ports.Has(protocol, server.Port) && ports.Claim > best ? ports.Claim : best;
         if (best >= Claim.Other || _view.EndpointsAt.Contains(address))
             return best;
-        var isTransit = ObjectNames.IsTransit(address);
+        if (ObjectNames.IsTransit(address))
+            return ClaimOnUplink(protocol, server.Port);
         foreach (var (ports, on) in _published)
         {
-            if (ports.Has(protocol, server.Port) && (isTransit || on?.Contains(address) != false) && ports.Claim > published)
+            if (ports.Has(protocol, server.Port) && on?.Contains(address) != false && ports.Claim > published)
                 published = ports.Claim;
         }
-        if (published == Claim.None)
-            return ClaimOnContainerPort(protocol, address, server.Port, isHost) ?? best;
-        return IsNode(address, isHost) ? published : best;
+        if (published != Claim.None)
+            return IsNode(address, isHost) ? published : best;
+        foreach (var (endpoint, ports) in _containerPorts)
+        {
+            if (OnHost(ports).Has(protocol, server.Port) && IsPublishedAt(address, endpoint.NodeId, ports, isHost))
+                return ClaimOf(endpoint, ports, server.Port);
+        }
+        return best;
     }
 
     private static string FilterOf(PortClaim ports) =>
@@ -89,26 +95,28 @@ internal sealed class ServiceAddresses
     private static PortClaim OnHost(HostPorts ports) => new(Claim.None, ports.Protocol, ports.Published, ports.Count);
 
     private bool IsNode(IPAddress address, Func<IPAddress, bool> isHost) =>
-        ObjectNames.IsTransit(address) || _view.NodesAt.Contains(address) || _view.FloatingVipsAt.Contains(address) || isHost(address);
+        _view.NodesAt.Contains(address) || _view.FloatingVipsAt.Contains(address) || isHost(address);
 
     /// <summary>A port that one container publishes on its own node belongs to the service of its target.</summary>
-    private Claim? ClaimOnContainerPort(PortProtocol protocol, IPAddress address, int port, Func<IPAddress, bool> isHost)
+    private Claim ClaimOf(Endpoint endpoint, HostPorts ports, int port)
     {
-        foreach (var (endpoint, ports) in _containerPorts)
-        {
-            if (!OnHost(ports).Has(protocol, port) || !IsPublishedAt(address, endpoint.NodeId, ports, isHost))
-                continue;
-            var target = new SocketEnd(ClusterView.AddressesOf(endpoint).First(), ports.Target + port - ports.Published);
-            return endpoint.Serves(Service.Id) && ClaimOn(protocol, target, isHost) is not (Claim.Other or Claim.OtherAnyPort)
-                ? Claim.Own
-                : Claim.Other;
-        }
-        return null;
+        var target = new SocketEnd(ClusterView.AddressesOf(endpoint).First(), ports.Target + port - ports.Published);
+        return endpoint.Serves(Service.Id) && ClaimOn(ports.Protocol, target, _ => false) is not (Claim.Other or Claim.OtherAnyPort)
+            ? Claim.Own
+            : Claim.Other;
     }
 
+    /// <summary>
+    /// Where services have the same port on different addresses, the node gives all but one of them another number on the uplink. That
+    /// port is then nobody's, and its packets are recognised from their previous capture point.
+    /// </summary>
+    private Claim ClaimOnUplink(PortProtocol protocol, int port) =>
+        _published.Where(one => one.Ports.Has(protocol, port)).Select(one => one.Ports.Claim)
+            .Union(_containerPorts.Where(one => one.Endpoint.NodeId == _nodeId && OnHost(one.Ports).Has(protocol, port))
+                .Select(one => ClaimOf(one.Endpoint, one.Ports, port))).ToList() is [var only] ? only : Claim.None;
+
     private bool IsPublishedAt(IPAddress address, string nodeId, HostPorts ports, Func<IPAddress, bool> isHost) =>
-        ObjectNames.IsTransit(address) ? nodeId == _nodeId
-        : !ports.IsOnAllAddresses ? address.Equals(ports.Address)
+        !ports.IsOnAllAddresses ? address.Equals(ports.Address)
         : IsNode(address, isHost) && _view.NodesAt[address].All(node => node.Id == nodeId);
 
     private Claim ClaimOf(string? serviceId) => serviceId == Service.Id ? Claim.Own : Claim.Other;

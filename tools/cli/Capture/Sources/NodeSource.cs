@@ -15,8 +15,20 @@ internal sealed record NodeRequest(string Query, int Megabytes, Func<Node, bool>
 {
     public const int DefaultMegabytes = 256;
 
+    // The daemon does not send the chunk that would pass the limit.
+    private const long ChunkBytes = 1 << 16;
+
     /// <summary>The daemons' limit for one capture.</summary>
-    public TimeSpan MaxDuration { get; init; } = TimeSpan.FromHours(1);
+    public static readonly TimeSpan MaxDuration = TimeSpan.FromHours(1);
+
+    /// <returns>Null: no limit explains why the node's stream has ended.</returns>
+    public Finding? LimitReached(string node, long bytes, TimeSpan elapsed) => bytes + ChunkBytes >= Megabytes * 1_000_000L
+        ? CaptureNotice.Warning(CaptureNotice.Limit, node, $"it reached the --node-limit of {Text.Number(Megabytes)} MB",
+            "raise --node-limit, or capture less with --snap or --filter")
+        : elapsed >= MaxDuration
+        ? CaptureNotice.Warning(CaptureNotice.Limit, node, "it reached the limit of one hour for a capture on another node",
+            "for a longer capture, run 'overlaynet capture --write' on that node")
+        : null;
 }
 
 /// <summary>
@@ -25,8 +37,6 @@ internal sealed record NodeRequest(string Query, int Megabytes, Func<Node, bool>
 internal sealed class NodeSource(ApiClient api, Node node, NodeRequest request, PacketDecoder decoder, CancellationToken closed)
     : ICaptureSource
 {
-    // The daemon does not send the chunk that would pass the limit.
-    private const long ChunkBytes = 1 << 16;
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(500), MaxJoinTime = TimeSpan.FromSeconds(10);
     private readonly Stopwatch _running = Stopwatch.StartNew();
     private long _bytes;
@@ -46,7 +56,7 @@ internal sealed class NodeSource(ApiClient api, Node node, NodeRequest request, 
     public async Task<bool> TryOpenAsync()
     {
         var path = $"/v1/nodes/{Text.Escape(node.Id)}";
-        var seconds = (long)Math.Max(1, Math.Ceiling((request.MaxDuration - _running.Elapsed).TotalSeconds));
+        var seconds = (long)Math.Max(1, Math.Ceiling((NodeRequest.MaxDuration - _running.Elapsed).TotalSeconds));
         var megabytes = Math.Max(1, request.Megabytes - _bytes / 1_000_000);
         try
         {
@@ -71,7 +81,7 @@ internal sealed class NodeSource(ApiClient api, Node node, NodeRequest request, 
             var problem = Read(feed, end);
             if (end.IsRequested && problem is null)
                 return;
-            var limit = LimitReached();
+            var limit = request.LimitReached(node.Name, _bytes, _running.Elapsed);
             var reason = limit?.Message ?? problem ?? "its daemon ended the capture";
             feed.Tell(listener => listener.Say($"the capture on {node.Name} has ended: {reason}"));
             if (limit is not null)
@@ -124,12 +134,4 @@ internal sealed class NodeSource(ApiClient api, Node node, NodeRequest request, 
             (_opened, _bytes) = (null, _bytes + stream.BytesRead);
         }
     }
-
-    private Finding? LimitReached() => _bytes + ChunkBytes >= request.Megabytes * 1_000_000L
-        ? CaptureNotice.Warning(CaptureNotice.Limit, node.Name, $"it reached the --node-limit of {Text.Number(request.Megabytes)} MB",
-            "raise --node-limit, or capture less with --snap or --filter")
-        : _running.Elapsed >= request.MaxDuration
-        ? CaptureNotice.Warning(CaptureNotice.Limit, node.Name, "it reached the limit of one hour for a capture on another node",
-            "for a longer capture, run 'overlaynet capture --write' on that node")
-        : null;
 }
