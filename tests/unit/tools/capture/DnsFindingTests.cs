@@ -105,6 +105,13 @@ public sealed class DnsFindingTests
         new Traffic().See(0, Frames.Udp("10.10.0.5", "10.10.0.1", 4000, 53, [])).Expect();
 
     [Fact]
+    public void A_point_may_be_renamed_before_the_answer() =>
+        new Traffic(isLive: true).See(0, Query(1), "ve1234").See(30, Answer(1, null), "web1").Until(9000).Expect();
+
+    [Fact]
+    public void A_quick_retry_just_before_the_end_proves_nothing() => new Traffic().See(0, Query(1)).See(300, Query(1)).Expect();
+
+    [Fact]
     public void A_service_that_is_created_again_changes_its_answer()
     {
         var cluster = History();

@@ -99,7 +99,7 @@ internal sealed class DnsRule : FindingRule
 
     private void Judge(Flow flow, int id, Query? query)
     {
-        if (query is null || (!query.IsRepeated && !Context.Covers(query.Place.Interface, query.FirstNs + AnswerNs))
+        if (query is null || (query.RepeatedAfterNs < AnswerNs && !Context.Covers(query.Place.Interface, query.FirstNs + AnswerNs))
             || (_unreadableNs.TryGet(flow, out var unreadableNs) && unreadableNs >= query.FirstNs))
             return;
         var point = query.Place.Interface;
@@ -136,6 +136,7 @@ internal sealed class DnsRule : FindingRule
     private sealed class Query(CapturedPacket first, DnsMessage question)
     {
         private PacketPath _answer;
+        private string? _serverPoint;
 
         public CapturePlace Place { get; } = first.Place;
 
@@ -155,16 +156,25 @@ internal sealed class DnsRule : FindingRule
         /// <summary>A query with the same port and ID got its answer a moment ago.</summary>
         public bool WasAnsweredBefore { get; init; }
 
-        public bool IsRepeated { get; private set; }
+        /// <summary>How long after the first time the client last sent it.</summary>
+        public long RepeatedAfterNs { get; private set; }
 
-        public void SeeQuery(in CapturedPacket captured) =>
-            IsRepeated |= captured.Place.Repeats(Place) && captured.TimeNs - FirstNs >= MinRepeatNs;
+        public bool IsRepeated => RepeatedAfterNs >= MinRepeatNs;
+
+        public void SeeQuery(in CapturedPacket captured)
+        {
+            if (captured.Place.Repeats(Place))
+                RepeatedAfterNs = captured.TimeNs - FirstNs;
+            else if (captured.Interface.IsContainer && captured.TimeNs - FirstNs < MinRepeatNs)
+                _serverPoint = captured.Interface.Name;
+        }
 
         /// <returns>Whether the answer has reached the client's port or the tunnel, if the query came from there.</returns>
         public bool SeeAnswer(in CapturedPacket captured)
         {
             _answer.Add(captured);
-            return Place.Interface.IsContainer ? captured.Interface.Name == Place.Interface.Name
+            // A new container's point may get its final name between the query and the answer.
+            return Place.Interface.IsContainer ? captured.Interface.IsContainer && captured.Interface.Name != _serverPoint
                 : captured.IsEncapsulated || !Place.IsEncapsulated;
         }
     }

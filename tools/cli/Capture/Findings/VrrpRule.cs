@@ -133,7 +133,7 @@ internal sealed class VrrpRule : FindingRule
                 captured);
         // In an election or a preemption, the loser stops at the winner's first advertisement, or at worst at its second.
         var overlapNs = rival.LastNs - Math.Max(router.MasterSinceNs, rival.MasterSinceNs);
-        // keepalived masters with different passwords take turns: each delays its advertisement when it discards the other's.
+        // keepalived masters with different passwords advertise in turns, and never overlap.
         var passwordsDiffer = router.Last.Password is { } one && rival.Last.Password is { } other && one != other;
         if (intervalNs == 0 || (overlapNs < intervalNs * 3 / 2 && !(passwordsDiffer && router.LastNs - rival.LastNs < 2 * intervalNs)))
             return;
