@@ -7,6 +7,10 @@
 #                                                Profiles: public-nic, default-drop, docker, no-ipv6 (host-profiles.sh)
 #   node DIR N                                   one more node, without profiles
 #   start DIR N | stop DIR N | kill DIR N        node N's daemon: start and wait for its socket, end with TERM, with KILL
+#   power-off DIR N                              kill node N's processes and remove its kernel state; its state directory stays.
+#                                                The caller removes the node's containers
+#   power-on DIR N                               node N's network again, with the same MAC; without profiles, daemon not started
+#   save-disk DIR N | revert-disk DIR N          snapshot node N's state directory; put the snapshot back while the node is off
 #   form DIR                                     init on node 1, join on the others
 #   container DIR NAME                           a namespace PREFIX+NAME with its loopback up
 #   spawn DIR NAME NAMESPACE CMD...              a process inside a namespace, ended by 'down' or 'reap DIR NAME'
@@ -21,7 +25,7 @@
 #   PREFIXNAME    containers
 # Files: DIR/prefix, DIR/owner (pid and start time, or '-'), DIR/underlay, DIR/nodes/N/{config.yaml,api.sock,state/,daemon.log,daemon.pid},
 #   DIR/nodes/N/environment (variables of the daemon, NAME=VALUE a line; optional), DIR/nodes/N/programs (where its daemon is, when
-#   it is another release; optional),
+#   it is another release; optional), DIR/nodes/N/mac (while it is off), DIR/nodes/N/saved-disk/,
 #   DIR/processes/NAME.{pid,log}, DIR/containers.
 # OVERLAYNET_OUT is where overlaynetd and overlaynet are (default: out/ of this tree).
 # Daemons run with the umask, capabilities and environment of the package's unit (unit-exec). PATH is systemd's, or the caller's when
@@ -89,25 +93,26 @@ BATCH
     done
 }
 
-cluster_node() {
-    local dir=$1 n=$2 prefix
+cluster_node() { cluster_plug_node "$1" "$2" && cluster_configure "$1" "$2"; }
+
+cluster_plug_node() {
+    local dir=$1 n=$2 mac=${3:-} prefix
     prefix=$(cluster_prefix "$dir")
-    cluster_plug "$prefix" "n$n" "$n" "$n" || return 1
-    ip -n "${prefix}n$n" -batch - <<BATCH || return 1
+    cluster_plug "$prefix" "n$n" "$n" "$n" "$mac" || return 1
+    ip -n "${prefix}n$n" -batch - <<BATCH
 route add default via 192.0.2.254
 route add default via 2001:db8:2::fe
 BATCH
-    cluster_configure "$dir" "$n"
 }
 
 # A namespace with eth0 on the underlay's switch.
 cluster_plug() {
-    local prefix=$1 name=$2 host4=$3 host6=$4
+    local prefix=$1 name=$2 host4=$3 host6=$4 mac=${5:-}
     ip netns add "$prefix$name" || return 1
     # Router advertisements and address detection have no place on a wire of our own, and cost a second each.
     ip netns exec "$prefix$name" sysctl -q -w net.ipv6.conf.default.accept_dad=0 net.ipv6.conf.default.accept_ra=0 || return 1
     ip -n "${prefix}lan" -batch - <<BATCH || return 1
-link add $name type veth peer name eth0 netns $prefix$name
+link add $name type veth peer name eth0 ${mac:+address $mac} netns $prefix$name
 link set $name master br0
 link set $name up
 BATCH
@@ -228,6 +233,61 @@ cluster_remove_namespace() {
     rm -rf "/etc/netns/$name"
 }
 
+# Removes node N's namespace with its processes, and the namespaces and BPF pins that its daemon made.
+cluster_remove_kernel_state() {
+    local dir=$1 n=$2 id name
+    # What the node's daemon made carries the beginning of its id.
+    for id in $(grep -ohE '"nodeId": *"[^"]+"' "$dir/nodes/$n/state/identity/node.json" 2>/dev/null | cut -d'"' -f4); do
+        for name in $(ls /run/netns 2>/dev/null | grep "^on-${id:0:6}-"); do cluster_remove_namespace "$name"; done
+        # The last pin of a BPF link detaches it.
+        rm -rf "/sys/fs/bpf/overlaynet/${id:0:6}" /sys/fs/bpf/overlaynet-vip/"${id:0:6}"-*
+    done
+    cluster_remove_namespace "$(cluster_prefix "$dir")n$n"
+}
+
+cluster_power_off() {
+    local dir=$1 n=$2 node=$1/nodes/$2 prefix pid
+    prefix=$(cluster_prefix "$dir")
+    [ -e "/run/netns/${prefix}n$n" ] || { echo "cluster.sh: power-off: node $n is not on" >&2; return 1; }
+    ip -n "${prefix}n$n" -brief link show eth0 | awk '{ print $3 }' >"$node/mac"
+    # Unplugged first: a host that loses power does not close its connections.
+    ip -n "${prefix}lan" link set "n$n" nomaster || return 1
+    cluster_kill "$dir" "$n"
+    # Waits for each, so that nothing writes to the state directory afterwards.
+    for pid in $(ip netns pids "${prefix}n$n"); do
+        cluster_note_process "$pid" "$node/ending.pid"
+        cluster_end "$node/ending.pid" KILL
+    done
+    # The kernel frees a namespace's links some time after its removal, and power-on needs the name.
+    ip -n "${prefix}lan" link del "n$n" || return 1
+    cluster_remove_kernel_state "$dir" "$n"
+}
+
+cluster_power_on() {
+    local mac=$1/nodes/$2/mac
+    [ -e "$mac" ] || { echo "cluster.sh: power-on: node $2 is not off" >&2; return 1; }
+    cluster_plug_node "$1" "$2" "$(cat "$mac")" && rm "$mac"
+}
+
+# The node's processes are paused during the copy, so that all files are from one moment, as in a snapshot of a virtual machine.
+cluster_save_disk() {
+    local node=$1/nodes/$2 pids status=0
+    rm -rf "$node/saved-disk"
+    mapfile -t pids < <(ip netns pids "$(cluster_prefix "$1")n$2" 2>/dev/null)
+    kill -STOP "${pids[@]}" 2>/dev/null || true
+    cp -a --sparse=always "$node/state" "$node/saved-disk" || status=1
+    kill -CONT "${pids[@]}" 2>/dev/null || true
+    return $status
+}
+
+cluster_revert_disk() {
+    local node=$1/nodes/$2
+    [ -d "$node/saved-disk" ] || { echo "cluster.sh: revert-disk: node $2 has no saved disk; run 'save-disk' first" >&2; return 1; }
+    [ -e "$node/mac" ] || { echo "cluster.sh: revert-disk: node $2 is on; run 'power-off' first" >&2; return 1; }
+    # The directory itself may be a mount point.
+    find "$node/state" -mindepth 1 -delete && cp -a "$node/saved-disk/." "$node/state"
+}
+
 # Ends what a test's container runtimes left behind and unmounts what they mounted: their programs name the cluster's
 # directory, and the root file systems of their containers lie in it.
 cluster_end_runtimes() {
@@ -245,7 +305,7 @@ cluster_end_runtimes() {
 cluster_mounts() { awk -v below="$1/nodes/" 'index($5, below) == 1 { print $5 }' /proc/self/mountinfo; }
 
 cluster_down() {
-    local dir=$1 prefix n id name file
+    local dir=$1 prefix n name file
     [ -d "$dir" ] || return 0
     prefix=$(cluster_prefix "$dir")
     # A frozen file system would hold everything that follows.
@@ -254,15 +314,7 @@ cluster_down() {
     for n in $(ls "$dir/nodes"); do cluster_kill "$dir" "$n"; done
     cluster_end_runtimes "$dir"
     for name in $(cat "$dir/containers"); do cluster_remove_namespace "$prefix$name"; done
-    for n in $(ls "$dir/nodes"); do
-        # What the node's daemon made carries the beginning of its id.
-        for id in $(grep -ohE '"nodeId": *"[^"]+"' "$dir/nodes/$n/state/identity/node.json" 2>/dev/null | cut -d'"' -f4); do
-            for name in $(ls /run/netns 2>/dev/null | grep "^on-${id:0:6}-"); do cluster_remove_namespace "$name"; done
-            # The last pin of a BPF link detaches it.
-            rm -rf "/sys/fs/bpf/overlaynet/${id:0:6}" /sys/fs/bpf/overlaynet-vip/"${id:0:6}"-*
-        done
-        cluster_remove_namespace "${prefix}n$n"
-    done
+    for n in $(ls "$dir/nodes"); do cluster_remove_kernel_state "$dir" "$n"; done
     cluster_remove_namespace "${prefix}out"
     cluster_remove_namespace "${prefix}lan"
     cluster_mounts "$dir" | sort -r | xargs -r -n 1 umount -l || true
@@ -289,6 +341,7 @@ if [ "${BASH_SOURCE[0]}" = "$0" ]; then
     verb=${1:-}
     case $verb in
         up | node | start | stop | kill | form | container | spawn | reap | down | sweep) shift; "cluster_$verb" "$@" ;;
+        power-off | power-on | save-disk | revert-disk) shift; "cluster_${verb/-/_}" "$@" ;;
         -h | --help) sed -n '2,/^$/s/^# \{0,1\}//p' "$0" ;;
         *) echo "cluster.sh: unknown verb '$verb'; see --help" >&2; exit 2 ;;
     esac
