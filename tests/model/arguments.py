@@ -8,13 +8,14 @@ import tempfile
 import textwrap
 from pathlib import Path
 
-from .catalog import CHECKS, FLOATING, NEED_DOCKER, NEED_IPVS, OFF_BY_DEFAULT, OFF_BY_PROFILE, OPERATIONS
+from .catalog import CHECKS, FLOATING, LIFECYCLE, NEED_DOCKER, NEED_IPVS, NEED_THREE_MANAGERS, OFF_BY_DEFAULT, OFF_BY_PROFILE, OPERATIONS
 from .cluster import TREE
 from .generator import runnable
 from .sequence import Recording
 
 DEFAULT_STEPS = 60
-DESCRIPTION = 'Runs random operations on a cluster of three nodes, and checks it against a model by real traffic. Needs root.'
+MANAGER_COUNTS = (1, 3)
+DESCRIPTION = 'Runs random operations on a small cluster, and checks it against a model by real traffic. Needs root.'
 EXIT_CODES = 'exit codes: 0 no violation, 1 violation (with --reduce: reduced), 2 bad arguments, 3 the test itself could not run'
 
 
@@ -50,6 +51,8 @@ def _parser():
     add('--enable', action='append', default=[], metavar='NAME', help='switch an operation or check on (repeatable)')
     add('--disable', action='append', default=[], metavar='NAME', help='switch an operation or check off (repeatable)')
     add('--floating-vips', action='store_true', help='switch the operations on floating VIPs on')
+    add('--lifecycle', type=int, choices=MANAGER_COUNTS, metavar='MANAGERS',
+        help='add outages, rollbacks, restores and CA rotations, with 1 or 3 managers; --min-count then applies only to these')
     add('--profile', action='append', default=[], choices=OFF_BY_PROFILE, help='host profile of tools/lib/cluster.sh (repeatable)')
     add('--programs', type=Path, default=os.environ.get('OVERLAYNET_OUT') or TREE / 'out', metavar='DIR',
         help='where overlaynet and overlaynetd are (default: OVERLAYNET_OUT, else out/)')
@@ -63,7 +66,7 @@ def _parser():
 
 
 def parse(words):
-    """Returns the options, with `seeds`, `recording`, `operations`, `checks` and `profiles` added."""
+    """Returns the options, with `seeds`, `managers`, `recording`, `operations`, `checks` and `profiles` added."""
     parser = _parser()
     options = parser.parse_args(words)
     try:
@@ -73,6 +76,7 @@ def parse(words):
     except ValueError as error:
         parser.error(str(error))
     options.seeds = options.seed or [random.randrange(1_000_000_000)]
+    options.managers = options.lifecycle or 1
     options.steps = options.steps or DEFAULT_STEPS
     return options
 
@@ -87,7 +91,9 @@ def _load(options):
         recording = Recording.load(path)
         if unknown := ({step.operation for step in recording.steps} - set(OPERATIONS)) | (set(recording.checks) - set(CHECKS)):
             raise ValueError(f'unknown operation or check "{min(unknown)}"')
-        runnable(recording.steps)
+        if recording.lifecycle not in (None, *MANAGER_COUNTS):
+            raise ValueError('"lifecycle" must be 1, 3 or null')
+        runnable(recording.steps, recording.lifecycle or 1)
     except (OSError, ValueError) as error:
         raise ValueError(f'{path}: {error}') from error
     except TypeError as error:
@@ -113,9 +119,24 @@ def _select(options):
         if wanted := NEED_DOCKER & set(options.enable):
             raise ValueError(f'"{min(wanted)}" needs --profile docker')
         enabled -= NEED_DOCKER
+    enabled -= _select_lifecycle(options)
     enabled = (enabled | set(options.enable)) - set(options.disable)
     options.operations = [name for name in OPERATIONS if name in enabled]
     options.checks = [name for name in CHECKS if name in enabled]
+
+
+def _select_lifecycle(options):
+    """Returns the operations and checks that the number of managers, or the lack of --lifecycle, turns off."""
+    if options.recording:
+        if options.lifecycle:
+            raise ValueError('--lifecycle has no effect on recorded steps')
+        options.lifecycle = options.recording.lifecycle
+    if options.lifecycle and (options.profiles or options.floating_vips or FLOATING & set(options.enable)):
+        raise ValueError('--lifecycle cannot be used with host profiles or floating VIPs')
+    off = {None: {*LIFECYCLE, 'registries'}, 1: NEED_THREE_MANAGERS, 3: set()}[options.lifecycle]
+    if wanted := off & set(options.enable):
+        raise ValueError(f'"{min(wanted)}" needs --lifecycle{" 3" if min(wanted) in NEED_THREE_MANAGERS else ""}')
+    return off
 
 
 def _validate_environment(options):

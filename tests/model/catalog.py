@@ -5,7 +5,7 @@ from typing import NamedTuple
 from . import routes
 from .checks import cleanliness, continuity, convergence, dns, isolation, ownership, readiness, routing, truthfulness, udp_flows
 from .checks.floating_vips import Holders
-from .operations import containers, daemons, docker, firewall, floating_vips, networks, services
+from .operations import containers, daemons, docker, firewall, floating_vips, lifecycle, networks, services
 from .operations.base import Operation
 
 
@@ -67,6 +67,25 @@ OPERATIONS = {
     'floating-check-passes': Entry(10, floating_vips.SetCheck(passes=True)),
 }
 
+# They are on only with --lifecycle. They take too long to be left to chance, so the generator takes them in turns.
+LIFECYCLE = {
+    'node-off': lifecycle.NodeOff(),
+    'power-loss': lifecycle.PowerLoss(),
+    'disk-snapshot': lifecycle.SnapshotDisks(),
+    'rollback-worker': lifecycle.RollBackNode('worker'),
+    'rollback-one-manager': lifecycle.RollBackNode('manager'),
+    'rollback-all-managers': lifecycle.RollBackManagers(),
+    'replace-worker': lifecycle.Replace('worker'),
+    'replace-manager': lifecycle.Replace('manager'),
+    'backup': lifecycle.Backup(),
+    'restore': lifecycle.Restore(),
+    'restore-on-new-host': lifecycle.RestoreOnNewHost(),
+    'ca-rotate': lifecycle.RotateCa(),
+}
+OPERATIONS |= {name: Entry(1, operation) for name, operation in LIFECYCLE.items()}
+
+NEED_THREE_MANAGERS = {'rollback-one-manager'}
+
 # Operations whose precondition rarely holds, and the operation that can bring it about.
 PREPARED_BY = {
     'network-create': 'network-remove',
@@ -79,6 +98,11 @@ PREPARED_BY = {
     'docker-unpause': 'docker-pause',
     'floating-create': 'floating-remove',
     'floating-convert': 'floating-remove',
+    'rollback-worker': 'disk-snapshot',
+    'rollback-one-manager': 'disk-snapshot',
+    'rollback-all-managers': 'disk-snapshot',
+    'restore': 'backup',
+    'restore-on-new-host': 'backup',
 }
 
 # They are on only with the host profile `docker`.
@@ -97,6 +121,7 @@ CHECKS = {
     'without-daemon': continuity.WithoutDaemon,
     'recovery': convergence.Recovery,
     'convergence': convergence.Convergence,
+    'registries': convergence.Registries,
     'reports': truthfulness.Reports,
     'names': dns.ClusterNames,
     'outside-names': dns.OutsideNames,

@@ -1,5 +1,6 @@
 """The commands: run a seed, replay a file, reduce a file."""
 import itertools
+import json
 import shlex
 import signal
 import sys
@@ -10,9 +11,10 @@ from dataclasses import replace
 from pathlib import Path
 
 from . import arguments
+from .catalog import LIFECYCLE
 from .driver import Settings, run_steps
 from .errors import HarnessError
-from .generator import generate, runnable, with_cleanup
+from .generator import generate, generate_lifecycle, runnable, with_cleanup
 from .reducer import Reducer
 from .sequence import Recording
 
@@ -23,7 +25,7 @@ REPRODUCE_ATTEMPTS = 3
 
 def main(words):
     options = arguments.parse(words)
-    settings = Settings(options.programs, options.prefix, options.profiles, options.checks, options.settle)
+    settings = Settings(options.programs, options.prefix, options.profiles, options.checks, options.settle, options.lifecycle)
     sys.stdout.reconfigure(line_buffering=True)
     # Leave by an exception, so that the cluster is taken down.
     for number in (signal.SIGINT, signal.SIGTERM):
@@ -36,15 +38,20 @@ def main(words):
 
 
 def _run_seeds(options, settings):
-    counts, code = Counter(), PASSED
+    counts, repairs, code = Counter(), Counter(), PASSED
     for seed in options.seeds:
         print(f'Seed {seed}')
-        result = run_steps(settings, with_cleanup(_generated_steps(options, seed)), None if options.quiet else _print_step)
+        steps = with_cleanup(_generated_steps(options, seed), options.managers)
+        result = run_steps(settings, steps, None if options.quiet else _print_step)
         counts.update(step.operation for step in result.steps)
+        repairs.update(result.repairs)
         code = max(code, _report(options, settings, result, f'seed {seed}'))
     if options.duration or options.min_count:
         print('Operations:', *(f'{counts[name]:6} {name}' for name in options.operations), sep='\n')
-    rare = [name for name in options.operations if counts[name] < (options.min_count or 0)]
+    if options.lifecycle:
+        print(f'Repairs that status asked for: {repairs.total()}', *(f'{count:6} {name}' for name, count in repairs.items()), sep='\n')
+    required = [name for name in options.operations if name in LIFECYCLE or not options.lifecycle]
+    rare = [name for name in required if counts[name] < (options.min_count or 0)]
     if rare and code == PASSED:
         print(f'FAILED: fewer than {options.min_count} of {", ".join(rare)}; add steps or seeds', file=sys.stderr)
         return VIOLATED
@@ -52,15 +59,18 @@ def _run_seeds(options, settings):
 
 
 def _generated_steps(options, seed):
+    if options.lifecycle:
+        steps = generate_lifecycle(seed, options.operations, options.managers)
+    else:
+        steps = generate(seed, options.operations, (options.min_count or 0) if options.duration else 0)
     if options.duration is None:
-        return itertools.islice(generate(seed, options.operations), options.steps)
-    steps = generate(seed, options.operations, options.min_count or 0)
+        return itertools.islice(steps, options.steps)
     deadline = time.monotonic() + options.duration
     return itertools.takewhile(lambda _: time.monotonic() < deadline, steps)
 
 
 def _recorded_steps(options):
-    steps = runnable(step for step in options.recording.steps if step.operation in options.operations)
+    steps = runnable((step for step in options.recording.steps if step.operation in options.operations), options.managers)
     if len(steps) < len(options.recording.steps):
         print(f'Skipping {len(options.recording.steps) - len(steps)} steps that are disabled or whose preconditions do not hold')
     return steps
@@ -90,7 +100,7 @@ def _reduce(options, settings):
     if steps is None:
         print(f'Cannot reduce: {REPRODUCE_ATTEMPTS} runs of the steps did not violate "{violated}"', file=sys.stderr)
         return HARNESS_FAILED
-    steps = Reducer(steps, attempt, lambda: time.monotonic() > deadline).reduce()
+    steps = Reducer(steps, attempt, lambda: time.monotonic() > deadline, options.managers).reduce()
     limited = ' when the time limit was reached' if time.monotonic() > deadline else ''
     print(f'Reduced from {len(options.recording.steps)} to {len(steps)} steps{limited}:')
     for number, step in enumerate(steps, 1):
@@ -105,9 +115,10 @@ def _report(options, settings, result, title):
         return PASSED
     directory = Path(tempfile.mkdtemp(prefix=f'overlaynet-model-{title.replace(" ", "-")}-', dir=options.output)).resolve()
     path = directory / 'steps.jsonl'
-    Recording(result.violation.check, settings.checks, settings.profiles, result.steps).save(path)
+    Recording(result.violation.check, settings.checks, settings.profiles, result.steps, settings.lifecycle).save(path)
     for node, log in result.daemon_logs.items():
         (directory / f'node{node}.log').write_text(log, encoding='utf-8')
+        (directory / f'node{node}.registry.json').write_text(json.dumps(result.registries[node], indent=1), encoding='utf-8')
     print(f'FAILED: {title}, step {len(result.steps)} violates "{result.violation.check}"', *_details(result.violation),
           f'Daemon logs: {directory}', f'Replay: {_command(options, "--replay", path)}', f'Reduce: {_command(options, "--reduce", path)}',
           sep='\n', file=sys.stderr)

@@ -8,7 +8,7 @@ from pathlib import Path
 from .docker import Docker
 from .errors import Violation
 from .programs import concurrently, require, run
-from .state import EXTERNAL_BACKENDS, NODES, OUTSIDE, OUTSIDE_ADDRESSES, node_namespace
+from .state import EXTERNAL_BACKENDS, OUTSIDE, OUTSIDE_ADDRESSES, node_namespace
 from .traffic import Traffic
 
 TREE = Path(__file__).resolve().parents[2]
@@ -16,6 +16,7 @@ CLUSTERS = Path('/run/overlaynet-clusters')
 RECONNECT_TIMEOUT = 60
 # The periodic resync would repair what a missed update left behind, and so hide the bug.
 NODE_SETTINGS = 'agent:\n  resync: 3600\n'
+SHORT_TIMEOUTS = 'manager:\n  unmanagedAfter: 8s\n  deadAfter: 10s\n'
 
 
 class Cluster:
@@ -28,18 +29,23 @@ class Cluster:
         self._directory = CLUSTERS / self.prefix.rstrip('-')
         self._running = set()
         self._saved_rules = {}
+        self.backup_file = self._directory / 'registry.backup'
+        # The registry as it was at the last backup, and at the last disk snapshot.
+        self.registry_in_backup = self.registry_on_disks = None
+        self.repairs = []
 
-    def up(self):
+    def up(self, nodes, short_timeouts):
         CLUSTERS.mkdir(exist_ok=True)
         profiles = [word for profile in self.profiles for word in ('--profile', profile)]
-        require(self._script('up', self.prefix, len(NODES), '--owner', os.getpid(), *profiles))
+        require(self._script('up', self.prefix, len(nodes), '--owner', os.getpid(), *profiles))
         self._start_outside_host()
-        concurrently(self._start_node, NODES)
+        settings = NODE_SETTINGS + (SHORT_TIMEOUTS if short_timeouts else '')
+        concurrently(lambda node: self._start_node(node, settings), nodes)
         require(self._script('form'))
 
-    def _start_node(self, node):
+    def _start_node(self, node, settings):
         with open(self.node_file(node, 'config.yaml'), 'a', encoding='utf-8') as config:
-            config.write(NODE_SETTINGS)
+            config.write(settings)
         require(self._script('start', node))
         self._running.add(node)
         self.traffic.start_agent(node_namespace(node), {})
@@ -86,18 +92,49 @@ class Cluster:
         require(self._script(how, node))
         self._running.remove(node)
 
-    def start_daemon(self, node):
-        """Returns when every running daemon has reached the manager, since changes are refused until then."""
+    def launch_daemon(self, node):
         result = self._script('start', node)
         if result.returncode:
             raise Violation('command', result.stderr.splitlines())
         self._running.add(node)
+
+    def start_daemon(self, node):
+        """Returns when every running daemon has reached the manager, since changes are refused until then."""
+        self.launch_daemon(node)
         deadline = time.monotonic() + RECONNECT_TIMEOUT
         for running in sorted(self._running):
             while not self.status(running).get('managersReachable'):
                 if time.monotonic() > deadline:
                     raise Violation('convergence', [f'node{running} does not reach the manager after the start of node{node}'])
                 time.sleep(0.1)
+
+    def power_off(self, node):
+        require(self._script('power-off', node))
+        self._running.remove(node)
+        self._saved_rules.pop(node, None)
+        self.traffic.stop_agent(node_namespace(node))
+
+    def boot(self, node):
+        require(self._script('power-on', node))
+        self.traffic.start_agent(node_namespace(node), {})
+        self.launch_daemon(node)
+
+    def save_disk(self, node):
+        require(self._script('save-disk', node))
+
+    def revert_disk(self, node):
+        require(self._script('revert-disk', node))
+
+    def wipe_disk(self, node):
+        shutil.rmtree(self.node_file(node, 'state'))
+        self.node_file(node, 'state').mkdir()
+
+    def registry(self, node):
+        """The node's own copy of the registry. Empty if it has none."""
+        try:
+            return json.loads(self.node_file(node, 'state/snapshot.json').read_text(encoding='utf-8'))
+        except FileNotFoundError:
+            return {}
 
     def reload_firewall(self, node, stale):
         """Returns when the daemon has put its table back, since it may be stopped next."""

@@ -7,8 +7,9 @@ from .catalog import CHECKS, OPERATIONS
 from .cluster import Cluster
 from .errors import Violation
 from .generator import advance
+from .healing import heal
 from .sequence import CHECK, Step
-from .state import NODES, Model
+from .state import MANAGER, Model, node_name
 
 POLL_INTERVAL = 0.3
 
@@ -20,6 +21,8 @@ class Settings:
     profiles: list[str]
     checks: list[str]
     settle_timeout: float
+    # The number of managers in a run with lifecycle operations.
+    lifecycle: int | None
 
 
 @dataclass
@@ -28,14 +31,22 @@ class Result:
     steps: list[Step] = field(default_factory=list)
     violation: Violation | None = None
     daemon_logs: dict[int, str] = field(default_factory=dict)
+    registries: dict[int, dict] = field(default_factory=dict)
+    # The commands that `status` asked for.
+    repairs: list[str] = field(default_factory=list)
 
 
 def run_steps(settings, steps, on_step=None):
     """Stops at the first violation. `on_step(number, step)` is called before each step. Raises HarnessError."""
-    cluster, model, result = Cluster(settings.programs, settings.prefix, settings.profiles), Model(), Result()
+    model = Model(settings.lifecycle or 1)
+    cluster = Cluster(settings.programs, settings.prefix, settings.profiles)
+    result = Result(repairs=cluster.repairs)
     checks = {name: create(cluster, model) for name, create in CHECKS.items() if name in settings.checks}
     try:
-        cluster.up()
+        cluster.up(model.nodes, short_timeouts=bool(settings.lifecycle))
+        if model.manager_count > 1:
+            cluster.cli(MANAGER, 'node', 'promote', *map(node_name, model.managers[1:]))
+            heal(cluster, model)
         _compare(checks, settings.settle_timeout)
         for step in steps:
             result.steps.append(step)
@@ -52,7 +63,8 @@ def run_steps(settings, steps, on_step=None):
                         raise Violation(name, differences)
     except Violation as violation:
         result.violation = violation
-        result.daemon_logs = {node: cluster.daemon_log(node) for node in NODES}
+        result.daemon_logs = {node: cluster.daemon_log(node) for node in model.nodes}
+        result.registries = {node: cluster.registry(node) for node in model.nodes}
     finally:
         cluster.down()
     return result

@@ -2,7 +2,7 @@
 import random
 from collections import Counter
 
-from .catalog import OPERATIONS, PREPARED_BY
+from .catalog import LIFECYCLE, OPERATIONS, PREPARED_BY
 from .sequence import CHECK, Step
 from .state import Model
 
@@ -10,6 +10,10 @@ DRAWS_PER_OPERATION = 20
 MAX_OPERATIONS_TRIED = 1000
 # With a minimum count, an operation is overdue unless it has run once for every so many steps.
 STEPS_PER_RUN = 70
+# The least and the most ordinary steps between two lifecycle operations.
+STEPS_BETWEEN = (3, 9)
+# Power losses end containers faster than the ordinary steps attach them.
+MIN_CONTAINERS = 4
 
 
 def advance(model, step):
@@ -22,7 +26,7 @@ def advance(model, step):
 def generate(seed, operations, min_count=0):
     """Yields steps with the named operations until none is possible any more. Prefers rare ones until they have run `min_count` times."""
     rng, model, counts = random.Random(seed), Model(), Counter()
-    names = [name for name in OPERATIONS if name in operations]
+    names = [name for name in OPERATIONS if name in operations and name not in LIFECYCLE]
     while names:
         overdue = [name for name in names if counts[name] < min(min_count, counts.total() // STEPS_PER_RUN)]
         step = _catch_up(rng, model, names, overdue) or _draw(rng, model, names)
@@ -31,6 +35,32 @@ def generate(seed, operations, min_count=0):
         advance(model, step)
         counts[step.operation] += 1
         yield step
+
+
+def generate_lifecycle(seed, operations, managers):
+    """Yields ordinary steps and one of the least used lifecycle operations by turns, with a check before and after the latter."""
+    model = Model(managers)
+    for step in filter(None, _lifecycle_steps(random.Random(seed), model, operations)):
+        advance(model, step)
+        yield step
+
+
+def _lifecycle_steps(rng, model, operations):
+    """The caller applies each step to the model. None stands for a step that is not possible."""
+    ordinary = [name for name in OPERATIONS if name in operations and name not in {*LIFECYCLE, 'check'}]
+    counts = {name: 0 for name in LIFECYCLE if name in operations}
+    while True:
+        for _ in range(rng.randint(*STEPS_BETWEEN) if ordinary else 0):
+            yield _draw(rng, model, ordinary)
+        for _ in range(MIN_CONTAINERS - len(model.attached_containers())):
+            yield _first_allowed(rng, model, [name for name in ('attach', 'connect', 'network-create') if name in ordinary])
+        yield None if model.settled else CHECK
+        due = sorted(rng.sample(list(counts), len(counts)), key=counts.get)
+        step = _first_allowed(rng, model, [name for wanted in due for name in (wanted, PREPARED_BY.get(wanted)) if name in counts])
+        if step is None:
+            return
+        counts[step.operation] += 1
+        yield from (step, CHECK)
 
 
 def _catch_up(rng, model, names, overdue):
@@ -56,9 +86,9 @@ def _first_allowed(rng, model, names):
     return None
 
 
-def with_cleanup(steps):
+def with_cleanup(steps, managers=1):
     """Yields the steps, then those that check the final state, remove every network and check again."""
-    model = Model()
+    model = Model(managers)
     for step in steps:
         advance(model, step)
         yield step
@@ -71,9 +101,9 @@ def with_cleanup(steps):
         yield CHECK
 
 
-def runnable(steps):
+def runnable(steps, managers=1):
     """Returns the steps whose preconditions hold, ending with a check."""
-    model, kept = Model(), []
+    model, kept = Model(managers), []
     for step in [*steps, CHECK]:
         operation = OPERATIONS[step.operation].operation
         arguments = step.arguments | operation.adapt(model, **step.arguments)

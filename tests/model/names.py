@@ -3,7 +3,7 @@ from dataclasses import dataclass
 from ipaddress import ip_address
 
 from .state import (
-    CONTAINER_ALIASES, CONTAINERS, DOCKER_RESOLVER, FIXED_HOSTS, NETWORKS, NODES, SERVICE_ALIASES, SERVICES, Container, node_address)
+    CONTAINER_ALIASES, CONTAINERS, DOCKER_RESOLVER, FIXED_HOSTS, NETWORKS, SERVICE_ALIASES, SERVICES, Container, node_address)
 
 DOMAIN = 'overlay.internal'
 RESOLVER = '169.254.53.53'
@@ -95,7 +95,7 @@ def forward_lookups(model, client):
     for name in NETWORKS:
         if name not in zones:
             yield from (Lookup(client, f'{label}.{name}.{DOMAIN}', 'A', [], ABSENT) for label in CONTAINERS + SERVICES)
-    yield from (Lookup(client, f'node{node}.node.{DOMAIN}', 'A', [node_address(node)]) for node in NODES)
+    yield from (Lookup(client, f'node{node}.node.{DOMAIN}', 'A', [node_address(node)]) for node in model.nodes)
 
 
 def reverse_lookups(model, container):

@@ -5,10 +5,11 @@ from .generator import runnable
 class Reducer:
     """`attempt(steps)` returns the steps up to the same violation, or None. `expired()` says when to give up."""
 
-    def __init__(self, steps, attempt, expired):
+    def __init__(self, steps, attempt, expired, managers=1):
         self.shortest = list(steps)
         self._attempt = attempt
         self._expired = expired
+        self._managers = managers
         self._tried = set()
 
     def reduce(self):
@@ -37,7 +38,7 @@ class Reducer:
             size = max(size // 2, 1)
 
     def _try(self, steps):
-        candidate = runnable(steps)
+        candidate = runnable(steps, self._managers)
         text = tuple(map(str, candidate))
         if not 0 < len(candidate) < len(self.shortest) or text in self._tried or self._expired():
             return False

@@ -2,7 +2,7 @@
 from dataclasses import dataclass, field, replace
 
 from .state import (
-    NODES, OUTSIDE, OUTSIDE_ADDRESSES, PROTOCOLS, PUBLISHED_PORTS, TARGET_PORTS, Endpoint, Service, node_address, node_namespace)
+    OUTSIDE, OUTSIDE_ADDRESSES, PROTOCOLS, PUBLISHED_PORTS, TARGET_PORTS, Endpoint, Service, node_address, node_namespace)
 
 
 @dataclass
@@ -78,7 +78,7 @@ def vip_routes(model, external_via_second_network=False):
                    for client in model.endpoints_on(service.network)
                    if external_via_second_network == (bool(service.external) and model.uplinks(client.container)[0] is not client)]
         if not external_via_second_network and model.has_host_access(service.network):
-            clients += [(node_namespace(node), node, {}) for node in NODES]
+            clients += [(node_namespace(node), node, {}) for node in model.nodes]
         for namespace, node, sources in clients:
             for family, address in service.addresses.items():
                 for port in TARGET_PORTS:
@@ -89,7 +89,7 @@ def vip_routes(model, external_via_second_network=False):
 
 def published_routes(model):
     owners = {(port.published, port.protocol): (service, port) for service in model.services.values() for port in service.published}
-    for node in NODES:
+    for node in model.nodes:
         for number in PUBLISHED_PORTS:
             for protocol in PROTOCOLS:
                 if (number, protocol) in owners:

@@ -25,10 +25,12 @@ class Recording:
     checks: list[str]
     profiles: list[str]
     steps: list[Step]
+    # The value of --lifecycle.
+    lifecycle: int | None = None
 
     def save(self, path):
         """Writes JSON lines: the settings, then one step a line, so that steps can be deleted with an editor."""
-        lines = [{'violated': self.violated, 'checks': self.checks, 'profiles': self.profiles}]
+        lines = [{'violated': self.violated, 'checks': self.checks, 'profiles': self.profiles, 'lifecycle': self.lifecycle}]
         lines += [[step.operation, step.arguments] for step in self.steps]
         Path(path).write_text(''.join(json.dumps(line) + '\n' for line in lines), encoding='utf-8')
 
@@ -38,6 +40,6 @@ class Recording:
         try:
             settings, *steps = (json.loads(line) for line in Path(path).read_text(encoding='utf-8').splitlines() if line.strip())
             return cls(settings['violated'], list(settings['checks']), list(settings['profiles']),
-                       [Step(str(name), dict(arguments)) for name, arguments in steps])
+                       [Step(str(name), dict(arguments)) for name, arguments in steps], settings.get('lifecycle'))
         except (KeyError, TypeError, ValueError) as error:
             raise ValueError(f'not a sequence file ({error})') from error

@@ -32,6 +32,10 @@ def node_address(node, family=4):
     return f'192.0.2.{node}' if family == 4 else f'2001:db8:2::{node}'
 
 
+def node_name(node):
+    return f'node{node}'
+
+
 def node_namespace(node):
     return f'n{node}'
 
@@ -141,6 +145,7 @@ class FloatingVip:
 
 @dataclass
 class Model:
+    manager_count: int = 1
     networks: dict[str, Network] = field(default_factory=dict)
     services: dict[str, Service] = field(default_factory=dict)
     containers: dict[str, Container] = field(default_factory=dict)
@@ -155,6 +160,22 @@ class Model:
     departing: list[Endpoint] = field(default_factory=list)
     # Whether the last step was a check.
     settled: bool = True
+    # Nodes that have a disk snapshot to return to.
+    saved_disks: set[int] = field(default_factory=set)
+    has_backup: bool = False
+
+    @property
+    def nodes(self):
+        """There is always a worker, so that some containers outlive the loss of every manager."""
+        return tuple(range(1, max(len(NODES), self.manager_count + 1) + 1))
+
+    @property
+    def managers(self):
+        return self.nodes[:self.manager_count]
+
+    @property
+    def workers(self):
+        return self.nodes[self.manager_count:]
 
     def endpoints_of(self, container):
         return [e for e in self.endpoints.values() if e.container is container]
@@ -210,3 +231,17 @@ class Model:
         for endpoint in self.endpoints.values():
             endpoint.services.discard(name)
         return self.services.pop(name)
+
+
+@dataclass
+class Disruption:
+    """The subject of a lifecycle operation. `model` is the state after it."""
+    model: Model
+    # The nodes that lose power, and the containers that end with them.
+    nodes: tuple[int, ...]
+    containers: list[Container]
+    # Whether the registry returns to an earlier state.
+    reverts: bool
+
+    def interrupts(self, route):
+        return route.node in self.nodes or (self.reverts and route.service is not None)

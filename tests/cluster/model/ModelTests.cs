@@ -56,6 +56,13 @@ public sealed class ModelTests(ITestOutputHelper output)
     public void Half_an_hour_with_Docker_agrees_with_the_model() =>
         Run(TimeSpan.FromMinutes(45), "--profile", "docker", "--duration", "1800", "--min-count", "5", "--quiet");
 
+    [Theory]
+    [Trait("Category", "Soak")]
+    [InlineData("1")]
+    [InlineData("3")]
+    public void Half_an_hour_of_outages_rollbacks_and_restores_agrees_with_the_model(string managers) =>
+        Run(TimeSpan.FromMinutes(45), "--lifecycle", managers, "--duration", "1800", "--min-count", "5", "--quiet");
+
     private string Run(TimeSpan timeout, params string[] arguments)
     {
         var printed = Commands.Run(timeout, Path.Combine(Tests, "model", "run"), arguments).Succeeded().Output;

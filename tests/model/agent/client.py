@@ -89,7 +89,9 @@ class Client:
         return _exchange(self._connections[handle])
 
     def close_connection(self, handle):
-        self._connections.pop(handle).close()
+        # The agent of a node that lost power has none of its predecessor's connections.
+        if handle in self._connections:
+            self._connections.pop(handle).close()
 
     def start_sender(self, handle, address, port):
         self._senders.start(handle, address, port)

@@ -3,7 +3,7 @@ import re
 
 from ..programs import concurrently, run
 from ..kernel import network_namespaces, read_namespace
-from ..state import EXTERNAL_BACKENDS, NODES, node_address, node_namespace
+from ..state import EXTERNAL_BACKENDS, node_address, node_namespace
 from .base import Check
 
 # Any address in a subnet of the test, or of an external backend.
@@ -19,11 +19,12 @@ class Leftovers(Check):
 
     def differences(self):
         model, prefix = self.model, self.cluster.prefix
-        built = {(node, network): name for node in NODES for network, name in network_namespaces(self.cluster.short_id(node)).items()}
+        built = {(node, network): name for node in model.nodes
+                 for network, name in network_namespaces(self.cluster.short_id(node)).items()}
         if unneeded := [(node, network) for node, network in built if not self._needs(node, network)]:
             yield from (f'node{node} still has the namespace of network {network}' for node, network in unneeded)
             return
-        own = [*map(node_namespace, NODES), *(container.namespace for container in model.containers.values())]
+        own = [*map(node_namespace, self.model.nodes), *(container.namespace for container in model.containers.values())]
         namespaces = concurrently(read_namespace, [*built.values(), *(prefix + name for name in own)])
         overlays = {key: namespaces[name] for key, name in built.items()}
         known = self._known_addresses(overlays)
@@ -31,7 +32,7 @@ class Leftovers(Check):
             where = f'network {network} on node{node}'
             yield from self._stale_references(where, namespace, known)
             yield from (f'{where}: {text}' for text in self._stale_bridge_entries(node, model.networks[network], overlays))
-        for node in NODES:
+        for node in self.model.nodes:
             yield from self._stale_references(f'node{node}', namespaces[prefix + node_namespace(node)], known)
         for container in model.containers.values():
             yield from self._stale_in_container(container, namespaces[prefix + container.namespace], known)
@@ -95,12 +96,14 @@ class HostsRestored(Check):
     def differences(self):
         if self.model.networks or self.model.floating_vips:
             return
-        current = concurrently(self._read, NODES)
+        current = concurrently(self._read, self.model.nodes)
         self._initial = self._initial or current
-        for node in NODES:
+        for node in self.model.nodes:
             yield from (f'node{node}: "{line}" is left' for line in sorted(current[node] - self._initial[node]))
 
     def _read(self, node):
         name = self.cluster.prefix + node_namespace(node)
         sysctls = run('nsenter', f'--net=/run/netns/{name}', 'sysctl', '-a', '-r', r'\.forwarding$|\.accept_ra$|\.arp_ignore$|ip_forward$')
-        return {*read_namespace(name).lines(), *sysctls.stdout.splitlines()}
+        # A link's peer has another index after a power loss, and a replaced node may have another id.
+        varying = re.compile(rf'@if\d+|-{self.cluster.short_id(node)}')
+        return {varying.sub('', line) for line in [*read_namespace(name).lines(), *sysctls.stdout.splitlines()]}

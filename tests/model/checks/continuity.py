@@ -3,6 +3,7 @@ import itertools
 from typing import NamedTuple
 
 from ..routes import Route, all_routes
+from ..state import Disruption
 from ..traffic import ANSWER_TIMEOUT, Call, parse_answer
 from .base import Check
 from .routing import failed_attempts
@@ -38,6 +39,8 @@ class HeldConnections(Check):
 
     def after_step(self, subject, was_settled):
         routes = {route.key: route for route in all_routes(self.model)}
+        if isinstance(subject, Disruption):
+            routes = {key: route for key, route in routes.items() if not subject.interrupts(route)}
         ended = [self._held.pop(key) for key, held in list(self._held.items()) if not self._must_survive(held, routes.get(key))]
         self.traffic.run(Call(held.route.client, 'close_connection', {'handle': held.handle})
                          for held in ended if self.traffic.has_agent(held.route.client))

@@ -2,7 +2,8 @@
 import re
 
 from ..programs import concurrently
-from ..state import MANAGER, NODES
+from ..registry import differing_copies
+from ..state import MANAGER
 from .base import Check
 
 
@@ -16,9 +17,16 @@ class Recovery(Check):
                 yield f'endpoint {endpoint["name"]} is still {endpoint["state"]}'
 
 
+class Registries(Check):
+    """Equal revisions prove nothing after a rollback, so this compares the content of each node's own copy."""
+
+    def differences(self):
+        return differing_copies({node: self.cluster.registry(node) for node in self.model.nodes})
+
+
 class Convergence(Check):
     def differences(self):
-        statuses = concurrently(self.cluster.status, NODES)
+        statuses = concurrently(self.cluster.status, self.model.nodes)
         revision = statuses[MANAGER].get('registryRevision')
         for node, status in statuses.items():
             if not status:

@@ -2,7 +2,7 @@
 No node routes for other hosts."""
 from ..cluster import concurrently, require, run
 from ..routes import Route
-from ..state import NODES, OUTSIDE, OUTSIDE_ADDRESSES, PROTOCOLS, TARGET_PORTS, node_address
+from ..state import OUTSIDE, OUTSIDE_ADDRESSES, PROTOCOLS, TARGET_PORTS, node_address
 from .base import Check
 from .routing import unexpected_answers
 
@@ -46,7 +46,7 @@ class NotARouter(Check):
                     f'ip link add eth0 up type veth peer name neighbour netns {self.cluster.prefix}lan',
                     f'ip -n {self.cluster.prefix}lan link set neighbour master br0 up',
                     'ip addr add 192.0.2.200/24 dev eth0', 'ip addr add 2001:db8:2::200/64 dev eth0']
-        for node in NODES:
+        for node in self.model.nodes:
             for family, address in ((4, f'198.51.100.{20 + node}'), (6, f'2001:db8:51::{20 + node}')):
                 commands += [f'ip -n {outside} addr add {address} dev lo', f'ip route add {address} via {node_address(node, family)}']
                 yield node, address

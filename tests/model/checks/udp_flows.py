@@ -1,5 +1,6 @@
 """Routing of running UDP flows: a client that keeps its socket is answered by a current member of the service."""
 from ..routes import published_routes, vip_routes
+from ..state import Disruption, node_namespace
 from ..traffic import ANSWER_TIMEOUT, Call, parse_answer
 from .base import Check
 
@@ -16,6 +17,12 @@ class Senders(Check):
 
     def _call(self, method, route, **arguments):
         return Call(route.client, method, {'handle': f'{type(self).__name__} {route.address} {route.port}', **arguments})
+
+    def after_step(self, subject, was_settled):
+        if isinstance(subject, Disruption):
+            ended = set(map(node_namespace, subject.nodes))
+            self._started = {key: route for key, route in self._started.items() if route.client not in ended}
+        return ()
 
     def differences(self):
         routes = [route for route in self._routes().values() if route.backends]
@@ -42,6 +49,7 @@ class Failover(Senders):
         return service.name, service.balancer, service.publish, route.target, route.source, node_is_on_network, ineligible
 
     def after_step(self, subject, was_settled):
+        super().after_step(subject, was_settled)
         routes, before = self._routes(), self._settings
         self._settings = {key: self._settings_of(route) for key, route in routes.items() if route.backends and not self.model.stopped_nodes}
         ended = [self._started.pop(key) for key in list(self._started) if key not in before or before[key] != self._settings.get(key)]

@@ -1,5 +1,5 @@
 """Attaching, changing and removing containers and their endpoints."""
-from ..state import CONTAINER_ALIASES, CONTAINERS, FIXED_HOSTS, MANAGER, NODES, Container, Endpoint
+from ..state import CONTAINER_ALIASES, CONTAINERS, FIXED_HOSTS, MANAGER, Container, Endpoint
 from .base import Operation, fixed_address_options, option, pick, sometimes
 
 
@@ -10,7 +10,7 @@ class Attach(Operation):
         self.reuse = reuse
 
     def draw(self, model, rng):
-        return {'container': pick(rng, CONTAINERS), 'node': pick(rng, NODES), **self.draw_endpoint(model, rng)}
+        return {'container': pick(rng, CONTAINERS), 'node': pick(rng, model.nodes), **self.draw_endpoint(model, rng)}
 
     def draw_endpoint(self, model, rng):
         network = pick(rng, model.networks)

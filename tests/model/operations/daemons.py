@@ -1,5 +1,4 @@
 """Stopping and starting daemons."""
-from ..state import MANAGER, NODES
 from .base import Operation, pick
 
 
@@ -7,7 +6,7 @@ class Restart(Operation):
     """`how` is `stop` for SIGTERM and `kill` for SIGKILL."""
 
     def draw(self, model, rng):
-        return {'node': pick(rng, NODES), 'how': pick(rng, ['stop', 'kill'])}
+        return {'node': pick(rng, model.nodes), 'how': pick(rng, ['stop', 'kill'])}
 
     def allowed(self, model, node, how):
         return node not in model.stopped_nodes
@@ -24,7 +23,7 @@ class Outage(Restart):
     """A worker's daemon stays down until the next check, and so misses changes."""
 
     def allowed(self, model, node, how):
-        return node != MANAGER and node not in model.stopped_nodes
+        return node not in model.managers and node not in model.stopped_nodes
 
     def apply(self, model, node, how):
         model.stopped_nodes.add(node)

@@ -1,5 +1,4 @@
 """Reloading a host's firewall."""
-from ..state import NODES
 from .base import Operation, pick
 
 
@@ -7,7 +6,7 @@ class Reload(Operation):
     """Flushes a node's ruleset. With `stale`, it then loads the copy that the node's previous reload has saved, or else a current one."""
 
     def draw(self, model, rng):
-        return {'node': pick(rng, NODES), 'stale': pick(rng, [False, True])}
+        return {'node': pick(rng, model.nodes), 'stale': pick(rng, [False, True])}
 
     def allowed(self, model, node, stale):
         return node not in model.stopped_nodes

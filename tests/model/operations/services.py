@@ -25,6 +25,11 @@ def port_options(service):
             for word in ('--port', f'{port.name}={f"{port.published}:" if port.published else ""}{port.target}/{port.protocol}')]
 
 
+def publish_options(service):
+    return ['--publish-mode', 'host' if service.publish == 'host' else 'ingress',
+            '--publish-policy', 'local' if service.publish == 'local' else 'cluster']
+
+
 def alias_is_free(model, alias):
     return alias is None or all(service.alias != alias for service in model.services.values())
 
@@ -166,8 +171,7 @@ class PublishMode(Update):
 
     def change(self, service, publish):
         service.publish = publish
-        return ['--publish-mode', 'host' if publish == 'host' else 'ingress',
-                '--publish-policy', 'local' if publish == 'local' else 'cluster']
+        return publish_options(service)
 
 
 class AddExternal(Update):

@@ -24,6 +24,10 @@ class ArgumentTests(unittest.TestCase):
         self.assert_refused('unknown operation or check "typo"', '--enable', 'typo')
         self.assert_refused('both enabled and disabled', '--enable', 'kill', '--disable', 'kill')
         self.assert_refused('--prefix must be', '--prefix', 'Two words')
+        self.assert_refused('invalid choice', '--lifecycle', '2')
+        self.assert_refused('"restore" needs --lifecycle', '--enable', 'restore')
+        self.assert_refused('needs --lifecycle 3', '--lifecycle', '1', '--enable', 'rollback-one-manager')
+        self.assert_refused('cannot be used with host profiles', '--lifecycle', '1', '--profile', 'docker')
 
     def test_missing_files(self):
         with tempfile.TemporaryDirectory() as empty:

@@ -7,7 +7,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from ..catalog import CHECKS, OFF_BY_DEFAULT, OPERATIONS
+from ..catalog import CHECKS, LIFECYCLE, OFF_BY_DEFAULT, OPERATIONS
 from ..generator import advance, generate, runnable, with_cleanup
 from ..sequence import CHECK, Recording
 from ..state import Model
@@ -29,7 +29,7 @@ class GeneratorTests(unittest.TestCase):
         self.assertNotEqual(steps_of(1), steps_of(2))
 
     def test_every_operation_occurs(self):
-        self.assertEqual(set(OPERATIONS), {step.operation for step in steps_of(1, 3000)})
+        self.assertEqual(set(OPERATIONS) - set(LIFECYCLE), {step.operation for step in steps_of(1, 3000)})
 
     def test_a_disabled_operation_does_not_occur(self):
         self.assertNotIn('kill', {step.operation for step in steps_of(1, operations=set(OPERATIONS) - {'kill'})})
