@@ -103,7 +103,10 @@ def _registry_problems(cluster, model, nodes):
     copy = copies[nodes[0]]
     states = {record['name']: record['state'] for record in copy.get('nodes', [])}
     yield from (f'{name} is {states.get(name, "not a member")}' for name in map(node_name, nodes) if states.get(name) != 'ready')
-    found = {(record['name'], record['mac'], *registry.addresses(record, 'address').values()) for record in registry.containers(copy)}
+    # A destroyed node cannot report that its containers have ended.
+    gone = {record['id'] for record in copy.get('nodes', []) if record['name'] not in map(node_name, nodes)}
+    found = {(record['name'], record['mac'], *registry.addresses(record, 'address').values())
+             for record in registry.containers(copy) if record['nodeId'] not in gone}
     live = {(e.container.name, e.mac, *e.addresses.values()) for e in model.endpoints.values()}
     yield from (f'the registry lacks the live container {" ".join(endpoint)}' for endpoint in sorted(live - found))
     yield from (f'the registry has the ended or detached container {" ".join(endpoint)}' for endpoint in sorted(found - live))
