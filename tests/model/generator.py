@@ -11,7 +11,7 @@ MAX_OPERATIONS_TRIED = 1000
 # With a minimum count, an operation is overdue unless it has run once for every so many steps.
 STEPS_PER_RUN = 70
 # The least and the most ordinary steps between two lifecycle operations.
-STEPS_BETWEEN = (3, 9)
+STEPS_BETWEEN = (2, 6)
 # Power losses end containers faster than the ordinary steps attach them.
 MIN_CONTAINERS = 4
 

@@ -7,8 +7,8 @@ from ..programs import concurrently
 from ..state import MANAGER, Disruption, node_address, node_name
 from .base import Operation, pick
 
-# Both exceed the timeouts in cluster.SHORT_TIMEOUTS. The second also exceeds the address quarantine, which has no setting.
-OUTAGE_SECONDS = (25, 65)
+# All exceed the timeouts in cluster.SHORT_TIMEOUTS. The last also exceeds the address quarantine, which has no setting.
+OUTAGE_SECONDS = (25, 25, 65)
 # How long a reverted registry gets to pass the revision of the workers that return late.
 OVERTAKE_TIMEOUT = 20
 # Until the node timeout has passed, the managers may take a new host for a copy of the old one.
