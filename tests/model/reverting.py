@@ -5,6 +5,7 @@ checks the reverted cluster, and `repeat_lost_changes` then brings it back to th
 `saved` is the registry to which the cluster returned, and `before` is the one that it had until then.
 """
 import time
+from collections import Counter
 
 from .checks.dns import wrong_lookups
 from .checks.routing import failed_attempts
@@ -32,32 +33,47 @@ def verify(cluster, model, saved, before):
 
 
 def wrong_objects(saved, before, now):
-    """The registry must have what was saved and what live containers use, and nothing else."""
+    """The registry must have what was saved and what live containers use.
+
+    It may also have what the containers that ended with the managers used, since other nodes report those too.
+    """
     current = {_key(record): record for record in containers(now)}
     live = [record for record in containers(before) if _key(record) in current]
     for record in live:
-        if lost := service_ids(record) - service_ids(current[_key(record)]):
-            yield f'container {record["name"]} has left the services {sorted(by_id(before, "services")[key]["name"] for key in lost)}'
-    used = {key for record in live for key in (record['networkId'], *service_ids(record))}
-    for kind, fields in (('networks', ('name', 'vni', 'subnet4', 'subnet6', 'internal')), ('services', ('name', 'vip4', 'vip6'))):
-        old, found = by_id(saved, kind), by_id(now, kind)
-        kept = {key: record for key, record in by_id(before, kind).items() if key in used and key not in old}
-        claimed = {claim for record in [*kept.values(), *live] for claim in _claims(record)}
-        # A saved object may have to give way to a live one.
-        expected = {key: record for key, record in old.items() if not _claims(record) & claimed} | kept
-        for key, record in expected.items():
-            wanted, got = ([one.get(name) for name in fields] for one in (record, found.get(key, {})))
-            if wanted != got:
-                yield f'{kind}/{key} ({"in use" if key in kept else "saved"}): expected {wanted}, got {got if key in found else "nothing"}'
-        yield from (f'{kind}/{key} ({found[key]["name"]}) is neither saved nor in use' for key in found if key not in old | kept)
+        if lost := _used(before, [record]) - _used(now, [current[_key(record)]]):
+            yield f'container {record["name"]} has left {sorted(lost)}'
+    old, recent, found = _objects(saved), _objects(before), _objects(now)
+    reported = {key: recent[key] for key in _used(before, containers(before)) if key not in old}
+    yield from (f'{key} ({found[key]["name"]}) is neither saved nor in use' for key in found if key not in old | reported)
+    # A saved network gives up its name to a newer one, and a service gives up a VIP that something else claims.
+    names = {record['name'] for record in reported.values()}
+    holders = [*(old | reported).values(), *saved['endpoints'], *before['endpoints']]
+    claims = Counter(address for record in holders for field in ('vip', 'address') for address in addresses(record, field).values())
+    for key, record in ({key: recent[key] for key in _used(before, live)} | old).items():
+        fields = ['subnet4', 'subnet6', 'internal', 'endpointMode']
+        fields += [] if key in old and record['name'] in names else ['name']
+        fields += [] if any(claims[vip] > 1 for vip in addresses(record, 'vip').values()) else ['vip4', 'vip6']
+        wanted, got = ({name: one[name] for name in fields if name in one} for one in (record, found.get(key, {})))
+        if key not in found or wanted != got:
+            yield f'{key} ({"saved" if key in old else "in use"}): expected {wanted}, got {got or "nothing"}'
 
 
 def _key(endpoint):
     return endpoint['name'], endpoint['address4']
 
 
-def _claims(record):
-    return {record[name] for name in ('name', 'vni', 'subnet4', 'vip4', 'vip6', 'address4', 'address6') if record.get(name)}
+def _services(registry):
+    """By network and name: the containers of a service that was created again join the saved service of that name."""
+    return {f'{record["networkId"]}/{record["name"]}': record for record in registry.get('services', [])}
+
+
+def _objects(registry):
+    return by_id(registry, 'networks') | _services(registry)
+
+
+def _used(registry, endpoints):
+    ids = {one for record in endpoints for one in (record['networkId'], *service_ids(record))}
+    return {key for key, record in _objects(registry).items() if record['id'] in ids}
 
 
 def _records(model, now):
@@ -90,18 +106,22 @@ def _lookups(model):
 def repeat_lost_changes(cluster, model, before):
     """Leaves alone every object that is as it was before."""
     now = cluster.registry(MANAGER)
-    wanted, found = by_id(before, 'services'), by_id(now, 'services')
+    wanted, found = _services(before), _services(now)
     changed = {key: model.services[record['name']] for key, record in wanted.items() if found.get(key) != record}
     # Names, addresses and ports are freed first, since they may have moved between objects.
     for key in found:
         if key in changed and model.members(changed[key]):
             other_vip = addresses(found[key], 'vip') != changed[key].addresses
             cluster.cli(MANAGER, 'service', 'update', '--port', '', '--alias', '', '--backend', '',
-                        *(['--endpoint-mode', 'dnsrr'] if other_vip else []), key)
+                        *(['--endpoint-mode', 'dnsrr'] if other_vip else []), found[key]['id'])
             if other_vip:
-                changed[key].addresses = {}
+                changed[key].addresses, changed[key].fixed_host = {}, None
+            # Members of an earlier service of this name are members again, and no command ends a membership.
+            for endpoint, record in _records(model, now):
+                if found[key]['id'] in service_ids(record):
+                    endpoint.services.add(changed[key].name)
         elif key in changed or key not in wanted:
-            cluster.cli(MANAGER, 'service', 'rm', '--force', key)
+            cluster.cli(MANAGER, 'service', 'rm', '--force', found[key]['id'])
     _repeat_networks(cluster, model, by_id(before, 'networks'), by_id(now, 'networks'))
     for service in changed.values():
         _repeat_service(cluster, model, service)

@@ -40,7 +40,7 @@ class LifecycleTests(unittest.TestCase):
 
     def test_a_reverted_registry_has_what_was_saved_and_what_is_in_use(self):
         saved, before = registry_of('na'), registry_of('nb', 'nc', used=['nb'])
-        for networks, errors in ((['na', 'nb'], 0), (['na'], 1), (['nb'], 1), (['na', 'nb', 'nc'], 1)):
+        for networks, errors in ((['na', 'nb'], 0), (['na'], 2), (['nb'], 1), (['na', 'nb', 'nc'], 1)):
             self.assertEqual(errors, len(list(wrong_objects(saved, before, registry_of(*networks, used=['nb'])))), networks)
 
     def test_a_join_takes_the_token_that_the_text_names(self):
