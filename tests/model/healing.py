@@ -58,7 +58,7 @@ def heal(cluster, model, managers=None, gone=()):
         if not problems:
             return
         if now > deadline:
-            raise Violation('healing', [*problems, *dict.fromkeys(attempts)])
+            raise Violation('healing', [*dict.fromkeys(attempts), *problems])
         printed_since = {repair: printed_since.get(repair, now)
                          for node, status in statuses.items() for repair in printed_repairs(node, status, gone)}
         # One at a time, since it may make the others unnecessary.
