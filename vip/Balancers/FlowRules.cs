@@ -58,7 +58,7 @@ internal sealed class FlowRules(VipNetwork initial)
             }
             foreach (var (vip, old) in gone)
                 scope = Max(scope, Changed(vip, old, null, now));
-            if (next.Entrance?.Protocol == VipPort.Udp && MasqueradesMore(next))
+            if ((next.IngressOnly && !Network.IngressOnly) || (next.Entrance?.Protocol == VipPort.Udp && MasqueradesMore(next)))
                 scope = Max(scope, FlowScope.Network);
             (Network, _kept, _answersDirectly) = (next, null, null);
         }
@@ -91,6 +91,9 @@ internal sealed class FlowRules(VipNetwork initial)
         var isFromOutside = task is null && !Network.IsInSubnet(asked.Source);
         if (!flow.HasDestinationNat)
             return target.IsTranslated || (task is null ? isFromOutside && Network.HostAccess : !task.Has(asked.Source));
+        // Masqueraded with the node's own address, which went with its last container.
+        if (isFromOutside && Network.IngressOnly && Network.IsInSubnet(flow.Reply.Destination))
+            return true;
         return !target.Servers[server].Any(one => one.KeepsDatagrams(server.AddressFamily)
             && (asked.IsIcmp || target.Service.TargetOf(asked.Protocol, asked.DestinationPort, one) == flow.Reply.SourcePort)
             && (flow.HasSourceNat || !isFromOutside || AnswersDirectly(one, server)));
