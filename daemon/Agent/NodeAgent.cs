@@ -207,6 +207,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
             Heartbeat.Answered += KeyRotation.Heard;
             _running.Add(KeyRotation.RunAsync(_stop.Token));
         }
+        Heartbeat.Answered += Follower.Heard;
         FloatingVips.Changed += Heartbeat.Wake;
         Heartbeat.Start();
         FloatingVips.Start();

@@ -313,6 +313,7 @@ internal static class ManagerRoutes
     private static async Task ShowAuthorityAsync(ApiCall call)
     {
         call.Context.Response.Headers[Protocol.WitnessHeader] = "supported";
+        call.Context.Response.Headers[Protocol.RejoinHeader] = "supported";
         var pem = await call.Secrets.TrustPemAsync(call.Aborted);
         call.Context.Response.ContentType = "application/x-pem-file";
         await call.Context.Response.WriteAsync(pem, call.Aborted);

@@ -18,6 +18,7 @@ internal static class WatchStream
     public static async Task AnswerAsync(ApiCall call)
     {
         var (from, context) = (call.Number("from"), call.Context);
+        await RefuseDivergedAsync(call, from);
         // An open watch must not hold up the daemon's stop.
         using var ends = call.UntilAbortedOrStopping();
         var lines = call.Registry.Replica.Feed.ReadAsync(
@@ -62,6 +63,23 @@ internal static class WatchStream
             // Without a majority a heartbeat is heard all the same.
         }
         return answer with { Stale = call.Registry.IsStale ? true : null };
+    }
+
+    /// <summary>An agent that has changes which the registry lost keeps its state until the registry asks for reports.</summary>
+    private static async Task RefuseDivergedAsync(ApiCall call, long? from)
+    {
+        var headers = call.Context.Request.Headers;
+        if (call.Caller.NodeId is not { } nodeId || call.Manager.Part is not { } manager
+            || headers.Upgrade != Protocol.WatchWithHeartbeats || call.Number("incarnation") is not { } incarnation)
+            return;
+        var history = from >= 0 && headers[Protocol.HistoryHeader] is [{ Length: > 0 } name] ? name : null;
+        var (copy, before) = (new RegistryPosition(incarnation, from ?? 0, history), call.Registry.Current.Incarnation);
+        if (await call.Registry.History.HasLostAsync(copy, call.Aborted))
+            manager.Rollback.Notice(before, nodeId, copy,
+                headers[Protocol.ManagersHeader].ToString().Split(' ', StringSplitOptions.RemoveEmptyEntries));
+        else if (incarnation <= call.Registry.Current.Incarnation && !call.Registry.History.Contradicts(copy))
+            return;
+        throw AgentGeneration.Outdated();
     }
 
     private static async Task SendAsync(IAsyncEnumerable<ReadOnlyMemory<byte>> pieces, Stream stream, SemaphoreSlim writing,

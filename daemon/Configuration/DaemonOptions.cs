@@ -1,5 +1,6 @@
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Security;
 using OverlayNet.Dns;
 
 namespace OverlayNet.Daemon.Configuration;
@@ -81,9 +82,11 @@ public sealed class DaemonOptions
     public IReadOnlyList<IPAddress> ResolverAddresses { get; set; } = NodeResolver.DefaultAddresses;
 
     public IReadOnlyList<string> HostNetworks { get; set; } = [HostAccess.All];
+
+    /// <summary>Where to look for the managers when none of the known ones answers.</summary>
+    public IReadOnlyList<HostPort> Managers { get; set; } = [];
     public TimeSpan HeartbeatInterval { get; set; } = TimeSpan.FromSeconds(1);
     public TimeSpan UnmanagedAfter { get; set; } = TimeSpan.FromSeconds(30);
-
 
     /// <summary>TCP ports of a manager's etcd, for clients and for its peers; the same on every manager.</summary>
     public int EtcdClientPort { get; set; } = 7379;

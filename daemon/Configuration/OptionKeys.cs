@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Security;
 using OverlayNet.Dns;
 
 namespace OverlayNet.Daemon.Configuration;
@@ -68,7 +69,11 @@ public static class OptionKeys
             (o, v) => o.EtcdClientPort = Port(v)),
         new("manager.etcdPeerPort", "TCP peer port of the managers' etcd, the same on every manager; default: 7380",
             (o, v) => o.EtcdPeerPort = Port(v)),
-        Duration("manager.deadAfter", "time after which an unreachable manager is removed from etcd, provided that a majority remains",
+        new("managers", "further addresses or DNS names, as HOST or HOST:PORT, at which this node looks for the managers when none of " +
+            "those that it knows answers; any node of the cluster will do; default: none",
+            (o, v) => o.Managers = [.. List(v).Select(host => HostPort.Parse(host)
+                ?? throw new FormatException("expected addresses or DNS names, such as [192.0.2.1, managers.example.com:7373]"))]),
+        Duration("manager.deadAfter", "time after which an unreachable manager is removed from etcd, provided that three voters remain",
             "1h", new("10s", "1d"), (o, v) => o.ManagerDeadAfter = v),
         new("store", "external etcd that stores the cluster state, as etcd://HOST:PORT,HOST:PORT,..., the same on every manager; " +
             "default: the managers run their own database", (o, v) => o.Store = Members(v)),

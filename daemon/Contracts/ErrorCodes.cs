@@ -8,4 +8,7 @@ public static class ErrorCodes
 
     /// <summary>No object, or several objects, match a name or id.</summary>
     public const string NotFound = "not-found", Ambiguous = "ambiguous";
+
+    /// <summary>A restore or rollback lost the node's membership. Unlike a removed node, it can join again with its containers.</summary>
+    public const string NodeUnadmitted = "node-unadmitted";
 }

@@ -28,6 +28,9 @@ public sealed record ManagerReport
 
     /// <summary>The nodes that send their heartbeats to it.</summary>
     public IReadOnlyList<NodeBeat> Beats { get; set; } = [];
+
+    /// <inheritdoc cref="ManagersView.StoreToken"/>
+    public string? StoreToken { get; init; }
 }
 
 /// <summary>A node's last heartbeat at the manager it is at home with.</summary>
@@ -118,6 +121,10 @@ public sealed record RestoreRequest
     public bool Force { get; init; }
     public IPAddress? Address { get; init; }
     public string? NodeName { get; init; }
+
+    /// <summary>Only list what would change.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool DryRun { get; init; }
 }
 
 /// <summary>What was done, one sentence a step.</summary>
@@ -126,6 +133,9 @@ public sealed record StepsReport
     public IReadOnlyList<string> Steps { get; set; } = [];
     public long Incarnation { get; init; }
     public long Revision { get; init; }
+
+    /// <summary>What a restore changes or keeps, one sentence each; null for other operations.</summary>
+    public IReadOnlyList<string>? Changes { get; init; }
 }
 
 /// <summary>A PKCS#10 request (PEM) of a member for a certificate of its present role.</summary>
@@ -148,6 +158,30 @@ public sealed record AssertRequest
 
     /// <summary>The endpoints on this node that live.</summary>
     public IReadOnlyList<Endpoint> Endpoints { get; set; } = [];
+
+    /// <summary>The registry that the node had before; null from an earlier release.</summary>
+    public RegistryPosition? Known { get; init; }
+
+    /// <summary>Ids of this node's endpoints in the new registry whose namespaces no longer exist.</summary>
+    public IReadOnlyList<string> Ended { get; set; } = [];
+
+    /// <summary>Other nodes' endpoints that the new registry lacks.</summary>
+    public IReadOnlyList<Endpoint> Others { get; set; } = [];
+
+    /// <summary>Nodes that the new registry lacks.</summary>
+    public IReadOnlyList<Node> Nodes { get; set; } = [];
+
+    /// <summary>Networks of the reported endpoints that the new registry lacks, and networks whose encryption it lacks.</summary>
+    public IReadOnlyList<Network> Networks { get; set; } = [];
+
+    /// <summary>Services of the reported endpoints that the new registry lacks.</summary>
+    public IReadOnlyList<Service> Services { get; set; } = [];
+
+    /// <summary>Counts the requests of one report from 0. The first has all of the node's own endpoints.</summary>
+    public int Part { get; init; }
+
+    /// <summary>Another request of this report follows.</summary>
+    public bool More { get; init; }
 }
 
 public sealed record AssertResponse
@@ -157,6 +191,12 @@ public sealed record AssertResponse
 
     /// <summary>Why others could not be taken back.</summary>
     public IReadOnlyList<string> Refused { get; set; } = [];
+
+    /// <summary>A revision that has everything reported so far; 0 from an earlier release.</summary>
+    public long Revision { get; init; }
+
+    /// <summary>The registry was waiting for this report, so endpoints that it still lacks afterwards have ended.</summary>
+    public bool Accepted { get; init; }
 }
 
 [JsonSourceGenerationOptions(
@@ -165,6 +205,7 @@ public sealed record AssertResponse
     Converters = [
         typeof(IPAddressConverter), typeof(IPNetworkConverter), typeof(CamelCaseEnumConverter<NodeRole>),
         typeof(CamelCaseEnumConverter<EndpointState>), typeof(CamelCaseEnumConverter<EndpointKind>)])]
+[JsonSerializable(typeof(ManagersView))]
 [JsonSerializable(typeof(ManagerReport))]
 [JsonSerializable(typeof(StoreJoinRequest))]
 [JsonSerializable(typeof(StoreJoinResponse))]
@@ -174,6 +215,4 @@ public sealed record AssertResponse
 [JsonSerializable(typeof(StepsReport))]
 [JsonSerializable(typeof(CertificateRequestBody))]
 [JsonSerializable(typeof(CertificateResponse))]
-[JsonSerializable(typeof(AssertRequest))]
-[JsonSerializable(typeof(AssertResponse))]
 public sealed partial class ManagersJson : JsonSerializerContext;

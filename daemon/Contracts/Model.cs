@@ -155,6 +155,13 @@ public sealed record Node
     /// <summary>A public key that the node is asked to replace. One that is away does so when it returns.</summary>
     public string? RetiredKey { get; init; }
 
+    /// <summary>A restore or rollback lost its membership. It exchanges traffic, but managers refuse it until it joins again.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Unadmitted { get; init; }
+
+    /// <summary>What restores and rollbacks could not keep as this node had it; null: nothing.</summary>
+    public IReadOnlyList<RestoreConflict>? Conflicts { get; init; }
+
     /// <inheritdoc cref="UnreadFields"/>
     [JsonExtensionData]
     public UnreadFields? Unread { get; set; }
@@ -285,6 +292,10 @@ public sealed record Endpoint
     public string Interface { get; set; } = "eth0";
     public IReadOnlyDictionary<string, string> Labels { get; set; } = NoLabels.Instance;
     public long CreatedAtUnixMs { get; init; }
+
+    /// <summary>After a restore, only other nodes have reported it so far. Its own node will confirm or remove it.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Unconfirmed { get; init; }
 
     /// <inheritdoc cref="UnreadFields"/>
     [JsonExtensionData]

@@ -48,4 +48,13 @@ public static class Protocol
 
     /// <summary>In the answer to <c>GET /v1/ca</c>: the manager knows witnesses, and would not take one for an ordinary manager.</summary>
     public const string WitnessHeader = "X-OverlayNet-Witness";
+
+    /// <summary>In the answer to <c>GET /v1/ca</c>: the manager lets a member join again under its present identity.</summary>
+    public const string RejoinHeader = "X-OverlayNet-Rejoin";
+
+    /// <summary>The incarnation of the sender's registry, in an agent's requests and in a manager's answers to them.</summary>
+    public const string GenerationHeader = "X-OverlayNet-Generation";
+
+    /// <summary>In an agent's <c>GET /v1/watch</c>: its <see cref="WatchMessage.History"/>, and the names of its managers.</summary>
+    public const string HistoryHeader = "X-OverlayNet-History", ManagersHeader = "X-OverlayNet-Managers";
 }

@@ -235,6 +235,9 @@ public sealed record HeartbeatResponse
 
     /// <summary>Why the node's new name or address was not taken; null: there is none, or it was.</summary>
     public string? Problem { get; init; }
+
+    /// <summary>No addresses are allocated until this node has reported its endpoints.</summary>
+    public bool? MustReport { get; init; }
 }
 
 public sealed record JoinRequest
@@ -255,6 +258,9 @@ public sealed record JoinRequest
 
     /// <inheritdoc cref="JoinClusterRequest.Witness"/>
     public bool Witness { get; init; }
+
+    /// <summary>From a member that joins again; null for a new node.</summary>
+    public IdentityProof? Previous { get; init; }
 }
 
 public sealed record JoinResponse

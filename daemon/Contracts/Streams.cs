@@ -21,6 +21,9 @@ public sealed record WatchMessage
 
     /// <summary>Whose change it is, when it is traced: the span that wrote it (W3C Trace Context, traceparent).</summary>
     public string? TraceParent { get; init; }
+
+    /// <summary>An opaque name for the history that led to this revision, by which managers detect a rollback; null: unknown.</summary>
+    public string? History { get; init; }
 }
 
 /// <summary>One object put (its field is set) or deleted (only <see cref="DeletedId"/> is set) at a revision.</summary>
@@ -61,6 +64,9 @@ public sealed record RegistrySnapshot
 
     /// <summary>Null: none.</summary>
     public IReadOnlyList<Reservation>? Reservations { get; init; }
+
+    /// <inheritdoc cref="WatchMessage.History"/>
+    public string? History { get; init; }
 }
 
 /// <summary>One event a person may want to read later.</summary>

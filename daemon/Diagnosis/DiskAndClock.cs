@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Diagnosis;
@@ -40,12 +41,17 @@ internal static class DiskAndClock
                 Severity = "error",
                 Check = "state.disk",
                 Object = state,
-                Message = $"cannot write to the state directory: {e.Message}",
-                Remedy = $"free disk space (see 'df {state}'), or remount the file system read-write",
+                Message = StateDisk.Explain(state, e),
+                Remedy = StateDisk.Remedy(state),
             }];
         }
         return Judge(state, watch.Elapsed, isManager);
     }
+
+    /// <summary>A row of <c>status</c> while the disk takes no writes.</summary>
+    public static IEnumerable<PartStatus> Part(string state) => StateDisk.Problem(state) is { } problem
+        ? [new PartStatus { Name = "disk", Ok = false, LastError = $"{problem}; {StateDisk.Remedy(state)}" }]
+        : [];
 
     public static IEnumerable<Finding> Judge(string state, TimeSpan took, bool isManager) => took < Slow ? [] :
     [

@@ -16,8 +16,10 @@ namespace OverlayNet.Daemon.Diagnosis;
 /// nothing. All that can be seen from outside is checked by <c>overlaynet doctor</c>, which works without a daemon too.
 /// </summary>
 internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvider time, DockerRuntime? docker, string? dockerPluginError,
-    PodmanFollower? podman, IReadOnlyList<ListenerFailure> listeners)
+    PodmanFollower? podman, IReadOnlyList<ListenerFailure> listeners, RecoveryFindings recovery)
 {
+    public const string MovedManagers = "if the managers have moved, 'overlaynet join --token TOKEN MANAGER' points this node to them";
+
     private const int MaxNames = 5;
     private static readonly TimeSpan PendingTimeout = TimeSpan.FromSeconds(5), PatienceWithManagers = TimeSpan.FromSeconds(5);
 
@@ -28,6 +30,7 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
             ("kernel.features", Features),
             ("registry.lag", Lag),
             ("identity", () => IdentityFindings.Of(agent)),
+            ("recovery", recovery.All),
             ("host.underlay", Underlay),
             ("host.forwarding", Forwarding),
             (UpstreamFindings.Check, () => UpstreamFindings.Of(agent.Dns.Outages, agent.Dns.DumpUpstreams().Count, agent.Follower.Current)),
@@ -106,7 +109,7 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
                 Message = "no manager has responded " +
                     $"{(agent.Follower.SinceContact is { } s ? $"for {s.TotalSeconds:0} s" : "since startup")}; " +
                     $"this node is running on its cached cluster state (revision {snapshot.Revision})",
-                Remedy = "check that the managers are running and that their API port (TCP) is reachable from this node",
+                Remedy = $"check that the managers are running and that their API port (TCP) is reachable from this node; {MovedManagers}",
             };
         }
         else if (agent.Follower.Stale)

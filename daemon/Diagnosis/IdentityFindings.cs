@@ -21,7 +21,18 @@ internal static class IdentityFindings
                 Message = refusal.Message,
                 Remedy = refusal.Remedy,
             };
-        if (agent.Heartbeat.IsNodeRemoved)
+        if (agent.Heartbeat.Rejection is { Code: ErrorCodes.NodeUnadmitted } unadmitted)
+        {
+            yield return new Finding
+            {
+                Severity = "error",
+                Check = "identity.unadmitted",
+                Object = membership.NodeName,
+                Message = unadmitted.Message,
+                Remedy = unadmitted.Remedy,
+            };
+        }
+        else if (agent.Heartbeat.IsNodeRemoved)
         {
             yield return new Finding
             {
@@ -86,7 +97,7 @@ internal static class IdentityFindings
             Revision = revision,
             Ok = errors.Count == 0,
             Detail = string.Join("; ", findings.Except(errors).Select(finding => finding.Message)),
-            LastError = errors.Count == 0 ? null : string.Join("; ", errors.Select(finding => $"{finding.Message}. {finding.Remedy}")),
+            LastError = errors.Count == 0 ? null : string.Join("; ", errors.Select(finding => $"{finding.Message}; {finding.Remedy}")),
         };
     }
 }

@@ -15,7 +15,7 @@ internal static class StatusBuilder
     /// <param name="lags">What the managers know of the nodes; null on a worker.</param>
     /// <param name="runtimes">Null for a container runtime that is not in use.</param>
     public static StatusReport Build(NodeAgent agent, IReadOnlyList<NodeLag>? lags, IEnumerable<PartStatus?> runtimes,
-        IReadOnlyList<ListenerFailure> listeners)
+        IReadOnlyList<ListenerFailure> listeners, RecoveryFindings recovery)
     {
         var snapshot = agent.Follower.Current;
         var applied = agent.Reconciler.AppliedRevision;
@@ -53,13 +53,16 @@ internal static class StatusBuilder
                     Revision = applied,
                     Ok = reachable && !agent.Follower.Stale && pending.Count == 0,
                     LastError = !reachable
-                        ? $"{agent.Heartbeat.Trouble ?? "managers unreachable"}; using cached cluster state"
+                        ? $"{agent.Heartbeat.Trouble ?? "managers unreachable"}; using cached cluster state" +
+                        (agent.Heartbeat.IsNodeRemoved ? "" : $"; {Doctor.MovedManagers}")
                         : agent.Follower.Stale ? "the managers have lost quorum; this node's cluster state may be out of date" : null,
                     Detail = $"{pending[true].Count()} endpoint removals pending, " +
                         (pending.Contains(false) ? $"{pending[false].Count()} endpoints waiting for a manager, " : "") +
                         $"heartbeat delay {agent.Heartbeat.LatenessMs:0.0} ms (max {agent.Heartbeat.WorstLatenessMs:0} ms)",
                 },
                 .. IdentityFindings.Part(agent, applied),
+                .. recovery.Parts(),
+                .. DiskAndClock.Part(agent.Events.StateDirectory),
                 .. TunnelFindings.Part(agent, applied),
                 .. PeerFindings.Parts(agent, applied),
                 LoopHealth.Part(applied),

@@ -8,15 +8,18 @@ namespace OverlayNet.Daemon.Health;
 /// else looks whether they live.</summary>
 internal sealed partial class HealthAgent
 {
-    private static readonly TimeSpan HeldEvery = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan HeldEvery = TimeSpan.FromSeconds(1), MaxUnchecked = TimeSpan.FromSeconds(15);
 
     private readonly HashSet<string> _reasserted = [];
 
     private async Task MindHeldAsync(CancellationToken cancellation)
     {
+        var heldSince = _time.GetTimestamp();
         while (!cancellation.IsCancellationRequested)
         {
             await Task.Delay(HeldEvery, _time, cancellation);
+            if (_follower.Held.Count == 0)
+                heldSince = _time.GetTimestamp();
             // The next restore may lose the same ones again.
             _reasserted.IntersectWith(_follower.Held.Keys);
             foreach (var endpoint in _follower.Held.Values)
@@ -29,6 +32,11 @@ internal sealed partial class HealthAgent
                 else if (_prober.Standing(endpoint.Id) is { Passing: false } standing)
                 {
                     Retire(endpoint, $"the health check failed: {standing.Reason}");
+                }
+                else if (_prober.Standing(endpoint.Id) is null && _time.GetElapsedTime(heldSince) > MaxUnchecked
+                    && _follower.Committed.Nodes.GetValueOrDefault(endpoint.NodeId)?.State == NodeState.Ready)
+                {
+                    Retire(endpoint, "its node is running and has not registered it again");
                 }
             }
         }

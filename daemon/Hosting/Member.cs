@@ -3,6 +3,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Api;
 using OverlayNet.Daemon.Configuration;
+using OverlayNet.Daemon.Diagnosis;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;
@@ -24,6 +25,8 @@ internal sealed partial class Member : IAsyncDisposable
 {
     private static readonly TimeSpan RoleRetry = TimeSpan.FromSeconds(1),
         ListenRetry = TimeSpan.FromSeconds(5), Look = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan RejoinTimeout = TimeSpan.FromSeconds(10);
+
     private readonly DaemonOptions _options;
     private readonly IdentityHolder _identity;
     private readonly EventLog _events;
@@ -34,6 +37,8 @@ internal sealed partial class Member : IAsyncDisposable
     private readonly CaptureStream _captures;
     private readonly HostExamination _host;
     private readonly PathAnswers _paths = new();
+    private readonly ManagerDirectory _directory;
+    private readonly RepeatFilter _refusals;
     private readonly ManagerApiServices _copy;
     private readonly CancellationTokenSource _stop = new();
     private WebApplication? _remote;
@@ -42,6 +47,7 @@ internal sealed partial class Member : IAsyncDisposable
     private ManagerPart? _manager;
     private Task _followRole = Task.CompletedTask;
     private Task _keepIdentity = Task.CompletedTask;
+    private Task _findManagers = Task.CompletedTask;
     private readonly SemaphoreSlim _identityGate = new(1, 1);
     private HeartbeatResponse? _told;
     private TaskCompletionSource _toldAnew = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -55,17 +61,19 @@ internal sealed partial class Member : IAsyncDisposable
         _loggers = loggers;
         _http = new HttpClient(ClusterTls.CreateHandler(() => _identity.Current)) { Timeout = Timeout.InfiniteTimeSpan };
         _nodeHttp = new HttpClient(ClusterTls.CreatePeerHandler(_identity)) { Timeout = Timeout.InfiniteTimeSpan };
+        _refusals = new RepeatFilter(time);
         _captures = new CaptureStream(options.Socket, options.State);
         _host = new HostExamination(options.Socket, options.State, time);
-        var selector = new ManagerSelector(Managers, identity.Membership.NodeId, Own, time);
+        _directory = new ManagerDirectory(options, _identity, () => Agent!.Follower.Committed, time);
+        var selector = new ManagerSelector(_directory.Managers, identity.Membership.NodeId, Own, time);
         var session = new OwnSession(options.State, time, loggers.CreateLogger<OwnSession>());
         _place = new OwnPlace(options.State, options.NodeName, options.NodeAddress, time);
-        Agent = new NodeAgent(options, identity.Membership, new RegistryClient(_http, selector, time, session), events, time, loggers,
-            _identity);
+        var client = new RegistryClient(_http, selector, time, session) { Known = () => Agent!.Follower.Committed };
+        Agent = new NodeAgent(options, identity.Membership, client, events, time, loggers, _identity);
         Agent.Follower.Twin = () => Registry?.Current;
         Agent.Trust = () => new NodeTrust(TrustInEffect, _identity.Current.Issuer);
         Agent.StoreState = () => _manager is not { } manager ? null
-            : manager.Registry is null ? ManagerStores.Closed
+            : manager.StoreProblem is not null ? ManagerStores.Closed
             : manager.Store.IsExternal ? ManagerStores.External
             : null;
         Agent.Heartbeat.Answered += answer =>
@@ -98,6 +106,12 @@ internal sealed partial class Member : IAsyncDisposable
     public ManagerApiServices Services => _manager is null ? _copy with { Starting = null } : _manager.Services ?? _copy;
 
     public NodeAgent Agent { get; }
+
+    public NodeIdentity Identity => _identity.Current;
+
+    public RecoveryFindings Recovery => new(Agent, Identity, _directory, _manager);
+
+    private bool IsConnected => Agent is { Heartbeat.Trouble: null, Follower: { Stale: false, IsFollowing: true } };
 
     /// <summary>To managers, with this node's certificate of the moment.</summary>
     public HttpClient Http => _http;
@@ -132,6 +146,9 @@ internal sealed partial class Member : IAsyncDisposable
                 : DockerRuntime.Start(options, member.Agent, member.NodeHttp, time, loggers);
             member._followRole = Supervisor.LoopAsync("role", _ => member.FollowRoleAsync(), member._stop.Token, time);
             member._keepIdentity = Supervisor.LoopAsync("identity", _ => member.KeepIdentityAsync(), member._stop.Token, time);
+            member._findManagers = Supervisor.LoopAsync("finding managers", stop => member._directory.RunAsync(
+                () => member.IsConnected, node => member.Registry?.Heartbeats.Silence(node.Id) > ManagerPeers.Fresh, stop),
+                member._stop.Token, time);
             return member;
         }
         catch
@@ -139,6 +156,40 @@ internal sealed partial class Member : IAsyncDisposable
             await member.DisposeAsync();
             throw;
         }
+    }
+
+    /// <summary>Gets a new certificate and the managers' addresses with a token, as the same node. Nothing else is touched.</summary>
+    public async Task RejoinAsync(JoinClusterRequest request, CancellationToken cancel)
+    {
+        var membership = Identity.Membership;
+        if (Agent.Registry.Session is { IsCopy: true } || (request.Witness && !Agent.IsWitness))
+            throw JoinClient.AlreadyMember(membership);
+        membership.RefuseOther(request.NodeName, request.Address);
+        await _identityGate.WaitAsync(cancel);
+        try
+        {
+            _identity.Replace(await JoinClient.JoinAsync(_options.State, request.Token, request.Host, new JoinDetails
+            {
+                NodeName = membership.NodeName,
+                Address = membership.Address,
+                ApiPort = _options.ApiPort,
+                Dc = membership.Dc,
+                Witness = Agent.IsWitness,
+                Previous = Identity,
+            }, cancel));
+            _told = null;
+        }
+        finally
+        {
+            _identityGate.Release();
+        }
+        Agent.Membership = Identity.Membership;
+        _directory.PointTo(Identity.Membership.Managers);
+        Agent.Heartbeat.Wake();
+        _events.Append("node", "rejoin", membership.NodeName, $"joined the cluster again through {request.Host}");
+        // So that the operator's next command finds the node connected.
+        for (var begun = _time.GetTimestamp(); !IsConnected && _time.GetElapsedTime(begun) < RejoinTimeout;)
+            await Task.Delay(Look / 10, _time, cancel);
     }
 
     /// <summary>This node's own part of the store ends; the others go on without it.</summary>
@@ -157,6 +208,7 @@ internal sealed partial class Member : IAsyncDisposable
         await _stop.CancelAsync();
         await _followRole.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _keepIdentity.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _findManagers.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (Docker is not null)
             await Docker.DisposeAsync();
         if (Podman is not null)
@@ -174,14 +226,6 @@ internal sealed partial class Member : IAsyncDisposable
     private Uri? Own() =>
         _manager?.Registry is null ? null : new HostPort(_identity.Current.Membership.Address.ToString(), _options.ApiPort).ToUri();
 
-    /// <summary>The managers as the newest known registry says; at the beginning those of the join.</summary>
-    private IReadOnlyList<Uri> Managers()
-    {
-        var known = Agent.Follower.Current.Nodes.Values.Where(node => node.Role == NodeRole.Manager)
-            .Select(node => HostPort.Of(node).ToUri()).ToList();
-        return known.Count > 0 ? known : [.. _identity.Current.Membership.Managers.Select(manager => HostPort.Parse(manager)!.ToUri())];
-    }
-
     private async Task StartManagerAsync(SqliteStore? store)
     {
         // A copy of a manager would serve a registry of its own, or be a member of the store twice.
@@ -190,7 +234,7 @@ internal sealed partial class Member : IAsyncDisposable
             Log.ManagerElsewhere(_loggers.CreateLogger<Member>(), _identity.Current.Membership.Address);
             return;
         }
-        var manager = new ManagerPart(_options, _identity, Agent, _events, _time, _loggers);
+        var manager = new ManagerPart(_options, _identity, Agent, _directory, _events, _time, _loggers);
         _manager = manager;
         await manager.StartAsync(store);
         await StartListenerAsync();
@@ -230,6 +274,7 @@ internal sealed partial class Member : IAsyncDisposable
             _identity.Current.Membership.Address, _options.ApiPort,
             listen => new HandshakeQueue(_time).UseHttps(listen, ClusterTls.CreateServer(_identity, RefusedCertificate))));
         map(_remote);
+        ManagersViewRoute.Map(_remote, Agent, _manager, _directory);
         RemoteDiagnosisRoutes.Map(_remote, () => Services with { Starting = null }, Agent, _captures, _paths, _host);
         NetworkUsers.Map(_remote, () => Services with { Starting = null }, () => Docker?.Users);
         await _remote.StartAsync();
@@ -315,6 +360,8 @@ internal sealed partial class Member : IAsyncDisposable
 
     private void RefusedCertificate(System.Security.Cryptography.X509Certificates.X509Certificate2 certificate, string why)
     {
+        if (!_refusals.IsNew($"{certificate.Thumbprint} {why}"))
+            return;
         Log.CertificateRefused(_loggers.CreateLogger<Member>(), certificate.Subject, why);
         _events.Append("node", "certificate-refused", CertificateSubject.Of(certificate)?.NodeId ?? certificate.Subject, why);
     }
@@ -350,7 +397,7 @@ internal sealed partial class Member : IAsyncDisposable
         try
         {
             var told = Volatile.Read(ref _told);
-            if (told?.Trust is { } trust && trust != _identity.Current.TrustHash)
+            if (told?.Trust is { } trust && trust != Identity.TrustHash && Identity.Certificate.NotAfter > _time.GetUtcNow())
             {
                 using var response = await Agent.Registry.ForwardAsync(() => new HttpRequestMessage(HttpMethod.Get, "/v1/ca"), _stop.Token);
                 var pem = await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync(_stop.Token);
@@ -360,6 +407,17 @@ internal sealed partial class Member : IAsyncDisposable
                 Log.Trusts(_loggers.CreateLogger<Member>(), _identity.Current.Authorities.Count);
             }
             var identity = _identity.Current;
+            if (identity.Issuer.Length == 0 || identity.Certificate.NotAfter < _time.GetUtcNow())
+            {
+                // No manager takes this certificate any more. A worker has to join again, which status says.
+                if (_manager is { } manager)
+                {
+                    await RenewFromStoreAsync(manager);
+                    return;
+                }
+                if (!IsConnected)
+                    return;
+            }
             // Of a new CA only once all trust it, which is when the managers say that it signs.
             var isOfAnother = told?.Issuer is { } issuer && told.Trust == identity.TrustHash && issuer != identity.Issuer;
             if (!isOfAnother && !CertificateAuthority.IsDueForRenewal(identity.Certificate, _time.GetUtcNow()) && IsNamed(identity))
@@ -371,15 +429,28 @@ internal sealed partial class Member : IAsyncDisposable
             // Another role comes with its own certificate.
             if (answer.Role != membership.Role)
                 return;
-            _identity.Replace(NodeIdentity.Replace(_options.State, membership, answer.Certificate, key));
-            Log.Renewed(_loggers.CreateLogger<Member>(), _identity.Current.Certificate.NotAfter.ToUniversalTime());
-            _events.Append("node", "certificate-renewed", membership.NodeName,
-                $"node certificate valid until {_identity.Current.Certificate.NotAfter.ToUniversalTime():u}");
+            UseCertificate(answer.Certificate, key);
         }
         finally
         {
             _identityGate.Release();
         }
+    }
+
+    private async Task RenewFromStoreAsync(ManagerPart manager)
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var (certificate, authorities) = await manager.SignOwnAsync(NodeKeys.CreateRequest(key, Identity.Membership.NodeName), _stop.Token);
+        NodeIdentity.ReplaceAuthorities(_options.State, authorities).Dispose();
+        UseCertificate(certificate, key);
+    }
+
+    private void UseCertificate(string certificate, ECDsa key)
+    {
+        _identity.Replace(NodeIdentity.Replace(_options.State, Identity.Membership, certificate, key));
+        var end = Identity.Certificate.NotAfter.ToUniversalTime();
+        Log.Renewed(_loggers.CreateLogger<Member>(), end);
+        _events.Append("node", "certificate-renewed", Identity.Membership.NodeName, $"node certificate valid until {end:u}");
     }
 
     private static partial class Log

@@ -89,7 +89,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         Log.Ready(_logger, options.Socket, Summary);
     }
 
-    public string Metrics() => _member is { } member ? _metrics.Write(member.Agent, member.Registry) : _metrics.Write(null, null);
+    public string Metrics() => _metrics.Write(_member?.Agent, _member?.Identity, _member?.Manager);
 
     public Snapshot? Known =>
         _member is { } member && (member.Registry is not null || member.Agent.Follower.Synced) ? member.Services.Current : null;
@@ -102,11 +102,12 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
 
     public StatusReport Status() => _member is { } member
         ? StatusBuilder.Build(member.Agent, member.Registry?.Heartbeats.NodeLags(),
-            [member.Docker?.Status(_dockerPluginError), member.Podman?.Status()], ListenerFailures)
+            [member.Docker?.Status(_dockerPluginError), member.Podman?.Status()], ListenerFailures, member.Recovery)
         : new StatusReport { Daemon = "running", Pid = Environment.ProcessId, Version = Protocol.Release };
 
     public DoctorReport Doctor() =>
-        new Doctor(RequireAgent(), options, time, _member?.Docker, _dockerPluginError, _member?.Podman, ListenerFailures).Examine();
+        new Doctor(RequireAgent(), options, time, _member?.Docker, _dockerPluginError, _member?.Podman, ListenerFailures,
+            _member!.Recovery).Examine();
 
     public FirewallReport Firewall() =>
         FirewallNeeds.Of(options, _member?.Agent.Membership.Address ?? options.NodeAddress, Known, _member?.Agent.IsWitness == true);
@@ -167,7 +168,11 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         await _membershipGate.WaitAsync(cancellation);
         try
         {
-            ThrowIfMember();
+            if (_member is { } member)
+            {
+                await member.RejoinAsync(request, cancellation);
+                return;
+            }
             var identity = await JoinClient.JoinAsync(options.State, request.Token, request.Host, new JoinDetails
             {
                 NodeName = request.NodeName ?? options.NodeName,
@@ -204,14 +209,17 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         try
         {
             ThrowIfMember();
-            var restored = await FirstRestore.RunAsync(options, request, SqliteOptions(), time, cancellation);
+            var prepared = FirstRestore.Prepare(options, request, time);
+            var preview = prepared.Backup.Preview(request.File, prepared.Plan.Changes);
+            if (request.DryRun)
+                return preview;
+            var restored = await FirstRestore.RunAsync(options, prepared, SqliteOptions(), time, cancellation);
             await StartMemberAsync(restored.Identity, restored.Store);
-            await _member!.Registry!.Nodes.RegisterAsync(restored.Node, "restore", cancellation);
-            return new StepsReport
+            return preview with
             {
-                Steps = restored.Steps,
+                Steps = [.. preview.Steps, .. restored.Steps],
                 Incarnation = restored.Store.Identity.Incarnation,
-                Revision = _member.Registry.Current.Revision,
+                Revision = _member!.Registry!.Current.Revision,
             };
         }
         finally
@@ -351,9 +359,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     private void ThrowIfMember()
     {
         if (_member is { } member)
-            throw Refuse.Conflict("already-member", "node", member.Agent.Membership.NodeName,
-                $"this node is already a member of cluster {member.Agent.Membership.ClusterId}",
-                "leave that cluster first: overlaynet leave");
+            throw JoinClient.AlreadyMember(member.Agent.Membership);
     }
 
     internal static RegistryException NotMember() => Refuse.Conflict("not-a-member", "node", null, "this node is not a member of a " +

@@ -36,7 +36,7 @@ public sealed record CallerIdentity(CallerKind Kind, string? NodeId)
             return new CallerIdentity(CallerKind.Local, null);
         if (context.Connection.ClientCertificate is not { } certificate || CertificateSubject.Of(certificate) is not { } subject)
             return new CallerIdentity(CallerKind.Anonymous, null);
-        if (subject.ClusterId != registry.ClusterId || !registry.Nodes.TryGetValue(subject.NodeId, out var node))
+        if (subject.ClusterId != registry.ClusterId || !registry.Nodes.TryGetValue(subject.NodeId, out var node) || node.Unadmitted)
             throw Refuse.NodeUnknown(subject.NodeId);
         // Both have to say manager: a demotion counts at once, a promotion with the new certificate.
         return subject.Role == NodeRole.Manager && node.Role == NodeRole.Manager

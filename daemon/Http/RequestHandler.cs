@@ -32,6 +32,7 @@ internal static partial class RequestHandler
             // Who is a member cannot be said before the registry is up; the caller has other managers to ask.
             if (services is { Registry: null, Starting: { } starting } && context.Features.Get<LocalCallerFeature>() is null)
                 throw Refuse.Unavailable($"this manager's cluster database is not ready: {starting()}");
+            AgentGeneration.Announce(context, services);
             var known = services.Registry?.Replica.Leases.Revision ?? 0;
             try
             {
@@ -61,7 +62,7 @@ internal static partial class RequestHandler
         {
             span?.SetStatus(System.Diagnostics.ActivityStatusCode.Error, e.Message);
             Audit(context, route, services, e.Status, e.Error.Code);
-            await RefuseAsync(context, e.Status, e.Error);
+            await RefuseAsync(context, e.Status, AgentGeneration.Explain(context, services, e));
         }
         catch (BadHttpRequestException e)
         {
@@ -99,6 +100,7 @@ internal static partial class RequestHandler
             caller = new CallerIdentity(CallerKind.Peer, null) { Peer = peer };
         var call = new ApiCall(context, services, caller);
         Authorize(route, call);
+        AgentGeneration.Check(route, call);
         QueryValidation.Check(route, call);
         if (route is { Method: not "GET", Request: null })
             await RequestBody.RequireNoneAsync(context.Request, call.Aborted);

@@ -2,8 +2,10 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
+using OverlayNet.Daemon.Security;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Managers;
@@ -11,7 +13,11 @@ namespace OverlayNet.Daemon.Managers;
 /// <summary>The first line of a backup.</summary>
 /// <param name="Confirmed">A majority confirmed that this is the newest; false: it is what one manager had.</param>
 public sealed record BackupHeader(string Format, string ClusterId, long Incarnation, long Revision, DateTimeOffset TakenAt, string Node,
-    bool Confirmed);
+    bool Confirmed)
+{
+    /// <summary>The CAs in it (<see cref="TrustBundle.Hash"/>); null: from an earlier release.</summary>
+    public string? Trust { get; init; }
+}
 
 internal sealed record BackupEntry(string Key, byte[] Value);
 
@@ -60,7 +66,7 @@ public sealed record BackupFile(BackupHeader Header, IReadOnlyList<Put> Content)
             BackupHeader? header = null;
             var content = new List<Put>();
             string? last = null;
-            foreach (var line in File.ReadLines(path))
+            foreach (var line in File.ReadLines(path).Where(line => !string.IsNullOrWhiteSpace(line)))
             {
                 if (last is not null)
                 {
@@ -90,14 +96,53 @@ public sealed record BackupFile(BackupHeader Header, IReadOnlyList<Put> Content)
         }
     }
 
+    /// <summary>Reads the first line alone; null if that fails.</summary>
+    public static BackupHeader? HeaderOf(string path)
+    {
+        try
+        {
+            return JsonSerializer.Deserialize(File.ReadLines(path).FirstOrDefault() ?? "", BackupJson.Default.BackupHeader);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or JsonException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>The report of a restore that has only read this file so far.</summary>
+    internal StepsReport Preview(string path, IReadOnlyList<string> changes) => new()
+    {
+        Steps =
+        [
+            $"read backup {path}, taken {Header.TakenAt:u} on {Header.Node}: {Content.Count} records, " +
+                $"cluster state revision {Header.Revision}",
+        ],
+        Changes = changes,
+        Incarnation = Header.Incarnation,
+        Revision = Header.Revision,
+    };
+
+    internal AuthorityRecord Authority => AuthorityRecord.Parse(Content.First(put => put.Key == Keys.CertificateAuthority).Value);
+
+    internal TokensRecord Tokens =>
+        JsonSerializer.Deserialize(Content.First(put => put.Key == Keys.Tokens).Value.Span, SecretsJson.Default.TokensRecord)!;
+
     public static BackupFile Of(StoreIdentity identity, RangePage all, string node, bool confirmed, DateTimeOffset now) => new(
-        new BackupHeader(FormatName, identity.ClusterId, identity.Incarnation, all.Revision, now, node, confirmed),
+        new BackupHeader(FormatName, identity.ClusterId, identity.Incarnation, all.Revision, now, node, confirmed)
+        {
+            Trust = all.Items.FirstOrDefault(item => item.Key == Keys.CertificateAuthority) is { } stored
+                ? TrustBundle.Hash(TrustBundle.Parse(AuthorityRecord.Parse(stored.Value).TrustPem))
+                : null,
+        },
         [.. all.Items.Select(i => new Put(i.Key, i.Value))]);
 
     /// <summary>Puts the content together as a store would, in memory alone: a trial leaves no copy of the CA's key on the disk.</summary>
     /// <returns>The registry that a restore would give.</returns>
     /// <exception cref="InvalidDataException">It would give none.</exception>
-    internal Snapshot Try()
+    internal Snapshot Try() => ToState().Snapshot;
+
+    /// <inheritdoc cref="Try"/>
+    internal RegistryState ToState()
     {
         try
         {
@@ -106,7 +151,7 @@ public sealed record BackupFile(BackupHeader Header, IReadOnlyList<Put> Content)
             state.Load(
                 new StoreIdentity(Header.ClusterId, Header.Incarnation),
                 new RangePage([.. Content.Select(put => new StoredValue(put.Key, put.Value, 1, 1))], Header.Revision, More: false));
-            return state.Snapshot;
+            return state;
         }
         catch (Exception e) when (e is ArgumentException or JsonException or FormatException)
         {

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Globalization;
 using System.Net;
 using OverlayNet.Daemon.Registry.Store;
@@ -19,6 +20,18 @@ public sealed record EtcdPlace(string State, string Name, IPAddress Address, int
     public string CertificateFile => Path.Combine(State, "identity", "node.pem");
 
     public string AuthorityFile => Path.Combine(State, "identity", "ca.pem");
+
+    public IEnumerable<string> TlsFlags =>
+    [
+        // Workers have certificates of the same CA; only a manager's has this name.
+        "--client-cert-auth", "--trusted-ca-file", AuthorityFile, "--cert-file", CertificateFile, "--key-file",
+        CertificateFile,
+        "--client-cert-allowed-hostname", CertificateAuthority.ManagerName,
+        "--peer-client-cert-auth", "--peer-trusted-ca-file", AuthorityFile, "--peer-cert-file", CertificateFile,
+        "--peer-key-file", CertificateFile,
+        "--peer-cert-allowed-hostname", CertificateAuthority.ManagerName,
+        "--enable-grpc-gateway=false",
+    ];
 }
 
 /// <summary>
@@ -29,14 +42,33 @@ public sealed class EtcdProcess(EtcdPlace place)
 {
     private const string PidFile = "etcd.pid", LogFile = "etcd.log", TrustFile = "etcd.trust";
     private const string DataFlag = "--data-dir";
-    private const long MaxLog = 16 << 20;
+    private const int MaxCrashes = 3;
     private static readonly TimeSpan StopGrace = TimeSpan.FromSeconds(5);
 
     /// <summary>What every etcd gets in its environment: 3.4 refuses to start on arm64 without it.</summary>
     internal static readonly (string, string)[] Variables = [("ETCD_UNSUPPORTED_ARCH", "arm64")];
 
-    /// <summary>Longer than the log of a boot can be: what etcd says of a failure to start is in its last lines.</summary>
-    private const int LastLines = 3;
+    private static readonly TimeSpan StableAfter = TimeSpan.FromSeconds(20);
+
+    // Starts since etcd last ran for a while, or was stopped on purpose.
+    private int _starts;
+    private long _startedAt;
+
+    public EtcdLog Log { get; } = new(Path.Combine(place.State, LogFile));
+
+    /// <summary>It has exited by itself after each of its last few starts.</summary>
+    public bool KeepsCrashing => _starts >= MaxCrashes && Running is null;
+
+    /// <summary>It has been started again and again, and has not run for long since.</summary>
+    public bool IsUnstable => _starts > MaxCrashes || KeepsCrashing;
+
+    /// <summary>Rotates the log, and notes when etcd has run for a while. Call it about once a second.</summary>
+    public void Tend()
+    {
+        if (_starts > 0 && Stopwatch.GetElapsedTime(_startedAt) > StableAfter && Running is not null)
+            _starts = 0;
+        Log.Rotate();
+    }
 
     /// <summary>The process that is recorded and lives; null: none.</summary>
     public int? Running
@@ -76,8 +108,7 @@ public sealed class EtcdProcess(EtcdPlace place)
         }
         RequireInstalled();
         var log = Path.Combine(place.State, LogFile);
-        if (File.Exists(log) && new FileInfo(log).Length > MaxLog)
-            FileOps.Rename(log, log + ".1");
+        (_starts, _startedAt) = (_starts + 1, Stopwatch.GetTimestamp());
         FileOps.CreateDirectory(data, FileOps.PrivateDirectory);
         FileOps.Write(Path.Combine(place.State, TrustFile), TrustBundle.Hash(TrustBundle.Parse(File.ReadAllText(place.AuthorityFile))),
             FileOps.Private);
@@ -113,20 +144,8 @@ public sealed class EtcdProcess(EtcdPlace place)
     {
         foreach (var pid in All().Select(process => process.Pid).Union(Running is { } known ? [known] : []).ToList())
             await RunningProcess.StopAsync(pid, StopGrace);
+        _starts = 0;
         File.Delete(Path.Combine(place.State, PidFile));
-    }
-
-    /// <summary>What it said last, for an error.</summary>
-    public string LastWords()
-    {
-        try
-        {
-            return string.Join(" | ", File.ReadLines(Path.Combine(place.State, LogFile)).TakeLast(LastLines));
-        }
-        catch (IOException)
-        {
-            return "";
-        }
     }
 
     private IEnumerable<string> Flags(StoreRecord record) =>
@@ -136,14 +155,7 @@ public sealed class EtcdProcess(EtcdPlace place)
         "--listen-client-urls", place.ClientUrl, "--advertise-client-urls", place.ClientUrl,
         "--listen-peer-urls", place.PeerUrl, "--initial-advertise-peer-urls", place.PeerUrl,
         "--initial-cluster", record.InitialCluster, "--initial-cluster-state", record.InitialState, "--initial-cluster-token", record.Token,
-        // Workers have certificates of the same CA; only a manager's has this name.
-        "--client-cert-auth", "--trusted-ca-file", place.AuthorityFile, "--cert-file", place.CertificateFile, "--key-file",
-        place.CertificateFile,
-        "--client-cert-allowed-hostname", CertificateAuthority.ManagerName,
-        "--peer-client-cert-auth", "--peer-trusted-ca-file", place.AuthorityFile, "--peer-cert-file", place.CertificateFile,
-        "--peer-key-file", place.CertificateFile,
-        "--peer-cert-allowed-hostname", CertificateAuthority.ManagerName,
-        "--enable-grpc-gateway=false", "--pre-vote", "--heartbeat-interval", "100", "--election-timeout", "1000",
+        .. place.TlsFlags, "--pre-vote", "--heartbeat-interval", "100", "--election-timeout", "1000",
         "--auto-compaction-mode", "periodic", "--auto-compaction-retention", "1h", "--quota-backend-bytes",
         place.Quota.ToString(CultureInfo.InvariantCulture),
         "--max-txn-ops", EtcdStore.MaxOperations.ToString(CultureInfo.InvariantCulture),

@@ -1,4 +1,6 @@
+using System.Net;
 using System.Net.Security;
+using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using OverlayNet.Daemon.Configuration;
@@ -15,11 +17,20 @@ internal static class ExternalStore
 {
     public static bool IsUsed(DaemonOptions options) => options.Store.Count > 0;
 
+    public static void RefuseRestore(DaemonOptions options)
+    {
+        if (IsUsed(options))
+            throw Refuse.Conflict("external-store", "registry", null,
+                "the cluster state is in an external etcd, which OverlayNet does not restore",
+                "restore that etcd with its own tools, put its address in the 'store' setting, then start the managers");
+    }
+
     /// <exception cref="RegistryStoreException">A certificate or key cannot be read.</exception>
     public static EtcdClientOptions ClientOptions(DaemonOptions options, string clientId, ILogger logger, TimeProvider time) => new()
     {
         Members = [.. options.Store.Select(member => new UriBuilder(member) { Scheme = options.StoreCa is null ? "http" : "https" }.Uri)],
         ClientId = clientId,
+        IsShared = true,
         Handler = () => Handler(options),
         Logger = logger,
         Time = time,
@@ -44,28 +55,57 @@ internal static class ExternalStore
 
     private static SocketsHttpHandler Handler(DaemonOptions options)
     {
-        var handler = new SocketsHttpHandler { UseProxy = false, ConnectTimeout = TimeSpan.FromSeconds(3) };
         if (options.StoreCa is not { } ca)
-            return handler;
+            return new SocketsHttpHandler { UseProxy = false };
+        // Fails at once if a file cannot be read.
+        ReadTls(options, ca, host: "");
+        // The handler would keep its first certificate, so each connection does its own handshake with the files as they are then.
+        return new SocketsHttpHandler
+        {
+            UseProxy = false,
+            ConnectCallback = (context, cancel) =>
+                ConnectAsync(context.DnsEndPoint, ReadTls(options, ca, context.DnsEndPoint.Host), cancel),
+        };
+    }
+
+    private static async ValueTask<Stream> ConnectAsync(DnsEndPoint member, SslClientAuthenticationOptions tls, CancellationToken cancel)
+    {
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         try
         {
-            // Read at each connection's making: files that are replaced count from then on.
-            var authorities = TrustBundle.Parse(File.ReadAllText(ca));
-            handler.SslOptions.RemoteCertificateValidationCallback = (_, certificate, chain, errors) =>
-                (errors & ~SslPolicyErrors.RemoteCertificateChainErrors) == SslPolicyErrors.None && certificate is X509Certificate2 server
-                && TrustBundle.Issuer(server, authorities, [.. chain?.ChainPolicy.ExtraStore ?? [], .. authorities]) is not null;
-            if (options.StoreCertificate is { } file)
-            {
-                // What is in the file beside the certificate itself goes along: etcd may know only the CA above them.
-                handler.SslOptions.ClientCertificateContext = SslStreamCertificateContext.Create(
-                    X509Certificate2.CreateFromPemFile(
-                        file, options.StoreKey ?? file), [.. TrustBundle.Parse(File.ReadAllText(file)).Skip(1)], offline: true);
-            }
-            return handler;
+            await socket.ConnectAsync(member, cancel);
+            var stream = new SslStream(new NetworkStream(socket, ownsSocket: true));
+            await stream.AuthenticateAsClientAsync(tls, cancel);
+            return stream;
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)
+        catch
         {
-            handler.Dispose();
+            socket.Dispose();
+            throw;
+        }
+    }
+
+    private static SslClientAuthenticationOptions ReadTls(DaemonOptions options, string ca, string host)
+    {
+        try
+        {
+            var authorities = TrustBundle.Parse(File.ReadAllText(ca));
+            return new SslClientAuthenticationOptions
+            {
+                TargetHost = host.Trim('[', ']'),
+                ApplicationProtocols = [SslApplicationProtocol.Http2],
+                RemoteCertificateValidationCallback = (_, certificate, chain, errors) =>
+                    (errors & ~SslPolicyErrors.RemoteCertificateChainErrors) == SslPolicyErrors.None
+                    && certificate is X509Certificate2 server
+                    && TrustBundle.Issuer(server, authorities, [.. chain?.ChainPolicy.ExtraStore ?? [], .. authorities]) is not null,
+                // Intermediate CAs in the file are sent too: etcd may know only the root.
+                ClientCertificateContext = options.StoreCertificate is not { } file ? null : SslStreamCertificateContext.Create(
+                    X509Certificate2.CreateFromPemFile(file, options.StoreKey ?? file),
+                    [.. TrustBundle.Parse(File.ReadAllText(file)).Skip(1)], offline: true),
+            };
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)
+        {
             throw new RegistryStoreException($"etcd.ca, etcd.cert or etcd.key cannot be read: {e.Reason()}", e);
         }
     }

@@ -12,12 +12,17 @@ namespace OverlayNet.Daemon.Managers;
 /// <summary>A backup restored on a machine that is a member of nothing: it becomes the cluster's first manager.</summary>
 internal static class FirstRestore
 {
-    public sealed record Result(NodeIdentity Identity, SqliteStore Store, Node Node, IReadOnlyList<string> Steps);
+    public sealed record Result(NodeIdentity Identity, SqliteStore Store, IReadOnlyList<string> Steps);
 
+    /// <param name="Before">The registry in the backup.</param>
+    /// <param name="Node">What this host becomes.</param>
+    public sealed record Prepared(BackupFile Backup, Snapshot Before, Node Node, RestorePlan Plan);
+
+    /// <summary>Validates and plans, and changes nothing.</summary>
     /// <exception cref="RegistryException">Not a backup, or no address to be reached at.</exception>
-    public static async Task<Result> RunAsync(
-        DaemonOptions options, RestoreRequest request, SqliteStoreOptions store, TimeProvider time, CancellationToken cancel)
+    public static Prepared Prepare(DaemonOptions options, RestoreRequest request, TimeProvider time)
     {
+        ExternalStore.RefuseRestore(options);
         var (backup, before) = ManagerPart.LoadBackup(request.File);
         var name = Names.Label("nodeName", request.NodeName ?? options.NodeName);
         var address = request.Address ?? options.NodeAddress ?? before.Find(Kinds.Node, name).Value?.Address
@@ -39,12 +44,20 @@ internal static class FirstRestore
             Address = address,
             ApiPort = options.ApiPort,
         };
+        NodeIdentityClaims.CheckReachable(address);
+        return new Prepared(backup, before, node, new RestorePlan(backup, Snapshot.Empty, null, node, time.GetUtcNow()));
+    }
+
+    public static async Task<Result> RunAsync(
+        DaemonOptions options, Prepared prepared, SqliteStoreOptions store, TimeProvider time, CancellationToken cancel)
+    {
+        var (backup, before, node, plan) = prepared;
+        var (name, address) = (node.Name, node.Address);
         var identity = new StoreIdentity(backup.Header.ClusterId, StoreIdentity.Next(backup.Header.Incarnation, time.GetUtcNow()));
         foreach (var file in Directory.EnumerateFiles(options.State, ManagerStore.DatabaseFile + "*"))
             File.Delete(file);
-        var restored = await CreateAsync(store, identity,
-            ManagerStore.WithWaiting(backup.Content, before.DataNodes.Select(one => one.Id).Append(node.Id).Distinct()), cancel);
-        var secrets = new ClusterSecrets(restored, time);
+        var restored = await CreateAsync(store, identity, plan.Content, cancel);
+        var secrets = new ClusterSecrets(restored, time, options.CertificateLife);
         using var authority = await secrets.AuthorityAsync(cancel);
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var certificate = authority.Sign(NodeKeys.CreateRequest(key, name),
@@ -61,12 +74,10 @@ internal static class FirstRestore
             ApiPort = options.ApiPort,
             Managers = [HostPort.Format(address, options.ApiPort)],
         }, certificate, key, await secrets.TrustPemAsync(cancel));
-        return new Result(saved, restored, node,
+        return new Result(saved, restored,
         [
-            $"read backup {request.File}, taken {backup.Header.TakenAt:u} on {backup.Header.Node}: " +
-                $"{backup.Content.Count} records, cluster state revision {backup.Header.Revision}",
             $"this host is now the manager of cluster {identity.ClusterId}, as node {name} ({node.Id}), " +
-                $"{(known is null ? "which is not in the backup" : "which it replaces")}",
+                $"{(!before.Nodes.ContainsKey(node.Id) ? "which is not in the backup" : "which it replaces")}",
             $"restored the cluster state into SQLite (generation {identity.Incarnation}); " +
                 $"nodes that can reach {address} reconnect automatically",
             "no addresses are allocated until every node has reported its endpoints, and floating VIP leases are granted only after the " +

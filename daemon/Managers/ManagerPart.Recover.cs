@@ -11,18 +11,15 @@ internal sealed partial class ManagerPart
 {
     private static readonly TimeSpan LookForRegistry = TimeSpan.FromMilliseconds(50);
 
-    private const string BackupFolder = "backups", BackupExtension = ".backup";
-    private static readonly TimeSpan BackupRetry = TimeSpan.FromMinutes(1);
-
     /// <summary>Writes a backup and tries it out.</summary>
     /// <param name="path">Null: among this manager's own.</param>
     /// <exception cref="RegistryException">Nothing can be read, or the file cannot be written.</exception>
     public async Task<StepsReport> BackupAsync(string? path, CancellationToken cancel)
     {
         var backup = await ExportAsync(cancel);
-        path ??= OwnBackupPath("registry", backup.Header);
         try
         {
+            path ??= Backups.NewPath(BackupSchedule.Kind, backup.Header);
             FileOps.CreateDirectory(Path.GetDirectoryName(path)!, FileOps.PrivateDirectory);
             backup.Save(path);
             var tried = BackupFile.Load(path).Try();
@@ -58,7 +55,9 @@ internal sealed partial class ManagerPart
     /// <exception cref="RegistryException">A majority lives, or it is not said that the others are destroyed.</exception>
     public async Task<StepsReport> RecoverAsync(RecoverRequest request, CancellationToken cancel)
     {
-        RefuseExternal();
+        ExternalStore.RefuseRestore(_options);
+        if (Registry is { } outdated && Rollback.WaitsFor(outdated) is [_, ..] missing)
+            return await RecoverRolledBackAsync(outdated, missing, request, cancel);
         if (Store.Record is null)
             throw Refuse.Conflict("embedded", "registry", null,
                 "this cluster has a single manager (SQLite), so there is no majority to recover",
@@ -85,10 +84,32 @@ internal sealed partial class ManagerPart
         var kept = Keep("before-recover", backup);
         Step($"saved a backup of the current cluster state to {kept}");
         var lost = others.Where(n => request.Destroyed.Contains(n.Name)).Select(n => n.Id).ToHashSet();
-        var waiting = snapshot.DataNodes.Select(node => node.Id).Where(id => !lost.Contains(id)).ToList();
+        var recovered = backup.Try();
+        var recovery = RecoveryRecord.Of(recovered, recovered.Position);
+        var content = ManagerStore.WithRecovery(backup.Content, recovery with { Waiting = [.. recovery.Waiting.Except(lost)] });
         var identity = new StoreIdentity(backup.Header.ClusterId,
             StoreIdentity.Next(Math.Max(backup.Header.Incarnation, snapshot.Incarnation), _time.GetUtcNow()));
-        return await ReplaceRegistryAsync(identity, backup.Content, waiting, kept, steps, Step, cancel);
+        return await ReplaceRegistryAsync(identity, content, kept, steps, Step, cancel);
+    }
+
+    private async Task<StepsReport> RecoverRolledBackAsync(
+        ClusterRegistry registry, IReadOnlyList<string> missing, RecoverRequest request, CancellationToken cancel)
+    {
+        if (_directory.Views.FirstOrDefault(view => view.HasData && missing.Contains(view.Node)) is { } living)
+            throw Refuse.Conflict("not-destroyed", "destroyed", living.Node, "this manager is reachable, and has newer cluster state",
+                "see 'overlaynet status' on that manager");
+        if (!missing.ToHashSet().SetEquals(request.Destroyed))
+            throw Refuse.Conflict("say-destroyed", "destroyed", string.Join(", ", missing),
+                "this manager was rolled back, and these managers may have newer cluster state",
+                $"start them; if they are lost for good, run: overlaynet recover --destroyed {string.Join(' ', missing)}");
+        if (!await Rollback.TryAsync(registry, missing, cancel))
+            throw Refuse.Unavailable("another manager has newer cluster state", "wait until this manager has joined it");
+        return new StepsReport
+        {
+            Steps = ["continued from this manager's rolled-back cluster state; all nodes report their running containers"],
+            Incarnation = registry.Current.Incarnation,
+            Revision = registry.Current.Revision,
+        };
     }
 
     /// <summary>Puts a backup in the place of the registry.</summary>
@@ -96,7 +117,7 @@ internal sealed partial class ManagerPart
     /// go.</exception>
     public async Task<StepsReport> RestoreAsync(RestoreRequest request, CancellationToken cancel)
     {
-        RefuseExternal();
+        ExternalStore.RefuseRestore(_options);
         var steps = new List<string>();
         void Step(string text)
         {
@@ -104,6 +125,7 @@ internal sealed partial class ManagerPart
             _events.Append("registry", "restore", _identity.Current.Membership.NodeName, text);
         }
         var (backup, restored) = LoadBackup(request.File);
+        _identity.Current.Membership.RefuseOther(request.NodeName, request.Address);
         if (Store.Record is not null && ObjectSize.Problem(backup.Content) is { } problem)
             throw Refuse.Conflict("too-large", "file", request.File,
                 $"the backup has an object that is too large for etcd, which a cluster with several managers uses: {problem}",
@@ -113,34 +135,58 @@ internal sealed partial class ManagerPart
                 $"the backup is from cluster {backup.Header.ClusterId}, " +
                     $"but this node belongs to cluster {_identity.Current.Membership.ClusterId}",
                 "restore the backup on a manager of that cluster, or on a host that is not in a cluster");
-        if (!request.Force && IsWorking)
+        if (!request.Force && !request.DryRun && IsWorking)
             throw Refuse.Conflict("registry-works", "registry", null,
                 "the cluster database is healthy, and a restore would discard all changes made since the backup",
-                "add --force to restore anyway; run 'overlaynet backup' first to save the current state");
-        Step($"read backup {request.File}, taken {backup.Header.TakenAt:u} on {backup.Header.Node}: " +
-            $"{backup.Content.Count} records, cluster state revision {backup.Header.Revision}");
-        string? kept = null;
+                "add --dry-run to list the changes, or --force to restore anyway");
+        var (stored, unreadable) = await TryExportAsync(cancel);
+        var present = stored?.Try() ?? Snapshot;
+        var membership = _identity.Current.Membership;
+        var self = present.Nodes.GetValueOrDefault(NodeId) ?? restored.Nodes.GetValueOrDefault(NodeId) ?? new Node
+        {
+            Id = NodeId,
+            Name = membership.NodeName,
+            Dc = membership.Dc,
+            Address = membership.Address,
+            ApiPort = _options.ApiPort,
+        };
+        var plan = new RestorePlan(backup, present, stored, self, _time.GetUtcNow());
+        var preview = backup.Preview(request.File, plan.Changes);
+        if (request.DryRun)
+            return preview;
+        Step(preview.Steps[0]);
+        var kept = stored is null ? null : Keep("before-restore", stored);
+        Step(kept is null ? $"could not back up the current cluster state before the restore: {unreadable}"
+            : $"saved a backup of the current cluster state to {kept}");
+        var known = new[] { restored.Incarnation, present.Incarnation, _agent.Follower.Committed.Incarnation, NewestElsewhere() }.Max();
+        var identity = new StoreIdentity(backup.Header.ClusterId, StoreIdentity.Next(known, _time.GetUtcNow()));
+        return await ReplaceRegistryAsync(identity, plan.Content, kept, steps, Step, cancel) with { Changes = plan.Changes };
+    }
+
+    private async Task<(BackupFile? Stored, string? Problem)> TryExportAsync(CancellationToken cancel)
+    {
         try
         {
-            kept = Keep("before-restore", await ExportAsync(cancel));
-            Step($"saved a backup of the current cluster state to {kept}");
+            return (await ExportAsync(cancel), null);
         }
         catch (RegistryException e) when (!IsWorking)
         {
-            Step($"could not back up the current cluster state before the restore: {e.Message}");
+            return (null, e.Message);
         }
-        var nodes = restored.Nodes;
-        var known = Math.Max(backup.Header.Incarnation, Math.Max(Snapshot.Incarnation, Store.Switch?.Identity.Incarnation ?? 0));
-        var identity = new StoreIdentity(backup.Header.ClusterId, StoreIdentity.Next(known, _time.GetUtcNow()));
-        var self = Snapshot.Nodes.GetValueOrDefault(NodeId);
-        var waiting = restored.DataNodes.Select(node => node.Id).Append(NodeId).Distinct();
-        var report = await ReplaceRegistryAsync(identity, backup.Content, waiting, kept, steps, Step, cancel);
-        if (self is not null && !nodes.ContainsKey(NodeId))
-        {
-            await Registry!.Nodes.RegisterAsync(self, "restore", cancel);
-            Step("registered this manager again, because it joined the cluster after the backup was taken");
-        }
-        return report with { Steps = steps };
+    }
+
+    /// <summary>Signs a certificate for this manager with the CA key in its own store, which needs no valid certificate.</summary>
+    /// <returns>The certificate and the CAs to trust, as PEM.</returns>
+    /// <exception cref="RegistryException">The store cannot be read, or says that this node is no manager.</exception>
+    public async Task<(string Certificate, string Authorities)> SignOwnAsync(string csr, CancellationToken cancel)
+    {
+        var (stored, self) = (await ExportAsync(cancel), _identity.Current.Membership);
+        if (stored.Try().Nodes.GetValueOrDefault(NodeId)?.Role != NodeRole.Manager)
+            throw Refuse.NodeUnknown(NodeId);
+        var record = stored.Authority;
+        using var authority = CertificateAuthority.Load(record.CertificatePem, record.KeyPem, _time, _options.CertificateLife);
+        return (authority.Sign(csr, new CertificateSubject(NodeId, NodeRole.Manager, self.ClusterId), self.NodeName, self.Address),
+            record.TrustPem);
     }
 
     /// <returns>The file, and the registry that it gives.</returns>
@@ -160,12 +206,12 @@ internal sealed partial class ManagerPart
 
     /// <param name="kept">The file that has the present registry; it goes when nothing comes of it.</param>
     private async Task<StepsReport> ReplaceRegistryAsync(
-        StoreIdentity identity, IReadOnlyList<Put> content, IEnumerable<string> waiting, string? kept, List<string> steps,
+        StoreIdentity identity, IReadOnlyList<Put> content, string? kept, List<string> steps,
         Action<string> step, CancellationToken cancel)
     {
         try
         {
-            await Store.ReplaceAsync(identity, ManagerStore.WithWaiting(content, waiting), step, cancel);
+            await Store.ReplaceAsync(identity, content, step, cancel);
         }
         catch (Exception e) when (e is RegistryStoreException or IOException)
         {
@@ -176,7 +222,7 @@ internal sealed partial class ManagerPart
         }
         await Ready.WaitAsync(cancel);
         // The new registry may be at the revision that the old one had, so a change of that tells nothing.
-        while (Registry!.Current.Incarnation != identity.Incarnation)
+        while (Registry!.Current.Incarnation < identity.Incarnation)
             await Task.Delay(LookForRegistry, _time, cancel);
         step("no addresses are allocated until every remaining node has reported its endpoints, " +
             "and floating VIP leases are granted only after the old leases have expired");
@@ -196,7 +242,7 @@ internal sealed partial class ManagerPart
         if (IsWorking)
             throw Refuse.Conflict("majority-lives", "registry", null, "a majority of the managers is working",
                 "no recovery is needed; check the managers with 'overlaynet node ls --managers'");
-        if ((reachable.Count + 1) * 2 > voters)
+        if ((reachable.Count + 1) * 2 > voters && !IsStuck)
             throw Refuse.Conflict("majority-lives", "registry", null,
                 $"{reachable.Count + 1} of {voters} managers are reachable (this manager and " +
                     $"{string.Join(", ", reachable.Select(n => n.Name))}), which is a majority; they elect a leader automatically",
@@ -246,7 +292,7 @@ internal sealed partial class ManagerPart
     }
 
     /// <summary>A majority has been heard of just now.</summary>
-    private bool IsWorking => Store.Switch is { } store && store.SinceConfirmed < TimeSpan.FromSeconds(4);
+    public bool IsWorking => Store.Switch is { } store && store.SinceConfirmed < TimeSpan.FromSeconds(4);
 
     /// <returns>The file that has it now.</returns>
     /// <exception cref="RegistryException">It cannot be written.</exception>
@@ -254,7 +300,7 @@ internal sealed partial class ManagerPart
     {
         try
         {
-            var path = OwnBackupPath(kind, present.Header);
+            var path = Backups.NewPath(kind, present.Header);
             present.Save(path);
             return path;
         }
@@ -262,71 +308,5 @@ internal sealed partial class ManagerPart
         {
             throw Refuse.Unavailable($"cannot back up the current cluster state before replacing it: {e.Message}");
         }
-    }
-
-    private string OwnBackupPath(string kind, BackupHeader header)
-    {
-        var folder = Path.Combine(_options.State, BackupFolder);
-        FileOps.CreateDirectory(folder, FileOps.PrivateDirectory);
-        return Path.Combine(folder, string.Create(System.Globalization.CultureInfo.InvariantCulture,
-            $"{kind}-{header.TakenAt:yyyyMMdd'T'HHmmss'Z'}-i{header.Incarnation}-r{header.Revision}{BackupExtension}"));
-    }
-
-    /// <summary>A backup at every interval; the newest are kept. Those made before a recovery or restore are not counted and
-    /// stay.</summary>
-    private async Task BackupsAsync()
-    {
-        var folder = Path.Combine(_options.State, BackupFolder);
-        while (!_stop.IsCancellationRequested)
-        {
-            var wait = BackupRetry;
-            try
-            {
-                var newest = Directory.Exists(folder)
-                    ? Directory.EnumerateFiles(folder, $"registry-*{BackupExtension}").Select(File.GetLastWriteTimeUtc).DefaultIfEmpty()
-                        .Max()
-                    : default;
-                var due = newest + _options.BackupInterval - _time.GetUtcNow().UtcDateTime;
-                if (due > TimeSpan.Zero && newest != default)
-                {
-                    wait = due;
-                }
-                else if (Registry is not null)
-                {
-                    await BackupAsync(null, _stop.Token);
-                    foreach (var old in Directory.EnumerateFiles(folder, $"registry-*{BackupExtension}")
-                        .OrderDescending(StringComparer.Ordinal).Skip(_options.BackupKeep))
-                        File.Delete(old);
-                    wait = _options.BackupInterval;
-                }
-                else
-                {
-                    wait = TimeSpan.FromSeconds(1);
-                }
-            }
-            catch (Exception e) when (e is RegistryException or IOException)
-            {
-                Log.BackupFailed(_loggers.CreateLogger<ManagerPart>(), e.Reason());
-            }
-            catch (OperationCanceledException)
-            {
-                return;
-            }
-            await Task.Delay(wait, _time, _stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-    }
-
-    private static partial class Log
-    {
-        [LoggerMessage(1, LogLevel.Error, "backup: the scheduled backup of the cluster state failed: {Reason}")]
-        public static partial void BackupFailed(ILogger logger, string reason);
-    }
-
-    private void RefuseExternal()
-    {
-        if (Store.IsExternal)
-            throw Refuse.Conflict("external-store", "registry", null,
-                "the cluster state is in an external etcd, which OverlayNet does not restore",
-                "restore that etcd with its own tools, put its address in the 'store' setting, then start the managers");
     }
 }

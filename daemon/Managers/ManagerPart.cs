@@ -9,6 +9,7 @@ using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.StateFiles;
+using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 using OverlayNet.Vip.Ingress;
@@ -19,7 +20,7 @@ namespace OverlayNet.Daemon.Managers;
 /// others.</summary>
 internal sealed partial class ManagerPart : IAsyncDisposable
 {
-    private static readonly TimeSpan SupervisePeriod = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan SupervisePeriod = TimeSpan.FromSeconds(1), StuckAfter = TimeSpan.FromSeconds(30);
     private readonly DaemonOptions _options;
     private readonly IdentityHolder _identity;
     private readonly NodeAgent _agent;
@@ -30,12 +31,19 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     private readonly CancellationTokenSource _stop = new();
     private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly List<Task> _running = [];
+    private readonly ManagerDirectory _directory;
+    private readonly MemberDivergence _divergence;
     private ManagerApiServices? _services;
+    private TrustState? _trust;
+    private long _servedAt;
+    private int _missedStatuses;
+    private bool _hasTimeline;
     private Registry.Store.Etcd.Wire.StatusResponse? _status;
 
-    public ManagerPart(DaemonOptions options, IdentityHolder identity, NodeAgent agent, EventLog events, TimeProvider time,
-        ILoggerFactory loggers)
+    public ManagerPart(DaemonOptions options, IdentityHolder identity, NodeAgent agent, ManagerDirectory directory, EventLog events,
+        TimeProvider time, ILoggerFactory loggers)
     {
+        (_directory, _divergence, _servedAt) = (directory, new MemberDivergence(time), time.GetTimestamp());
         _options = options;
         _identity = identity;
         _agent = agent;
@@ -46,10 +54,16 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         _http = new HttpClient(ClusterTls.CreateHandler(() => identity.Current)) { Timeout = Timeout.InfiniteTimeSpan };
         Store = new ManagerStore(options, identity, agent.Registry.Over(_http).JoinStoreAsync, time,
             loggers)
-        { NewestElsewhere = NewestElsewhere };
+        {
+            NewestElsewhere = NewestElsewhere,
+            KnownManagers = directory.Managers,
+        };
         Health = new HealthSharing(() => Snapshot, NodeId, _http, time, _stop.Token);
         Peers = new ManagerPeers(() => Snapshot, Report, beats => Registry?.Heartbeats.HeardElsewhere(beats), _http, time);
         Propagation = new Propagation(() => Peers.ExchangeSoon(_stop.Token), time);
+        Rollback = new RollbackRepair(Store, Peers, time);
+        Backups = new BackupSchedule(options, cancel => BackupAsync(null, cancel), time, loggers.CreateLogger<ManagerPart>());
+        Compaction = new CompactionCheck(time);
     }
 
     public ManagerStore Store { get; }
@@ -59,6 +73,27 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     public ManagerPeers Peers { get; }
 
     public Propagation Propagation { get; }
+
+    public RollbackRepair Rollback { get; }
+
+    public BackupSchedule Backups { get; }
+
+    public CompactionCheck Compaction { get; }
+
+    /// <summary>Why this manager's own store does not work, even if it uses the others' meanwhile; null: it works.</summary>
+    public string? StoreProblem => Store.Trouble.Length > 0 ? Store.Trouble
+        : Registry is null ? "the manager is still opening the cluster database"
+        : Store.IsExternal ? IsWorking ? null : $"the external etcd does not answer: {Store.Etcd?.Client.Trouble}"
+        : Store.Record is null ? null
+        : Store.Process.Running is null ? $"etcd exited: {Store.Process.Log.ExitReason()}"
+        : _missedStatuses > 2 ? _status is null ? "etcd does not answer" : "etcd has no contact with a majority of its members"
+        : null;
+
+    /// <summary>No manager that this one can reach has had a majority for much longer than an election takes.</summary>
+    public bool IsStuck => !IsWorking && _time.GetElapsedTime(Volatile.Read(ref _servedAt)) > StuckAfter;
+
+    /// <summary>Another manager serves this registry, or a newer one, with a majority.</summary>
+    public bool OthersServe => Serving().Any(other => other.Incarnation >= (Store.Record?.Incarnation ?? 0));
 
     /// <summary>Passes health reports on to the other managers.</summary>
     public HealthSharing Health { get; }
@@ -81,9 +116,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     /// <param name="embedded">An SQLite store that is open already.</param>
     public async Task StartAsync(SqliteStore? embedded)
     {
-        if (embedded is not null || Store.IsEmbedded)
+        if ((embedded is not null || Store.IsEmbedded) && await Store.TryOpenEmbeddedAsync(embedded))
         {
-            await Store.OpenEmbeddedAsync(embedded);
             await OpenRegistryAsync();
         }
         else
@@ -110,8 +144,12 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             await Ready.WaitAsync(stop);
             await _services!.Federation!.RunAsync(stop);
         }, _stop.Token, _time));
-        if (_options.BackupInterval > TimeSpan.Zero)
-            _running.Add(Supervisor.LoopAsync("backups", _ => BackupsAsync(), _stop.Token, _time));
+        _running.Add(Supervisor.LoopAsync("store health", WatchStoreAsync, _stop.Token, _time));
+        _running.Add(Supervisor.LoopAsync("backups", async stop =>
+        {
+            await Ready.WaitAsync(stop);
+            await Backups.RunAsync(() => _trust, () => Registry!.Current.Incarnation, stop);
+        }, _stop.Token, _time));
     }
 
     /// <summary>This node is no manager any more.</summary>
@@ -134,7 +172,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     {
         var snapshot = Snapshot;
         var self = Report();
-        var nodes = snapshot.Nodes.Values.Where(n => n.Role == NodeRole.Manager).OrderBy(n => n.Name, StringComparer.Ordinal).ToList();
+        var nodes = snapshot.Managers.ToList();
         IReadOnlyList<MemberState> members = [];
         if (Store.Etcd is { } etcd)
         {
@@ -256,7 +294,10 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             Events = _events,
             NodeTimeout = _options.UnmanagedAfter,
         }, _stop.Token);
+        await TryAsync(() => BeginTimelineAsync(Registry));
         var secrets = new ClusterSecrets(store, _time, _options.CertificateLife);
+        if (IsWorking)
+            await TryAsync(async () => _trust = await secrets.TrustAsync(_stop.Token));
         var logger = _loggers.CreateLogger<ManagerApiServices>();
         var desk = new HealthDesk(Registry, new HealthDeskOptions(), _events, _time, _loggers.CreateLogger<HealthDesk>());
         desk.Start();
@@ -282,46 +323,65 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         _ready.TrySetResult();
     }
 
+    /// <summary>Apart from the supervision, which a rebuild can hold up for a minute.</summary>
+    private async Task WatchStoreAsync(CancellationToken stop)
+    {
+        using var timer = new PeriodicTimer(SupervisePeriod, _time);
+        while (await RegistryCore.TickAsync(timer, stop))
+        {
+            if (IsWorking || OthersServe)
+                Volatile.Write(ref _servedAt, _time.GetTimestamp());
+            if (Store.Record is not null)
+                Supervisor.Guard("store health", "etcd's log", Store.Process.Tend);
+            if (Store.Etcd is not { } etcd)
+                continue;
+            if (Store.IsExternal)
+                await TryAsync(() => Compaction.RunAsync(etcd, stop));
+            else if (!await TryAsync(async () => _status = await etcd.Client.StatusAsync(new Uri(Store.Place.ClientUrl), stop)))
+                _status = null;
+            _missedStatuses = _status is { Leader: not 0 } ? 0 : _missedStatuses + 1;
+        }
+    }
+
     private async Task SuperviseAsync()
     {
         using var timer = new PeriodicTimer(SupervisePeriod, _time);
+        while (await RegistryCore.TickAsync(timer, _stop.Token))
+        {
+            await TryAsync(() => Store.RefreshAsync(_stop.Token));
+            await _divergence.CheckAsync(Store, Registry, _directory.Views, _stop.Token);
+            var managers = (Registry?.Current.Managers ?? [])
+                .Select(node => $"https://{HostPort.Format(node.Address, _options.EtcdPeerPort)}").ToHashSet();
+            await Store.SuperviseAsync(managers, _divergence.IsCertain, IsTurn, _stop.Token);
+            if (Registry is not { } registry || !IsWorking || _divergence.IsSuspected)
+                continue;
+            await TryAsync(() => Rollback.BreakTieAsync(registry, Serving(), _stop.Token));
+            await TryAsync(() => Rollback.TryAsync(registry, [], _stop.Token));
+            await TryAsync(() => BeginTimelineAsync(registry));
+            await AdvanceAuthorityAsync(registry);
+        }
+    }
+
+    /// <summary>For duties that are repeated every second, and fail while the store has no majority or is being replaced.</summary>
+    private static async Task<bool> TryAsync(Func<Task> duty)
+    {
         try
         {
-            while (await timer.WaitForNextTickAsync(_stop.Token))
-            {
-                if (Store.IsExternal || Store.Etcd is not { } etcd)
-                {
-                    // SQLite, or a store that somebody else looks after.
-                    if (Registry is { } served)
-                        await AdvanceAuthorityAsync(served);
-                    continue;
-                }
-                try
-                {
-                    _status = await etcd.Client.StatusAsync(new Uri(Store.Place.ClientUrl), _stop.Token);
-                }
-                catch (RegistryStoreException)
-                {
-                    _status = null;
-                }
-                var superseded = NewestElsewhere() > etcd.Identity.Incarnation;
-                if (Registry is not { } registry)
-                {
-                    // A store that can only be read stale: it stays so, unless the others have gone on without it.
-                    if (superseded)
-                        await Store.SuperviseAsync([], superseded, () => false, _stop.Token);
-                    continue;
-                }
-                var managers = registry.Current.Nodes.Values.Where(n => n.Role == NodeRole.Manager)
-                    .Select(n => $"https://{HostPort.Format(n.Address, _options.EtcdPeerPort)}").ToHashSet();
-                await Store.SuperviseAsync(managers, superseded, IsTurn, _stop.Token);
-                await AdvanceAuthorityAsync(registry);
-            }
+            await duty();
+            return true;
         }
-        catch (OperationCanceledException)
+        catch (Exception e) when (e is RegistryException or RegistryStoreException or ObjectDisposedException or IOException)
         {
-            // The daemon stops.
+            return false;
         }
+    }
+
+    private async Task BeginTimelineAsync(ClusterRegistry registry)
+    {
+        if (_hasTimeline || registry.IsStale)
+            return;
+        await registry.History.BeginTimelineAsync(_stop.Token);
+        _hasTimeline = true;
     }
 
     /// <summary>The managers before this one, by id, have restarted their members already.</summary>
@@ -337,7 +397,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             return;
         try
         {
-            var trust = await secrets.TrustAsync(_stop.Token);
+            var trust = _trust = await secrets.TrustAsync(_stop.Token);
             if (trust.Phase == AuthorityPhase.Stable
                 || AuthorityRotation.WaitsFor(trust.Phase, trust.Hash, trust.Signer, registry.Heartbeats.NodeTrusts()).Count > 0)
                 return;
@@ -353,10 +413,15 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         }
     }
 
-    /// <summary>The latest incarnation of this cluster's registry that a manager serves with a majority behind it.</summary>
-    private long NewestElsewhere() => Peers.Reports
+    /// <summary>The latest incarnation that a manager serves from another store than this manager's.</summary>
+    private long NewestElsewhere() => Serving().Where(other => other.Token is null || other.Token != Store.Record?.Token)
+        .Select(other => other.Incarnation).DefaultIfEmpty().Max();
+
+    /// <summary>The stores that other managers serve with a majority.</summary>
+    private IEnumerable<(long Incarnation, string? Token)> Serving() => Peers.Reports
         .Where(r => r.Store == "etcd" && r.ClusterId == _identity.Current.Membership.ClusterId && r.ConfirmedMsAgo is >= 0 and < 3000)
-        .Select(r => r.Incarnation).DefaultIfEmpty().Max();
+        .Select(report => (report.Incarnation, report.StoreToken))
+        .Concat(_directory.Views.Where(view => view.Serving).Select(view => (view.Position.Incarnation, view.StoreToken)));
 
     private ManagerReport Report()
     {
@@ -373,7 +438,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             Learner = _status?.IsLearner ?? false,
             ConfirmedMsAgo = since == TimeSpan.MaxValue ? -1 : since.TotalMilliseconds,
             StoreBytes = _status?.DbSize ?? 0,
-            Trouble = Store.Trouble.Length > 0 ? Store.Trouble : string.Join("; ", _status?.Errors ?? []),
+            StoreToken = Store.Record?.Token,
+            Trouble = StoreProblem ?? string.Join("; ", _status?.Errors ?? []),
             Beats = Registry?.Heartbeats.OwnBeats() ?? [],
         };
     }

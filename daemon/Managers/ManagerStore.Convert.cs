@@ -24,7 +24,7 @@ internal sealed partial class ManagerStore
         try
         {
             await Process.StartAsync(record);
-            await ServesAsync(record, cancel);
+            await ServesAsync(cancel);
             var etcd = await FillAsync(sqlite.Identity with { Incarnation = record.Incarnation }, Puts(content.Items), async import =>
             {
                 var last = await sqlite.SealAsync(true, cancel);
@@ -63,7 +63,7 @@ internal sealed partial class ManagerStore
             await Process.StopAsync();
             step("stopped this manager's etcd; its data is kept until the new etcd is running");
             await Process.StartAsync(record);
-            await ServesAsync(record, cancel);
+            await ServesAsync(cancel);
             step($"started a new single-member etcd cluster (cluster token {record.Token}), separate from the old one");
             etcd = await FillAsync(identity, content, null, cancel);
             step($"wrote {content.Count} keys to the new etcd (cluster state generation {identity.Incarnation})");
@@ -125,7 +125,7 @@ internal sealed partial class ManagerStore
         }
         catch (GrpcException e) when (Process.Running is null)
         {
-            throw new RegistryStoreException($"etcd exited: {Process.LastWords()}", e);
+            throw new RegistryStoreException($"etcd exited: {Process.Log.ExitReason()}", e);
         }
     }
 

@@ -3,6 +3,7 @@ using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Daemon.Registry.Store.Etcd.Wire;
+using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Managers;
@@ -19,10 +20,20 @@ internal sealed record MemberState(Member Member, StatusResponse? Status)
 
 internal sealed partial class ManagerStore
 {
+    /// <summary>Two voters need both to run, so removing the third gains nothing, and it could no longer help when it returns.</summary>
+    private const int MinVoters = 3;
+    private const int MaxHangs = 2;
+
     private static readonly TimeSpan AddPatience = TimeSpan.FromSeconds(20);
     private static readonly TimeSpan StabilisationTime = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan DutyCall = TimeSpan.FromSeconds(30);
     private readonly Dictionary<ulong, long> _suspectSince = [];
+
+    // The local member did not answer the last question, or knew no leader.
+    private bool _isSilent;
+
+    // Attempts in a row at which the local member ran but did not serve, although the others had a majority.
+    private int _hangs;
 
     /// <summary>The members with what each says; asked all at once.</summary>
     /// <exception cref="RegistryStoreException">No member answers.</exception>
@@ -94,7 +105,8 @@ internal sealed partial class ManagerStore
 
     private void ThrowIfWithoutPlace(StoreJoinRequest request)
     {
-        if (_rejoining || Switch is not { } store || Math.Max(request.Incarnation, NewestElsewhere()) > store.Identity.Incarnation)
+        if (_rejoining || Record is { Incarnation: 0 } || Switch is not { } store
+            || Math.Max(request.Incarnation, NewestElsewhere()) > store.Identity.Incarnation)
             throw Refuse.Unavailable("this manager cannot add an etcd member now, because it has to join the etcd cluster itself first");
     }
 
@@ -144,44 +156,56 @@ internal sealed partial class ManagerStore
     /// are nobody's and mends a full store.
     /// </summary>
     /// <param name="managers">Peer addresses that belong to managers, as the registry says.</param>
-    /// <param name="superseded">A manager that works says that the registry has been recovered or restored without this one.</param>
+    /// <param name="isDiverged">See <see cref="MemberDivergence"/>.</param>
     /// <param name="isTurn">Whether the managers that go first have restarted their members already.</param>
-    public async Task SuperviseAsync(IReadOnlyCollection<string> managers, bool superseded, Func<bool> isTurn, CancellationToken cancel)
+    public async Task SuperviseAsync(IReadOnlyCollection<string> managers, bool isDiverged, Func<bool> isTurn, CancellationToken cancel)
     {
         if (!await _gate.WaitAsync(TimeSpan.Zero, cancel))
             return;
         try
         {
+            if (Switch is null || IsExternal)
+                return;
+            var isTroubled = Record is not null && (Process.Running is null || !(Switch.SinceConfirmed < StabilisationTime) || _isSilent);
+            if (isDiverged || (Record is null ? NewestElsewhere() > Switch.Identity.Incarnation
+                : isTroubled ? await MustRebuildAsync(Record, cancel) : IsSuperseded(Record)))
+                await RejoinAsync(cancel);
+            // A rebuild that was interrupted, or has just begun.
+            if (Record is { Incarnation: 0 })
+                await UseAsync(await StartMemberAsync(Record, cancel));
             if (Etcd is not { } store || Record is not { } record)
                 return;
-            if (Process.Running is not { } pid || superseded)
+            if (Process.Running is not { } pid)
             {
-                if (superseded || await IsRemovedAsync(record, cancel))
-                {
-                    await RejoinAsync(cancel);
-                    return;
-                }
-                Log.Restarting(_logger, Process.LastWords());
-                await Process.StartAsync(record);
+                Log.Restarting(_logger, Process.Log.ExitReason());
+                await StartProcessAsync(record);
                 return;
             }
+            if (_isSilent)
+                await StartProcessAsync(record);
+            _isSilent = true;
+            var status = await store.Client.StatusAsync(new Uri(Place.ClientUrl), cancel);
+            (_isSilent, Trouble) = (status.Leader == 0, "");
             _reserve.Keep(Process.DataPath(record), pid);
             if (Process.Trust != _identity.Current.TrustHash && await MayRestartAsync(store, isTurn(), cancel))
             {
                 Log.Step(_logger, "restarting etcd because the trusted CAs changed");
                 await Process.StopAsync();
                 await Process.StartAsync(record);
-                await ServesAsync(record, cancel);
+                await ServesAsync(cancel);
+                return;
             }
-            var status = await store.Client.StatusAsync(new Uri(Place.ClientUrl), cancel);
             if (status.IsLearner)
                 await PromoteAsync(store.Client, record, cancel);
-            if (status.Leader == status.Header.MemberId)
+            if (status.Leader == status.Header.MemberId && managers.Count > 0)
                 await LeadAsync(store, managers, cancel);
         }
         catch (Exception e) when (e is RegistryStoreException or RegistryException or HttpRequestException or IOException)
         {
-            Log.PutOff(_logger, "supervision", e.Reason());
+            if (Trouble != e.Reason())
+                Log.PutOff(_logger, "supervision", e.Reason());
+            if (Process.Running is null)
+                Trouble = e.Reason();
         }
         finally
         {
@@ -209,7 +233,8 @@ internal sealed partial class ManagerStore
         foreach (var member in members)
         {
             var isNobodys = !managers.Contains(member.Peer);
-            var isDead = !member.Reachable && IsSuspectFor(member, _options.ManagerDeadAfter);
+            var isDead = !member.Reachable && IsSuspectFor(member, _options.ManagerDeadAfter)
+                && (!member.Votes || members.Count(other => other.Votes) > MinVoters);
             if (!(isNobodys && IsSuspectFor(member, isNobodys && member.Status is null ? TimeSpan.FromSeconds(2) : TimeSpan.FromSeconds(1)))
                 && !isDead)
                 continue;
@@ -271,39 +296,24 @@ internal sealed partial class ManagerStore
         Log.Step(_logger, "freed space in etcd and cleared the NOSPACE alarm");
     }
 
-    /// <summary>Whether the other members say that this machine's is none of them (any more).</summary>
-    private async Task<bool> IsRemovedAsync(StoreRecord record, CancellationToken cancel)
+    private bool IsSuperseded(StoreRecord record) => record.Incarnation > 0 && NewestElsewhere() > record.Incarnation;
+
+    /// <summary>Whether the others work without this member, and it cannot return with the data that it has.</summary>
+    private async Task<bool> MustRebuildAsync(StoreRecord record, CancellationToken cancel)
     {
-        var others = Etcd?.Client.Members.Where(m => m != new Uri(Place.ClientUrl)).ToList() ?? [];
-        if (others.Count == 0)
-            others = [.. OtherClients(record)];
-        if (others.Count == 0)
+        if (IsSuperseded(record))
+            return true;
+        var isBroken = IsDataLost(record) || (Process.KeepsCrashing
+            && !Process.Log.ExitReason().Contains("bind:", StringComparison.Ordinal));
+        // The first attempt after a start needs nobody's opinion, and new data would not help on a disk that takes no writes.
+        if ((!isBroken && Switch is null && Trouble.Length == 0) || StateDisk.Problem(_options.State) is not null)
             return false;
-        var client = new EtcdClient(ClientOptions(others) with { Discover = false });
-        await using (client)
-        {
-            foreach (var other in others)
-            {
-                try
-                {
-                    // Only what a majority confirms counts: a member that was removed itself may know less.
-                    await client.Channel(other).CallAsync(EtcdMethods.Range,
-                        new RangeRequest { Key = Google.Protobuf.ByteString.CopyFrom(0), KeysOnly = true, Limit = 1 }, RangeResponse.Parser,
-                        EtcdClient.AttemptTimeout, cancel);
-                    var list = await client.Channel(other).CallAsync(EtcdMethods.MemberList, new MemberListRequest(),
-                        MemberListResponse.Parser, EtcdClient.AttemptTimeout, cancel);
-                    return list.Members.All(m => m.PeerURLs.All(peer => peer != Place.PeerUrl))
-                        || list.Members.Any(
-                            m => m.PeerURLs.Contains(Place.PeerUrl)
-                                && record.InitialState == "existing" && record.DataDirectory != $"etcd-{m.ID:x}");
-                }
-                catch (GrpcException)
-                {
-                    // The next one may know.
-                }
-            }
-        }
-        return false;
+        var others = KnownManagers().Select(api => new UriBuilder(api) { Port = _options.EtcdClientPort }.Uri)
+            .Concat(OtherClients(record)).Except([new Uri(Place.ClientUrl)]);
+        var standing = await MemberStanding.AskAsync(ClientOptions([.. others]), Place, record, cancel);
+        // A member whose log contradicts the majority's can also hang at its start instead of crashing.
+        _hangs = Switch is null && record.Incarnation > 0 && standing == Standing.Member && Process.Running is not null ? _hangs + 1 : 0;
+        return standing == Standing.Removed || (isBroken && standing != Standing.Unknown) || _hangs >= MaxHangs;
     }
 
     /// <summary>Client addresses of the others, from their peer addresses: all managers use the same pair of ports.</summary>
@@ -314,17 +324,10 @@ internal sealed partial class ManagerStore
 
     private async Task RejoinAsync(CancellationToken cancel)
     {
-        Log.Removed(_logger);
         _rejoining = true;
         try
         {
-            await Process.StopAsync();
-            Record = await JoinStoreAsync(cancel);
-            RemoveData(except: Record.DataDirectory);
-            var store = await StartMemberAsync(Record, cancel);
-            Remember(store);
-            await Switch!.Replace(store).DisposeAsync();
-            Log.Open(_logger, store.Identity.ClusterId, store.Identity.Incarnation);
+            await JoinStoreAsync(cancel);
         }
         finally
         {

@@ -1,9 +1,12 @@
 using System.Net;
 using System.Net.Sockets;
+using System.Security.Cryptography;
 using System.Text.Json;
+using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
+using OverlayNet.Daemon.Security;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Managers;
@@ -43,7 +46,7 @@ internal sealed partial class ManagerStore
                 Log.Stale(_logger, e.Message);
             }
         }
-        if (Record is not { } record || !Directory.Exists(Process.DataPath(record)))
+        if (Record is not { } record || !Directory.Exists(Process.DataPath(record)) || IsDataLost(record))
             throw new RegistryStoreException("this manager has no local copy of the cluster state");
         return await ExportFromDiskAsync(record, node, cancel);
     }
@@ -60,21 +63,79 @@ internal sealed partial class ManagerStore
                 await ReplaceClusterAsync(record, identity, content, step, cancel);
             else
                 await ReplaceDatabaseAsync(identity, content, step, cancel);
+            Trouble = "";
         }, cancel);
     }
 
-    /// <summary>The content of a restored or recovered registry: nodes that may still live are waited for before addresses are given
-    /// out.</summary>
-    public static IReadOnlyList<Put> WithWaiting(IReadOnlyList<Put> content, IEnumerable<string> nodeIds)
+    /// <summary>The content of a restored or recovered registry, which waits for its nodes before it allocates addresses.</summary>
+    public static IReadOnlyList<Put> WithRecovery(IEnumerable<Put> content, RecoveryRecord recovery) =>
+        [.. content.Where(put => put.Key != Keys.Recovery), recovery.ToPut()];
+
+    /// <summary>Gives the registry a new incarnation and keeps its content, including writes that are under way.</summary>
+    /// <param name="from">Nothing is done unless the registry still has this incarnation.</param>
+    public async Task RaiseIncarnationAsync(long from, long to, RecoveryRecord recovery, CancellationToken cancel)
     {
-        var waiting = JsonSerializer.SerializeToUtf8Bytes(new RecoveryRecord { Waiting = [.. nodeIds.Order(StringComparer.Ordinal)] },
-            RegistryJson.Default.RecoveryRecord);
-        return [.. content.Where(put => put.Key != Keys.Recovery), new Put(Keys.Recovery, waiting)];
+        await WithGateAsync(async () =>
+        {
+            if (Switch?.Identity.Incarnation != from)
+                return;
+            if (Switch.Current is not SqliteStore sqlite)
+            {
+                await Etcd!.RaiseIncarnationAsync(to, recovery.ToPut(), cancel);
+                return;
+            }
+            try
+            {
+                await sqlite.SealAsync(true, cancel);
+                var content = Puts((await sqlite.RangeAsync("", cancel: cancel)).Items);
+                await ReplaceDatabaseAsync(sqlite.Identity with { Incarnation = to }, WithRecovery(content, recovery), _ => { }, cancel);
+            }
+            catch when (Switch.Current == sqlite)
+            {
+                await ((Task)sqlite.SealAsync(false, CancellationToken.None)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                throw;
+            }
+        }, cancel);
+        await RefreshAsync(cancel);
+    }
+
+    /// <summary>Opens etcd again if another manager raised the incarnation, or its operator restored it.</summary>
+    /// <exception cref="RegistryStoreException">No majority.</exception>
+    public async Task RefreshAsync(CancellationToken cancel)
+    {
+        if (!await _gate.WaitAsync(TimeSpan.Zero, cancel))
+            return;
+        try
+        {
+            if (Etcd is not { } store || Record is { Incarnation: 0 } || !await store.IsOutdatedAsync(cancel))
+                return;
+            Trouble = IsExternal ? "the external etcd no longer has this cluster's state" : Trouble;
+            await UseAsync(await ConnectAsync(cancel));
+        }
+        finally
+        {
+            _gate.Release();
+        }
+    }
+
+    private async Task UseAsync(EtcdStore store)
+    {
+        await Switch!.Replace(store).DisposeAsync();
+        Trouble = "";
+        Log.Open(_logger, store.Identity.ClusterId, store.Identity.Incarnation);
+        if (Record is not null)
+            Remember(store);
     }
 
     private async Task ReplaceDatabaseAsync(StoreIdentity identity, IReadOnlyList<Put> content, Action<string> step,
         CancellationToken cancel)
     {
+        if (Switch is null)
+        {
+            _previous.Keep(File.Exists(DatabasePath) ? DatabaseFile + "*" : "etcd-*");
+            StoreRecord.Delete(_options.State);
+            _damage = null;
+        }
         var next = DatabasePath + RestoredEnding;
         SqliteStore.Remove(next);
         var made = await SqliteStore.CreateAsync(SqliteOptions(next), identity, content, cancel);
@@ -148,19 +209,23 @@ internal sealed partial class ManagerStore
             if (Directory.Exists(copy))
                 Directory.Delete(copy, recursive: true);
             CopyDirectory(Process.DataPath(record), copy);
-            var (client, peer) = ($"http://127.0.0.1:{FreePort()}", $"http://127.0.0.1:{FreePort()}");
+            var place = new EtcdPlace(copy, Place.Name, IPAddress.Loopback, FreePort(), FreePort());
+            var (client, peer) = (place.ClientUrl, place.PeerUrl);
+            using var identity = ScratchIdentity(copy);
             EtcdProcess.RequireInstalled();
             using var process = Launcher.Start(Tool.Etcd,
                 [
                     "--name", Place.Name, "--data-dir", copy, "--listen-client-urls", client, "--advertise-client-urls", client,
                     "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", $"{Place.Name}={peer}",
-                    "--force-new-cluster", "--logger", "zap", "--log-level", "error",
+                    "--force-new-cluster", "--logger", "zap", "--log-level", "error", .. place.TlsFlags,
                 ], EtcdProcess.Variables);
             process.BeginErrorReadLine();
             process.BeginOutputReadLine();
             try
             {
-                backup = await ReadAloneAsync(new Uri(client), node, cancel);
+                backup = await ReadAloneAsync(
+                    new EtcdClientOptions { Members = [new Uri(client)], Handler = () => ClusterTls.CreateHandler(identity), Time = _time },
+                    node, () => process.HasExited, cancel);
             }
             finally
             {
@@ -172,17 +237,31 @@ internal sealed partial class ManagerStore
         return backup!;
     }
 
-    private async Task<BackupFile> ReadAloneAsync(Uri client, string node, CancellationToken cancel)
+    /// <summary>From a CA of its own: the node's certificate may have expired, and no other local user may read the copy.</summary>
+    private NodeIdentity ScratchIdentity(string directory)
+    {
+        var self = _identity.Current.Membership;
+        using var authority = CertificateAuthority.Create(self.ClusterId, _time);
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var certificate = authority.Sign(NodeKeys.CreateRequest(key, self.NodeName),
+            new CertificateSubject(self.NodeId, NodeRole.Manager, self.ClusterId), self.NodeName, IPAddress.Loopback);
+        return NodeIdentity.Save(directory, self, certificate, key, authority.CertificatePem);
+    }
+
+    private async Task<BackupFile> ReadAloneAsync(EtcdClientOptions client, string node, Func<bool> hasExited, CancellationToken cancel)
     {
         var started = _time.GetTimestamp();
         while (true)
         {
             try
             {
-                await using var store = await EtcdStore.OpenAsync(new EtcdClientOptions { Members = [client], Time = _time },
-                    cancel: cancel)
+                await using var store = await EtcdStore.OpenAsync(client, cancel: cancel)
                     ?? throw new RegistryStoreException("this manager's etcd data contains no cluster state");
                 return BackupFile.Of(store.Identity, await store.RangeAsync("", cancel: cancel), node, confirmed: false, _time.GetUtcNow());
+            }
+            catch (GrpcException e) when (hasExited())
+            {
+                throw new RegistryStoreException("this manager's etcd data is damaged: etcd does not start on it", e);
             }
             catch (GrpcException) when (_time.GetElapsedTime(started) < StartPatience)
             {

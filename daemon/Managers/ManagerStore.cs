@@ -29,9 +29,13 @@ internal sealed partial class ManagerStore : IAsyncDisposable
     private readonly ILogger _logger;
     private readonly SemaphoreSlim _gate = new(1, 1);
     private readonly EtcdReserve _reserve = new();
+    private readonly PreviousStores _previous;
     private CancellationTokenSource _attempt = new();
     private readonly CancellationTokenSource _stop = new();
     private volatile bool _recovering, _rejoining;
+
+    // Why the database or its record could not be read at the start.
+    private string? _damage;
 
     public ManagerStore(DaemonOptions options, IdentityHolder identity, StoreJoin join, TimeProvider time, ILoggerFactory loggers)
     {
@@ -45,7 +49,15 @@ internal sealed partial class ManagerStore : IAsyncDisposable
         Place = new EtcdPlace(options.State, membership.NodeId, membership.Address, options.EtcdClientPort, options.EtcdPeerPort,
             options.StoreQuota);
         Process = new EtcdProcess(Place);
-        Record = StoreRecord.Load(options.State);
+        _previous = new PreviousStores(options.State, time);
+        try
+        {
+            Record = StoreRecord.Load(options.State);
+        }
+        catch (InvalidDataException e)
+        {
+            Trouble = _damage = e.Message;
+        }
     }
 
     public EtcdPlace Place { get; }
@@ -64,26 +76,43 @@ internal sealed partial class ManagerStore : IAsyncDisposable
     /// known.</summary>
     public Func<long> NewestElsewhere { get; init; } = () => 0;
 
+    /// <summary>The API addresses of the managers, as far as this node knows them.</summary>
+    public Func<IEnumerable<Uri>> KnownManagers { get; init; } = () => [];
+
+    /// <summary>This manager's etcd member has served before, and its data is neither missing nor makes etcd crash.</summary>
+    public bool HasData => Record is { Incarnation: > 0 } record && !IsDataLost(record) && !Process.IsUnstable;
+
     /// <summary>What hinders, or empty.</summary>
     public string Trouble { get; private set; } = "";
 
     private string DatabasePath => Path.Combine(_options.State, DatabaseFile);
 
     /// <summary>Whether the registry is in this machine's SQLite, which opens at once.</summary>
-    public bool IsEmbedded => Record is null && !ExternalStore.IsUsed(_options) && File.Exists(DatabasePath);
+    public bool IsEmbedded => Record is null && _damage is null && !ExternalStore.IsUsed(_options) && File.Exists(DatabasePath);
 
     /// <summary>Somebody else runs the etcd.</summary>
     public bool IsExternal => ExternalStore.IsUsed(_options);
 
     /// <summary>Takes an SQLite store that is open, or opens the one that is there.</summary>
-    public async Task OpenEmbeddedAsync(SqliteStore? open)
+    /// <returns>False: it is damaged. The daemon then stays up, because containers need it and so does a restore.</returns>
+    public async Task<bool> TryOpenEmbeddedAsync(SqliteStore? open)
     {
         // A conversion that was broken off before it counted: SQLite is what it was, and nothing of the other is left.
         await Process.StopAsync();
         RemoveData(except: null);
-        open ??= SqliteStore.Open(SqliteOptions(DatabasePath), mustExist: true);
+        try
+        {
+            open ??= SqliteStore.Open(SqliteOptions(DatabasePath), mustExist: true);
+        }
+        catch (DamagedStoreException e)
+        {
+            Trouble = _damage = e.Message;
+            Log.NotOpen(_logger, e.Message);
+            return false;
+        }
         await open.SealAsync(false);
         Switch = new StoreSwitch(open);
+        return true;
     }
 
     /// <summary>Brings the store up, however long that takes: starts etcd, joins the others' when there is no data, waits for a
@@ -104,21 +133,19 @@ internal sealed partial class ManagerStore : IAsyncDisposable
                     continue;
                 if (IsExternal)
                 {
-                    var external = await EtcdStore.OpenAsync(
-                        ExternalStore.ClientOptions(_options, Place.Name, _loggers.CreateLogger<EtcdStore>(), _time),
-                        cancel: _attempt.Token)
-                        ?? throw new RegistryStoreException("the external etcd (setting 'store') contains no OverlayNet cluster state");
+                    var external = await ConnectAsync(_attempt.Token);
                     Switch = new StoreSwitch(external);
                     Trouble = "";
                     Log.Open(_logger, external.Identity.ClusterId, external.Identity.Incarnation);
                     return;
                 }
-                Record ??= await JoinStoreAsync(_attempt.Token);
-                var store = await StartMemberAsync(Record, _attempt.Token);
+                if (Record is null || await MustRebuildAsync(Record, _attempt.Token))
+                    await JoinStoreAsync(_attempt.Token);
+                var store = await StartMemberAsync(Record!, _attempt.Token);
                 Remember(store);
                 Switch = new StoreSwitch(store);
                 Trouble = "";
-                RemoveData(except: Record.DataDirectory);
+                RemoveData(except: Record!.DataDirectory);
                 // Left by a conversion that was broken off after it counted.
                 RemoveDatabase();
                 Log.Open(_logger, store.Identity.ClusterId, store.Identity.Incarnation);
@@ -126,12 +153,13 @@ internal sealed partial class ManagerStore : IAsyncDisposable
             }
             catch (Exception e) when (e is RegistryStoreException or RegistryException or HttpRequestException or IOException)
             {
-                if (Trouble != e.Reason())
-                    Log.NotOpen(_logger, e.Reason());
-                Trouble = e.Reason();
-                // Its members are gone for good, or work without it: waiting for them would never end.
-                if (Record is { Incarnation: > 0 } record && NewestElsewhere() > record.Incarnation)
-                    await ForgetMemberAsync();
+                // A manager that is not ready answers with its own trouble, which may quote this one's.
+                var reason = e.Reason().Contains("is not ready:", StringComparison.Ordinal) ? "no manager has a working store" : e.Reason();
+                if (Record is null && !IsExternal)
+                    reason = _damage ?? $"it has neither {DatabaseFile} nor etcd data, and has not joined another manager yet: {reason}";
+                if (Trouble != reason)
+                    Log.NotOpen(_logger, reason);
+                Trouble = reason;
             }
             catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
             {
@@ -162,6 +190,7 @@ internal sealed partial class ManagerStore : IAsyncDisposable
         Record = null;
         RemoveData(except: null);
         RemoveDatabase();
+        _previous.Delete();
     }
 
     public EtcdClientOptions ClientOptions(IReadOnlyList<Uri>? members = null) => new()
@@ -195,7 +224,21 @@ internal sealed partial class ManagerStore : IAsyncDisposable
         };
     }
 
-    private async Task<StoreRecord> JoinStoreAsync(CancellationToken cancel)
+    /// <summary>Connects to the external etcd, or to this manager's running member.</summary>
+    private async Task<EtcdStore> ConnectAsync(CancellationToken cancel)
+    {
+        var store = await EtcdStore.OpenAsync(IsExternal
+            ? ExternalStore.ClientOptions(_options, Place.Name, _loggers.CreateLogger<EtcdStore>(), _time)
+            : ClientOptions(), cancel: cancel);
+        if (store?.Identity.ClusterId == _identity.Current.Membership.ClusterId)
+            return store;
+        await (store?.DisposeAsync() ?? ValueTask.CompletedTask);
+        throw new RegistryStoreException($"{(IsExternal ? "the external etcd (setting 'store')" : "etcd")} contains " +
+            (store is null ? "no OverlayNet cluster state" : $"the state of another cluster, {store.Identity.ClusterId}"));
+    }
+
+    /// <summary>Becomes a new etcd member. The present data stays until another manager has agreed, and is then kept aside.</summary>
+    private async Task JoinStoreAsync(CancellationToken cancel)
     {
         await Process.StopAsync();
         var answer = await _join(new StoreJoinRequest
@@ -212,15 +255,20 @@ internal sealed partial class ManagerStore : IAsyncDisposable
             InitialCluster = answer.InitialCluster,
             InitialState = "existing",
         };
+        if (Record is not { Incarnation: 0 })
+            _previous.Keep(Record?.DataDirectory ?? (Switch is null ? "etcd-*" : DatabaseFile + "*"));
+        if (Record is not null || Switch is not null)
+            Log.Rebuilding(_logger, _previous.Folder);
         record.Save(_options.State);
-        return record;
+        Record = record;
+        RemoveData(except: record.DataDirectory);
     }
 
     /// <summary>Until this machine's member is a voter that serves.</summary>
     private async Task<EtcdStore> StartMemberAsync(StoreRecord record, CancellationToken cancel)
     {
-        await Process.StartAsync(record);
-        await ServesAsync(record, cancel);
+        await StartProcessAsync(record);
+        await ServesAsync(cancel);
         using (var channel = new OwnMember(this))
             await PromoteAsync(channel.Client, record, cancel);
         try
@@ -238,7 +286,7 @@ internal sealed partial class ManagerStore : IAsyncDisposable
             "belongs to another program");
     }
 
-    private async Task ServesAsync(StoreRecord record, CancellationToken cancel)
+    private async Task ServesAsync(CancellationToken cancel)
     {
         using var owner = new OwnMember(this);
         var started = _time.GetTimestamp();
@@ -252,12 +300,7 @@ internal sealed partial class ManagerStore : IAsyncDisposable
             catch (GrpcException e) when (_time.GetElapsedTime(started) < StartPatience)
             {
                 if (Process.Running is null)
-                {
-                    // A removed member ends with code 0, again and again, until its data is gone: asked for is who is a member.
-                    if (await IsRemovedAsync(record, cancel))
-                        await ForgetMemberAsync();
-                    throw new RegistryStoreException($"etcd exited: {Process.LastWords()}", e);
-                }
+                    throw new RegistryStoreException($"etcd exited: {Process.Log.ExitReason()}", e);
                 await Task.Delay(Pause, _time, cancel);
             }
         }
@@ -307,15 +350,27 @@ internal sealed partial class ManagerStore : IAsyncDisposable
         Record.Save(_options.State);
     }
 
-    /// <summary>The data of an etcd cluster this machine is no member of goes, so that the next attempt asks for a place.</summary>
-    private async Task ForgetMemberAsync()
+    private async Task StartProcessAsync(StoreRecord record)
     {
-        Log.Removed(_logger);
-        await Process.StopAsync();
-        StoreRecord.Delete(_options.State);
-        Record = null;
-        RemoveData(except: null);
+        // With an empty directory, the first manager's etcd would found a new, empty cluster.
+        if (IsDataLost(record))
+            throw new RegistryStoreException($"etcd's data in {Process.DataPath(record)} is missing");
+        if (Process.Running is not null && Process.Trust != _identity.Current.TrustHash && !await AnswersAsync())
+            await Process.StopAsync();
+        await Process.StartAsync(record);
     }
+
+    private async Task<bool> AnswersAsync()
+    {
+        using var own = new OwnMember(this);
+        Task status = own.Client.StatusAsync(new Uri(Place.ClientUrl), _stop.Token);
+        await status.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return status.IsCompletedSuccessfully;
+    }
+
+    private bool IsDataLost(StoreRecord record) => record.Incarnation > 0
+        && new DirectoryInfo(Path.Combine(Process.DataPath(record), "member", "wal")) is var log
+        && !(log.Exists && log.EnumerateFiles("*.wal").Any());
 
     private void RemoveData(string? except)
     {
@@ -350,8 +405,9 @@ internal sealed partial class ManagerStore : IAsyncDisposable
         [LoggerMessage(4, LogLevel.Information, "cluster database: this manager's etcd member was promoted from learner to voting member")]
         public static partial void Promoted(ILogger logger);
 
-        [LoggerMessage(5, LogLevel.Warning, "cluster database: the local etcd member was removed from the etcd cluster; deleting its data")]
-        public static partial void Removed(ILogger logger);
+        [LoggerMessage(5, LogLevel.Warning,
+            "cluster database: rebuilding this manager's store from the other managers; its old data is kept in {Folder}")]
+        public static partial void Rebuilding(ILogger logger, string folder);
 
         [LoggerMessage(6, LogLevel.Information, "cluster database: {Step}")]
         public static partial void Step(ILogger logger, string step);

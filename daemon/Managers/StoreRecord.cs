@@ -38,8 +38,7 @@ public sealed record StoreRecord
         catch (JsonException e)
         {
             throw new InvalidDataException(
-                $"{path} cannot be read: {e.Reason()}; move the file away, then join as a manager again or run 'overlaynet restore FILE'",
-                e);
+                $"{path} cannot be read: {e.Reason()}; without other managers, only 'overlaynet restore FILE' repairs this", e);
         }
     }
 

@@ -4,7 +4,9 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Diagnosis;
+using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.Telemetry;
 using OverlayNet.Vip.Balancers;
 
@@ -23,8 +25,8 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
     private CatalogCounts? _counts;
 
     /// <param name="agent">Null: the node is a member of nothing.</param>
-    /// <param name="registry">Null: it is no manager, or its registry is not up.</param>
-    public string Write(NodeAgent? agent, ClusterRegistry? registry)
+    /// <param name="manager">Null: it is no manager.</param>
+    public string Write(NodeAgent? agent, NodeIdentity? identity, ManagerPart? manager)
     {
         var page = new Exposition();
         page.Gauge("overlaynet_build_info", "Version of the running daemon; always 1",
@@ -32,7 +34,7 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
         page.Gauge("overlaynet_member", "1 if this host is a member of a cluster", agent is null ? 0 : 1);
         OfProcess(page);
         _meters.Write(page);
-        if (agent is null)
+        if (agent is null || identity is null)
             return page.ToString();
         var snapshot = agent.Follower.Current;
         OfAgent(page, agent, snapshot);
@@ -42,7 +44,8 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
         OfHealth(page, agent);
         OfFloatingVips(page, agent);
         OfTunnel(page, TunnelFindings.Report(agent));
-        OfManager(page, registry);
+        OfManager(page, manager?.Registry);
+        RecoveryMetrics.Write(page, identity, manager);
         return page.ToString();
     }
 

@@ -32,6 +32,10 @@ public sealed class ClusterRegistry : IAsyncDisposable
 
     public ReserveRegistry Reserves => new(_core);
 
+    public NodeReports Reports => new(_core, Heartbeats);
+
+    internal RegistryHistory History => new(_core);
+
     public NetworkRegistry Networks => new(_core);
 
     public ServiceRegistry Services => new(_core);

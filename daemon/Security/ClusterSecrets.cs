@@ -16,6 +16,9 @@ internal sealed record AuthorityRecord(string CertificatePem, string KeyPem, str
         ? AuthorityPhase.Trusting
         : PreviousPem is not null ? AuthorityPhase.Renewing : AuthorityPhase.Stable;
 
+    public static AuthorityRecord Parse(ReadOnlyMemory<byte> json) =>
+        JsonSerializer.Deserialize(json.Span, SecretsJson.Default.AuthorityRecord)!;
+
     /// <summary>All that are to be trusted, the one that signs first.</summary>
     public string TrustPem =>
         string.Join('\n', new[] { CertificatePem, NextCertificatePem, PreviousPem }.OfType<string>().Select(pem => pem.TrimEnd())) + "\n";
@@ -31,7 +34,8 @@ internal sealed record TokenRecord(string Generation, byte[] Hash);
 /// <param name="Hash">As of <see cref="TokenRecord"/>.</param>
 internal sealed record FurtherToken(string Id, NodeRole Role, byte[] Hash, long ExpiresAtUnixMs, bool Once, string? UsedBy = null);
 
-internal sealed record TokensRecord(TokenRecord Worker, TokenRecord Manager, IReadOnlyList<FurtherToken>? Further = null);
+/// <param name="Version">Grows with each change, and with the clock; 0: last written by an earlier release.</param>
+internal sealed record TokensRecord(TokenRecord Worker, TokenRecord Manager, IReadOnlyList<FurtherToken>? Further = null, long Version = 0);
 
 /// <summary>What a presented token is worth.</summary>
 /// <param name="Role">Null: nothing.</param>
@@ -103,7 +107,7 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
             return;
         }
         using var next = CertificateAuthority.Load(record.NextCertificatePem!, record.NextKeyPem!, time);
-        var tokens = new TokensRecord(NewToken(next, NodeRole.Worker), NewToken(next, NodeRole.Manager));
+        var tokens = new TokensRecord(NewToken(next, NodeRole.Worker), NewToken(next, NodeRole.Manager), Version: 1);
         await ReplaceAuthorityAsync(
             new AuthorityRecord(record.NextCertificatePem!, record.NextKeyPem!, PreviousPem: record.CertificatePem), revision, incarnation,
             [new Put(Keys.Tokens, JsonSerializer.SerializeToUtf8Bytes(tokens, SecretsJson.Default.TokensRecord))], cancel);
@@ -202,7 +206,8 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
             var rotated = new TokensRecord(
                 role is NodeRole.Manager ? tokens.Worker : NewToken(authority, NodeRole.Worker),
                 role is NodeRole.Worker ? tokens.Manager : NewToken(authority, NodeRole.Manager),
-                tokens.Further);
+                tokens.Further,
+                NextVersion(tokens));
             var result = await CommitAsync(new Transaction
             {
                 Guards = [Guard.Unchanged(Keys.Tokens, revision)],
@@ -241,6 +246,8 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
 
     private static IReadOnlyList<FurtherToken> Further(TokensRecord tokens) => tokens.Further ?? [];
 
+    private long NextVersion(TokensRecord tokens) => Math.Max(tokens.Version + 1, time.GetUtcNow().ToUnixTimeMilliseconds());
+
     private bool IsOver(FurtherToken token) => token.ExpiresAtUnixMs <= time.GetUtcNow().ToUnixTimeMilliseconds();
 
     private TokenInfo Info(FurtherToken token) => new()
@@ -263,7 +270,7 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
             if (change(tokens) is not { } changed)
                 return;
             var ended = (time.GetUtcNow() - KeepEnded).ToUnixTimeMilliseconds();
-            changed = changed with { Further = [.. Further(changed).Where(t => t.ExpiresAtUnixMs > ended)] };
+            changed = changed with { Further = [.. Further(changed).Where(t => t.ExpiresAtUnixMs > ended)], Version = NextVersion(tokens) };
             var result = await CommitAsync(new Transaction
             {
                 Guards = [Guard.Unchanged(Keys.Tokens, revision)],
@@ -283,7 +290,7 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
     private async Task<(AuthorityRecord Record, long Revision)> ReadAuthorityAsync(CancellationToken cancel)
     {
         var item = await ReadAsync(Keys.CertificateAuthority, cancel);
-        return (JsonSerializer.Deserialize(item.Value.Span, SecretsJson.Default.AuthorityRecord)!, item.ModRevision);
+        return (AuthorityRecord.Parse(item.Value), item.ModRevision);
     }
 
     private async Task ReplaceAuthorityAsync(AuthorityRecord record, long revision, long incarnation, IReadOnlyList<Put> more,
@@ -307,7 +314,7 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
         new Put(Keys.CertificateAuthority, JsonSerializer.SerializeToUtf8Bytes(
             new AuthorityRecord(authority.CertificatePem, authority.ExportKeyPem()), SecretsJson.Default.AuthorityRecord)),
         new Put(Keys.Tokens, JsonSerializer.SerializeToUtf8Bytes(
-            new TokensRecord(NewToken(authority, NodeRole.Worker), NewToken(authority, NodeRole.Manager)),
+            new TokensRecord(NewToken(authority, NodeRole.Worker), NewToken(authority, NodeRole.Manager), Version: 1),
             SecretsJson.Default.TokensRecord)),
     ];
 

@@ -56,10 +56,18 @@ public static class ClusterTls
     /// <summary>Which member answers at an address; null: none does.</summary>
     public static async Task<string?> MemberAtAsync(Uri address, NodeIdentity identity, CancellationToken cancel)
     {
-        string? node = null;
-        using var http = new HttpClient(Handler(certificate => (node = MemberOf(certificate, identity.Authorities)?.NodeId) is not null))
+        using var certificate = await CertificateAtAsync(address, cancel);
+        return certificate is null ? null : MemberOf(certificate, identity.Authorities)?.NodeId;
+    }
+
+    /// <summary>The certificate that is shown at an address, unverified; null: none is.</summary>
+    public static async Task<X509Certificate2?> CertificateAtAsync(Uri address, CancellationToken cancel)
+    {
+        byte[]? shown = null;
+        using var http = new HttpClient(Handler(certificate => (shown = certificate.RawData).Length > 0))
         {
-            Timeout = AnswerTimeout
+            Timeout = AnswerTimeout,
+            MaxResponseContentBufferSize = 1 << 16,
         };
         try
         {
@@ -69,7 +77,7 @@ public static class ClusterTls
         {
             // Whether it showed a certificate is all that counts.
         }
-        return node;
+        return shown is null ? null : X509CertificateLoader.LoadCertificate(shown);
     }
 
     /// <summary>For a node that has no certificate yet but knows the CA: talks to managers of that CA only.</summary>
@@ -85,10 +93,7 @@ public static class ClusterTls
         if (TrustBundle.Issuer(certificate, authorities) is not { } authority || CertificateSubject.Of(certificate) is not { } subject)
             return null;
         // The CA signs for one cluster only; compared all the same, so that a copied CA key is not enough to mix two.
-        return authority.SubjectName.EnumerateRelativeDistinguishedNames()
-            .Any(part => part.GetSingleElementType().Value == "2.5.4.10" && part.GetSingleElementValue() == subject.ClusterId)
-            ? subject
-            : null;
+        return TrustBundle.IsOfCluster(authority, subject.ClusterId) ? subject : null;
     }
 
     private static SocketsHttpHandler Handler(Func<X509Certificate2, bool> accept) => new()

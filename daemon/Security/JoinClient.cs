@@ -22,6 +22,9 @@ public sealed record JoinDetails
     public int UnderlayMtu { get; init; } = 1500;
     public string? Dc { get; init; }
     public bool Witness { get; init; }
+
+    /// <summary>The identity of a member that joins again; null for a new node.</summary>
+    public NodeIdentity? Previous { get; init; }
 }
 
 /// <summary>The joining node's side of a join.</summary>
@@ -51,7 +54,7 @@ public static class JoinClient
         try
         {
             using var authority = await ShakeAsync(
-                () => FetchAuthorityAsync(manager, parsed, details.Witness, timeout.Token), timeout.Token);
+                () => FetchAuthorityAsync(manager, parsed, details, timeout.Token), timeout.Token);
             using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
             var address = details.Address ?? await AddressTowardsAsync(manager, timeout.Token);
             var request = new JoinRequest
@@ -66,8 +69,15 @@ public static class JoinClient
                 HasEtcd = Tool.Etcd.IsInstalled,
                 Witness = details.Witness,
             };
+            if (details.Previous is not null)
+                request = request with { Previous = Rejoin.Prove(details.Previous.Certificate, request.Csr) };
             var answer = await ShakeAsync(() => PostAsync(manager, authority, request, timeout.Token), timeout.Token);
             Check(answer, key);
+            if (details.Previous?.Membership is { } membership)
+            {
+                NodeIdentity.ReplaceAuthorities(stateDirectory, answer.Ca).Dispose();
+                return NodeIdentity.Replace(stateDirectory, membership with { Managers = answer.Managers }, answer.Certificate, key);
+            }
             return NodeIdentity.Save(
                 stateDirectory,
                 new Membership
@@ -129,7 +139,7 @@ public static class JoinClient
     }
 
     private static async Task<X509Certificate2> FetchAuthorityAsync(
-        HostPort manager, JoinToken token, bool asWitness, CancellationToken cancel)
+        HostPort manager, JoinToken token, JoinDetails details, CancellationToken cancel)
     {
         using var http = new HttpClient(Patient(ClusterTls.CreateUnverifiedHandler()));
         using var response = await http.GetAsync(new Uri(manager.ToUri(), "/v1/ca"), cancel);
@@ -140,11 +150,7 @@ public static class JoinClient
             if (TrustBundle.Parse(pem).FirstOrDefault(
                 ca => CryptographicOperations.FixedTimeEquals(ca.GetCertHash(HashAlgorithmName.SHA256),
                     token.Fingerprint)) is { } authority)
-                return !asWitness || response.Headers.Contains(Protocol.WitnessHeader)
-                    ? authority
-                    : throw Refuse.Conflict("node-too-old", "host", manager.ToString(),
-                        "the manager runs an earlier release, which would add this host as an ordinary manager",
-                        "upgrade every node first, or leave --witness out");
+                return CheckManager(manager, authority, response, details);
         }
         catch (CryptographicException)
         {
@@ -155,6 +161,26 @@ public static class JoinClient
                 "no secret was sent",
             "check the host, and fetch a fresh token with 'overlaynet token show worker' on a manager of the right cluster");
     }
+
+    /// <summary>Refuses, before the token is sent, a manager that would not do what was asked for.</summary>
+    private static X509Certificate2 CheckManager(
+        HostPort manager, X509Certificate2 authority, HttpResponseMessage answer, JoinDetails details)
+    {
+        if (details.Previous?.Membership is { } member && !TrustBundle.IsOfCluster(authority, member.ClusterId))
+            throw AlreadyMember(member);
+        if (details.Previous is not null && !answer.Headers.Contains(Protocol.RejoinHeader))
+            throw Refuse.Conflict("already-member", "host", manager.ToString(),
+                "this node is already a member, and the manager runs an earlier release, which does not let a member join again",
+                "upgrade the manager, or run 'overlaynet leave' first");
+        if (details.Witness && !answer.Headers.Contains(Protocol.WitnessHeader))
+            throw Refuse.Conflict("node-too-old", "host", manager.ToString(),
+                "the manager runs an earlier release, which would add this host as an ordinary manager",
+                "upgrade every node first, or leave --witness out");
+        return authority;
+    }
+
+    internal static RegistryException AlreadyMember(Membership member) => Refuse.Conflict("already-member", "node", member.NodeName,
+        $"this node is already a member of cluster {member.ClusterId}", "leave that cluster first: overlaynet leave");
 
     private static async Task<JoinResponse> PostAsync(
         HostPort manager, X509Certificate2 authority, JoinRequest request, CancellationToken cancel)

@@ -27,20 +27,26 @@ public sealed partial class JoinService(
         var verdict = await secrets.JudgeAsync(request.Token, cancel);
         if (verdict.Role is not { } role)
             throw Refused(request, from, verdict.Problem);
-        if (request.Witness)
+        var previousId = await PreviousIdAsync(request, cancel);
+        var member = registry.Current.Nodes.GetValueOrDefault(previousId ?? "") is { Unadmitted: false } known ? known : null;
+        if (member?.Role == NodeRole.Manager && role != NodeRole.Manager)
+            throw Refuse.Invalid("token-invalid", "token", null, $"node '{member.Name}' is a manager, but this is a worker token",
+                "use the token from 'overlaynet token show manager'");
+        if (member is null && request.Witness)
             WitnessRules.CheckJoin(registry.Current, role, hasOwnStore: needsEtcd);
-        if (role == NodeRole.Manager && !acceptManagers)
+        if (member is null && role == NodeRole.Manager && !acceptManagers)
             throw Refuse.Conflict("one-manager", "token", "manager",
                 "cannot add another manager: etcd is not installed on the existing manager",
                 "install etcd on the existing manager (apt-get install etcd-server) and restart its daemon, " +
                     "or join as a worker with the token from 'overlaynet token show worker'");
-        if (role == NodeRole.Manager && needsEtcd && !request.HasEtcd)
+        if (member is null && role == NodeRole.Manager && needsEtcd && !request.HasEtcd)
             throw Refuse.Conflict("no-etcd", "token", "manager",
                 "etcd is not installed on the joining host, and every manager runs an etcd member",
                 "install etcd on the joining host: apt-get install etcd-server");
-        var node = new Node
+        role = member?.Role ?? role;
+        var node = member ?? new Node
         {
-            Id = Rebuilt(request)?.Id ?? RandomNumberGenerator.GetHexString(12, lowercase: true),
+            Id = previousId ?? Rebuilt(request)?.Id ?? RandomNumberGenerator.GetHexString(12, lowercase: true),
             Name = request.NodeName,
             Dc = request.Dc ?? registry.Dc,
             Role = role,
@@ -67,7 +73,14 @@ public sealed partial class JoinService(
             throw Refused(request, from, "the single-use token was already used");
         try
         {
-            await registry.Nodes.RegisterAsync(node, $"token from {from}", cancel);
+            // The restored registry has this host's earlier identity.
+            if (previousId is not null && !registry.Nodes.WasRemoved(previousId) && Rebuilt(request) is { } earlier
+                && !registry.Current.Nodes.ContainsKey(previousId) && (earlier.Role == role || role == NodeRole.Manager))
+                await registry.Nodes.RemoveAsync(earlier.Id, force: true, $"token from {from}", cancel);
+            if (previousId is null)
+                await registry.Nodes.RegisterAsync(node, $"token from {from}", cancel);
+            else
+                await registry.Nodes.ReadmitAsync(node, $"token from {from}", cancel);
         }
         catch (RegistryException) when (verdict.OnceId is not null)
         {
@@ -89,11 +102,30 @@ public sealed partial class JoinService(
         };
     }
 
+    /// <returns>The id of a member that joins again; null for a new node.</returns>
+    private async Task<string?> PreviousIdAsync(JoinRequest request, CancellationToken cancel)
+    {
+        if (request.Previous is not { } proof)
+            return null;
+        var (id, isTrusted) = Rejoin.Verify(proof, request.Csr, registry.Current.ClusterId, await secrets.TrustPemAsync(cancel));
+        // After a rollback across a CA rotation the certificate proves nothing, and the token gives no more than to a rebuilt host.
+        var node = registry.Current.Nodes.GetValueOrDefault(id);
+        if ((!isTrusted || node is null) && Rebuilt(request) is null
+            && registry.Current.Nodes.Values.Any(one => one.Name == request.NodeName))
+            await Task.Delay(SilentBefore, cancel);
+        if (!isTrusted && node is not null && Rebuilt(request)?.Id != id)
+            throw Refuse.Conflict("name-taken", "node", node.Name,
+                "this host's certificate is from a CA that the manager does not have, and the node is active " +
+                "or has another name or address",
+                "run 'overlaynet leave --force' and join as a new node");
+        return id;
+    }
+
     /// <summary>A member of this name and address that has not been heard of for a while: its machine was rebuilt, and it is the same node
     /// again.</summary>
     private Node? Rebuilt(JoinRequest request) => registry.Current.Nodes.Values.FirstOrDefault(node =>
         node.Name == request.NodeName && node.Address.Equals(request.Address)
-            && (node.State != NodeState.Ready || registry.Heartbeats.SinceHeard(node.Id) >= SilentBefore));
+            && (node.State != NodeState.Ready || registry.Heartbeats.Silence(node.Id) >= SilentBefore));
 
     private RegistryException Refused(JoinRequest request, string from, string why)
     {

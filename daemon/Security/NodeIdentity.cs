@@ -31,6 +31,18 @@ public sealed record Membership
 
     /// <summary>Managers as host:port, as of the join.</summary>
     public IReadOnlyList<string> Managers { get; set; } = [];
+
+    /// <exception cref="RegistryException">409: a command on this member gives another name or address.</exception>
+    internal void RefuseOther(string? name, IPAddress? address)
+    {
+        if ((name ?? NodeName) != NodeName)
+            throw Refuse.Conflict("already-member", "name", name, $"this host is already a member of a cluster, as node '{NodeName}'",
+                "leave --name out, or run 'overlaynet leave' first");
+        if (address?.Equals(Address) == false)
+            throw Refuse.Conflict("already-member", "address", address.ToString(),
+                $"this host is already a member of a cluster, at {Address}",
+                "leave --address out, or run 'overlaynet leave' first");
+    }
 }
 
 [JsonSourceGenerationOptions(
@@ -45,7 +57,6 @@ public sealed class NodeIdentity : IDisposable
 {
     private const string Folder = "identity";
     private const string MembershipFile = "node.json", CertificateFile = "node.pem", AuthorityFile = "ca.pem";
-
 
     private NodeIdentity(Membership membership, X509Certificate2 certificate, IReadOnlyList<X509Certificate2> authorities)
     {

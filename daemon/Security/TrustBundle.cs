@@ -22,13 +22,18 @@ public static class TrustBundle
     public static string Hash(IEnumerable<X509Certificate2> authorities) => Convert.ToHexStringLower(SHA256.HashData(
         Encoding.ASCII.GetBytes(string.Join(' ', authorities.Select(Fingerprint).Order(StringComparer.Ordinal)))))[..HashLength];
 
+    public static bool IsOfCluster(X509Certificate2 authority, string clusterId) => authority.SubjectName
+        .EnumerateRelativeDistinguishedNames()
+        .Any(part => !part.HasMultipleElements && part.GetSingleElementType().Value == "2.5.4.10"
+            && part.GetSingleElementValue() == clusterId);
+
     /// <summary>SHA-256 of the DER, hexadecimal.</summary>
     public static string Fingerprint(X509Certificate2 authority) => authority.GetCertHashString(HashAlgorithmName.SHA256);
 
     /// <param name="between">Certificates that may stand between the two: what the other side sent along.</param>
     /// <returns>The CA of the set that signed a certificate; null: none, or the certificate is not valid (any more).</returns>
     public static X509Certificate2? Issuer(X509Certificate2 certificate, IEnumerable<X509Certificate2> authorities,
-        X509Certificate2Collection? between = null)
+        X509Certificate2Collection? between = null, bool allowExpired = false)
     {
         // One at a time: successive CAs of a cluster may have the same name.
         foreach (var authority in authorities)
@@ -42,6 +47,8 @@ public static class TrustBundle
             chain.ChainPolicy.DisableCertificateDownloads = true;
             // The clock of whoever signed may be ahead of ours, now or when the CA was made: what counts is a certificate's end.
             var begin = certificate.NotBefore > authority.NotBefore ? certificate.NotBefore : authority.NotBefore;
+            if (allowExpired)
+                chain.ChainPolicy.VerificationFlags = X509VerificationFlags.IgnoreNotTimeValid;
             if (begin > DateTime.Now)
                 chain.ChainPolicy.VerificationTime = begin;
             if (chain.Build(certificate) || EndsAt(chain, authority))

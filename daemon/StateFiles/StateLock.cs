@@ -21,6 +21,8 @@ public sealed class StateLock : IDisposable
     public const string LockFile = "daemon.lock";
     public const string PidFile = "daemon.pid";
 
+    private const int WouldBlock = 11;
+
     private readonly FileStream _file;
 
     private StateLock(FileStream file) => _file = file;
@@ -41,9 +43,13 @@ public sealed class StateLock : IDisposable
                 UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite,
             });
         }
-        catch (IOException) when (File.Exists(path))
+        catch (IOException e) when (e.HResult == WouldBlock)
         {
             throw new StateLockedException(directory, Holder(directory));
+        }
+        catch (IOException e)
+        {
+            throw new IOException($"{StateDisk.Explain(directory, e)}; {StateDisk.Remedy(directory)}", e);
         }
         FileOps.Write(Path.Combine(directory, PidFile), Environment.ProcessId.ToString(CultureInfo.InvariantCulture) + "\n",
             FileOps.Private);

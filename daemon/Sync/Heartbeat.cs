@@ -41,7 +41,10 @@ public sealed partial class Heartbeat(
     public string? Trouble => _trouble;
 
     /// <summary>The managers answered the last heartbeat by saying that this node is not a member.</summary>
-    public bool IsNodeRemoved { get; private set; }
+    public bool IsNodeRemoved => Rejection is not null;
+
+    /// <summary>What they said; null: the node is a member, as far as is known.</summary>
+    public ErrorBody? Rejection { get; private set; }
 
     public void Start()
     {
@@ -89,7 +92,7 @@ public sealed partial class Heartbeat(
             Supervisor.Raise(Name, Answered, answer);
             if (_trouble is not null)
                 Log.Restored(logger);
-            (_trouble, IsNodeRemoved) = (null, false);
+            (_trouble, Rejection) = (null, null);
         }
         catch (Exception e) when (e is RegistryException or HttpRequestException or IOException or OperationCanceledException)
         {
@@ -98,7 +101,7 @@ public sealed partial class Heartbeat(
             var reason = e.Reason();
             if (_trouble != reason)
                 Log.Failed(logger, reason);
-            (_trouble, IsNodeRemoved) = (reason, e is RegistryException { Status: StatusCodes.Status410Gone });
+            (_trouble, Rejection) = (reason, e is RegistryException { Status: StatusCodes.Status410Gone } gone ? gone.Error : null);
         }
     }
 

@@ -10,23 +10,65 @@ namespace OverlayNet.Daemon.Sync;
 /// </summary>
 internal sealed class Reassertion(string nodeId, RegistryClient client, EventLog events)
 {
-    /// <exception cref="RegistryException">The new registry did not take it; to be repeated.</exception>
-    public async Task AssertAsync(Snapshot known, WatchMessage next, CancellationToken cancellation)
+    private const int MaxPerPart = 100;
+
+    /// <summary>The requests of a report. Pure.</summary>
+    /// <param name="exists">Whether a namespace's path exists on this host.</param>
+    public static List<AssertRequest> Report(string nodeId, Snapshot known, Snapshot next, Func<string, bool> exists)
     {
-        var living = known.Endpoints.Values
-            .Where(e => e.NodeId == nodeId && (e.Kind == EndpointKind.Node || File.Exists(e.Netns)))
-            .OrderBy(e => e.Id, StringComparer.Ordinal)
-            .ToList();
-        var answer = await client.AssertAsync(nodeId, new AssertRequest { Incarnation = next.Incarnation, Endpoints = living },
-            cancellation);
+        AssertRequest About(IReadOnlyList<Endpoint> endpoints) => new()
+        {
+            Incarnation = next.Incarnation,
+            Known = known.Position,
+            Networks = Missing(Kinds.Network, endpoints.Select(endpoint => endpoint.NetworkId)),
+            Services = Missing(Kinds.Service, endpoints.SelectMany(endpoint => endpoint.Served())),
+        };
+        List<T> Missing<T>(ObjectKind<T> kind, IEnumerable<string> ids) where T : class =>
+            [.. ids.Distinct().Where(id => !next.All(kind).ContainsKey(id))
+                .Select(id => known.All(kind).GetValueOrDefault(id)).OfType<T>()];
+
+        var living = known.Endpoints.Values.Where(one => one.NodeId == nodeId && (one.Kind == EndpointKind.Node || exists(one.Netns)))
+            .OrderBy(one => one.Id, StringComparer.Ordinal).ToList();
+        List<AssertRequest> parts =
+        [
+            About(living) with
+            {
+                Endpoints = living,
+                Networks =
+                [
+                    .. About(living).Networks,
+                    .. known.Networks.Values.Where(one => one.Encrypted && next.Networks.GetValueOrDefault(one.Id) is { Encrypted: false }),
+                ],
+                Ended = [.. next.ContainersOn(nodeId).Where(one => !exists(one.Netns)).Select(one => one.Id)],
+            },
+            .. Missing(Kinds.Node, known.Nodes.Keys).Chunk(MaxPerPart).Select(nodes => About([]) with { Nodes = nodes }),
+            .. known.Endpoints.Values.Where(one => one.NodeId != nodeId && one.Kind == EndpointKind.Container
+                    && !(next.Endpoints.GetValueOrDefault(one.Id)?.CreatedAtUnixMs >= one.CreatedAtUnixMs))
+                .Chunk(MaxPerPart).Select(others => About(others) with
+                {
+                    Others = [.. others,
+                        .. Missing(Kinds.Endpoint, others.Select(one => Snapshot.NodeEndpointId(one.NodeId, one.NetworkId)))],
+                }),
+        ];
+        return [.. parts.Select((part, index) => part with { Part = index, More = index < parts.Count - 1 })];
+    }
+
+    /// <exception cref="RegistryException">The new registry did not take it; to be repeated.</exception>
+    public async Task<AssertResponse> AssertAsync(Snapshot known, Snapshot next, CancellationToken cancellation)
+    {
+        var parts = Report(nodeId, known, next, File.Exists);
+        var answer = await client.AssertAsync(nodeId, parts[0], cancellation);
+        foreach (var part in parts.Skip(1))
+            answer = answer with { Revision = (await client.AssertAsync(nodeId, part, cancellation)).Revision };
         // Every node that joins starts without a snapshot, and nothing was replaced for it.
         if (known.Incarnation == 0)
-            return;
+            return answer;
         events.Append("registry", "reassert", nodeId,
-            $"reported {living.Count} running endpoints to the managers after the cluster state was replaced " +
+            $"reported {parts[0].Endpoints.Count} running endpoints to the managers after the cluster state was replaced " +
                 $"(generation {next.Incarnation}); " +
                 $"{answer.Restored.Count} of them were registered " +
                 $"again{(answer.Refused.Count > 0 ? $", refused: {string.Join("; ", answer.Refused)}" : "")}",
             next.Revision);
+        return answer;
     }
 }

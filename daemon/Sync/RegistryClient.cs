@@ -33,8 +33,13 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
     /// <summary>Null where any daemon may write.</summary>
     public OwnSession? Session => session;
 
+    public string NodeId => selector.ClientId;
+
     /// <summary>The same over other connections: those that are open show the certificate they were made with.</summary>
-    public RegistryClient Over(HttpClient other) => new(other, selector, time, session);
+    public RegistryClient Over(HttpClient other) => new(other, selector, time, session) { Known = Known };
+
+    /// <summary>This node's copy of the registry. A manager that has lost part of it refuses the node's requests.</summary>
+    public Func<Snapshot> Known { get; init; } = () => Snapshot.Empty;
 
     /// <exception cref="RegistryException">Refused, or no manager answers (503, code <c>no-manager</c>).</exception>
     public Task<(Endpoint Endpoint, long Revision)> CreateEndpointAsync(EndpointCreateRequest request, CancellationToken cancellation) =>
@@ -158,8 +163,8 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
     /// <summary>Says what this node has, after the registry has been replaced.</summary>
     /// <inheritdoc cref="CreateEndpointAsync"/>
     public async Task<AssertResponse> AssertAsync(string nodeId, AssertRequest request, CancellationToken cancellation) =>
-        (await SendAsync(HttpMethod.Post, $"/v1/nodes/{nodeId}/assert", request, ManagersJson.Default.AssertRequest,
-            ManagersJson.Default.AssertResponse, cancellation)).Item1;
+        (await SendAsync(HttpMethod.Post, $"/v1/nodes/{nodeId}/assert", request, OverlayNetJson.Default.AssertRequest,
+            OverlayNetJson.Default.AssertResponse, cancellation)).Item1;
 
     /// <summary>A certificate of this node's present role.</summary>
     /// <inheritdoc cref="CreateEndpointAsync"/>
@@ -184,7 +189,13 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
         using var response = await AskAsync(
             () => new HttpRequestMessage(HttpMethod.Get, path)
             {
-                Headers = { { "Connection", "Upgrade" }, { "Upgrade", Protocol.WatchWithHeartbeats } },
+                Headers =
+                {
+                    { "Connection", "Upgrade" },
+                    { "Upgrade", Protocol.WatchWithHeartbeats },
+                    { Protocol.HistoryHeader, Known().Position.History },
+                    { Protocol.ManagersHeader, string.Join(' ', Known().Managers.Select(node => node.Name)) },
+                },
             },
             HttpCompletionOption.ResponseHeadersRead, cancellation);
         await ThrowIfRefusedAsync(response, cancellation);
@@ -272,7 +283,7 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
         try
         {
             using var response = await http.GetAsync(new Uri(manager, $"/v1/nodes/{selector.ClientId}"), timeout.Token);
-            return response.IsSuccessStatusCode && Distance(response) is null
+            return response.IsSuccessStatusCode && Distance(response) is null && !IsBehind(response)
                 && response.Headers.TryGetValues(Protocol.ReadHeader, out var read) && read.First() == "fresh";
         }
         catch (Exception e) when (e is HttpRequestException || (e is OperationCanceledException && !cancellation.IsCancellationRequested))
@@ -376,6 +387,7 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
             using var request = make();
             request.RequestUri = new Uri(manager, request.RequestUri!);
             request.Headers.Add(Protocol.Header, Protocol.Version.ToString(CultureInfo.InvariantCulture));
+            request.Headers.Add(Protocol.GenerationHeader, Names.Text(Known().Incarnation));
             if (Traces.Current?.Id is { } trace)
                 request.Headers.TryAddWithoutValidation("traceparent", trace);
             request.Version = HttpVersion.Version11;
@@ -399,7 +411,8 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
                         refusal = response;
                     continue;
                 }
-                if (response.StatusCode == HttpStatusCode.ServiceUnavailable)
+                if (response.StatusCode == HttpStatusCode.ServiceUnavailable
+                    || (response.StatusCode == HttpStatusCode.Gone && IsBehind(response)))
                 {
                     selector.Failed(manager);
                     DaemonInstruments.RegistryRetries.Add(1);
@@ -429,6 +442,10 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
             Remedy = "bring a manager back, or check 'overlaynet status'; DNS and service VIPs keep working from cached state",
         }, last);
     }
+
+    /// <summary>The manager has an older registry than this node, so another manager may know better.</summary>
+    private bool IsBehind(HttpResponseMessage response) => response.Headers.TryGetValues(Protocol.GenerationHeader, out var values)
+        && long.TryParse(values.First(), CultureInfo.InvariantCulture, out var generation) && generation < Known().Incarnation;
 
     /// <returns>The version of a manager that is too far from ours to be understood; null: it is not.</returns>
     private static int? Distance(HttpResponseMessage response) =>

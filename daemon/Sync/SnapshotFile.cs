@@ -8,13 +8,16 @@ namespace OverlayNet.Daemon.Sync;
 
 /// <summary>The last good snapshot on disk, so that a node serves its names and VIPs after a restart without any manager.</summary>
 /// <param name="spillPath">
-/// Takes a snapshot that the disk refuses, so that a restart does not apply an older one over the kernel's state. Like that state, it need
-/// not survive a reboot.
+/// Takes a second copy, so that a restart does not apply an older snapshot over the kernel's state after the disk refused a write or the
+/// state directory was rolled back. Like the kernel's state, it need not survive a reboot.
 /// </param>
 public sealed class SnapshotFile(string stateDirectory, TimeProvider? time = null, string? spillPath = null)
 {
     /// <summary>Raised when an older release would misread the file.</summary>
     private const int Format = 1;
+
+    /// <summary>A larger registry gets a second copy only when the disk refuses, because the copy costs time and memory.</summary>
+    private const int MaxCopiedEndpoints = 2000;
     private readonly string _path = Path.Combine(stateDirectory, "snapshot.json");
     private readonly SerializedObjects<Service> _services = new(OverlayNetJson.Default.Service);
     private readonly SerializedObjects<Endpoint> _endpoints = new(OverlayNetJson.Default.Endpoint);
@@ -45,7 +48,7 @@ public sealed class SnapshotFile(string stateDirectory, TimeProvider? time = nul
         }
     }
 
-    /// <summary>The snapshot that the disk refused after <paramref name="saved"/>; null: there is no usable one.</summary>
+    /// <summary>The second copy, if it is newer than <paramref name="saved"/>; null: there is no usable one.</summary>
     public Snapshot? LoadSpilled(Snapshot saved)
     {
         try
@@ -74,8 +77,22 @@ public sealed class SnapshotFile(string stateDirectory, TimeProvider? time = nul
             throw;
         }
         _spilled = null;
-        if (spillPath is not null)
+        if (spillPath is not null && (snapshot.Endpoints.Count > MaxCopiedEndpoints || !TryCopy(spillPath)))
             FileOps.Delete(spillPath);
+    }
+
+    private bool TryCopy(string to)
+    {
+        try
+        {
+            using var saved = File.OpenRead(_path);
+            WholeFile.Replace(to, saved.CopyTo);
+            return true;
+        }
+        catch (IOException)
+        {
+            return false;
+        }
     }
 
     private static Snapshot? Read(string path) =>

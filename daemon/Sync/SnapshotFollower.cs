@@ -15,7 +15,7 @@ namespace OverlayNet.Daemon.Sync;
 /// take it.</param>
 public sealed partial class SnapshotFollower(
     RegistryClient client, SnapshotFile file, TimeProvider time, ILogger<SnapshotFollower> logger,
-    Func<Snapshot, WatchMessage, CancellationToken, Task>? reassert = null)
+    Func<Snapshot, Snapshot, CancellationToken, Task<AssertResponse>>? reassert = null)
 {
     private const string Name = "registry follower";
     private const long FirstIncarnation = 1;
@@ -42,8 +42,8 @@ public sealed partial class SnapshotFollower(
     private readonly TaskCompletionSource _confirmed = NewSignal();
     private readonly long _made = time.GetTimestamp();
     private long _lastContact;
-    private long _assertedIncarnation;
-    private bool _mustReportEmptyState;
+    private (long Incarnation, AssertResponse? Answer) _asserted;
+    private volatile bool _mustReport;
     private Snapshot? _saved;
 
     // A change that could not be taken in would come again, and fail again.
@@ -70,6 +70,9 @@ public sealed partial class SnapshotFollower(
     /// <summary>Since the last word of a manager; null: never heard one.</summary>
     public TimeSpan? SinceContact =>
         Math.Max(Volatile.Read(ref _lastContact), client.LastAnswer) is var stamp and not 0 ? time.GetElapsedTime(stamp) : null;
+
+    /// <summary>A manager's watch stream is open and has spoken lately.</summary>
+    public bool IsFollowing => Volatile.Read(ref _lastContact) is var stamp and not 0 && time.GetElapsedTime(stamp) < Silence;
 
     /// <summary>Since a manager was heard, or the daemon began to ask.</summary>
     public TimeSpan Silent => SinceContact ?? time.GetElapsedTime(_made);
@@ -126,6 +129,9 @@ public sealed partial class SnapshotFollower(
             await changed.WaitAsync(cancellation);
         }
     }
+
+    /// <summary>Takes a manager's answer to a heartbeat.</summary>
+    public void Heard(HeartbeatResponse answer) => _mustReport |= answer.MustReport == true;
 
     /// <summary>Holds an endpoint no longer.</summary>
     public void Retire(string endpointId)
@@ -199,63 +205,72 @@ public sealed partial class SnapshotFollower(
         using var watchdog = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         watchdog.CancelAfter(Silence);
         var current = Current;
+        Snapshot? incomplete = null;
         await foreach (var message in client.WatchAsync(Synced && !_wantsWhole ? current.Revision : -1, current.Incarnation,
             () => watchdog.CancelAfter(Silence), watchdog.Token))
         {
             watchdog.CancelAfter(Silence);
             Volatile.Write(ref _lastContact, time.GetTimestamp());
             Stale = message.Stale == true;
-            if (message.Snapshot is null && message.Changes is null && message.Revision <= Committed.Revision)
+            var isIdle = message.Snapshot is null && message.Changes is null;
+            if (isIdle && incomplete is null && message.Revision <= Committed.Revision)
             {
                 _confirmed.TrySetResult();
                 if (Twinned(_registry) is var twin && !ReferenceEquals(twin, _registry))
                     Publish(twin, Volatile.Read(ref _held));
-                await ReportEmptyStateAsync(message, watchdog.Token);
+                await ReportIfAskedAsync(watchdog.Token);
                 continue;
             }
             if (message.TraceParent is not null)
                 Supervisor.Raise(Name, Traced, message);
             var known = _registry;
             if (message.Snapshot is not null && reassert is not null && Synced && known.Incarnation != 0
-                && message.Incarnation != known.Incarnation && message.Incarnation != _assertedIncarnation)
+                && message.Incarnation != known.Incarnation && message.Incarnation != _asserted.Incarnation)
             {
                 // Until the new registry knows what is here, the old one is gone by: it may have come from an older backup.
-                await reassert(_local().ApplyTo(known), message, watchdog.Token);
-                _assertedIncarnation = message.Incarnation;
+                _asserted = (message.Incarnation, await reassert(_local().ApplyTo(known), known.Apply(message), cancellation));
                 return;
             }
             // The time that this node needs for a large snapshot is not the manager's silence.
             watchdog.CancelAfter(Timeout.InfiniteTimeSpan);
-            var next = _registry.Apply(message);
+            var next = (incomplete ?? _registry).Apply(message);
             if (message.Snapshot is not null)
             {
                 DaemonInstruments.StreamEvents.Add(1, DaemonInstruments.Tag("event", "relisted"));
                 Log.Relisted(logger, next.Incarnation, next.Revision);
             }
+            var report = _asserted.Incarnation == next.Incarnation && known.Incarnation != next.Incarnation ? _asserted.Answer : null;
+            // Managers share one snapshot among watchers. Applying one from before this node's report would disconnect its containers.
+            incomplete = next.Revision < report?.Revision && (!isIdle || Stale) ? next : null;
+            if (incomplete is not null)
+            {
+                watchdog.CancelAfter(Silence);
+                continue;
+            }
             var held = SnapshotProtection.StillHeld(Volatile.Read(ref _held), next, message.Changes ?? []);
-            if (known.Incarnation != next.Incarnation
+            if (known.Incarnation != next.Incarnation && report?.Accepted != true
                 && SnapshotProtection.Held(known.With([.. Held.Values]), next) is { IsEmpty: false } lost)
             {
-                held = held.SetItems(lost);
-                Log.Holding(logger, lost.Count, next.Incarnation, next.Revision);
+                // A snapshot from disk may be months old, and says nothing about what runs on other nodes.
+                held = held.SetItems(lost.Where(entry => Confirmed.IsCompleted || entry.Value.NodeId == client.NodeId));
+                Log.Holding(logger, held.Count, next.Incarnation, next.Revision);
             }
             Publish(next, held);
             watchdog.CancelAfter(Silence);
             _wantsWhole = false;
             _confirmed.TrySetResult();
-            _mustReportEmptyState |= known.Incarnation == 0 && next.Incarnation > FirstIncarnation;
-            await ReportEmptyStateAsync(message, watchdog.Token);
+            _mustReport |= known.Incarnation == 0 && next.Incarnation > FirstIncarnation;
+            await ReportIfAskedAsync(watchdog.Token);
         }
     }
 
-    /// <summary>A restored registry allocates no addresses until every node has reported, including one that lost its state and so
-    /// cannot see that the registry was replaced.</summary>
-    private async Task ReportEmptyStateAsync(WatchMessage message, CancellationToken cancellation)
+    /// <summary>Reports although this node saw no replacement of the registry, because it had lost its state or was readmitted.</summary>
+    private async Task ReportIfAskedAsync(CancellationToken cancellation)
     {
-        if (!_mustReportEmptyState || Stale || reassert is null)
+        if (!_mustReport || Stale || reassert is null)
             return;
-        await reassert(Snapshot.Empty, message, cancellation);
-        _mustReportEmptyState = false;
+        await reassert(Snapshot.Empty, Committed, cancellation);
+        _mustReport = false;
     }
 
     private void Publish(Snapshot registry, ImmutableDictionary<string, Endpoint> held)
@@ -275,8 +290,7 @@ public sealed partial class SnapshotFollower(
     }
 
     private Snapshot Twinned(Snapshot registry) =>
-        Twin?.Invoke() is { } twin && twin.Incarnation == registry.Incarnation
-            && twin.Revision == registry.Revision && twin.ClusterId == registry.ClusterId ? twin : registry;
+        Twin?.Invoke() is { } twin && twin.Position == registry.Position && twin.ClusterId == registry.ClusterId ? twin : registry;
 
     private async Task SaveChangesAsync(CancellationToken cancellation)
     {

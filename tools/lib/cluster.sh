@@ -260,6 +260,8 @@ cluster_power_off() {
     done
     # The kernel frees a namespace's links some time after its removal, and power-on needs the name.
     ip -n "${prefix}lan" link del "n$n" || return 1
+    # On a real host this file is in /run.
+    rm -f "$node/api.sock.snapshot.json"
     cluster_remove_kernel_state "$dir" "$n"
 }
 

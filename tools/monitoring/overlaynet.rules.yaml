@@ -149,3 +149,24 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot deregister {{ $value }} endpoints whose containers have stopped.'
           runbook_url: docs/runbooks/withdrawals-pending.md
+      - alert: OverlayNetManagerStoreDown
+        expr: 'overlaynet_manager_store_up == 0'
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Manager {{ $labels.instance }} has no working store, so it does not vote.'
+          runbook_url: docs/runbooks/manager-store-down.md
+      - alert: OverlayNetCertificateExpiring
+        expr: 'overlaynet_certificate_expiry_timestamp_seconds - time() < overlaynet_certificate_lifetime_seconds / 4'
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The certificate of {{ $labels.instance }} was not renewed, and expires in {{ $value | humanizeDuration }}.'
+          runbook_url: docs/runbooks/certificate-expiring.md
+      - alert: OverlayNetBackupOld
+        expr: 'time() - overlaynet_backup_last_success_timestamp_seconds > 2 * (overlaynet_backup_interval_seconds > 0)'
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Manager {{ $labels.instance }} has missed two scheduled backups.'
+          runbook_url: docs/runbooks/backup-old.md

@@ -80,7 +80,10 @@
 #manager.etcdClientPort: 7379
 #manager.etcdPeerPort: 7380
 
-# Managers only: time after which an unreachable manager is removed from etcd, provided that a majority remains.
+# Further addresses or DNS names at which to look for the managers when none of the known ones answers. Default: none.
+#managers: [managers.example.com]
+
+# Managers only: time after which an unreachable manager is removed from etcd, provided that three voters remain.
 #manager.deadAfter: 1h
 
 # Managers only: an external etcd for the registry (the cluster state), and the PEM files for mutual TLS with it.

@@ -134,23 +134,8 @@ internal static class EndpointPlans
         return endpoint;
     }
 
-    public static (string? Why, bool IsNew) Restore(Draft draft, Endpoint endpoint)
-    {
-        if (!draft.Snapshot.Nodes.ContainsKey(endpoint.NodeId))
-            throw Refuse.NodeUnknown(endpoint.NodeId);
-        if (!draft.Snapshot.Networks.TryGetValue(endpoint.NetworkId, out var network))
-            return ("the endpoint's network no longer exists in the cluster", false);
-        if (endpoint.Kind == EndpointKind.Container && draft.State.Key(Keys.EndpointName(network.Id, endpoint.Name)).Mod != 0)
-            return ("another endpoint now has the same name", false);
-        endpoint = ServedServices.Keep(endpoint, draft.Snapshot.Services.ContainsKey);
-        if (draft.Reclaim(network, Kinds.Endpoint.Key(endpoint.Id), endpoint.Address4, endpoint.Address6) is { } why)
-            return (why, false);
-        Insert(draft, network, endpoint);
-        return (null, true);
-    }
-
     /// <summary>Stores a new endpoint whose addresses are allocated, with its index keys.</summary>
-    private static void Insert(Draft draft, Network network, Endpoint endpoint)
+    public static void Insert(Draft draft, Network network, Endpoint endpoint)
     {
         draft.GuardAlive(Kinds.Network.Key(network.Id));
         draft.GuardAlive(Kinds.Node.Key(endpoint.NodeId));
@@ -231,7 +216,7 @@ internal static class EndpointPlans
         };
 
     /// <summary>The node's own address on the network: what the node itself originates must not come from the shared gateway.</summary>
-    private static void EnsureNodeEndpoint(Draft draft, Network network, Node node)
+    public static void EnsureNodeEndpoint(Draft draft, Network network, Node node)
     {
         var id = Snapshot.NodeEndpointId(node.Id, network.Id);
         if (draft.Snapshot.Endpoints.ContainsKey(id))

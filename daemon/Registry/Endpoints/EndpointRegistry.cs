@@ -95,48 +95,6 @@ public sealed class EndpointRegistry(RegistryCore core, Func<string, int, bool> 
         return written with { Revision = Math.Max(written.Revision, left.Value ? left.Revision : 0) };
     }
 
-    /// <summary>
-    /// Takes what a node says it has: endpoints that the registry lost get their records and addresses back, and the node is no longer
-    /// waited for.
-    /// </summary>
-    public async Task<AssertResponse> RestoreAsync(string nodeId, AssertRequest request, string by = "local",
-        CancellationToken cancel = default)
-    {
-        var restored = new List<string>();
-        var refused = new List<string>();
-        foreach (var endpoint in request.Endpoints.OrderByDescending(e => e.Kind))
-        {
-            if (endpoint.NodeId != nodeId)
-                throw Refuse.Invalid("invalid-field", "endpoints", endpoint.Id, $"the endpoint belongs to another node, {endpoint.NodeId}",
-                    "report only the endpoints of the calling node");
-            Names.Id("endpoints", endpoint.Id);
-            string? why = null;
-            var isNew = false;
-            var written = await core.WriteAsync(
-                draft =>
-                {
-                    (why, isNew) = (null, false);
-                    // After a conversion nothing is lost: what is not there has been removed meanwhile, and must not come back.
-                    if (draft.State.Waiting.Contains(nodeId) && !draft.Snapshot.Endpoints.ContainsKey(endpoint.Id))
-                        (why, isNew) = EndpointPlans.Restore(draft, endpoint);
-                    return isNew;
-                }, cancel);
-            if (why is not null)
-                refused.Add($"{endpoint.Name}: {why}");
-            if (!isNew)
-                continue;
-            restored.Add(endpoint.Id);
-            core.Record(Kinds.Endpoint, "reassert", endpoint.Name, by, written.Revision, EndpointPlans.Addresses(endpoint));
-        }
-        await core.WriteAsync(
-            draft =>
-            {
-                draft.StopWaitingFor(nodeId);
-                return true;
-            }, cancel);
-        return new AssertResponse { Restored = restored, Refused = refused };
-    }
-
     /// <summary>Removes lost endpoints whose services want them replaced.</summary>
     public async Task RemoveLostAsync(CancellationToken cancel = default)
     {

@@ -150,7 +150,7 @@ public sealed class NetworkRegistry(RegistryCore core)
         return network;
     }
 
-    private static int ChooseVni(Draft draft, int? wanted)
+    internal static int ChooseVni(Draft draft, int? wanted)
     {
         var taken = draft.Snapshot.Networks.Values.ToDictionary(n => n.Vni, n => n.Name);
         if (wanted is { } vni)

@@ -15,7 +15,7 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
     /// node.</exception>
     public async Task<HeartbeatResponse> ReceiveAsync(HeartbeatRequest heartbeat, CancellationToken cancel = default, string from = "")
     {
-        if (!core.Current.Nodes.TryGetValue(heartbeat.NodeId, out var node))
+        if (!core.Current.Nodes.TryGetValue(heartbeat.NodeId, out var node) || node.Unadmitted)
             throw Refuse.NodeUnknown(heartbeat.NodeId);
         if (node.Witness)
             heartbeat = WitnessRules.WithoutDataPlane(heartbeat);
@@ -63,6 +63,9 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
     /// <summary>Since a node's daemon was last heard of, by this manager or by another; null: never.</summary>
     public TimeSpan? SinceHeard(string nodeId) => liveness.SinceHeard(nodeId);
 
+    /// <summary>The same, but since this manager began to listen for a node that it has never heard.</summary>
+    public TimeSpan Silence(string nodeId) => liveness.SinceHeard(nodeId) ?? liveness.Silence(nodeId);
+
     /// <summary>The heartbeats that come to this manager.</summary>
     public IReadOnlyList<NodeBeat> OwnBeats() => liveness.Own();
 
@@ -105,6 +108,7 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
         Session = heartbeat.Session is null ? null : node.Session?.Number,
         OnOldKey = heartbeat.Tunnel == node.Tunnel ? NodesOnOldKey(node) : null,
         CopyAt = liveness.Claims.CopyAt(node.Id),
+        MustReport = core.Replica.State.Waiting.Contains(node.Id) ? true : null,
     };
 
     /// <exception cref="RegistryException">409: another daemon speaks for the node.</exception>

@@ -17,6 +17,31 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
         return written;
     }
 
+    /// <summary>Makes a node a member again whose membership a restore or rollback lost. A member stays as it is.</summary>
+    public async Task ReadmitAsync(Node node, string by, CancellationToken cancel)
+    {
+        Names.Id("id", node.Id);
+        Names.Label("dc", node.Dc);
+        NodeIdentityClaims.CheckReachable(node.Address);
+        var written = await core.WriteAsync(
+            draft =>
+            {
+                if (draft.State.WasRemoved(node.Id))
+                    throw Refuse.Conflict("already-member", "node", node.Name,
+                        "this host still has the identity of a node that was removed from the cluster",
+                        "run 'overlaynet leave --force' on this host, then join again");
+                var before = draft.Snapshot.Nodes.GetValueOrDefault(node.Id);
+                if (before is { Unadmitted: false })
+                    return before;
+                if (!node.Witness)
+                    draft.WaitFor(node.Id);
+                return PlanNode(draft, (before ?? node) with { Unadmitted = false, Role = node.Role });
+            }, cancel);
+        core.Record(Kinds.Node, "rejoin", node.Name, by, written.Revision);
+    }
+
+    public bool WasRemoved(string nodeId) => core.Replica.ChangedAt(Keys.RemovedNodePrefix + nodeId) != 0;
+
     public async Task<Written<Node>> UpdateAsync(
         string reference, NodeUpdateRequest request, string by = "local", CancellationToken cancel = default)
     {
@@ -48,6 +73,9 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
                 changes = before.Role != role;
                 if (!changes)
                     return before;
+                if (before.Unadmitted)
+                    throw Refuse.Conflict(ErrorCodes.NodeUnadmitted, "node", before.Name, "the node has not joined again since a restore",
+                        "run 'overlaynet join' on that node first");
                 WitnessRules.RefuseWitness(before, "cannot be a worker",
                     $"remove it with 'overlaynet leave' on {before.Name}; it can then join again with a worker token");
                 if (role == NodeRole.Worker && draft.Snapshot.Nodes.Values.Count(n => n.Role == NodeRole.Manager) == 1)
@@ -117,11 +145,13 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
         }
     }
 
-    private static Node PlanNode(Draft draft, Node node)
+    internal static Node PlanNode(Draft draft, Node node)
     {
         if (draft.Snapshot.Nodes.TryGetValue(node.Id, out var before))
         {
             WitnessRules.CheckRejoin(before, node);
+            if (before.Unadmitted && !node.Witness)
+                draft.WaitFor(node.Id);
             var after = node with { Availability = before.Availability, Labels = before.Labels };
             if (after.Name != before.Name)
                 NodeIdentityClaims.Rename(draft, before, after);
@@ -138,7 +168,8 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
         return node;
     }
 
-    private static (Node Node, bool Done) PlanNodeRemoval(Draft draft, string id, string reference, bool force)
+    /// <param name="forGood">False: the node can still be readmitted.</param>
+    internal static (Node Node, bool Done) PlanNodeRemoval(Draft draft, string id, string reference, bool force, bool forGood = true)
     {
         var node = draft.Require(Kinds.Node, id, reference);
         if (node.Role == NodeRole.Manager && draft.Snapshot.Nodes.Values.Count(n => n.Role == NodeRole.Manager) == 1)
@@ -167,6 +198,8 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
         if (vips.Count > 0)
             return (node, false);
         draft.Delete(Kinds.Node.Key(id));
+        if (forGood)
+            draft.Mark(Keys.RemovedNodePrefix + id, node.Name);
         draft.StopWaitingFor(id);
         draft.GuardUnchanged(Keys.NodeMembers(id));
         draft.Release(Keys.NodeMembers(id));

@@ -97,6 +97,13 @@ internal static class NewCapabilities
                 .Order(StringComparer.Ordinal),
             Stores = ["Node.witness"],
         },
+        new("Nodes that have not returned since a restore", "follow 'overlaynet status' on a manager to readmit or remove them")
+        {
+            UsedBy = snapshot => snapshot.Nodes.Values
+                .Where(node => node.Unadmitted || snapshot.EndpointsOf(node).Any(endpoint => endpoint.Unconfirmed))
+                .Select(node => $"node {node.Name}").Order(StringComparer.Ordinal),
+            Stores = ["Node.unadmitted", "Endpoint.unconfirmed"],
+        },
         new("Encrypted networks", "overlaynet network update --encrypted=false NETWORK")
         {
             UsedBy = snapshot => snapshot.Networks.Values.Where(network => network.Encrypted)
@@ -114,7 +121,7 @@ internal static class NewCapabilities
     public static IReadOnlyList<string> Harmless { get; } =
         ["Endpoint.missingIpVersions", "Endpoint.restartName", "Node.hostNetworks", "Node.nameServers", "Node.vrrpSources",
             "Node.retiredKey", "Node.session", "Node.tunnel", "Network.vniGiven", "Service.formerlyPublished", "Service.publishMode",
-            "Node.store", "Node.vipReports", .. NewVipSetting.Harmless];
+            "Node.conflicts", "Node.store", "Node.vipReports", .. NewVipSetting.Harmless];
 
     /// <summary>What is in use of <paramref name="capabilities"/>.</summary>
     public static DowngradeReport Obstacles(IEnumerable<NewCapability> capabilities, Snapshot snapshot) => new()

@@ -166,7 +166,7 @@ public sealed class ServiceRegistry(RegistryCore core)
         return (service, true);
     }
 
-    private static IEnumerable<string> IndexKeys(Service service)
+    internal static IEnumerable<string> IndexKeys(Service service)
     {
         yield return Keys.ServiceName(service.NetworkId, service.Name);
         foreach (var alias in service.Aliases)

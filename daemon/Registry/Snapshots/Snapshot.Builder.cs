@@ -37,6 +37,7 @@ public sealed partial class Snapshot
         public string ClusterDomain { get; init; } = "";
         public long Incarnation { get; init; }
         public long Revision { get; init; }
+        public string? HistoryName { get; init; }
 
         /// <summary>By service; absent: it has none.</summary>
         public ImmutableDictionary<string, IReadOnlyList<Backend>>.Builder ExternalServers { get; } =

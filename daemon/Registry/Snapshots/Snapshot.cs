@@ -25,6 +25,7 @@ public sealed partial class Snapshot
     private readonly ImmutableDictionary<string, ImmutableHashSet<string>> _networkServices;
     private readonly ImmutableDictionary<string, ImmutableHashSet<string>> _nodeEndpoints;
     private readonly ImmutableHashSet<string> _ailing;
+    private readonly string? _historyName;
 
     // Both are made at first use, and shared by snapshots with the same services. The first is by network.
     private readonly ConcurrentDictionary<string, Service[]> _orderedServices;
@@ -36,6 +37,7 @@ public sealed partial class Snapshot
         ClusterDomain = from.ClusterDomain;
         Incarnation = from.Incarnation;
         Revision = from.Revision;
+        _historyName = from.HistoryName;
         _tables = from.Freeze();
         _byName = from.ByName.ToImmutable();
         _externalServers = from.ExternalServers.ToImmutable();
@@ -60,8 +62,13 @@ public sealed partial class Snapshot
     public long Incarnation { get; }
 
     public long Revision { get; }
+    public RegistryPosition Position => new(Incarnation, Revision, _historyName);
 
     public ImmutableDictionary<string, Node> Nodes => All(Kinds.Node);
+
+    /// <summary>In the order of their names.</summary>
+    public IEnumerable<Node> Managers =>
+        Nodes.Values.Where(node => node.Role == NodeRole.Manager).OrderBy(node => node.Name, StringComparer.Ordinal);
 
     /// <summary>The nodes that carry traffic: all but witnesses.</summary>
     public IEnumerable<Node> DataNodes => Nodes.Values.Where(node => !node.Witness);
@@ -104,6 +111,7 @@ public sealed partial class Snapshot
             ClusterDomain = contract.ClusterDomain,
             Incarnation = contract.Incarnation,
             Revision = contract.Revision,
+            HistoryName = contract.History,
         };
         foreach (var kind in Kinds.All)
         {
@@ -117,7 +125,14 @@ public sealed partial class Snapshot
     /// <summary>Objects are ordered by id, so that equal registries give equal text.</summary>
     /// <param name="without">Kinds to leave out.</param>
     public RegistrySnapshot ToContract(params ObjectKind[] without) => Kinds.All.Except(without).Aggregate(
-        new RegistrySnapshot { ClusterId = ClusterId, ClusterDomain = ClusterDomain, Incarnation = Incarnation, Revision = Revision },
+        new RegistrySnapshot
+        {
+            ClusterId = ClusterId,
+            ClusterDomain = ClusterDomain,
+            Incarnation = Incarnation,
+            Revision = Revision,
+            History = _historyName,
+        },
         (contract, kind) => kind.CopyTo(contract, this));
 
     /// <summary>
@@ -134,7 +149,7 @@ public sealed partial class Snapshot
                 $"the cached cluster state is of generation {Incarnation}, but the update is for generation {message.Incarnation}");
         if (message.Revision <= Revision)
             return this;
-        var builder = new Builder(this) { Revision = message.Revision };
+        var builder = new Builder(this) { Revision = message.Revision, HistoryName = message.History };
         foreach (var change in message.Changes ?? [])
         {
             foreach (var kind in Kinds.All)
@@ -149,7 +164,7 @@ public sealed partial class Snapshot
     {
         if (endpoints.Count == 0 && without is not { Count: > 0 })
             return this;
-        var builder = new Builder(this) { Revision = Revision };
+        var builder = new Builder(this) { Revision = Revision, HistoryName = _historyName };
         foreach (var id in without ?? [])
             builder.Delete(Kinds.Endpoint, id);
         foreach (var endpoint in endpoints)

@@ -83,6 +83,9 @@ public sealed record StoreHealth(bool Writable, string Detail, long Revision, lo
 /// <summary>The store failed: what it said, and on which file or member.</summary>
 public class RegistryStoreException(string message, Exception? inner = null) : Exception(message, inner);
 
+/// <summary>The store's file is damaged, so only a restore helps.</summary>
+public sealed class DamagedStoreException(string message, Exception? inner = null) : RegistryStoreException(message, inner);
+
 /// <summary>The store does not take so much at once, and would not later either.</summary>
 public sealed class TooLargeException(string message, Exception? inner = null) : RegistryStoreException(message, inner);
 

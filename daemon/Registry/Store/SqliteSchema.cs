@@ -153,8 +153,6 @@ internal static class SqliteSchema
         transaction.Commit();
     }
 
-    private static RegistryStoreException Damaged(string path, string why, Exception? inner) => new(
-        $"the cluster database {path} cannot be read: {why}; restore a backup with 'overlaynet restore FILE', " +
-            "or move the file away to start an empty cluster",
-        inner);
+    private static DamagedStoreException Damaged(string path, string why, Exception? inner) => new(
+        $"the cluster database {path} cannot be read: {why}; restore a backup with 'overlaynet restore FILE'", inner);
 }

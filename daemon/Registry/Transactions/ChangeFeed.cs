@@ -22,10 +22,10 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
     private const int FewWatchers = 500, MostJoinedBytes = 64 << 10;
     private static readonly TimeSpan PausePerWatcher = TimeSpan.FromMicroseconds(80);
 
-    private readonly RecentLog<(long Revision, ReadOnlyMemory<byte> Line)> _log = new(revisions);
+    private readonly RecentLog<(long Revision, ReadOnlyMemory<byte> Line, string? History)> _log = new(revisions);
     private readonly SharedSnapshot _shared = new();
     private Snapshot _newest = Snapshot.Empty;
-    private int _watchers;
+    private int _watchers, _rewinds;
 
     /// <summary>Begins anew: every watcher gets a snapshot, but for those that lack no more than what is recent.</summary>
     /// <param name="recent">What led to the snapshot, a message for each visible revision after <paramref name="since"/>.</param>
@@ -34,16 +34,23 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
         Volatile.Write(ref _newest, snapshot);
         _log.Start(since);
         foreach (var message in recent)
-            _log.Append(message.Revision, (message.Revision, Line(message)));
+            _log.Append(message.Revision, (message.Revision, Line(message), message.History));
     }
+
+    /// <summary>Ends every open watch. The store may have gone back, so each watcher's position must be checked again.</summary>
+    public void Disconnect() => Interlocked.Increment(ref _rewinds);
 
     public void Add(WatchMessage message, Snapshot after)
     {
         Volatile.Write(ref _newest, after);
-        _log.Append(message.Revision, (message.Revision, Line(message)));
+        _log.Append(message.Revision, (message.Revision, Line(message), message.History));
     }
 
     public void Signal() => _log.Signal();
+
+    /// <summary>Whether the kept revisions show that this one was another change, or none.</summary>
+    public bool Excludes(long revision, string digest) => _log.Read(revision, out _) is { } kept
+        && (kept is not [var first, ..] || first.Revision != revision || Timelines.DigestOf(first.History) != digest);
 
     /// <summary>Lines of the watch stream, without end; each ends with a line feed. A long one comes in pieces.</summary>
     /// <param name="have">The revision the watcher has; null: none, so a snapshot first.</param>
@@ -54,8 +61,13 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
         Interlocked.Increment(ref _watchers);
         try
         {
+            var rewinds = Volatile.Read(ref _rewinds);
             await foreach (var piece in PiecesAsync(have, incarnation, time, cancel))
+            {
+                if (Volatile.Read(ref _rewinds) != rewinds)
+                    yield break;
                 yield return piece;
+            }
         }
         finally
         {
@@ -109,7 +121,7 @@ internal sealed class ChangeFeed(int revisions, Func<bool>? stale = null, Func<C
                 await Task.Delay(TimeSpan.FromTicks(Math.Min(PausePerWatcher.Ticks * _watchers, LifeSign.Ticks)), time, cancel);
                 continue;
             }
-            foreach (var (at, line) in lines)
+            foreach (var (at, line, _) in lines)
             {
                 next = at + 1;
                 yield return line;

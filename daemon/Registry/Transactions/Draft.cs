@@ -22,6 +22,9 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
 
     public long NowUnixMs { get; } = nowUnixMs;
 
+    /// <summary>It takes in a node's report after a restore, and so may allocate addresses while other reports are missing.</summary>
+    public bool IsRestoring { get; set; }
+
     public bool IsEmpty => _puts.Count == 0 && _deletes.Count == 0;
 
     /// <summary>The nodes, peers, networks, services, endpoints and floating VIPs that it would store.</summary>
@@ -106,7 +109,7 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
     public (IPAddress? Address4, IPAddress? Address6) Allocate(
         Network network, string ownerKey, IPAddress? wanted4, IPAddress? wanted6, string field4, string field6, string? reserveOf = null)
     {
-        if (State.Waiting.Count > 0)
+        if (State.Waiting.Count > 0 && !IsRestoring)
             throw Recovering();
         var table = State.Addresses(network.Id);
         var (pool4, pool6) = (AddressPool.Of(table, Snapshot, network, v6: false), AddressPool.Of(table, Snapshot, network, v6: true));
@@ -182,8 +185,14 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
         if (waiting.Count == 0)
             Release(Keys.Recovery);
         else
-            Write(Keys.Recovery,
-                JsonSerializer.SerializeToUtf8Bytes(new RecoveryRecord { Waiting = waiting }, RegistryJson.Default.RecoveryRecord));
+            _puts[Keys.Recovery] = (State.Recovery with { Waiting = waiting }).ToPut();
+    }
+
+    /// <summary>Allocates no addresses until a node has reported its endpoints.</summary>
+    public void WaitFor(string nodeId)
+    {
+        GuardUnchanged(Keys.Recovery);
+        _puts[Keys.Recovery] = (State.Recovery with { Waiting = [.. State.Waiting.Union([nodeId])] }).ToPut();
     }
 
     /// <summary>Marks the network as used without giving an address, for the guard of its removal.</summary>

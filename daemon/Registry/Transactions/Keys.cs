@@ -14,6 +14,12 @@ internal static class Keys
     /// <summary>Nodes that have to say what they have before an address is given out.</summary>
     public const string Recovery = "meta/recovery";
 
+    /// <summary>See <see cref="Timelines"/>.</summary>
+    public const string TimelinePrefix = "meta/timeline/";
+
+    /// <summary>Followed by the id of a removed node. Kept for good, so that no restore or report brings the node back.</summary>
+    public const string RemovedNodePrefix = "meta/removed-node/";
+
     /// <summary>Put by every traced change beside what it changes: the traceparent of the span that wrote it.</summary>
     public const string Trace = "trace";
     public const string CertificateAuthority = "secret/ca";

@@ -1,6 +1,8 @@
 using System.Net;
+using System.Text.Json;
 using System.Text.Json.Serialization;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Registry.Store;
 
 namespace OverlayNet.Daemon.Registry;
 
@@ -32,6 +34,25 @@ internal sealed record RecoveryRecord
 {
     /// <summary>Ids of the nodes that are waited for.</summary>
     public IReadOnlyList<string> Waiting { get; set; } = [];
+
+    /// <summary>The point that the registry went back to; null: it did not, and only waits for readmitted nodes.</summary>
+    public RegistryPosition? Base { get; init; }
+
+    /// <summary>After a rollback, the timeline that the managers began since. Nodes that followed it have lost nothing.</summary>
+    public string? SurvivingTimeline { get; init; }
+
+    /// <summary>Waits for every member that can have containers.</summary>
+    public static RecoveryRecord Of(Snapshot registry, RegistryPosition from) => new()
+    {
+        Waiting = [.. registry.DataNodes.Where(node => !node.Unadmitted).Select(node => node.Id).Order(StringComparer.Ordinal)],
+        Base = from,
+    };
+
+    /// <summary>Whether a node with that copy of the registry knows changes that were lost.</summary>
+    public bool IsBehind(RegistryPosition? known) => Base is not null && known is not null && known.IsAfter(Base)
+        && (known.History is null || Timelines.TimelineOf(known.History) != SurvivingTimeline);
+
+    public Put ToPut() => new(Keys.Recovery, JsonSerializer.SerializeToUtf8Bytes(this, RegistryJson.Default.RecoveryRecord));
 }
 
 /// <summary>What only managers read.</summary>

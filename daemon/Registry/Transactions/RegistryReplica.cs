@@ -84,16 +84,7 @@ internal sealed partial class RegistryReplica
     /// <returns>The revision that it would have.</returns>
     public long Simulate(Transaction transaction)
     {
-        var revision = Math.Max(State.Revision, State.Leases.Revision) + 1;
-        State.Apply(new WatchBatch(revision,
-        [
-            .. transaction.Puts.Select(put =>
-            {
-                var created = State.Key(put.Key).Create;
-                return new KeyChange(put.Key, new StoredValue(put.Key, put.Value, created == 0 ? revision : created, revision));
-            }),
-            .. transaction.Deletes.Select(key => new KeyChange(key, null)),
-        ]));
+        var revision = State.Simulate(transaction);
         Publish(tellWatchers: false);
         return revision;
     }
@@ -164,9 +155,11 @@ internal sealed partial class RegistryReplica
         var isSame = Current.Incarnation == 0 || Current.Incarnation == identity.Incarnation;
         var (since, recent) = stale || all.Revision == 0 || !isSame
             ? (all.Revision, [])
-            : await RecentAsync(identity.Incarnation, all.Revision, cancel);
+            : await RecentAsync(TimelinesOf(identity, all), all.Revision, cancel);
         lock (Gate)
         {
+            if (identity.Incarnation <= Current.Incarnation)
+                Feed.Disconnect();
             State.Load(identity, all);
             Feed.Start(State.Snapshot, since, recent);
             Publish();
@@ -181,9 +174,13 @@ internal sealed partial class RegistryReplica
         return next;
     }
 
+    private static Timelines TimelinesOf(StoreIdentity identity, RangePage all) => all.Items
+        .Where(item => item.Key.StartsWith(Keys.TimelinePrefix, StringComparison.Ordinal))
+        .Aggregate(new Timelines(identity.Incarnation, []), (timelines, item) => timelines.With(new KeyChange(item.Key, item)));
+
     /// <summary>What led to a revision: agents that were nearly as far need no snapshot after this manager's start.</summary>
     /// <returns>After which revision, and the messages from there on; nothing when the store does not say in time.</returns>
-    private async Task<(long Since, List<WatchMessage> Messages)> RecentAsync(long incarnation, long revision, CancellationToken cancel)
+    private async Task<(long Since, List<WatchMessage> Messages)> RecentAsync(Timelines timelines, long revision, CancellationToken cancel)
     {
         var since = Math.Max(0, revision - Recent);
         var (messages, bytes) = (new List<WatchMessage>(), 0L);
@@ -193,7 +190,7 @@ internal sealed partial class RegistryReplica
         {
             await foreach (var batch in Store.WatchAsync("", since + 1, limit.Token))
             {
-                if (batch.Revision <= revision && RegistryState.Message(incarnation, batch) is { } message)
+                if (batch.Revision <= revision && RegistryState.Message(timelines, batch) is { } message)
                     messages.Add(message);
                 if (batch.Revision >= revision)
                     return (since, messages);

@@ -27,7 +27,11 @@ internal sealed class RegistryState
     public string Dc { get; private set; } = ClusterRecord.DefaultDc;
 
     /// <summary>Nodes that have not yet said what they have since a restore or recovery; no address is given out before.</summary>
-    public IReadOnlyList<string> Waiting { get; private set; } = [];
+    public IReadOnlyList<string> Waiting => Recovery.Waiting;
+
+    public RecoveryRecord Recovery { get; private set; } = new();
+
+    public Timelines Timelines { get; private set; } = new(0, []);
 
     public int LastVni { get; private set; }
 
@@ -44,6 +48,22 @@ internal sealed class RegistryState
 
     public KeyRevisions Key(string key) => _keys.GetValueOrDefault(key);
 
+    public bool WasRemoved(string nodeId) => _keys.ContainsKey(Keys.RemovedNodePrefix + nodeId);
+
+    /// <summary>Applies a transaction as if the store had committed it.</summary>
+    /// <returns>The revision that it would have.</returns>
+    public long Simulate(Transaction transaction)
+    {
+        var revision = Math.Max(Revision, Leases.Revision) + 1;
+        Apply(new WatchBatch(revision,
+        [
+            .. transaction.Puts.Select(put => new KeyChange(put.Key,
+                new StoredValue(put.Key, put.Value, Key(put.Key).Create is > 0 and var created ? created : revision, revision))),
+            .. transaction.Deletes.Select(key => new KeyChange(key, null)),
+        ]));
+        return revision;
+    }
+
     public AddressTable Addresses(string networkId)
     {
         if (!_addresses.TryGetValue(networkId, out var table))
@@ -57,7 +77,7 @@ internal sealed class RegistryState
     /// <summary>All of it once more, to be changed without a trace here.</summary>
     public RegistryState Copy()
     {
-        var copy = new RegistryState { Snapshot = Snapshot, Dc = Dc, Waiting = Waiting, LastVni = LastVni, Leases = Leases };
+        var copy = new RegistryState { Snapshot = Snapshot, Dc = Dc, Recovery = Recovery, LastVni = LastVni, Leases = Leases };
         foreach (var (key, revisions) in _keys)
             copy._keys.Add(key, revisions);
         foreach (var (key, when) in _gone)
@@ -77,7 +97,7 @@ internal sealed class RegistryState
             table.Entries.Clear();
         LastVni = 0;
         VipAddresses.Clear();
-        Waiting = [];
+        (Recovery, Timelines) = (new(), new(identity.Incarnation, []));
         var objects = new List<RegistryChange>();
         Leases = LeaseTable.Empty with { Incarnation = identity.Incarnation, Revision = all.Revision };
         var cluster = new ClusterRecord();
@@ -98,6 +118,7 @@ internal sealed class RegistryState
             ClusterDomain = cluster.ClusterDomain,
             Incarnation = identity.Incarnation,
             Revision = all.Revision,
+            History = Timelines.Name(new WatchBatch(all.Revision, [])),
         }, objects);
     }
 
@@ -121,6 +142,7 @@ internal sealed class RegistryState
             Incarnation = Snapshot.Incarnation,
             Revision = batch.Revision,
             Changes = changes,
+            History = Timelines.Name(batch),
             TraceParent = TraceOf(batch),
         };
         Snapshot = Snapshot.Apply(message);
@@ -128,12 +150,13 @@ internal sealed class RegistryState
     }
 
     /// <summary>What agents have to know of a batch that memory has already; null for renewals of leases.</summary>
-    public static WatchMessage? Message(long incarnation, WatchBatch batch) =>
+    public static WatchMessage? Message(Timelines timelines, WatchBatch batch) =>
         batch.Changes.Count > 0 && batch.Changes.All(change => change.Key.StartsWith(Keys.LeasePrefix, StringComparison.Ordinal))
             ? null
             : new WatchMessage
             {
-                Incarnation = incarnation,
+                Incarnation = timelines.Incarnation,
+                History = timelines.Name(batch),
                 Revision = batch.Revision,
                 Changes = [.. batch.Changes.Select(IndexObject).OfType<RegistryChange>()],
             };
@@ -173,9 +196,10 @@ internal sealed class RegistryState
         if (change.Key == Keys.LastVni && change.Value is not null)
             LastVni = int.Parse(change.Value.Value.Span, CultureInfo.InvariantCulture);
         if (change.Key == Keys.Recovery)
-            Waiting = change.Value is null
-                ? []
-                : JsonSerializer.Deserialize(change.Value.Value.Span, RegistryJson.Default.RecoveryRecord)!.Waiting;
+            Recovery = change.Value is null ? new()
+                : JsonSerializer.Deserialize(change.Value.Value.Span, RegistryJson.Default.RecoveryRecord)!;
+        if (change.Key.StartsWith(Keys.TimelinePrefix, StringComparison.Ordinal))
+            Timelines = Timelines.With(change);
         if (change.Key.StartsWith(Keys.AllocationPrefix, StringComparison.Ordinal))
             IndexAllocation(change);
         return IndexObject(change);

@@ -78,6 +78,21 @@ public sealed class ClusterNode
     /// <summary>SIGKILL, and waits for its end.</summary>
     public void Kill() => Cluster.Script("kill", _cluster.Directory, Cluster.Number(Index));
 
+    /// <summary>Ends its processes and its kernel state. The caller removes its containers.</summary>
+    public void PowerOff() => Cluster.Script("power-off", _cluster.Directory, Cluster.Number(Index));
+
+    /// <summary>After <see cref="PowerOff"/>: a new kernel state, and the daemon.</summary>
+    public void Boot()
+    {
+        Cluster.Script("power-on", _cluster.Directory, Cluster.Number(Index));
+        Start();
+    }
+
+    /// <summary>Takes a snapshot of its state directory, as of a running virtual machine.</summary>
+    public void SaveDisk() => Cluster.Script("save-disk", _cluster.Directory, Cluster.Number(Index));
+
+    public void RevertDisk() => Cluster.Script("revert-disk", _cluster.Directory, Cluster.Number(Index));
+
     /// <summary>The program against this node's daemon, whatever comes of it.</summary>
     public CommandResult TryCli(params IEnumerable<string> arguments) =>
         Commands.Run(Path.Combine(Programs ?? Tree.Out, "overlaynet"), ["--socket", Socket, .. arguments]);

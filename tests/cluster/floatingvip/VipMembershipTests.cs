@@ -171,13 +171,14 @@ public sealed class VipMembershipTests
             bed.AwaitOwner(bed.Second);
 
             var spilled = $"{bed.First.Socket}.snapshot.json";
-            Wait.Until("it has cached the changes elsewhere", () => File.Exists(spilled));
+            Wait.Until("it has cached the changes elsewhere",
+                () => File.ReadAllText(spilled).Contains("192.0.2.101", StringComparison.Ordinal));
             bed.Manager.Kill();
             bed.First.Kill();
             bed.First.Start();
             Assert.Contains("192.0.2.101/24", Explain(bed.First)!["addresses"]!.AsArray().GetValues<string>());
             File.Delete($"{bed.First.State}/filler");
-            Wait.Until("the disk has taken them", () => !File.Exists(spilled));
+            Wait.Until("the disk has taken them", () => File.ReadAllText($"{bed.First.State}/snapshot.json") == File.ReadAllText(spilled));
         }
         finally
         {

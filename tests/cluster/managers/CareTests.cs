@@ -8,7 +8,7 @@ namespace OverlayNet.ClusterTests.Managers;
 public sealed class CareTests
 {
     [Fact]
-    public async Task Two_managers_give_nothing_away_twice_a_full_store_is_mended_and_a_dead_member_removed_as_far_as_it_is_safe()
+    public async Task Two_managers_give_nothing_away_twice_a_full_store_is_compacted_and_a_dead_member_of_three_keeps_its_vote()
     {
         // Both settings are the smallest that the daemon accepts.
         using var world = new ManagersCluster(workers: 0, settings: "manager:\n  deadAfter: 10\n  storeQuota: 16777216\n");
@@ -20,17 +20,16 @@ public sealed class CareTests
         await CreateAtBothAsync(one, two);
         await FillAsync(one, two);
 
-        // A member that is away for long loses its place; the next one may not, since no majority would be left.
         ManagersCluster.KillManager(nodes[2]);
-        ManagersCluster.UntilVoters(nodes[0], 2);
+        // Longer than deadAfter: nothing may happen.
+        await Task.Delay(TimeSpan.FromSeconds(15));
+        Assert.Equal(3, (int)ManagersCluster.Managers(nodes[0])["voters"]!);
         ManagersCluster.KillManager(nodes[1]);
         Wait.Until("writes are refused", () => !(bool)ManagersCluster.Managers(nodes[0])["writable"]!);
-        await Task.Delay(TimeSpan.FromSeconds(13));
-        Assert.Equal(2, (int)ManagersCluster.Managers(nodes[0])["voters"]!);
-        nodes[1].Start();
-        ManagersCluster.UntilVoters(nodes[0], 2);
-        // Who lost its place comes back as a new member by itself.
         nodes[2].Start();
+        Wait.Until("two of three are a majority", () => (bool)ManagersCluster.Managers(nodes[0])["writable"]!);
+
+        nodes[1].Start();
         ManagersCluster.UntilVoters(nodes[0], 3);
         Wait.Until("it has the registry", () => nodes[2].TryCli("network", "ls").Output.Contains("once0", StringComparison.Ordinal));
     }

@@ -53,6 +53,58 @@ public sealed class ExternalStoreTests
             $"https://{Cluster.OutsideAddress}:2379/health").Code);
     }
 
+    [Fact]
+    public void Renewed_certificates_foreign_keys_compaction_and_a_rollback_need_no_restart()
+    {
+        using var cluster = Cluster.Lay(1);
+        var (node, pki) = (cluster.Nodes[0], Directory.CreateDirectory($"{cluster.Directory}/pki").FullName);
+        var data = $"{cluster.Directory}/their-etcd";
+        Certificates(pki);
+        StartEtcd(cluster, pki);
+        Wait.Until("etcd answers", () => Etcdctl("endpoint", "health").Code == 0);
+        node.Configure($"store: etcd://{Cluster.OutsideAddress}:2379", $"etcd.ca: {pki}/ca.pem", $"etcd.cert: {pki}/client.pem",
+            $"etcd.key: {pki}/client.key");
+        node.Start();
+        node.Cli("init", "--address", node.Address, "--name", "node1");
+        node.Cli("network", "create", "--subnet", "10.10.0.0/24", "app");
+        node.Cli("service", "create", "--network", "app", "--port", "80", "web");
+
+        var before = Received();
+        for (var i = 0; i < 20; i++)
+            Etcdctl("put", "/another-program/key", new string('x', 100_000)).Succeeded();
+        Recovery.Converge(node, [node]);
+        Assert.InRange(Received() - before, 0, 1_000_000);
+
+        Recovery.UntilStatus(node, "auto-compaction");
+        Etcdctl("compact", "3").Succeeded();
+        Wait.Until("the compaction is noticed", () => !Recovery.Status(node).Contains("auto-compaction", StringComparison.Ordinal));
+
+        Cluster.Script("reap", cluster.Directory, "etcd");
+        Recovery.UntilStatus(node, "the external etcd does not answer");
+        Commands.Run("cp", "-a", data, $"{data}.saved").Succeeded();
+        Certificates(pki);
+        StartEtcd(cluster, pki);
+        Recovery.Converge(node, [node]);
+
+        cluster.AddBackend("web1", node, "app", "web");
+        using var traffic = Recovery.Traffic(cluster.Attach("client", node, "app"), "web");
+        Cluster.Script("reap", cluster.Directory, "etcd");
+        Directory.Delete(data, recursive: true);
+        Directory.Move($"{data}.saved", data);
+        StartEtcd(cluster, pki);
+        Recovery.UntilStatus(node, "the cluster state was rolled back");
+        Recovery.Converge(node, [node]);
+        Recovery.AssertUninterrupted(traffic);
+
+        long Received() => long.Parse(Commands.In(node.Netns, "cat", "/sys/class/net/eth0/statistics/rx_bytes").Text,
+            System.Globalization.CultureInfo.InvariantCulture);
+        CommandResult Etcdctl(params string[] arguments) => Commands.AsRootIn(cluster.Outside, "env",
+        [
+            "-i", "etcdctl", "--endpoints", $"https://{Cluster.OutsideAddress}:2379", "--cacert", $"{pki}/ca.pem",
+            "--cert", $"{pki}/client.pem", "--key", $"{pki}/client.key", .. arguments,
+        ]);
+    }
+
     private static void StartEtcd(Cluster cluster, string pki) =>
         Cluster.Script("spawn", cluster.Directory, "etcd", cluster.Outside, "env", "ETCD_UNSUPPORTED_ARCH=arm64", "etcd",
             "--name", "theirs", "--data-dir", $"{cluster.Directory}/their-etcd", "--max-txn-ops", "1024", "--logger", "zap", "--log-level",

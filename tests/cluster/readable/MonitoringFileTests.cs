@@ -61,6 +61,30 @@ public sealed partial class MonitoringFileTests(ReadableCluster readable)
     }
 
     [Fact]
+    public void Expiring_certificates_missed_backups_and_a_failed_store_raise_alerts()
+    {
+        (string Metric, int Healthy, int Failing)[] series =
+        [
+            ("certificate_expiry_timestamp_seconds", 40_000, 20_000), ("certificate_lifetime_seconds", 100_000, 100_000),
+            ("backup_last_success_timestamp_seconds", 0, 0), ("backup_interval_seconds", 0, 600), ("manager_store_up", 1, 0),
+        ];
+        var inputs = series.Select(one => $$"""
+            {series: 'overlaynet_{{one.Metric}}{instance="healthy"}', values: '{{one.Healthy}}+0x60'},
+            {series: 'overlaynet_{{one.Metric}}{instance="failing"}', values: '{{one.Failing}}+0x60'}
+            """);
+        var file = $"{readable.Manager.Directory}/alerts.yaml";
+        File.WriteAllText(file, $$"""
+            {rule_files: ['{{Monitoring}}/overlaynet.rules.yaml'], tests: [{interval: 1m, input_series: [{{string.Join(',', inputs)}}],
+             promql_expr_test: [{expr: 'count by (instance) (ALERTS{alertstate="firing"})', eval_time: 1h,
+                                 exp_samples: [{labels: '{instance="failing"}', value: 3}]}]}]}
+            """);
+
+        var result = Commands.Run("promtool", "test", "rules", file);
+
+        Assert.True(result.Code == 0, result.ToString());
+    }
+
+    [Fact]
     public void The_manual_gives_the_type_and_labels_of_every_exposed_metric()
     {
         var exposed = readable.Ask(readable.Manager, "/metrics").Lines.ToList();

@@ -122,6 +122,7 @@ internal static class Pages
         },
         new("docs/runbooks") { Before = Served + "\n" + FloatingVip },
         new("docs/production.md"),
+        new("docs/outages.md"),
         new("docs/managers.md")
         {
             Before = Served,

@@ -44,6 +44,8 @@ internal static class AuthorityCommand
                 Shell.WriteJson(parsed.InvocationConfiguration.Output, body);
             else
                 Print(parsed, body);
+            parsed.InvocationConfiguration.Error.WriteLine("overlaynet: each manager takes a new backup once the new CA signs; " +
+                "copy it off the host, because older backups have the old CA");
         });
         return command;
     }

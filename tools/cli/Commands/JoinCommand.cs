@@ -33,7 +33,9 @@ internal static class JoinCommand
             Description = "Join as a manager that only votes, and carries no containers, published ports or floating VIPs. Needs a " +
                 "manager token and etcd. Like any manager, a witness holds the cluster's CA key.",
         };
-        var command = new CliCommand("join", "Join this host to an existing cluster.", "join --token ONTKN-… 192.0.2.1",
+        var command = new CliCommand("join",
+            "Join this host to an existing cluster. A member gets a new certificate and new manager addresses, and keeps its containers.",
+            "join --token ONTKN-… 192.0.2.1",
             "join --token ONTKN-… --address 192.0.2.2 '[2001:db8::1]:7373'", "join --witness --token ONTKN-… 192.0.2.1")
         {
             token, address, name, witness, host,

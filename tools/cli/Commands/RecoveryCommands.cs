@@ -33,6 +33,7 @@ internal static class RecoveryCommands
         {
             Description = "Restore even if the cluster is working. All changes made since the backup are lost."
         };
+        var dryRun = new Option<bool>("--dry-run") { Description = "List what the restore would change, and change nothing." };
         var address = Inputs.Address("--address",
             "When restoring on a host outside the cluster: the IP address that other nodes use to reach it. Default: the address of the " +
                 "node with the same name in the backup.");
@@ -40,16 +41,19 @@ internal static class RecoveryCommands
             "When restoring on a host outside the cluster: its node name (a single DNS label). Default: the host name.", "NAME");
         var command = new CliCommand("restore",
             "Restore the cluster state from a backup. A host outside the cluster becomes the first manager of the restored cluster.",
-            "restore registry.backup", "restore --name node1 --address 192.0.2.1 registry.backup") { file, force, address,
-                name };
+            "restore --dry-run registry.backup", "restore registry.backup", "restore --name node1 --address 192.0.2.1 registry.backup")
+        {
+            file, force, dryRun, address, name,
+        };
         shell.Action(command, async (parsed, api, cancellation) =>
             Print(shell, parsed, await api.Patiently().PostAsync("/v1/restore", new RestoreRequest
             {
                 File = Path.GetFullPath(parsed.GetValue(file)!),
                 Force = parsed.GetValue(force),
+                DryRun = parsed.GetValue(dryRun),
                 Address = parsed.GetValue(address) is { } given ? IPAddress.Parse(given) : null,
                 NodeName = parsed.GetValue(name),
-            }, ManagersJson.Default.RestoreRequest, cancellation)));
+            }, ManagersJson.Default.RestoreRequest, cancellation), parsed.GetValue(dryRun)));
         return command;
     }
 
@@ -70,7 +74,7 @@ internal static class RecoveryCommands
         return command;
     }
 
-    private static void Print(Shell shell, ParseResult parsed, byte[] body)
+    private static void Print(Shell shell, ParseResult parsed, byte[] body, bool isDryRun = false)
     {
         var output = parsed.InvocationConfiguration.Output;
         if (shell.WantsJson(parsed))
@@ -81,7 +85,11 @@ internal static class RecoveryCommands
         var report = ApiClient.Parse(body, ManagersJson.Default.StepsReport);
         foreach (var (step, number) in report.Steps.Select((step, index) => (step, index + 1)))
             output.WriteLine($"{Text.Number(number)}. {step}");
-        output.WriteLine(
-            $"Done. The cluster state is at generation {Text.Number(report.Incarnation)}, revision {Text.Number(report.Revision)}.");
+        if (report.Changes is { } changes)
+            output.WriteLine(changes.Count > 0 ? "Changes:" : "Changes: none. Running containers are kept.");
+        foreach (var change in report.Changes ?? [])
+            output.WriteLine($"- {change}");
+        output.WriteLine(isDryRun ? "Dry run: nothing was changed."
+            : $"Done. The cluster state is at generation {Text.Number(report.Incarnation)}, revision {Text.Number(report.Revision)}.");
     }
 }

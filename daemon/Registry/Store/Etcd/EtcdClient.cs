@@ -21,6 +21,10 @@ public sealed record EtcdClientOptions
 
     /// <summary>Follow the cluster's own list of members.</summary>
     public bool Discover { get; init; }
+
+    /// <summary>Other programs may write to this etcd, outside the registry's prefix.</summary>
+    public bool IsShared { get; init; }
+
     public ILogger Logger { get; init; } = NullLogger.Instance;
     public TimeProvider Time { get; init; } = TimeProvider.System;
 }

@@ -5,7 +5,7 @@ using OverlayNet.Kernel.Loops;
 namespace OverlayNet.Daemon.Registry.Store.Etcd;
 
 /// <summary>
-/// An etcd that somebody else runs may let this program see its own keys only. Others' writes then raise the revision without a word
+/// Only the registry's prefix is watched. In a shared etcd, other programs' writes raise the revision without a word
 /// in the watch, and who waits until the watch has come to a revision would wait for ever: a key of the registry's own is written,
 /// whose event comes after all that was before it.
 /// </summary>
@@ -16,33 +16,14 @@ public sealed partial class EtcdStore
     /// <summary>The registry's own events are on their way in most cases.</summary>
     private static readonly TimeSpan MarkAfter = TimeSpan.FromMilliseconds(20), MarkAgainAfter = TimeSpan.FromSeconds(1);
     private readonly ByteString _markKey;
-    private bool? _seesAll;
+    private readonly bool _isShared;
     private long _seen, _awaited;
     private int _marking;
-
-    /// <summary>Whether the whole key space may be read; an etcd without users lets everybody.</summary>
-    private async Task<bool> SeesAllAsync(CancellationToken cancel)
-    {
-        if (_seesAll is { } known)
-            return known;
-        try
-        {
-            await _client.ReadAsync(
-                EtcdMethods.Range, new RangeRequest { Key = Everything, RangeEnd = Everything, Limit = 1, KeysOnly = true },
-                RangeResponse.Parser, cancel, LongCall);
-            _seesAll = true;
-        }
-        catch (GrpcException e) when (e.Code == GrpcCode.PermissionDenied)
-        {
-            _seesAll = false;
-        }
-        return _seesAll.Value;
-    }
 
     /// <summary>Somebody may now wait until the watch has come to a revision.</summary>
     private long Await(long revision)
     {
-        if (_seesAll != false || revision <= Volatile.Read(ref _seen))
+        if (!_isShared || revision <= Volatile.Read(ref _seen))
             return revision;
         Volatile.Write(ref _awaited, Math.Max(revision, Volatile.Read(ref _awaited)));
         if (Interlocked.Exchange(ref _marking, 1) == 0)

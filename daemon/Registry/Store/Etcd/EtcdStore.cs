@@ -16,8 +16,7 @@ internal sealed partial class EtcdJson : JsonSerializerContext;
 /// a prefix; one key beside them says which registry this is, and every transaction is guarded by it.
 /// </summary>
 /// <remarks>
-/// Revisions are etcd's own and count every write to it; a watch of everything gets a batch without changes for those that are not
-/// the registry's, so that waiting for a revision ends.
+/// Revisions are etcd's own and count every write to it, also those of other programs.
 /// </remarks>
 public sealed partial class EtcdStore : IRegistryStore
 {
@@ -30,7 +29,6 @@ public sealed partial class EtcdStore : IRegistryStore
     /// <summary>Items of the first page of a range, and of any; the pages between are as large as their items let them be.</summary>
     private const int FirstPage = 100, LargestPage = 4000, PageBytes = 8 << 20;
     private static readonly TimeSpan LongCall = TimeSpan.FromSeconds(20);
-    private static readonly ByteString Everything = ByteString.CopyFrom(0);
     private readonly EtcdClient _client;
     private readonly string _root, _prefix;
     private readonly ByteString _identityKey;
@@ -38,9 +36,10 @@ public sealed partial class EtcdStore : IRegistryStore
     private readonly ByteString _identityValue;
     private readonly ulong _clusterId;
 
-    private EtcdStore(EtcdClient client, TimeProvider time, string prefix, ByteString identity, ulong clusterId)
+    private EtcdStore(EtcdClient client, EtcdClientOptions options, string prefix, ByteString identity, ulong clusterId)
     {
         _client = client;
+        _isShared = options.IsShared;
         _root = prefix;
         _prefix = prefix + KeySpace;
         _identityKey = ByteString.CopyFromUtf8(prefix + IdentityKey);
@@ -49,7 +48,7 @@ public sealed partial class EtcdStore : IRegistryStore
         _clusterId = clusterId;
         // By its value: in a cluster that has taken this one's place, its key may well have the same revision.
         _committer = new EtcdCommitter(client,
-            new Compare { Key = _identityKey, Target = Compare.Types.CompareTarget.Value, Value = identity }, time);
+            new Compare { Key = _identityKey, Target = Compare.Types.CompareTarget.Value, Value = identity }, options.Time);
         Identity = JsonSerializer.Deserialize(identity.Span, EtcdJson.Default.StoreIdentity);
         client.Start(_identityKey);
     }
@@ -77,7 +76,7 @@ public sealed partial class EtcdStore : IRegistryStore
                 new RangeRequest { Key = ByteString.CopyFromUtf8(prefix + IdentityKey), Serializable = stale },
                 RangeResponse.Parser, cancel, needsLeader: !stale);
             if (answer.Kvs.Count == 1)
-                return new EtcdStore(client, options.Time, prefix, answer.Kvs[0].Value, answer.Header.ClusterId);
+                return new EtcdStore(client, options, prefix, answer.Kvs[0].Value, answer.Header.ClusterId);
         }
         catch
         {
@@ -170,9 +169,9 @@ public sealed partial class EtcdStore : IRegistryStore
         }
         catch (GrpcException e) when (e.IsOutOfSpace)
         {
-            throw new RegistryStoreException(
-                "etcd is out of space; try again in a minute, after the automatic compaction (compact an external etcd yourself)",
-                e);
+            throw new RegistryStoreException(_isShared
+                ? "the external etcd is out of space; compact and defragment it, and turn on its --auto-compaction-retention"
+                : "etcd is out of space; try again in a minute, after the automatic compaction", e);
         }
         catch (GrpcException e) when (e.IsTooLarge)
         {
@@ -222,7 +221,6 @@ public sealed partial class EtcdStore : IRegistryStore
             throw new RegistryStoreException($"cannot watch from revision {next}: the cluster state is only at revision {now}");
         var all = prefix.Length == 0;
         var (key, end) = !all ? (Key(prefix), End(prefix))
-            : await SeesAllAsync(cancel) ? (Everything, Everything)
             : (ByteString.CopyFromUtf8(_root), ByteString.CopyFromUtf8(KeyRange.End(_root)!));
         if (all)
             Await(now);
@@ -283,6 +281,30 @@ public sealed partial class EtcdStore : IRegistryStore
         ThrowIfOther(answer.Header);
         return answer.Header.Revision;
     }
+
+    /// <summary>Whether etcd now has another incarnation, is another cluster, or has gone back in time.</summary>
+    /// <exception cref="RegistryStoreException">No majority.</exception>
+    internal async Task<bool> IsOutdatedAsync(CancellationToken cancel)
+    {
+        var seen = Volatile.Read(ref _seen);
+        var answer = await _client.Channel(_client.Home).CallAsync(
+            EtcdMethods.Range, new RangeRequest { Key = _identityKey }, RangeResponse.Parser, EtcdClient.AttemptTimeout, cancel);
+        return answer.Kvs.FirstOrDefault()?.Value != _identityValue || answer.Header.ClusterId != _clusterId
+            || answer.Header.Revision < seen;
+    }
+
+    /// <summary>Begins the next incarnation in place, together with one write. Does nothing if another manager was faster.</summary>
+    internal Task RaiseIncarnationAsync(long incarnation, Put put, CancellationToken cancel) => _client.WriteAsync(
+        EtcdMethods.Txn, new TxnRequest
+        {
+            Compare = { new Compare { Key = _identityKey, Target = Compare.Types.CompareTarget.Value, Value = _identityValue } },
+            Success =
+            {
+                EtcdImport.PutOp(_root + IdentityKey, ByteString.CopyFrom(
+                    JsonSerializer.SerializeToUtf8Bytes(Identity with { Incarnation = incarnation }, EtcdJson.Default.StoreIdentity))),
+                EtcdImport.PutOp(_prefix + put.Key, ByteString.CopyFrom(put.Value.Span)),
+            },
+        }, TxnResponse.Parser, cancel);
 
     private void ThrowIfOther(ResponseHeader header)
     {

@@ -93,6 +93,33 @@ public sealed class SnapshotFollowerTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_restored_registry_is_applied_only_once_it_has_this_nodes_report()
+    {
+        var (own, ended) = (Endpoint("own", NodeA, 11), Endpoint("ended", NodeB, 12));
+        _file.Save(Snapshot.From(With([own, ended]).ToContract() with { Incarnation = 1 }));
+        var follower = new SnapshotFollower(_manager.Client(), _file, TimeProvider.System, NullLogger<SnapshotFollower>.Instance,
+            (_, _, _) => Task.FromResult(new AssertResponse { Revision = 8, Accepted = true }));
+        follower.Load();
+        var applied = new System.Collections.Concurrent.ConcurrentQueue<long>();
+        follower.Twin = () =>
+        {
+            applied.Enqueue(follower.Committed.Incarnation);
+            return null;
+        };
+        _running = follower.RunAsync(_stop.Token);
+        var restored = new WatchMessage { Incarnation = 2, Revision = 7, Snapshot = With([]).ToContract() with { Incarnation = 2 } };
+
+        await (await _manager.StreamFrom(7)).Send(restored);
+        var stream = await _manager.StreamFrom(7);
+        await stream.Send(restored);
+        await stream.Send(Put(8, own) with { Incarnation = 2 });
+
+        await Eventually.True(() => follower.Current.Revision == 8);
+        Assert.Single(applied);
+        Assert.Equal(["own"], follower.Current.Endpoints.Keys);
+    }
+
+    [Fact]
     public async Task It_stops_at_any_moment()
     {
         for (var sent = 0; sent < 20; sent++)

@@ -149,7 +149,7 @@ public sealed class SqliteStoreTests : IDisposable
     {
         var path = _directory.File("registry.db");
         File.WriteAllBytes(path, []);
-        var failure = Assert.Throws<RegistryStoreException>(
+        var failure = Assert.Throws<DamagedStoreException>(
             () => SqliteStore.Open(new SqliteStoreOptions { Path = path, Time = _time }, mustExist: true));
         Assert.Contains("the database is empty", failure.Message, StringComparison.Ordinal);
         Assert.Contains("overlaynet restore", failure.Message, StringComparison.Ordinal);
@@ -179,7 +179,7 @@ public sealed class SqliteStoreTests : IDisposable
     public void AFileThatIsNoDatabaseIsRefusedWithTheWayOut()
     {
         File.WriteAllText(_directory.File("registry.db"), new string('x', 5000));
-        var error = Assert.Throws<RegistryStoreException>(() => Open());
+        var error = Assert.Throws<DamagedStoreException>(() => Open());
         Assert.Contains(_directory.File("registry.db"), error.Message);
         Assert.Contains("restore", error.Message);
         Assert.Equal(new string('x', 5000), File.ReadAllText(_directory.File("registry.db")));
@@ -198,7 +198,7 @@ public sealed class SqliteStoreTests : IDisposable
             file.Position = 4096 * 2;
             file.Write(Encoding.ASCII.GetBytes(new string('x', 4096 * 20)));
         }
-        var error = Assert.Throws<RegistryStoreException>(() => Open());
+        var error = Assert.Throws<DamagedStoreException>(() => Open());
         Assert.Contains("restore", error.Message);
     }
 

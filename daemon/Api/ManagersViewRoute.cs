@@ -1,0 +1,47 @@
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Agent;
+using OverlayNet.Daemon.Http;
+using OverlayNet.Daemon.Managers;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Security;
+using OverlayNet.Daemon.Sync;
+
+namespace OverlayNet.Daemon.Api;
+
+/// <summary>
+/// What every node answers to a <see cref="NodeProbe"/>. A valid certificate is enough: the two nodes' registries may disagree about
+/// who is a member.
+/// </summary>
+internal static class ManagersViewRoute
+{
+    /// <param name="manager">Null on a worker.</param>
+    public static void Map(WebApplication app, NodeAgent agent, ManagerPart? manager, ManagerDirectory directory)
+    {
+        var route = new ApiRoute("GET", NodeProbe.Route, Access.Anyone, "Say where the managers are", call =>
+            call.Context.Connection.ClientCertificate is null
+                ? throw Refuse.Forbidden(call.By, "this request requires a cluster client certificate", "join the cluster first")
+                : call.AnswerAsync(View(agent, manager), ManagersJson.Default.ManagersView));
+        app.MapMethods(route.Path, [route.Method], context =>
+        {
+            if (manager is { Store.IsEmbedded: true } && context.Connection is { ClientCertificate: { } caller, RemoteIpAddress: { } from }
+                && CertificateSubject.Of(caller)?.Role == NodeRole.Manager)
+                directory.NoteCaller(from);
+            return RequestHandler.HandleAsync(context, route, new ApiServices(null));
+        });
+    }
+
+    private static ManagersView View(NodeAgent agent, ManagerPart? manager)
+    {
+        var known = manager?.Registry?.Current ?? agent.Follower.Committed;
+        return new ManagersView
+        {
+            Node = agent.Membership.NodeName,
+            Position = known.Position,
+            Managers = AddressBook.Of(known).Managers,
+            Serving = manager is { IsWorking: true, StoreProblem: null },
+            HasData = manager?.Store.HasData == true,
+            BackupAt = manager is { IsWorking: false } ? manager.Backups.Newest?.LastWriteTimeUtc : null,
+            StoreToken = manager?.Store.Record?.Token,
+        };
+    }
+}

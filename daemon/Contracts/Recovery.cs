@@ -1,0 +1,60 @@
+using System.Text.Json.Serialization;
+
+namespace OverlayNet.Contracts;
+
+/// <summary>How far a copy of the registry has come.</summary>
+/// <param name="History">See <see cref="WatchMessage.History"/>.</param>
+public sealed record RegistryPosition(long Incarnation, long Revision, string? History = null)
+{
+    public bool IsAfter(RegistryPosition other) => (Incarnation, Revision).CompareTo((other.Incarnation, other.Revision)) > 0;
+}
+
+/// <summary>What any node tells another about the managers, and a manager about its store.</summary>
+public sealed record ManagersView
+{
+    public required string Node { get; init; }
+    public required RegistryPosition Position { get; init; }
+
+    /// <summary>As host:port.</summary>
+    public IReadOnlyList<string> Managers { get; set; } = [];
+
+    /// <summary>The node is a manager whose store has a majority.</summary>
+    public bool Serving { get; init; }
+
+    /// <summary>The node is a manager with usable etcd data on its disk.</summary>
+    public bool HasData { get; init; }
+
+    /// <summary>Identifies the managers' own etcd cluster; null with SQLite or an external etcd.</summary>
+    public string? StoreToken { get; init; }
+
+    /// <summary>When a manager without a working store took its newest backup; null: it has none, or its store works.</summary>
+    public DateTime? BackupAt { get; init; }
+}
+
+/// <summary>Proves that a joining node holds the key of a certificate, which may have expired.</summary>
+/// <param name="Certificate">PEM.</param>
+/// <param name="Signature">Base64; over the certificate request of the same join.</param>
+public sealed record IdentityProof(string Certificate, string Signature);
+
+/// <summary>Something that a restore or rollback could not keep as it was.</summary>
+public sealed record RestoreConflict
+{
+    /// <summary>The name of the affected object.</summary>
+    public required string Object { get; init; }
+    public required string Message { get; init; }
+    public required string Remedy { get; init; }
+    public long AtUnixMs { get; init; }
+
+    /// <summary>The namespace of a container that was disconnected; null for other conflicts.</summary>
+    public string? Netns { get; init; }
+
+    /// <summary>The network that the container was disconnected from.</summary>
+    public string? NetworkId { get; init; }
+
+    /// <inheritdoc cref="UnreadFields"/>
+    [JsonExtensionData]
+    public UnreadFields? Unread { get; set; }
+
+    /// <summary>Conflicts are shown for a day.</summary>
+    public bool IsRecent(long nowUnixMs) => nowUnixMs - AtUnixMs < TimeSpan.MillisecondsPerDay;
+}

@@ -1,0 +1,160 @@
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Agent;
+using OverlayNet.Daemon.Managers;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Security;
+using OverlayNet.Daemon.StateFiles;
+using OverlayNet.Daemon.Sync;
+
+namespace OverlayNet.Daemon.Diagnosis;
+
+/// <summary>
+/// What keeps this node from converging with the cluster, for <c>status</c> and <c>doctor</c> alike. A remedy that ends with
+/// "run: overlaynet ..." names a command for this node.
+/// </summary>
+/// <param name="manager">Null on a worker.</param>
+internal sealed class RecoveryFindings(NodeAgent agent, NodeIdentity identity, ManagerDirectory directory, ManagerPart? manager)
+{
+    private static readonly TimeSpan MaxSilence = TimeSpan.FromSeconds(10);
+
+    private Snapshot Known => manager?.Registry?.Current ?? agent.Follower.Committed;
+
+    private string Name => identity.Membership.NodeName;
+
+    public IEnumerable<Finding> All()
+    {
+        var lockout = Lockout();
+        // Joining again comes first, and usually repairs the store as well.
+        var joinsAgain = lockout is not null || agent.Heartbeat.IsNodeRemoved || agent.Registry.Session is { IsCopy: true };
+        return [.. new[] { lockout ?? Expiry(), manager is null ? null : Store(manager, joinsAgain) }.OfType<Finding>(),
+            .. manager is null || joinsAgain ? [] : OfCluster(manager), .. Conflicts().Distinct()];
+    }
+
+    public IEnumerable<PartStatus> Parts() => All().Select(finding => new PartStatus
+    {
+        Name = finding.Check.Split('.')[0],
+        Revision = agent.Reconciler.AppliedRevision,
+        Ok = finding.Severity != "error",
+        Detail = finding.Severity == "error" ? "" : $"{finding.Message}; {finding.Remedy}",
+        LastError = finding.Severity == "error" ? $"{finding.Message}; {finding.Remedy}" : null,
+    });
+
+    private static Finding Error(string check, string name, string message, string remedy) =>
+        new() { Severity = "error", Check = check, Object = name, Message = message, Remedy = remedy };
+
+    private static Finding Warning(string check, string name, string message, string remedy) =>
+        Error(check, name, message, remedy) with { Severity = "warning" };
+
+    /// <summary>The managers cannot use this node's certificate.</summary>
+    private Finding? Lockout()
+    {
+        var (role, end) = (identity.Membership.Role, identity.Certificate.NotAfter.ToUniversalTime());
+        var other = directory.Probed.Where(node => node.OtherAuthoritySince is not null).MaxBy(node => node.OtherAuthoritySince);
+        if (end < agent.Time.GetUtcNow())
+            return Error("certificate.expired", Name, $"this node's certificate expired at {end:u}",
+                manager?.Store is { HasData: true } or { IsEmbedded: true } or { IsExternal: true }
+                    ? "this manager renews it by itself, as soon as it can read the CA key from its store"
+                    : Rejoin.Remedy(role, (other?.Address ?? directory.Managers().FirstOrDefault())?.Authority ?? "MANAGER"));
+        var isOutdated = manager is { IsWorking: true }
+            ? other?.OtherAuthoritySince > identity.Authorities.Max(authority => authority.NotBefore)
+            : agent.Follower.Stale || agent.Heartbeat.Trouble is not null;
+        return other is null || !isOutdated ? null : Error("certificate.authority", Name,
+            $"the manager at {other.Address.Authority} has another CA than this node, after a restore or rollback across a CA rotation",
+            Rejoin.Remedy(role, other.Address.Authority));
+    }
+
+    /// <summary>Renewal begins when a third of the validity is left, so it has been failing for some time.</summary>
+    private Finding? Expiry() =>
+        identity.Certificate.NotAfter - agent.Time.GetUtcNow() > CertificateAuthority.LifeOf(identity.Certificate) / 10 ? null
+            : Warning("certificate.expiring", Name,
+                $"this node's certificate expires at {identity.Certificate.NotAfter.ToUniversalTime():u} and has not been renewed",
+                "restore the connection to a majority of the managers; the node then renews it by itself");
+
+    private Finding? Store(ManagerPart own, bool joinsAgain)
+    {
+        if (own.StoreProblem is not { } problem)
+            return own.Compaction.Finding;
+        var state = agent.Events.StateDirectory;
+        var disk = StateDisk.Problem(state);
+        return Error("store.unavailable", Name, $"this manager has no working store: {disk ?? problem}",
+            disk is not null ? StateDisk.Remedy(state)
+            : joinsAgain ? "repair this node's certificate or membership first"
+            : own.Store.IsExternal ? "check that etcd and the settings store and etcd.*; if it lost data, restore it from its snapshot"
+            : own.OthersServe ? "the other managers work, and lost or outdated data is rebuilt from them automatically; if this " +
+                $"persists, check {state}/etcd.log and that the etcd ports are open between the managers"
+            : !own.IsStuck && (own.Store.Record is not null || Known.Managers.Count() != 1 || own.Store.Trouble.Length == 0)
+                ? "start any manager that is off; if the managers do not recover within a minute, this line names the repair"
+            : WithoutMajority(own));
+    }
+
+    private string WithoutMajority(ManagerPart own)
+    {
+        var views = directory.Views.ToList();
+        var position = Known.Position;
+        var best = views.Where(view => view.HasData).Select(view => (view.Position.Incarnation, view.Position.Revision, view.Node))
+            .Concat(own.Store.HasData ? [(position.Incarnation, position.Revision, Name)] : []).DefaultIfEmpty().Max().Item3;
+        var backup = own.Backups.Newest;
+        var chosen = best ?? views.Where(view => view.BackupAt is not null).Select(view => (view.BackupAt, view.Node))
+            .Append((backup?.LastWriteTimeUtc, Name)).Max().Item2;
+        if (chosen != Name)
+            return $"manager {chosen} has the newest data, and 'overlaynet status' there names the repair";
+        var missing = string.Join(' ', Known.Managers.Select(node => node.Name).Except([Name, .. views.Select(view => view.Node)]));
+        var command = best is null ? $"restore --force {backup?.FullName ?? "BACKUP"}"
+            : missing.Length > 0 ? $"recover --destroyed {missing}" : "recover";
+        return (missing.Length > 0 ? $"start the managers {missing}; if they are lost for good" : "too few managers have usable data") +
+            (best is null && backup is not null ? $", and unless you have a backup from after {backup.LastWriteTimeUtc:u}" : "") +
+            $", run: overlaynet {command}";
+    }
+
+    private IEnumerable<Finding> OfCluster(ManagerPart own)
+    {
+        if (own.Backups.Failure is { } failure)
+            yield return Warning("backup.failed", Name, failure, "fix the cause; the manager tries again every minute");
+        if (own.Registry is not { } registry || !own.IsWorking)
+            yield break;
+        if (string.Join(' ', own.Rollback.WaitsFor(registry)) is { Length: > 0 } newer)
+            yield return Error("recovery.rolled-back", Name, "this manager's cluster state is older than that of its nodes",
+                $"start the managers {newer}; if they are lost for good, run: overlaynet recover --destroyed {newer}");
+        foreach (var probed in directory.Probed)
+        {
+            if (Known.Nodes.GetValueOrDefault(probed.UntrustedId ?? "")?.Name is not { } name)
+                continue;
+            yield return probed.HasExpired
+                ? Warning("certificate.expired", name, $"the certificate of node {name} has expired", "see 'overlaynet status' there")
+                : Error("certificate.authority", name, $"node {name} has another CA; it or this manager went back to before a CA rotation",
+                    "if this manager did, start no containers and restore a backup from after the rotation; " +
+                    $"without one, or if the node did, see 'overlaynet status' on {name}");
+        }
+        var waiting = registry.Nodes.WaitingFor;
+        var silent = string.Join(' ', Known.Nodes.Values
+            .Where(node => waiting.Contains(node.Name) && node.Name != Name && registry.Heartbeats.Silence(node.Id) > MaxSilence)
+            .Select(node => node.Name).Order(StringComparer.Ordinal));
+        if (waiting.Count > 0)
+            yield return Error("recovery.waiting", string.Join(", ", waiting),
+                $"no addresses are allocated until these nodes have reported their containers: {string.Join(", ", waiting)}",
+                "start them and see 'overlaynet status' there" +
+                    (silent.Length > 0 ? $"; if they will not return, run: overlaynet node rm --force {silent}" : ""));
+        foreach (var node in Known.Nodes.Values.Where(node => node.Unadmitted))
+            yield return Error("recovery.unadmitted", node.Name,
+                $"node {node.Name} lost its membership in a restore or rollback; its containers keep their traffic, but it gets no updates",
+                "readmit it with the 'overlaynet join' command that 'overlaynet status' prints there; if it will not return, " +
+                    $"run: overlaynet node rm --force {node.Name}");
+        foreach (var node in Known.Managers.Where(node => node.Store == ManagerStores.Closed && node.Name != Name))
+            yield return Error("store.manager", node.Name, $"manager {node.Name} has no working store, so it does not vote",
+                "see 'overlaynet status' there");
+    }
+
+    /// <summary>A worker lists its own, and a manager those of all nodes.</summary>
+    private IEnumerable<Finding> Conflicts() =>
+        from node in Known.Nodes.Values
+        where manager is not null || node.Name == Name
+        from conflict in node.Conflicts ?? []
+        where conflict.IsRecent(agent.Time.GetUtcNow().ToUnixTimeMilliseconds()) && !IsResolved(node, conflict)
+        select conflict.Netns is null ? Warning("recovery.conflict", conflict.Object, conflict.Message, conflict.Remedy)
+            : node.Name == Name ? Error("recovery.conflict", conflict.Object, conflict.Message, conflict.Remedy)
+            : Warning("recovery.conflict", conflict.Object, conflict.Message, $"see 'overlaynet status' on {node.Name}");
+
+    private bool IsResolved(Node node, RestoreConflict conflict) => conflict.Netns is { } netns
+        && ((node.Name == Name && !File.Exists(netns)) || Known.ContainersOn(node.Id)
+            .Any(one => one.NetworkId == conflict.NetworkId && (one.Netns == netns || one.Name == conflict.Object)));
+}

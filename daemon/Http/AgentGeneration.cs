@@ -1,0 +1,46 @@
+using System.Globalization;
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Security;
+
+namespace OverlayNet.Daemon.Http;
+
+/// <summary>Keeps a manager whose registry is outdated from misleading the agents of other nodes.</summary>
+internal static class AgentGeneration
+{
+    public static void Announce(HttpContext context, ApiServices services)
+    {
+        if (services.Registry is { } registry)
+            context.Response.Headers[Protocol.GenerationHeader] = Names.Text(registry.Current.Incarnation);
+    }
+
+    /// <exception cref="RegistryException">503: the caller has a newer generation. The watch makes its own, finer check.</exception>
+    public static void Check(ApiRoute route, ApiCall call)
+    {
+        if (route.Path != "/v1/watch" && Of(call.Context) > call.Services.Registry?.Current.Incarnation)
+            throw Outdated();
+    }
+
+    public static RegistryException Outdated() => Refuse.Unavailable(
+        "this manager's cluster state lacks changes that this node has; the manager was rolled back, or has missed a restore",
+        "wait a few seconds; if this persists, 'overlaynet status' on the manager names the repair");
+
+    /// <summary>Tells an unknown node that was never removed how it gets back in.</summary>
+    public static ErrorBody Explain(HttpContext context, ApiServices services, RegistryException refusal)
+    {
+        if (refusal.Status != StatusCodes.Status410Gone || Of(context) is null or 0
+            || context.Connection is not { ClientCertificate: { } certificate, LocalIpAddress: { } address }
+            || CertificateSubject.Of(certificate) is not { } caller || caller.NodeId != refusal.Error.Value
+            || services.Registry?.Nodes.WasRemoved(caller.NodeId) != false)
+            return refusal.Error;
+        return refusal.Error with
+        {
+            Code = ErrorCodes.NodeUnadmitted,
+            Message = "this node is not a member in the managers' cluster state, which may have been restored or rolled back",
+            Remedy = Rejoin.Remedy(caller.Role, HostPort.Format(address, context.Connection.LocalPort)),
+        };
+    }
+
+    private static long? Of(HttpContext context) =>
+        long.TryParse(context.Request.Headers[Protocol.GenerationHeader], CultureInfo.InvariantCulture, out var number) ? number : null;
+}

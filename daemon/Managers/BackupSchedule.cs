@@ -1,0 +1,78 @@
+using System.Globalization;
+using OverlayNet.Daemon.Configuration;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Security;
+using OverlayNet.Kernel;
+
+namespace OverlayNet.Daemon.Managers;
+
+/// <summary>Takes a backup at every interval, for each generation and whenever another CA signs, and keeps the newest.</summary>
+/// <param name="backUp">Writes one into <see cref="Folder"/>.</param>
+internal sealed partial class BackupSchedule(DaemonOptions options, Func<CancellationToken, Task> backUp, TimeProvider time, ILogger logger)
+{
+    public const string Kind = "registry";
+    private static readonly TimeSpan Period = TimeSpan.FromSeconds(1), Retry = TimeSpan.FromMinutes(1);
+
+    /// <summary>Null: there is none. Backups from before a recovery or restore do not count.</summary>
+    public FileInfo? Newest => Files().MaxBy(file => file.LastWriteTimeUtc);
+
+    /// <summary>Why the last attempt failed; null: it did not.</summary>
+    public string? Failure { get; private set; }
+
+    /// <summary>Zero: no scheduled backups.</summary>
+    public TimeSpan Interval => options.BackupInterval;
+
+    private string Folder => Path.Combine(options.State, "backups");
+
+    public string NewPath(string kind, BackupHeader header)
+    {
+        FileOps.CreateDirectory(Folder, FileOps.PrivateDirectory);
+        return Path.Combine(Folder, string.Create(CultureInfo.InvariantCulture,
+            $"{kind}-{header.TakenAt:yyyyMMdd'T'HHmmss'Z'}-i{header.Incarnation}-r{header.Revision}.backup"));
+    }
+
+    /// <param name="trust">The cluster's CAs; null while they cannot be read.</param>
+    public async Task RunAsync(Func<TrustState?> trust, Func<long> generation, CancellationToken stop)
+    {
+        var newest = Newest;
+        var header = newest is null ? null : BackupFile.HeaderOf(newest.FullName);
+        var (takenAt, savedTrust, savedGeneration) = (newest?.LastWriteTimeUtc, header?.Trust, header?.Incarnation);
+        while (!stop.IsCancellationRequested)
+        {
+            var current = trust() is { Phase: not AuthorityPhase.Trusting } signing ? signing.Hash : savedTrust;
+            savedTrust ??= trust()?.Hash;
+            current ??= savedTrust;
+            var number = generation();
+            // A backup from the future, after the clock was corrected, must not postpone the next one.
+            var isDue = Interval > TimeSpan.Zero
+                && (number != savedGeneration || !((time.GetUtcNow().UtcDateTime - takenAt)?.Duration() < Interval));
+            if ((isDue || current != savedTrust) && await TryAsync(stop))
+                (takenAt, savedTrust, savedGeneration) = (time.GetUtcNow().UtcDateTime, current, number);
+            await Task.Delay(Failure is null ? Period : Retry, time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private async Task<bool> TryAsync(CancellationToken stop)
+    {
+        try
+        {
+            await backUp(stop);
+            foreach (var old in Files().OrderByDescending(file => file.LastWriteTimeUtc).Skip(options.BackupKeep))
+                old.Delete();
+            Failure = null;
+        }
+        catch (Exception e) when (e is RegistryException or IOException)
+        {
+            Log.Failed(logger, Failure = e.Reason());
+        }
+        return Failure is null;
+    }
+
+    private FileInfo[] Files() => new DirectoryInfo(Folder) is { Exists: true } folder ? folder.GetFiles($"{Kind}-*.backup") : [];
+
+    private static partial class Log
+    {
+        [LoggerMessage(1, LogLevel.Error, "backup: the scheduled backup of the cluster state failed: {Reason}")]
+        public static partial void Failed(ILogger logger, string reason);
+    }
+}

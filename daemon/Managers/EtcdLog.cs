@@ -1,0 +1,47 @@
+using OverlayNet.Kernel;
+
+namespace OverlayNet.Daemon.Managers;
+
+/// <summary>The file that this manager's etcd appends its output to.</summary>
+public sealed class EtcdLog(string path)
+{
+    public const long MaxBytes = 16 << 20;
+    private const int TailBytes = 8 << 10, MaxReasonLength = 400;
+
+    /// <summary>Copies a full log to <c>.1</c> and empties it in place, because etcd keeps it open.</summary>
+    public void Rotate()
+    {
+        if (new FileInfo(path) is not { Exists: true, Length: > MaxBytes })
+            return;
+        using var log = new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);
+        try
+        {
+            log.Seek(-MaxBytes, SeekOrigin.End);
+            WholeFile.Replace(path + ".1", log.CopyTo);
+        }
+        catch (IOException)
+        {
+            // On a full disk the space matters more than the copy.
+        }
+        log.SetLength(0);
+    }
+
+    /// <summary>Why etcd exited: its last fatal error, or else its last line.</summary>
+    public string ExitReason()
+    {
+        try
+        {
+            using var reader = new StreamReader(new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite));
+            reader.BaseStream.Seek(-Math.Min(TailBytes, reader.BaseStream.Length), SeekOrigin.End);
+            var lines = reader.ReadToEnd().Split('\n', StringSplitOptions.RemoveEmptyEntries);
+            var reason = lines.LastOrDefault(line => line.StartsWith("panic", StringComparison.Ordinal)
+                || line.Contains("\"level\":\"fatal\"", StringComparison.Ordinal)) ?? lines.LastOrDefault() ?? "";
+            reason = reason.Split("\"msg\":", 2)[^1].Split(",\"stacktrace\"")[0];
+            return reason[..Math.Min(reason.Length, MaxReasonLength)];
+        }
+        catch (IOException)
+        {
+            return "";
+        }
+    }
+}

@@ -1,0 +1,37 @@
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Registry.Store;
+
+namespace OverlayNet.Daemon.Managers;
+
+/// <summary>
+/// Finds out whether this manager's etcd member has other data than the majority. Raft assumes that disks never go back. When they do, a
+/// member can follow the same log over different data, or lead a cluster of its own, and etcd reports no error.
+/// </summary>
+internal sealed class MemberDivergence(TimeProvider time)
+{
+    // The other managers' views are a few seconds old, and differ for that long whenever the generation changes.
+    private static readonly TimeSpan Grace = TimeSpan.FromSeconds(12);
+
+    private (long Since, IRegistryStore Store)? _outvoted;
+
+    public bool IsSuspected => _outvoted is not null;
+
+    public bool IsCertain => _outvoted is { } found && time.GetElapsedTime(found.Since) > Grace;
+
+    public async Task CheckAsync(ManagerStore store, ClusterRegistry? registry, IEnumerable<ManagersView> views, CancellationToken cancel)
+    {
+        if (registry is not { IsStale: false } || store is not { Record: { Incarnation: > 0 } record, Etcd: { } etcd })
+        {
+            _outvoted = null;
+            return;
+        }
+        var different = 0;
+        foreach (var view in views.Where(view => view.Serving && view.StoreToken == record.Token))
+        {
+            if (view.Position.Incarnation != registry.Current.Incarnation || await registry.History.HasLostAsync(view.Position, cancel))
+                different++;
+        }
+        _outvoted = different * 2 <= etcd.Client.Members.Count ? null : _outvoted?.Store == etcd ? _outvoted : (time.GetTimestamp(), etcd);
+    }
+}

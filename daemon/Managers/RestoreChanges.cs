@@ -1,0 +1,50 @@
+using System.Text.Json;
+using OverlayNet.Daemon.Registry;
+
+namespace OverlayNet.Daemon.Managers;
+
+/// <summary>Describes how a backup differs from the present registry. Pure.</summary>
+internal static class RestoreChanges
+{
+    public static IEnumerable<string> OfObjects(Snapshot present, Snapshot backup) =>
+    [
+        .. Of(Kinds.Network, "network", present, backup,
+            network => present.EndpointsOf(network).Any() ? "is kept for its running containers" : "is removed"),
+        .. backup.Networks.Values.Where(network => !network.Encrypted && present.Networks.GetValueOrDefault(network.Id)?.Encrypted == true)
+            .Select(network => $"network {network.Name} was encrypted after the backup, and stays encrypted"),
+        .. Of(Kinds.Service, "service", present, backup, service => present.EndpointsOf(service).Any()
+            ? "is kept for its running containers, but without published ports, external backends, exports or an exec check"
+            : "is removed"),
+        .. Of(Kinds.Vip, "floating VIP", present, backup, _ => "is removed"),
+    ];
+
+    public static IEnumerable<string> OfSecrets(BackupFile present, BackupFile backup)
+    {
+        var (now, then) = (present.Tokens, backup.Tokens);
+        if (present.Authority.CertificatePem != backup.Authority.CertificatePem)
+            yield return "the CA was rotated after the backup; the new CA stays";
+        if (now.Worker.Generation != then.Worker.Generation)
+            yield return "the worker token was rotated after the backup; the old one stays revoked";
+        if (now.Manager.Generation != then.Manager.Generation)
+            yield return "the manager token was rotated after the backup; the old one stays revoked";
+        foreach (var token in (then.Further ?? []).ExceptBy((now.Further ?? []).Select(one => one.Id), one => one.Id))
+            yield return $"token {token.Id} was revoked or has expired since the backup, and stays revoked";
+    }
+
+    /// <param name="fate">What happens to an object that the backup lacks.</param>
+    private static IEnumerable<string> Of<T>(ObjectKind<T> kind, string noun, Snapshot present, Snapshot backup, Func<T, string> fate)
+        where T : class
+    {
+        var (now, then) = (present.All(kind), backup.All(kind));
+        foreach (var (id, value) in now.SetItems(then).OrderBy(entry => kind.NameOf!(entry.Value), StringComparer.Ordinal))
+        {
+            var name = $"{noun} {kind.NameOf!(value)}";
+            if (!then.ContainsKey(id))
+                yield return $"{name} is not in the backup, and {fate(value)}";
+            else if (!now.TryGetValue(id, out var current))
+                yield return $"{name} is created from the backup";
+            else if (JsonSerializer.Serialize(current, kind.Json) != JsonSerializer.Serialize(value, kind.Json))
+                yield return $"{name} returns to its settings in the backup";
+        }
+    }
+}

@@ -1,0 +1,86 @@
+using System.Collections.Concurrent;
+using System.Net;
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Registry.Store;
+
+namespace OverlayNet.Daemon.Managers;
+
+/// <summary>Treats a rollback of the registry as a restore, once a node has shown changes that the registry has lost.</summary>
+internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, TimeProvider time)
+{
+    // A node asks again every few seconds for as long as no manager has its changes.
+    private static readonly TimeSpan EvidenceLife = TimeSpan.FromSeconds(15);
+
+    // Longer than a report counts: the manager that made the newer generation may have agreed with this one a moment ago.
+    private static readonly TimeSpan NewerGenerationDelay = ManagerPeers.Fresh + TimeSpan.FromSeconds(2);
+
+    private readonly ConcurrentDictionary<string, Evidence> _evidence = new();
+
+    /// <param name="Incarnation">Of this registry when the node asked.</param>
+    private sealed record Evidence(long Incarnation, RegistryPosition Copy, IReadOnlyList<string> Managers, long FirstAt, long LastAt);
+
+    /// <param name="managers">The names of the managers in the node's copy.</param>
+    public void Notice(long incarnation, string nodeId, RegistryPosition copy, IReadOnlyList<string> managers)
+    {
+        var now = time.GetTimestamp();
+        var first = _evidence.TryGetValue(nodeId, out var before) && IsCurrent(before, incarnation) ? before.FirstAt : now;
+        _evidence[nodeId] = new Evidence(incarnation, copy, managers, first, now);
+    }
+
+    /// <summary>Managers outside this store that may still have the lost changes. Their store must win, so the repair waits.</summary>
+    public IReadOnlyList<string> WaitsFor(ClusterRegistry registry) => store.IsExternal ? [] :
+        [.. Current(registry).SelectMany(one => one.Managers.Where(name => !SharesStore(registry, name, one))).Distinct()];
+
+    /// <param name="destroyed">Managers that the operator has declared lost.</param>
+    /// <returns>Whether a new generation was begun.</returns>
+    public async Task<bool> TryAsync(ClusterRegistry registry, IReadOnlyList<string> destroyed, CancellationToken cancel)
+    {
+        var current = registry.Current.Incarnation;
+        if (Current(registry).MaxBy(one => one.Copy.Incarnation) is not { } evidence || store.NewestElsewhere() > current
+            || (destroyed.Count == 0 && evidence.Copy.Incarnation > current && time.GetElapsedTime(evidence.FirstAt) < NewerGenerationDelay)
+            || WaitsFor(registry).Except(destroyed).Any())
+            return false;
+        var next = StoreIdentity.Next(evidence.Copy.Incarnation, time.GetUtcNow());
+        await store.RaiseIncarnationAsync(current, next, registry.History.RecoveryFrom(evidence.Copy), cancel);
+        await registry.Reports.NoteAsync(store.Place.Name, ReportedObjects.Conflict("registry",
+            "the cluster state was rolled back, for example with a disk snapshot; running containers were kept, but other changes " +
+            "since the snapshot are lost",
+            "make those changes again, above all removals of nodes and peers, and token rotations"), cancel);
+        return true;
+    }
+
+    /// <summary>Restores on several managers within one second give separate stores one incarnation. The lowest token wins.</summary>
+    /// <param name="others">The stores that other managers serve.</param>
+    public Task BreakTieAsync(ClusterRegistry registry, IEnumerable<(long Incarnation, string? Token)> others, CancellationToken cancel)
+    {
+        var (current, own) = (registry.Current, store.Record?.Token);
+        var rivals = others.Where(other => other.Incarnation >= current.Incarnation && other.Token is not null && other.Token != own)
+            .ToList();
+        return own is not null && rivals.Count > 0 && store.Record?.Incarnation == current.Incarnation
+            && rivals.TrueForAll(rival => rival.Incarnation == current.Incarnation && string.CompareOrdinal(own, rival.Token) < 0)
+                ? store.RaiseIncarnationAsync(current.Incarnation, StoreIdentity.Next(current.Incarnation, time.GetUtcNow()),
+                    RecoveryRecord.Of(current, registry.Replica.State.Recovery.Base ?? current.Position), cancel)
+                : Task.CompletedTask;
+    }
+
+    private IEnumerable<Evidence> Current(ClusterRegistry registry) =>
+        _evidence.Values.Where(one => IsCurrent(one, registry.Current.Incarnation));
+
+    private bool IsCurrent(Evidence evidence, long incarnation) =>
+        evidence.Incarnation == incarnation && time.GetElapsedTime(evidence.LastAt) < EvidenceLife;
+
+    private bool SharesStore(ClusterRegistry registry, string name, Evidence evidence)
+    {
+        if (registry.Current.Nodes.Values.FirstOrDefault(node => node.Name == name) is not { } node)
+            return false;
+        if (node.Id == store.Place.Name)
+            return true;
+        // It was rolled back too, to before its promotion.
+        if (node.Role == NodeRole.Worker)
+            return registry.Heartbeats.SinceHeard(node.Id) < ManagerPeers.Fresh && !_evidence.ContainsKey(node.Id);
+        return store.Etcd?.Client.Members.Any(member => IPAddress.Parse(member.Host).Equals(node.Address)) == true
+            && (evidence.Copy.Incarnation == evidence.Incarnation
+                || peers.Reports.Any(report => report.NodeId == node.Id && report.Incarnation == evidence.Incarnation));
+    }
+}

@@ -1,0 +1,123 @@
+using OverlayNet.Contracts;
+
+namespace OverlayNet.Daemon.Registry;
+
+/// <summary>Takes in what nodes report after a restore, recovery or rollback, so that running containers keep their network.</summary>
+public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
+{
+    private const int MaxConflicts = 100;
+    private static readonly TimeSpan MaxSilence = TimeSpan.FromSeconds(5);
+
+    /// <summary>Idempotent. After the last part of its report, the node is no longer waited for.</summary>
+    public async Task<AssertResponse> TakeAsync(string nodeId, AssertRequest report, string by, CancellationToken cancel)
+    {
+        if (report.Endpoints.FirstOrDefault(endpoint => endpoint.NodeId != nodeId) is { } foreign)
+            throw Refuse.Invalid("invalid-field", "endpoints", foreign.Id, $"the endpoint belongs to another node, {foreign.NodeId}",
+                "report only the endpoints of the calling node");
+        var (restored, refused) = (new List<string>(), new List<string>());
+        var recovery = core.Replica.State.Recovery;
+        var knowsMore = recovery.IsBehind(report.Known);
+        var living = report.Endpoints.Select(endpoint => endpoint.Id).ToHashSet();
+        if (report.Part == 0)
+            await RepeatAsync(nodeId, draft => RemoveOne(draft, nodeId, endpoint => !living.Contains(endpoint.Id)
+                && (report.Ended.Contains(endpoint.Id) || (knowsMore && endpoint.Netns.Length > 0))), cancel);
+
+        foreach (var network in knowsMore ? report.Networks : [])
+            await RepeatAsync(nodeId, draft => ReportedObjects.PlanEncryption(draft, network), cancel);
+        bool IsHeard(string id) => id == nodeId || heartbeats.SinceHeard(id) < MaxSilence;
+        foreach (var node in knowsMore ? report.Nodes : [])
+        {
+            if (await RepeatAsync(nodeId, draft => ReportedObjects.PlanNode(draft, node, IsHeard), cancel) is { } error)
+                await NoteAsync(nodeId, ReportedObjects.Conflict(node.Name,
+                    $"node '{node.Name}' is missing from the restored cluster state and could not be kept: {error.Message}",
+                    "remove the older node with 'overlaynet node rm --force NAME', then run 'overlaynet join' on the newer one"), cancel);
+        }
+        foreach (var endpoint in report.Endpoints.Where(endpoint => endpoint.Kind == EndpointKind.Container))
+        {
+            var wasMissing = core.Current.Endpoints.GetValueOrDefault(endpoint.Id) is null or { Unconfirmed: true };
+            if (await RepeatAsync(nodeId, draft => ReportedEndpoints.Plan(draft, endpoint, report), cancel) is { } error)
+            {
+                refused.Add($"{endpoint.Name}: {error.Message}");
+                await NoteAsync(nodeId, ReportedEndpoints.Disconnected(core.Current, endpoint, error.Message), cancel);
+            }
+            else if (wasMissing && core.Current.Endpoints.ContainsKey(endpoint.Id))
+            {
+                restored.Add(endpoint.Id);
+                core.Record(Kinds.Endpoint, "reassert", endpoint.Name, by, core.Current.Revision, EndpointPlans.Addresses(endpoint));
+            }
+        }
+        // Whatever is refused here is listed as a conflict when its own node reports it.
+        foreach (var endpoint in report.Others.Where(endpoint => knowsMore && endpoint.Kind == EndpointKind.Container))
+            await RepeatAsync(nodeId, draft => ReportedEndpoints.PlanUnconfirmed(draft, endpoint, report), cancel);
+
+        if (!report.More)
+            await RepeatAsync(nodeId, draft => Finish(draft, nodeId), cancel);
+        return new AssertResponse
+        {
+            Restored = restored,
+            Refused = refused,
+            Revision = core.Current.Revision,
+            Accepted = recovery.Waiting.Contains(nodeId),
+        };
+    }
+
+    /// <summary>Lists a conflict in <c>status</c>, <c>doctor</c> and the event log.</summary>
+    public async Task NoteAsync(string nodeId, RestoreConflict conflict, CancellationToken cancel)
+    {
+        var written = await core.WriteAsync(draft => Note(draft, nodeId, conflict), cancel);
+        core.Record("registry", "conflict", conflict.Object, "restore", written.Revision, conflict.Message);
+    }
+
+    /// <summary>Commits one step after another, until the plan has nothing left to change.</summary>
+    /// <returns>Why a step was refused; null: none was.</returns>
+    private async Task<ErrorBody?> RepeatAsync(string nodeId, Func<Draft, RestoreConflict?> step, CancellationToken cancel)
+    {
+        try
+        {
+            while (true)
+            {
+                var ((isDone, conflict), revision) = await core.WriteAsync(
+                    draft =>
+                    {
+                        draft.IsRestoring = true;
+                        // A move to etcd loses nothing and waits for nobody: what is missing then was removed, and must not come back.
+                        var found = draft.State.Waiting.Contains(nodeId) ? step(draft) : null;
+                        return (draft.IsEmpty, found is null ? null : Note(draft, nodeId, found));
+                    }, cancel);
+                if (conflict is not null)
+                    core.Record("registry", "conflict", conflict.Object, "restore", revision, conflict.Message);
+                if (isDone)
+                    return null;
+            }
+        }
+        catch (RegistryException e) when (e.Status is StatusCodes.Status400BadRequest or StatusCodes.Status409Conflict)
+        {
+            return e.Error;
+        }
+    }
+
+    private static RestoreConflict Note(Draft draft, string nodeId, RestoreConflict conflict)
+    {
+        var node = draft.Snapshot.Nodes.GetValueOrDefault(nodeId) ?? throw Refuse.NodeUnknown(nodeId);
+        var earlier = (node.Conflicts ?? []).Where(one => one.IsRecent(draft.NowUnixMs) && one.Message != conflict.Message);
+        draft.Put(node with { Conflicts = [.. earlier.TakeLast(MaxConflicts - 1), conflict with { AtUnixMs = draft.NowUnixMs }] });
+        return conflict;
+    }
+
+    private static RestoreConflict? RemoveOne(Draft draft, string nodeId, Func<Endpoint, bool> hasEnded)
+    {
+        if (draft.Snapshot.Nodes.TryGetValue(nodeId, out var node)
+            && draft.Snapshot.EndpointsOf(node).FirstOrDefault(one => one.Kind == EndpointKind.Container && hasEnded(one)) is { } ended)
+            EndpointPlans.RemoveContainer(draft, ended);
+        return null;
+    }
+
+    private static RestoreConflict? Finish(Draft draft, string nodeId)
+    {
+        RemoveOne(draft, nodeId, endpoint => endpoint.Unconfirmed);
+        if (draft.IsEmpty)
+            draft.StopWaitingFor(nodeId);
+        draft.GuardUnchanged(Keys.NodeMembers(nodeId));
+        return null;
+    }
+}

@@ -1,0 +1,49 @@
+using OverlayNet.Contracts;
+
+namespace OverlayNet.Daemon.Registry;
+
+/// <summary>Compares other copies of the registry with its own history.</summary>
+internal sealed class RegistryHistory(RegistryCore core)
+{
+    /// <inheritdoc cref="Timelines"/>
+    public Task BeginTimelineAsync(CancellationToken cancel) => core.WriteAsync(
+        draft =>
+        {
+            draft.State.Timelines.Begin(draft, RegistryCore.NewId());
+            return true;
+        }, cancel);
+
+    /// <summary>Whether a copy has changes that this registry has lost. False without a majority, which alone can say so.</summary>
+    public async Task<bool> HasLostAsync(RegistryPosition copy, CancellationToken cancel) =>
+        Lacks(copy) && await core.Replica.ConfirmAsync(cancel) && Lacks(copy);
+
+    /// <summary>What to wait for after the rollback that a copy has revealed.</summary>
+    public RecoveryRecord RecoveryFrom(RegistryPosition copy)
+    {
+        lock (core.Replica.Gate)
+        {
+            var current = core.Replica.State.Snapshot;
+            var (timeline, start) = core.Replica.State.Timelines.At(current.Revision);
+            var fork = copy.Incarnation == current.Incarnation ? Math.Min(start, copy.Revision) : start;
+            return RecoveryRecord.Of(current, new RegistryPosition(current.Incarnation, fork - 1)) with
+            {
+                SurvivingTimeline = Timelines.TimelineOf(copy.History ?? "") == timeline ? null : timeline,
+            };
+        }
+    }
+
+    /// <summary>Whether the registry has passed a copy's revision with other changes. That needs no majority to say.</summary>
+    public bool Contradicts(RegistryPosition copy)
+    {
+        lock (core.Replica.Gate)
+        {
+            var state = core.Replica.State;
+            return copy.Incarnation == state.Snapshot.Incarnation && copy.Revision <= state.Leases.Revision && copy.History is { } history
+                && (state.Timelines.Excludes(copy.Revision, history)
+                    || (Timelines.DigestOf(history) is { } digest && core.Replica.Feed.Excludes(copy.Revision, digest)));
+        }
+    }
+
+    private bool Lacks(RegistryPosition copy) =>
+        (core.Replica.Leases is var seen && copy.IsAfter(new RegistryPosition(seen.Incarnation, seen.Revision))) || Contradicts(copy);
+}

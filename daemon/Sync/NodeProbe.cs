@@ -1,0 +1,82 @@
+using System.Security.Cryptography;
+using System.Text.Json;
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Security;
+
+namespace OverlayNet.Daemon.Sync;
+
+/// <summary>What was found at an address.</summary>
+/// <param name="View">Null: no node that trusts this one answered.</param>
+/// <param name="OtherAuthoritySince">A working manager is there, but cannot use this node's certificate: the start of its CA.</param>
+internal sealed record ProbedNode(Uri Address, ManagersView? View, DateTime? OtherAuthoritySince = null)
+{
+    /// <summary>The id of the node that is there, if this node cannot accept its certificate.</summary>
+    public string? UntrustedId { get; init; }
+
+    /// <summary>That certificate is from a trusted CA, and has only expired.</summary>
+    public bool HasExpired { get; init; }
+}
+
+/// <summary>Asks another node what it knows about the managers.</summary>
+internal sealed class NodeProbe(IdentityHolder identity) : IDisposable
+{
+    public const string Route = "/v1/peer/cluster";
+
+    private readonly HttpClient _nodes = Client(ClusterTls.CreatePeerHandler(identity));
+    private readonly HttpClient _managers = Client(ClusterTls.CreateHandler(() => identity.Current));
+    private readonly HttpClient _unverified = Client(ClusterTls.CreateUnverifiedHandler());
+
+    public async Task<ProbedNode> AskAsync(Uri address, CancellationToken cancel)
+    {
+        try
+        {
+            try
+            {
+                // Managers act on what is said about a store, so that counts only from a manager's certificate.
+                var view = await ViewAsync(_nodes, address, cancel);
+                return new(address, view is { Serving: true } or { HasData: true } ? await ViewAsync(_managers, address, cancel) : view);
+            }
+            catch (HttpRequestException e) when (e is { StatusCode: null, HttpRequestError: not HttpRequestError.ConnectionError })
+            {
+                using var shown = await ClusterTls.CertificateAtAsync(address, cancel);
+                var trusted = identity.Current.Authorities;
+                return shown is null ? new(address, null) : new(address, null, await OtherAuthorityAsync(address, cancel))
+                {
+                    UntrustedId = TrustBundle.Issuer(shown, trusted) is null ? CertificateSubject.Of(shown)?.NodeId : null,
+                    HasExpired = TrustBundle.Issuer(shown, trusted, allowExpired: true) is not null,
+                };
+            }
+        }
+        catch (Exception e) when (e is HttpRequestException or IOException or JsonException or CryptographicException
+            || (e is OperationCanceledException && !cancel.IsCancellationRequested))
+        {
+            return new(address, null);
+        }
+    }
+
+    public void Dispose()
+    {
+        _nodes.Dispose();
+        _managers.Dispose();
+        _unverified.Dispose();
+    }
+
+    private static HttpClient Client(SocketsHttpHandler handler) =>
+        new(handler) { Timeout = TimeSpan.FromSeconds(2), MaxResponseContentBufferSize = 1 << 16 };
+
+    private static async Task<ManagersView?> ViewAsync(HttpClient http, Uri address, CancellationToken cancel) =>
+        JsonSerializer.Deserialize(await http.GetByteArrayAsync(new Uri(address, Route), cancel), ManagersJson.Default.ManagersView)
+            is { Position: not null } view ? view : null;
+
+    /// <summary>The answer is not authenticated, and only chooses the advice in <c>status</c>.</summary>
+    private async Task<DateTime?> OtherAuthorityAsync(Uri address, CancellationToken cancel)
+    {
+        using var answer = await _unverified.GetAsync(new Uri(address, "/v1/ca"), cancel);
+        if (!answer.IsSuccessStatusCode)
+            return null;
+        var theirs = TrustBundle.Parse(await answer.Content.ReadAsStringAsync(cancel));
+        var own = identity.Current;
+        var isMutual = TrustBundle.Issuer(own.Certificate, theirs) is not null && own.Authorities.Contains(theirs[0]);
+        return !isMutual && TrustBundle.IsOfCluster(theirs[0], own.Membership.ClusterId) ? theirs[0].NotBefore : null;
+    }
+}

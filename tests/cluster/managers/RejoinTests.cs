@@ -1,0 +1,72 @@
+using OverlayNet.ClusterTests.Harness;
+using static OverlayNet.ClusterTests.Managers.Recovery;
+
+namespace OverlayNet.ClusterTests.Managers;
+
+/// <summary>Nodes that have lost their managers' addresses or their certificate.</summary>
+public sealed class RejoinTests
+{
+    [Fact]
+    public void Workers_find_a_manager_at_a_new_address_by_join_by_another_node_and_by_a_setting()
+    {
+        using var world = OneManager(workers: 3);
+        var (old, joiner, asker, configured) = (world.Nodes[0], world.Nodes[1], world.Nodes[2], world.Nodes[3]);
+        world.Populate(joiner);
+        using var traffic = Traffic(world.Populate(configured), "web");
+        var backup = $"{world.Cluster.Directory}/backup";
+        old.Cli("backup", "--output", backup);
+        Wait.Until("the addresses are saved", () => Book(asker).Contains(joiner.Address, StringComparison.Ordinal));
+        asker.Stop();
+        configured.Stop();
+        old.PowerOff();
+        var manager = world.Cluster.AddNode();
+        manager.Start();
+        manager.Cli("restore", "--name", "node5", "--address", manager.Address, backup);
+        manager.Cli("node", "rm", "--force", "node1");
+
+        joiner.Cli("join", "--token", Token(manager), manager.Address);
+        Found(joiner);
+
+        File.Delete($"{asker.State}/snapshot.json");
+        asker.Start();
+        Found(asker);
+
+        joiner.Stop();
+        asker.Stop();
+        configured.Configure($"managers: [localhost:9, {manager.Address}]");
+        configured.Start();
+        Found(configured);
+
+        joiner.Start();
+        asker.Start();
+        Converge(manager, world.Nodes.Skip(1));
+        AssertUninterrupted(traffic);
+
+        void Found(ClusterNode node) => Wait.Until($"{node.Name} has found the manager",
+            () => Generation(node) > 1 && !Book(node).Contains(old.Address, StringComparison.Ordinal), Limit, () => node.Log);
+        static string Book(ClusterNode node) => Commands.Run("cat", $"{node.State}/identity/managers.json").Output;
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public void Managers_renew_expired_certificates_and_a_worker_joins_again_with_its_containers(int count)
+    {
+        using var world = new ManagersCluster(workers: 1, settings: "manager.certificateLife: 40s\n", count: count);
+        var (managers, worker) = (world.Nodes.Take(count).ToList(), world.Nodes[^1]);
+        using var traffic = Traffic(world.Populate(worker), "web");
+        var id = worker.Id;
+        managers.ForEach(node => node.PowerOff());
+        Wait.Until("all certificates have expired", () => world.Nodes.All(
+            node => Commands.Run("openssl", "x509", "-checkend", "0", "-in", $"{node.State}/identity/node.pem").Code == 1), Limit);
+        Assert.True(Metric(worker, "overlaynet_certificate_expiry_timestamp_seconds") <= DateTimeOffset.UtcNow.ToUnixTimeSeconds());
+
+        managers.ForEach(node => node.Boot());
+
+        Converge(managers[0], managers);
+        Repair(worker, "join", managers[0]);
+        Converge(managers[0], world.Nodes);
+        Assert.Equal(id, (string)worker.CliJson("status")["nodeId"]!);
+        AssertUninterrupted(traffic);
+    }
+}

@@ -1,0 +1,135 @@
+using OverlayNet.ClusterTests.Harness;
+using static OverlayNet.ClusterTests.Managers.Recovery;
+
+namespace OverlayNet.ClusterTests.Managers;
+
+/// <summary>What a restore says, and what it does to members, tokens and the CA.</summary>
+public sealed class RestoreTests
+{
+    [Fact]
+    public void A_dry_run_lists_what_the_restore_does_and_no_revocation_is_undone()
+    {
+        using var world = OneManager(workers: 1);
+        var (manager, removed, backup) = (world.Nodes[0], world.Nodes[1], $"{world.Cluster.Directory}/backup");
+        var (rotated, revoked) = (Token(manager), manager.CliJson("token", "create", "worker"));
+        manager.Cli("backup", "--output", backup);
+        var newer = world.Cluster.AddNode();
+        newer.Start();
+        world.Join(newer, "worker");
+        world.Populate(newer);
+        using var traffic = Traffic(world.Cluster.Attach("client", manager, App), "web");
+        manager.Cli("node", "rm", "--force", "node2");
+        manager.Cli("token", "rotate", "worker");
+        manager.Cli("token", "revoke", (string)revoked["id"]!);
+        manager.Cli("network", "create", "unused");
+
+        var listed = Changes(manager.Cli("restore", "--dry-run", backup));
+
+        Assert.Equal(
+        [
+            "- node node2 was removed after the backup, and stays removed",
+            "- node node3 joined after the backup; it stays a member and keeps its containers, with no further step",
+            "- the worker token was rotated after the backup; the old one stays revoked",
+            $"- token {revoked["id"]} was revoked or has expired since the backup, and stays revoked",
+            "- network unused is not in the backup, and is removed",
+        ], listed);
+        manager.Cli("network", "inspect", "unused");
+        Assert.Empty(Directory.GetFiles($"{manager.State}/backups", "before-*"));
+        Assert.Equal(listed, Changes(manager.Cli("restore", "--force", backup)));
+        Converge(manager, [manager, newer]);
+        AssertUninterrupted(traffic);
+        Assert.NotEqual(0, manager.TryCli("network", "inspect", "unused").Code);
+        Assert.Contains("was removed", removed.TryCli("join", "--token", Token(manager), manager.Address).Error, StringComparison.Ordinal);
+        Assert.All([rotated, (string)revoked["token"]!], token => Assert.Contains(
+            "rotated or revoked", newer.TryCli("join", "--token", token, manager.Address).Error, StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void On_a_new_host_a_newer_node_keeps_its_traffic_until_it_is_removed()
+    {
+        using var world = OneManager(workers: 1);
+        var (manager, worker, backup) = (world.Nodes[0], world.Nodes[1], $"{world.Cluster.Directory}/backup");
+        manager.Cli("backup", "--output", backup);
+        var newer = world.Cluster.AddNode();
+        newer.Start();
+        world.Join(newer, "worker");
+        var backend = world.Cluster.AddBackend("web3", newer, App, "web");
+        var client = world.Cluster.Attach("client", worker, App);
+        using var traffic = Traffic(client, "web");
+        Reinstall(manager);
+
+        var listed = Changes(manager.Cli("restore", "--dry-run", "--name", "node1", backup));
+        Assert.Empty(Directory.GetFiles(manager.State, "registry.db*"));
+        Assert.Equal(listed, Changes(manager.Cli("restore", "--name", "node1", backup)));
+
+        UntilStatus(newer, "run: overlaynet join");
+        Wait.Until("the worker follows the restored registry", () => Generation(worker) > 1, Limit);
+        foreach (var node in new[] { worker, newer })
+        {
+            node.Kill();
+            node.Start();
+        }
+        UntilStatus(newer, "run: overlaynet join");
+        AssertUninterrupted(traffic);
+        Repair(manager, "node rm --force node3");
+        Converge(manager, [manager, worker]);
+        Assert.NotEqual(0, client.Exec("curl", "-s", "-m", "2", $"http://{backend.Address}/").Code);
+    }
+
+    [Theory]
+    [InlineData("rm $0/registry.db*", "has neither registry.db nor etcd data")]
+    [InlineData("rm -f $0/registry.db-*; yes | head -c 9000 >$0/registry.db", "registry.db cannot be read")]
+    public void The_only_manager_serves_on_without_its_database_and_names_the_restore(string damage, string cause)
+    {
+        using var world = OneManager(workers: 0);
+        var node = world.Nodes[0];
+        using var traffic = Traffic(world.Populate(node), "web");
+        Converge(node, [node]);
+        node.Stop();
+        Commands.Run("sh", "-c", damage, node.State).Succeeded();
+
+        node.Start();
+
+        UntilStatus(node, cause);
+        Repair(node, "restore");
+        Converge(node, [node]);
+        AssertUninterrupted(traffic);
+    }
+
+    [Fact]
+    public async Task Restores_on_all_managers_at_once_end_in_one_registry()
+    {
+        using var world = new ManagersCluster(workers: 0);
+        Converge(world.Nodes[0], world.Nodes);
+        var backup = $"{world.Cluster.Directory}/backup";
+        world.Nodes[0].Cli("backup", "--output", backup);
+
+        var results = await Task.WhenAll(world.Nodes.Select(node => Task.Run(() => node.TryCli("restore", "--force", backup))));
+
+        Assert.Contains(results, result => result.Code == 0);
+        Converge(world.Nodes[0], world.Nodes);
+        ManagersCluster.UntilVoters(world.Nodes[0], 3);
+    }
+
+    [Fact]
+    public void A_CA_rotation_takes_a_backup_that_workers_trust_and_an_older_backup_keeps_the_new_CA()
+    {
+        using var world = OneManager(workers: 1, settings: "backup.interval: 0\n");
+        var (manager, backup) = (world.Nodes[0], $"{world.Cluster.Directory}/backup");
+        const string taken = "overlaynet_backup_last_success_timestamp_seconds";
+        manager.Cli("backup", "--output", backup);
+        Assert.Equal(0, Metric(manager, taken));
+
+        RotateAuthority(manager, world.Nodes);
+
+        Wait.Until("a backup is taken", () => Metric(manager, taken) > 0);
+        Assert.Contains("the new CA stays", manager.Cli("restore", "--force", backup).Output, StringComparison.Ordinal);
+        Converge(manager, world.Nodes);
+        File.Copy(Directory.GetFiles($"{manager.State}/backups", "registry-*.backup").Max()!, backup, overwrite: true);
+        Reinstall(manager);
+        manager.Cli("restore", "--name", "node1", backup);
+        Converge(manager, world.Nodes);
+    }
+
+    private static List<string> Changes(CommandResult restore) => [.. restore.Lines.Where(line => line.StartsWith('-'))];
+}

@@ -1,0 +1,186 @@
+using OverlayNet.ClusterTests.Harness;
+using static OverlayNet.ClusterTests.Managers.Recovery;
+
+namespace OverlayNet.ClusterTests.Managers;
+
+/// <summary>Managers whose disks go back to a snapshot.</summary>
+public sealed class RollbackTests
+{
+    [Fact]
+    public void Newer_containers_networks_and_nodes_outlive_a_rollback_of_the_only_manager()
+    {
+        using var world = OneManager(workers: 1);
+        var (cluster, manager, worker) = (world.Cluster, world.Nodes[0], world.Nodes[1]);
+        var detached = cluster.Attach("detached", worker, App);
+        manager.SaveDisk();
+        worker.Cli("detach", "detached");
+        var newer = cluster.AddNode();
+        newer.Start();
+        world.Join(newer, "worker");
+        manager.Cli("network", "create", "--subnet", "10.11.0.0/24", "--subnet6", "fd00:11::/64", "shop");
+        manager.Cli("service", "create", "--network", "shop", "--port", "8080:80", "cart");
+        cluster.AddBackend("cart1", newer, "shop", "cart");
+        using var traffic = Traffic(cluster.Attach("client", worker, "shop"), "cart");
+
+        RollBack(manager);
+
+        UntilStatus(manager, "node node3 lost its membership");
+        UntilStatus(manager, "without the published port 8080:80");
+        Repair(newer, "join", manager);
+        Converge(manager, cluster.Nodes);
+        AssertUninterrupted(traffic);
+        Assert.Contains("was rolled back", Status(manager), StringComparison.Ordinal);
+        Assert.Empty(detached.Exec("ip", "-o", "link", "show", "type", "veth").Output);
+        UntilAnswered(cluster.Attach("late", manager, "shop"), "cart1");
+    }
+
+    [Fact]
+    public void A_node_that_returns_after_the_manager_has_passed_its_revision_notices_and_lists_conflicts()
+    {
+        using var world = OneManager(workers: 1);
+        var (cluster, manager, worker) = (world.Cluster, world.Nodes[0], world.Nodes[1]);
+        manager.SaveDisk();
+        var loser = cluster.Attach("loser", worker, App, null, "--ip", "10.10.0.50");
+        cluster.Attach("kept", worker, App, "web", "--ip", "10.10.0.51").Serve(80);
+        Converge(manager, cluster.Nodes);
+        var revision = (long)worker.CliJson("status")["registryRevision"]!;
+        worker.Stop();
+        RollBack(manager);
+        Converge(manager, [manager]);
+        var winner = cluster.Attach("winner", manager, App, null, "--ip", "10.10.0.50");
+        for (var i = 0; i < revision; i++)
+            manager.Cli("node", "update", "--label-add", $"round={i}", "node1");
+
+        worker.Start();
+
+        UntilStatus(manager, "container 'loser' was disconnected");
+        Wait.Until("its interface is gone", () => loser.Exec("ip", "-o", "link", "show", "type", "veth").Output.Length == 0);
+        Repair(worker, "attach");
+        Converge(manager, cluster.Nodes);
+        UntilAnswered(winner, "kept");
+        UntilAnswered(loser, "10.10.0.51");
+    }
+
+    [Fact]
+    public void A_state_directory_that_is_rolled_back_under_running_containers_costs_them_nothing()
+    {
+        using var world = OneManager(workers: 0);
+        var node = world.Nodes[0];
+        Converge(node, [node]);
+        node.Stop();
+        Commands.Run("cp", "-a", node.State, $"{node.State}.saved").Succeeded();
+        node.Start();
+        Converge(node, [node]);
+        using var traffic = Traffic(world.Populate(node), "web");
+        Converge(node, [node]);
+
+        node.Stop();
+        // The socket of the file-descriptor store belongs to a running process, not to the disk.
+        Commands.Run("sh", "-c", "rm $0/registry.db* $0.saved/keeper.sock && cp -a $0.saved/. $0", node.State).Succeeded();
+        node.Start();
+
+        Converge(node, [node]);
+        AssertUninterrupted(traffic);
+    }
+
+    [Fact]
+    public void Three_managers_that_are_all_rolled_back_keep_a_workers_containers()
+    {
+        using var world = new ManagersCluster(workers: 1);
+        ClusterNode[] managers = [.. world.Nodes.Take(3)];
+        Converge(managers[0], world.Nodes);
+        var before = Generation(managers[0]);
+        Array.ForEach(managers, node => node.SaveDisk());
+        using var traffic = Traffic(world.Populate(world.Nodes[3]), "web");
+
+        RollBack(managers);
+
+        Converge(managers[1], world.Nodes);
+        AssertUninterrupted(traffic);
+        Assert.True(Generation(managers[0]) > before);
+        ManagersCluster.UntilVoters(managers[0], 3);
+    }
+
+    [Fact]
+    public void The_first_manager_rolled_back_to_when_it_was_alone_yields_to_the_majority()
+    {
+        using var world = new ManagersCluster(workers: 1, managers: false);
+        var nodes = world.Nodes;
+        nodes[0].SaveDisk();
+        world.Join(nodes[1], "manager");
+        world.Join(nodes[2], "manager");
+        nodes[1].Cli("network", "create", "unused");
+        Converge(nodes[1], nodes);
+        var before = Generation(nodes[1]);
+
+        RollBack(nodes[0]);
+
+        Converge(nodes[1], nodes);
+        ManagersCluster.UntilVoters(nodes[0], 3);
+        Assert.Equal(before, Generation(nodes[0]));
+        nodes[0].Cli("network", "inspect", "unused");
+        Assert.Single(Directory.GetFiles($"{nodes[0].State}/previous-stores", "registry.db", SearchOption.AllDirectories));
+    }
+
+    [Fact]
+    public void A_rolled_back_manager_waits_for_newer_managers_until_they_are_declared_lost()
+    {
+        using var world = OneManager(workers: 2);
+        var nodes = world.Nodes;
+        nodes[0].SaveDisk();
+        nodes[0].Cli("node", "promote", "node2");
+        ManagersCluster.UntilVoters(nodes[0], 2);
+        Converge(nodes[0], nodes);
+        using var traffic = Traffic(world.Populate(nodes[2]), "web");
+        nodes[1].PowerOff();
+
+        RollBack(nodes[0]);
+
+        Repair(nodes[0], "recover --destroyed node2");
+        Repair(nodes[0], "node rm --force node2");
+        Converge(nodes[0], [nodes[0], nodes[2]]);
+        AssertUninterrupted(traffic);
+    }
+
+    [Fact]
+    public void A_member_that_missed_the_rollback_of_the_majority_is_rebuilt()
+    {
+        using var world = new ManagersCluster(workers: 1);
+        var nodes = world.Nodes;
+        Converge(nodes[0], nodes);
+        var before = Generation(nodes[0]);
+        Array.ForEach([nodes[0], nodes[1]], node => node.SaveDisk());
+        var client = world.Populate(nodes[3]);
+        world.Populate(nodes[2]);
+        var reconnect = ManagersCluster.CutOff(nodes[2]);
+        RollBack(nodes[0], nodes[1]);
+        Wait.Until("the majority has begun a generation", () => Generation(nodes[0]) > before, Limit);
+
+        reconnect();
+
+        Converge(nodes[0], nodes);
+        Converge(nodes[2], nodes);
+        UntilAnswered(client, "web3");
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public void A_rollback_across_a_CA_rotation_is_repaired_by_joining_again(int managers)
+    {
+        using var world = new ManagersCluster(workers: 1, count: managers);
+        var nodes = world.Nodes;
+        Converge(nodes[0], nodes);
+        nodes[0].SaveDisk();
+        RotateAuthority(nodes[0], nodes);
+        using var traffic = Traffic(world.Populate(nodes[^1]), "web");
+
+        RollBack(nodes[0]);
+
+        var (outsider, manager) = managers == 1 ? (nodes[1], nodes[0]) : (nodes[0], nodes[1]);
+        UntilStatus(manager, $"node {outsider.Name} has another CA");
+        Repair(outsider, "join", manager);
+        Converge(manager, nodes);
+        AssertUninterrupted(traffic);
+    }
+}

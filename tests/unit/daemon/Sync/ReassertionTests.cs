@@ -1,0 +1,195 @@
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Managers;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Registry.Store;
+using OverlayNet.Daemon.Sync;
+using OverlayNet.UnitTests.Daemon.Registry;
+
+namespace OverlayNet.UnitTests.Daemon.Sync;
+
+/// <summary>Nodes report to a registry that was restored from before their containers started.</summary>
+public sealed class ReassertionTests : IAsyncLifetime
+{
+    private RegistryFixture _live = null!;
+    private SqliteStore _store = null!;
+    private ClusterRegistry _restored = null!;
+
+    private Snapshot Now => _restored.Current;
+
+    private IEnumerable<string> Conflicts => Now.Nodes.Values.SelectMany(node => node.Conflicts ?? []).Select(one => one.Message);
+
+    public async Task InitializeAsync()
+    {
+        _live = await RegistryFixture.StartAsync(nodes: 3);
+        await _live.NetworkAsync("net", "10.5.0.0/27", "fd00:5::/64");
+    }
+
+    public async Task DisposeAsync()
+    {
+        await _restored.DisposeAsync();
+        await _store.DisposeAsync();
+        await _live.DisposeAsync();
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    [InlineData(3)]
+    [InlineData(4)]
+    public async Task Every_running_container_is_there_after_the_first_report_and_only_those_after_the_last(int seed)
+    {
+        var random = new Random(seed);
+        await _live.ServiceAsync();
+        await ChurnAsync(random);
+        await RestoreAsync();
+        await ChurnAsync(random);
+        var running = Containers(_live.Registry.Current);
+
+        int[] order = [1, 2, 3];
+        random.Shuffle(order);
+        foreach (var node in order)
+        {
+            await ReportAsync(node);
+            Assert.Superset(running, Containers(Now));
+        }
+
+        Assert.Equal(running, Containers(Now));
+        Assert.Empty(Conflicts.Concat(_restored.Nodes.WaitingFor));
+        Assert.Distinct(Now.Endpoints.Values.SelectMany(Reserves.AddressesOf));
+        Assert.All(Now.Endpoints.Values, one => Assert.True(!one.Unconfirmed && Now.NodeEndpoint(one.NodeId, one.NetworkId) is not null));
+    }
+
+    [Fact]
+    public async Task A_report_grants_no_membership_port_or_program()
+    {
+        await RestoreAsync();
+        await _live.Registry.Nodes.RegisterAsync(RegistryFixture.Node(4) with { Role = NodeRole.Manager });
+        await _live.Registry.Services.CreateAsync(
+            new() { Name = "web", Network = "net", Ports = ["8080:80"], Health = ["exec:/bin/true"] });
+        await _live.Registry.Endpoints.CreateAsync(
+            RegistryFixture.Endpoint("c", node: 4, service: "web") with { Health = ["exec:/bin/id"] });
+
+        await ReportAsync(2);
+
+        Assert.True(Now.Nodes[RegistryFixture.Node(4).Id] is { Unadmitted: true, Role: NodeRole.Worker });
+        Assert.True(Now.Services.Values.Single() is { Health: null, Ports: [{ Published: 0, Target: 80 }] });
+        Assert.True(Now.Endpoints["id-c-net"] is { Netns: "", Health: null });
+        Assert.Contains("the published port 8080:80, its exec check", Assert.Single(Conflicts), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_node_that_was_off_since_before_the_backup_brings_back_nothing_of_other_nodes()
+    {
+        var ended = await _live.EndpointAsync("ended", node: 3);
+        var outdated = _live.Registry.Current;
+        await _live.Registry.Endpoints.RemoveAsync(ended.Id, null);
+        await RestoreAsync();
+
+        await ReportAsync(2, outdated);
+
+        Assert.Empty(Now.Endpoints);
+    }
+
+    [Fact]
+    public async Task A_network_that_was_created_again_keeps_its_name_and_its_containers()
+    {
+        await RestoreAsync();
+        await _live.Registry.Networks.RemoveAsync("net");
+        var network = await _live.NetworkAsync("net", "10.5.0.0/27");
+        await _live.EndpointAsync("c", node: 2);
+
+        await ReportAsync(2);
+
+        Assert.Equal(network.Id, Now.Find(Kinds.Network, "net").Value!.Id);
+        Assert.Equal(Containers(_live.Registry.Current), Containers(Now));
+        Assert.Contains(Conflicts, message => message.StartsWith("two networks were named 'net'", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task A_service_and_a_worker_that_were_replaced_under_their_names_keep_their_new_addresses()
+    {
+        var old = await _live.ServiceAsync();
+        await RestoreAsync();
+        await _live.Registry.Services.RemoveAsync("web", null);
+        var service = await _live.ServiceAsync();
+        await _live.Registry.Nodes.RemoveAsync("n3", force: true);
+        await _live.Registry.Nodes.RegisterAsync(RegistryFixture.Node(3) with { Id = RegistryFixture.Node(9).Id });
+        var container = await _live.EndpointAsync("c", node: 9, service: "web");
+
+        await ReportAsync(2);
+
+        Assert.Equal((container.Address4, old.Id), (Now.Endpoints[container.Id].Address4, Now.Endpoints[container.Id].ServiceId));
+        Assert.Equal((service.Vip4, service.Vip6), (Now.Services[old.Id].Vip4, Now.Services[old.Id].Vip6));
+        Assert.Equal(["n1"], _restored.Nodes.WaitingFor);
+    }
+
+    [Fact]
+    public async Task A_network_that_was_encrypted_since_stays_encrypted()
+    {
+        await RestoreAsync();
+        var known = _live.Registry.Current;
+
+        await ReportAsync(2, known.Apply(new WatchMessage
+        {
+            Incarnation = known.Incarnation,
+            Revision = known.Revision + 1,
+            Changes = [new() { Network = known.Networks.Values.Single() with { Encrypted = true } }],
+        }));
+
+        Assert.True(Now.Networks.Values.Single().Encrypted);
+    }
+
+    [Fact]
+    public async Task A_container_wins_an_address_from_a_service()
+    {
+        var old = await _live.ServiceAsync();
+        await RestoreAsync();
+        await _live.Registry.Services.RemoveAsync("web", null);
+        await _live.Registry.Endpoints.CreateAsync(RegistryFixture.Endpoint("c", node: 2) with { Ip = $"{old.Vip4}" });
+
+        await ReportAsync(2);
+
+        Assert.Equal(old.Vip4, Now.Endpoints["id-c-net"].Address4);
+        Assert.NotEqual(old.Vip4, Now.Services[old.Id].Vip4);
+        Assert.Contains("has a new service VIP", Assert.Single(Conflicts), StringComparison.Ordinal);
+    }
+
+    private static HashSet<string> Containers(Snapshot registry) =>
+    [
+        .. registry.Endpoints.Values.Where(one => one.Kind == EndpointKind.Container)
+            .Select(one => $"{one.Id} {one.Name} {one.NodeId} {one.ServiceId} {EndpointPlans.Addresses(one)}"),
+    ];
+
+    /// <summary>Starts and stops containers, so that names and addresses are reused on other nodes.</summary>
+    private async Task ChurnAsync(Random random)
+    {
+        for (var step = 0; step < 50; step++)
+        {
+            _live.Time.Advance(TimeSpan.FromMilliseconds(1));
+            var (name, node) = ($"c{random.Next(10)}", random.Next(1, 4));
+            if (_live.Registry.Current.Find(Kinds.Endpoint, name).Value is { } running)
+                await _live.Registry.Endpoints.RemoveAsync(running.Id, null);
+            else
+                await _live.Registry.Endpoints.CreateAsync(
+                    RegistryFixture.Endpoint(name, node: node, service: "web") with { Id = $"id-{name}-{node}" });
+        }
+    }
+
+    private async Task RestoreAsync()
+    {
+        var (backup, now) = (await _live.Store.RangeAsync(""), _live.Registry.Current);
+        _store = await SqliteStore.CreateAsync(new SqliteStoreOptions { Path = _live.Directory.File("restored.db") },
+            _live.Store.Identity with { Incarnation = 2 },
+            ManagerStore.WithRecovery(backup.Items.Select(item => new Put(item.Key, item.Value)), RecoveryRecord.Of(now, now.Position)));
+        _restored = await ClusterRegistry.StartAsync(_store, new ClusterRegistryOptions { Time = _live.Time });
+        _live.Time.Advance(TimeSpan.FromMilliseconds(1));
+    }
+
+    private async Task ReportAsync(int node, Snapshot? known = null)
+    {
+        var id = RegistryFixture.Node(node).Id;
+        _live.Time.Advance(TimeSpan.FromMilliseconds(1));
+        foreach (var part in Reassertion.Report(id, known ?? _live.Registry.Current, Now, _ => true))
+            await _restored.Reports.TakeAsync(id, part, "test", default);
+    }
+}
