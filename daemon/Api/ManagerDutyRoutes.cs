@@ -46,15 +46,15 @@ internal static class ManagerDutyRoutes
         new(Post, "/v1/nodes/{id}/assert", Access.OwnNode, "Internal: re-register a node's endpoints after a restore", async call =>
         {
             call.MayActFor(call.Route("id"));
-            var request = await call.BodyAsync(OverlayNetJson.Default.AssertRequest, strict: false);
+            var request = await call.BodyAsync(Default.AssertRequest, strict: false);
             if (request.Incarnation != call.Current.Incarnation)
                 throw Refuse.Conflict("other-incarnation", "incarnation",
                     request.Incarnation.ToString(System.Globalization.CultureInfo.InvariantCulture),
                     $"the cluster state was restored or recovered, and its generation number is now {call.Current.Incarnation}",
                     "fetch the current cluster state (GET /v1/snapshot) and retry");
             await call.AnswerAsync(await call.Registry.Reports.TakeAsync(call.Route("id"), request, call.By, call.Aborted),
-                OverlayNetJson.Default.AssertResponse);
-        }, OverlayNetJson.Default.AssertRequest, OverlayNetJson.Default.AssertResponse),
+                Default.AssertResponse);
+        }, Default.AssertRequest, Default.AssertResponse),
     ];
 
     private static async Task SetRoleAsync(ApiCall call, NodeRole role)

@@ -56,8 +56,6 @@ namespace OverlayNet.Contracts;
 [JsonSerializable(typeof(NodeUpdateRequest))]
 [JsonSerializable(typeof(HeartbeatRequest))]
 [JsonSerializable(typeof(HeartbeatResponse))]
-[JsonSerializable(typeof(AssertRequest))]
-[JsonSerializable(typeof(AssertResponse))]
 [JsonSerializable(typeof(JoinRequest))]
 [JsonSerializable(typeof(JoinResponse))]
 [JsonSerializable(typeof(InitRequest))]

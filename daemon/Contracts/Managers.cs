@@ -204,7 +204,11 @@ public sealed record AssertResponse
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
     Converters = [
         typeof(IPAddressConverter), typeof(IPNetworkConverter), typeof(CamelCaseEnumConverter<NodeRole>),
-        typeof(CamelCaseEnumConverter<EndpointState>), typeof(CamelCaseEnumConverter<EndpointKind>)])]
+        typeof(CamelCaseEnumConverter<EndpointState>), typeof(CamelCaseEnumConverter<EndpointKind>),
+        typeof(CamelCaseEnumConverter<NodeAvailability>), typeof(CamelCaseEnumConverter<NodeState>),
+        typeof(CamelCaseEnumConverter<EndpointMode>), typeof(CamelCaseEnumConverter<PortProtocol>),
+        typeof(CamelCaseEnumConverter<PublishMode>), typeof(CamelCaseEnumConverter<PublishPolicy>),
+        typeof(CamelCaseEnumConverter<BalancerKind>), typeof(CamelCaseEnumConverter<OnReturn>)])]
 [JsonSerializable(typeof(ManagersView))]
 [JsonSerializable(typeof(ManagerReport))]
 [JsonSerializable(typeof(StoreJoinRequest))]
@@ -215,4 +219,6 @@ public sealed record AssertResponse
 [JsonSerializable(typeof(StepsReport))]
 [JsonSerializable(typeof(CertificateRequestBody))]
 [JsonSerializable(typeof(CertificateResponse))]
+[JsonSerializable(typeof(AssertRequest))]
+[JsonSerializable(typeof(AssertResponse))]
 public sealed partial class ManagersJson : JsonSerializerContext;

@@ -163,8 +163,8 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
     /// <summary>Says what this node has, after the registry has been replaced.</summary>
     /// <inheritdoc cref="CreateEndpointAsync"/>
     public async Task<AssertResponse> AssertAsync(string nodeId, AssertRequest request, CancellationToken cancellation) =>
-        (await SendAsync(HttpMethod.Post, $"/v1/nodes/{nodeId}/assert", request, OverlayNetJson.Default.AssertRequest,
-            OverlayNetJson.Default.AssertResponse, cancellation)).Item1;
+        (await SendAsync(HttpMethod.Post, $"/v1/nodes/{nodeId}/assert", request, ManagersJson.Default.AssertRequest,
+            ManagersJson.Default.AssertResponse, cancellation)).Item1;
 
     /// <summary>A certificate of this node's present role.</summary>
     /// <inheritdoc cref="CreateEndpointAsync"/>
