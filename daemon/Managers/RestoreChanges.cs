@@ -1,5 +1,6 @@
 using System.Text.Json;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Security;
 
 namespace OverlayNet.Daemon.Managers;
 
@@ -18,11 +19,8 @@ internal static class RestoreChanges
         .. Of(Kinds.Vip, "floating VIP", present, backup, _ => "is removed"),
     ];
 
-    public static IEnumerable<string> OfSecrets(BackupFile present, BackupFile backup)
+    public static IEnumerable<string> OfTokens(TokensRecord now, TokensRecord then)
     {
-        var (now, then) = (present.Tokens, backup.Tokens);
-        if (present.Authority.CertificatePem != backup.Authority.CertificatePem)
-            yield return "the CA was rotated after the backup; the new CA stays";
         if (now.Worker.Generation != then.Worker.Generation)
             yield return "the worker token was rotated after the backup; the old one stays revoked";
         if (now.Manager.Generation != then.Manager.Generation)

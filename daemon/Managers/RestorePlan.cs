@@ -1,3 +1,4 @@
+using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
@@ -25,7 +26,8 @@ internal sealed class RestorePlan
         (_content, _state, _now) = (backup.Content.ToDictionary(put => put.Key), backup.ToState(), now.ToUnixTimeMilliseconds());
         var old = _state.Snapshot;
         _base = old.Position;
-        Apply(new Transaction { Puts = [.. Under(stored?.Content, Keys.RemovedNodePrefix)] });
+        foreach (var removals in new[] { Keys.RemovedNodePrefix, Keys.RemovedPeerPrefix })
+            Apply(new Transaction { Puts = [.. Under(stored?.Content, removals)] });
         if (!present.Nodes.IsEmpty && !_base.IsAfter(present.Position))
         {
             KeepMembers(present);
@@ -108,6 +110,11 @@ internal sealed class RestorePlan
                 Apply(draft => draft.Put(current));
                 continue;
             }
+            if (present.Incarnation != _base.Incarnation && !_content.ContainsKey(Keys.RemovedPeerPrefix + peer.Id))
+            {
+                _changes.Add($"peer {peer.Name} is created from the backup");
+                continue;
+            }
             Apply(new Transaction { Deletes = [Kinds.Peer.Key(peer.Id), Keys.PeerSecret(peer.Id)] });
             _changes.Add($"peer {peer.Name} was removed after the backup, and stays removed");
         }
@@ -119,25 +126,25 @@ internal sealed class RestorePlan
 
     private void KeepSecrets(BackupFile backup, BackupFile? stored)
     {
-        if (stored is null || HasNewerSecrets(backup, stored))
+        if (stored is null || HasNewerAuthority(backup, stored))
         {
             _changes.Add("the CA and the join tokens are those in the backup, so tokens that were revoked since work again; " +
                 "see 'overlaynet token ls' and 'overlaynet token rotate'");
             _changes.Add("if the CA was rotated after the backup, every other node gets back in with 'overlaynet join', without 'leave'");
             return;
         }
-        Apply(new Transaction { Puts = [.. stored.Content.Where(put => put.Key is Keys.CertificateAuthority or Keys.Tokens)] });
-        _changes.AddRange(RestoreChanges.OfSecrets(stored, backup));
+        var isRotated = stored.Authority.CertificatePem != backup.Authority.CertificatePem;
+        var tokens = isRotated ? stored.Tokens : stored.Tokens.WithRevocationsOf(backup.Tokens, backup.Header.TakenAt);
+        _content[Keys.CertificateAuthority] = stored.Content.First(put => put.Key == Keys.CertificateAuthority);
+        _content[Keys.Tokens] = new Put(Keys.Tokens, JsonSerializer.SerializeToUtf8Bytes(tokens, SecretsJson.Default.TokensRecord));
+        if (isRotated)
+            _changes.Add("the CA was rotated after the backup; the new CA stays");
+        _changes.AddRange(RestoreChanges.OfTokens(tokens, backup.Tokens));
     }
 
     /// <summary>That happens when a backup repairs a manager that was rolled back further.</summary>
-    private static bool HasNewerSecrets(BackupFile backup, BackupFile stored)
-    {
-        if (backup.Authority.CertificatePem == stored.Authority.CertificatePem)
-            return stored.Tokens.Version > 0 && backup.Tokens.Version > stored.Tokens.Version;
-        return TrustBundle.Parse(backup.Authority.CertificatePem)[0].NotBefore
-            > TrustBundle.Parse(stored.Authority.CertificatePem)[0].NotBefore;
-    }
+    private static bool HasNewerAuthority(BackupFile backup, BackupFile stored) =>
+        TrustBundle.Parse(backup.Authority.CertificatePem)[0].NotBefore > TrustBundle.Parse(stored.Authority.CertificatePem)[0].NotBefore;
 
     private void Apply(Action<Draft> plan)
     {

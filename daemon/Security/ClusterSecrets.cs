@@ -29,13 +29,26 @@ internal sealed record TrustState(AuthorityPhase Phase, string Pem, string Hash,
 
 /// <param name="Generation">Changes at every rotation; the secret follows from it and the CA's key.</param>
 /// <param name="Hash">SHA-256 over role and secret: what a presented token is compared with.</param>
-internal sealed record TokenRecord(string Generation, byte[] Hash);
+/// <param name="Version">Grows with each rotation, and with the clock; 0: last written by an earlier release.</param>
+internal sealed record TokenRecord(string Generation, byte[] Hash, long Version = 0);
 
 /// <param name="Hash">As of <see cref="TokenRecord"/>.</param>
-internal sealed record FurtherToken(string Id, NodeRole Role, byte[] Hash, long ExpiresAtUnixMs, bool Once, string? UsedBy = null);
+internal sealed record FurtherToken(string Id, NodeRole Role, byte[] Hash, long ExpiresAtUnixMs, bool Once, string? UsedBy = null,
+    long? CreatedAtUnixMs = null);
 
-/// <param name="Version">Grows with each change, and with the clock; 0: last written by an earlier release.</param>
-internal sealed record TokensRecord(TokenRecord Worker, TokenRecord Manager, IReadOnlyList<FurtherToken>? Further = null, long Version = 0);
+internal sealed record TokensRecord(TokenRecord Worker, TokenRecord Manager, IReadOnlyList<FurtherToken>? Further = null)
+{
+    /// <summary>These tokens without those that a backup with the same CA has revoked. After a rollback, each side may know more.</summary>
+    public TokensRecord WithRevocationsOf(TokensRecord backup, DateTimeOffset takenAt) => new(
+        Worker.Version > 0 && backup.Worker.Version > Worker.Version ? backup.Worker : Worker,
+        Manager.Version > 0 && backup.Manager.Version > Manager.Version ? backup.Manager : Manager,
+        [
+            .. from token in Further ?? []
+               let saved = backup.Further?.FirstOrDefault(other => other.Id == token.Id)
+               where saved is not null || !(token.CreatedAtUnixMs < takenAt.ToUnixTimeMilliseconds())
+               select token with { UsedBy = token.UsedBy ?? saved?.UsedBy },
+        ]);
+}
 
 /// <summary>What a presented token is worth.</summary>
 /// <param name="Role">Null: nothing.</param>
@@ -107,7 +120,7 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
             return;
         }
         using var next = CertificateAuthority.Load(record.NextCertificatePem!, record.NextKeyPem!, time);
-        var tokens = new TokensRecord(NewToken(next, NodeRole.Worker), NewToken(next, NodeRole.Manager), Version: 1);
+        var tokens = new TokensRecord(NewToken(next, NodeRole.Worker), NewToken(next, NodeRole.Manager));
         await ReplaceAuthorityAsync(
             new AuthorityRecord(record.NextCertificatePem!, record.NextKeyPem!, PreviousPem: record.CertificatePem), revision, incarnation,
             [new Put(Keys.Tokens, JsonSerializer.SerializeToUtf8Bytes(tokens, SecretsJson.Default.TokensRecord))], cancel);
@@ -141,7 +154,7 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
         var token = new FurtherToken(
             RandomNumberGenerator.GetHexString(8, lowercase: true), request.Role, JoinToken.Hash(request.Role, secret),
             (time.GetUtcNow() + TimeSpan.FromSeconds(request.TtlSeconds == 0 ? 3600 : request.TtlSeconds)).ToUnixTimeMilliseconds(),
-            request.Once);
+            request.Once, CreatedAtUnixMs: time.GetUtcNow().ToUnixTimeMilliseconds());
         await ChangeTokensAsync(tokens => tokens with { Further = [.. Further(tokens), token] }, cancel);
         return Info(token) with { Token = new JoinToken(authority.Fingerprint, secret).ToString() };
     }
@@ -204,10 +217,11 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
             var incarnation = store.Identity.Incarnation;
             var (tokens, revision) = await ReadTokensAsync(cancel);
             var rotated = new TokensRecord(
-                role is NodeRole.Manager ? tokens.Worker : NewToken(authority, NodeRole.Worker),
-                role is NodeRole.Worker ? tokens.Manager : NewToken(authority, NodeRole.Manager),
-                tokens.Further,
-                NextVersion(tokens));
+                role is NodeRole.Manager ? tokens.Worker
+                    : NewToken(authority, NodeRole.Worker) with { Version = NextVersion(tokens.Worker) },
+                role is NodeRole.Worker ? tokens.Manager
+                    : NewToken(authority, NodeRole.Manager) with { Version = NextVersion(tokens.Manager) },
+                tokens.Further);
             var result = await CommitAsync(new Transaction
             {
                 Guards = [Guard.Unchanged(Keys.Tokens, revision)],
@@ -246,7 +260,7 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
 
     private static IReadOnlyList<FurtherToken> Further(TokensRecord tokens) => tokens.Further ?? [];
 
-    private long NextVersion(TokensRecord tokens) => Math.Max(tokens.Version + 1, time.GetUtcNow().ToUnixTimeMilliseconds());
+    private long NextVersion(TokenRecord token) => Math.Max(token.Version + 1, time.GetUtcNow().ToUnixTimeMilliseconds());
 
     private bool IsOver(FurtherToken token) => token.ExpiresAtUnixMs <= time.GetUtcNow().ToUnixTimeMilliseconds();
 
@@ -270,7 +284,7 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
             if (change(tokens) is not { } changed)
                 return;
             var ended = (time.GetUtcNow() - KeepEnded).ToUnixTimeMilliseconds();
-            changed = changed with { Further = [.. Further(changed).Where(t => t.ExpiresAtUnixMs > ended)], Version = NextVersion(tokens) };
+            changed = changed with { Further = [.. Further(changed).Where(t => t.ExpiresAtUnixMs > ended)] };
             var result = await CommitAsync(new Transaction
             {
                 Guards = [Guard.Unchanged(Keys.Tokens, revision)],
@@ -314,7 +328,7 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
         new Put(Keys.CertificateAuthority, JsonSerializer.SerializeToUtf8Bytes(
             new AuthorityRecord(authority.CertificatePem, authority.ExportKeyPem()), SecretsJson.Default.AuthorityRecord)),
         new Put(Keys.Tokens, JsonSerializer.SerializeToUtf8Bytes(
-            new TokensRecord(NewToken(authority, NodeRole.Worker), NewToken(authority, NodeRole.Manager), Version: 1),
+            new TokensRecord(NewToken(authority, NodeRole.Worker), NewToken(authority, NodeRole.Manager)),
             SecretsJson.Default.TokensRecord)),
     ];
 
@@ -327,7 +341,7 @@ public sealed class ClusterSecrets(IRegistryStore store, TimeProvider time, Time
     private static TokenRecord NewToken(CertificateAuthority authority, NodeRole role)
     {
         var generation = RandomNumberGenerator.GetHexString(32, lowercase: true);
-        return new TokenRecord(generation, JoinToken.Hash(role, Secret(authority, role, generation)));
+        return new TokenRecord(generation, JoinToken.Hash(role, Secret(authority, role, generation)), Version: 1);
     }
 
     private static byte[] Secret(CertificateAuthority authority, NodeRole role, string generation) =>

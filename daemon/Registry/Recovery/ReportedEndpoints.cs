@@ -86,9 +86,10 @@ internal static class ReportedEndpoints
         };
     }
 
-    /// <summary>The registry has an earlier run of the container, or has it from before its attachment was complete.</summary>
+    /// <summary>The registry has an earlier run of the container, or has it from before it was fully attached or drained.</summary>
     private static bool IsOutdated(Endpoint stored, Endpoint reported) => stored.Unconfirmed
         || stored.CreatedAtUnixMs < reported.CreatedAtUnixMs
+        || (reported.State is EndpointState.Draining or EndpointState.Maintenance && reported.StateSinceUnixMs > stored.StateSinceUnixMs)
         || (stored.CreatedAtUnixMs == reported.CreatedAtUnixMs && stored.State == EndpointState.Starting
             && (reported.State != EndpointState.Starting || stored.Netns != reported.Netns));
 

@@ -20,6 +20,9 @@ internal static class Keys
     /// <summary>Followed by the id of a removed node. Kept for good, so that no restore or report brings the node back.</summary>
     public const string RemovedNodePrefix = "meta/removed-node/";
 
+    /// <summary>The same for a removed peer.</summary>
+    public const string RemovedPeerPrefix = "meta/removed-peer/";
+
     /// <summary>Put by every traced change beside what it changes: the traceparent of the span that wrote it.</summary>
     public const string Trace = "trace";
     public const string CertificateAuthority = "secret/ca";

@@ -140,6 +140,19 @@ public sealed class ReassertionTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_backend_that_was_drained_since_stays_drained()
+    {
+        var backend = await _live.EndpointAsync("c", node: 2);
+        await _live.Registry.Endpoints.UpdateAsync(backend.Id, null, new() { State = EndpointState.Healthy });
+        await RestoreAsync();
+        await _live.Registry.Endpoints.UpdateAsync(backend.Id, null, new() { State = EndpointState.Draining });
+
+        await ReportAsync(2);
+
+        Assert.Equal(EndpointState.Draining, Now.Endpoints[backend.Id].State);
+    }
+
+    [Fact]
     public async Task A_container_wins_an_address_from_a_service()
     {
         var old = await _live.ServiceAsync();
