@@ -24,9 +24,15 @@ internal sealed partial class HealthAgent
             _reasserted.IntersectWith(_follower.Held.Keys);
             foreach (var endpoint in _follower.Held.Values)
             {
-                if (endpoint.NodeId == _nodeId)
+                if (endpoint.Kind == EndpointKind.Node)
                 {
-                    if (endpoint.Kind == EndpointKind.Container && !_reasserted.Contains(endpoint.Id))
+                    if (!_follower.Held.Values.Any(other => other.Kind == EndpointKind.Container
+                        && (other.NodeId, other.NetworkId) == (endpoint.NodeId, endpoint.NetworkId)))
+                        _follower.Retire(endpoint.Id);
+                }
+                else if (endpoint.NodeId == _nodeId)
+                {
+                    if (!_reasserted.Contains(endpoint.Id))
                         await ReassertAsync(endpoint, cancellation);
                 }
                 else if (_prober.Standing(endpoint.Id) is { Passing: false } standing)

@@ -47,9 +47,14 @@ def wrong_objects(saved, before, now):
     yield from (f'{key} ({found[key]["name"]}) is neither saved nor in use' for key in found if key not in old | reported)
     # A saved network gives up its name to a newer one, and a service gives up a VIP that something else claims.
     names = {record['name'] for record in reported.values()}
-    holders = [*(old | reported).values(), *saved['endpoints'], *before['endpoints']]
+    # A service that was created again passes its VIPs to the saved one, if a node reports one of its containers.
+    successors = {key: recent[key] for key in _used(before, containers(before)) & old.keys() if recent[key]['id'] != old[key]['id']
+                  and recent[key]['endpointMode'] == old[key]['endpointMode'] == 'vip' and recent[key]['vip4'] != old[key]['vip4']}
+    holders = [*(old | reported).values(), *successors.values(), *saved['endpoints'], *before['endpoints']]
     claims = Counter(address for record in holders for field in ('vip', 'address') for address in addresses(record, field).values())
     for key, record in ({key: recent[key] for key in _used(before, live)} | old).items():
+        if key in successors and (key in _used(before, live) or found.get(key, {}).get('vip4') == successors[key]['vip4']):
+            record = successors[key]
         fields = ['subnet4', 'subnet6', 'internal', 'endpointMode']
         fields += [] if key in old and record['name'] in names else ['name']
         fields += [] if any(claims[vip] > 1 for vip in addresses(record, 'vip').values()) else ['vip4', 'vip6']

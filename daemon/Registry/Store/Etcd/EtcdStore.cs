@@ -226,6 +226,9 @@ public sealed partial class EtcdStore : IRegistryStore
             Await(now);
         await foreach (var (revision, events) in new EtcdWatch(_client, _clusterId, key, end).ReadAsync(next, cancel))
         {
+            // What follows belongs to the next incarnation. The watch ends when the store is opened again.
+            if (events.Exists(BeginsNextIncarnation))
+                await Task.Delay(Timeout.InfiniteTimeSpan, cancel);
             if (all)
                 Volatile.Write(ref _seen, revision);
             yield return new WatchBatch(revision, [.. events.Where(IsOurs).Select(Change)]);
@@ -311,6 +314,9 @@ public sealed partial class EtcdStore : IRegistryStore
         if (header.ClusterId != _clusterId)
             throw new RegistryStoreException("the etcd cluster was replaced by a different cluster after this manager connected");
     }
+
+    private bool BeginsNextIncarnation(Event change) => change.Kv.Key == _identityKey && !change.Kv.Value.IsEmpty
+        && JsonSerializer.Deserialize(change.Kv.Value.Span, EtcdJson.Default.StoreIdentity).Incarnation > Identity.Incarnation;
 
     private bool IsOurs(Event change) => change.Kv.Key.Span.StartsWith(Encoding.ASCII.GetBytes(_prefix));
 
