@@ -19,13 +19,16 @@ internal sealed class RecoveryFindings(NodeAgent agent, NodeIdentity identity, M
 
     private Snapshot Known => manager?.Registry?.Current ?? agent.Follower.Committed;
 
+    private bool HasOtherManager => directory.Probed.Any(node => node.OtherAuthoritySince is not null);
+
     private string Name => identity.Membership.NodeName;
 
     public IEnumerable<Finding> All()
     {
         var lockout = Lockout();
         // Joining again comes first, and usually repairs the store as well.
-        var joinsAgain = lockout is not null || agent.Heartbeat.IsNodeRemoved || agent.Registry.Session is { IsCopy: true };
+        var joinsAgain = (lockout is not null && (HasOtherManager || manager?.Store.HasData == true))
+            || agent.Heartbeat.IsNodeRemoved || agent.Registry.Session is { IsCopy: true };
         return [.. new[] { lockout ?? Expiry(), manager is null ? null : Store(manager, joinsAgain) }.OfType<Finding>(),
             .. manager is null || joinsAgain ? [] : OfCluster(manager), .. Conflicts().Distinct()];
     }
@@ -53,6 +56,7 @@ internal sealed class RecoveryFindings(NodeAgent agent, NodeIdentity identity, M
         if (end < agent.Time.GetUtcNow())
             return Error("certificate.expired", Name, $"this node's certificate expired at {end:u}",
                 manager?.Store is { HasData: true } or { IsEmbedded: true } or { IsExternal: true }
+                    || (manager is not null && !HasOtherManager)
                     ? "this manager renews it by itself, as soon as it can read the CA key from its store"
                     : Rejoin.Remedy(role, (other?.Address ?? directory.Managers().FirstOrDefault())?.Authority ?? "MANAGER"));
         var isOutdated = manager is { IsWorking: true }
@@ -89,6 +93,9 @@ internal sealed class RecoveryFindings(NodeAgent agent, NodeIdentity identity, M
 
     private string WithoutMajority(ManagerPart own)
     {
+        if (directory.Probed.Where(node => node.HasExpired).Select(node => Known.Nodes.GetValueOrDefault(node.UntrustedId ?? ""))
+                .FirstOrDefault(node => node?.Role == NodeRole.Manager) is { } expired && own.Store.HasData)
+            return $"manager {expired.Name} runs with an expired certificate; wait until it has renewed it, or stop it if it has no data";
         var views = directory.Views.ToList();
         var position = Known.Position;
         var best = views.Where(view => view.HasData).Select(view => (view.Position.Incarnation, view.Position.Revision, view.Node))

@@ -89,7 +89,7 @@ internal sealed partial class FloatingVipRunner : IDisposable
     public FloatingVipInstance? Instance(string set) => _instances.GetValueOrDefault(set);
 
     /// <summary>Why a set does not run although this node takes part in it; null: it does.</summary>
-    public string? Refusal(string set) => _journal.RemovedNode == _nodeId ? "this node was removed from the cluster"
+    public string? Refusal(string set) => _journal.RemovedNode == _nodeId ? "this node was removed from the cluster, or must join again"
         : _refused.TryGetValue(set, out var refused) ? refused.Reason : null;
 
     /// <summary>The highest epoch of a set this node has seen.</summary>

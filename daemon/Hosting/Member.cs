@@ -25,7 +25,7 @@ internal sealed partial class Member : IAsyncDisposable
 {
     private static readonly TimeSpan RoleRetry = TimeSpan.FromSeconds(1),
         ListenRetry = TimeSpan.FromSeconds(5), Look = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan RejoinTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan RejoinTimeout = TimeSpan.FromSeconds(10), RebuildTime = TimeSpan.FromMinutes(2);
 
     private readonly DaemonOptions _options;
     private readonly IdentityHolder _identity;
@@ -50,6 +50,10 @@ internal sealed partial class Member : IAsyncDisposable
     private Task _findManagers = Task.CompletedTask;
     private readonly SemaphoreSlim _identityGate = new(1, 1);
     private HeartbeatResponse? _told;
+
+    // The CAs that a join replaced. This manager's own, rolled-back store goes on announcing them until it is rebuilt.
+    private (string? Trust, long At) _replaced;
+
     private TaskCompletionSource _toldAnew = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     private Member(DaemonOptions options, NodeIdentity identity, EventLog events, TimeProvider time, ILoggerFactory loggers)
@@ -164,10 +168,15 @@ internal sealed partial class Member : IAsyncDisposable
         var membership = Identity.Membership;
         if (Agent.Registry.Session is { IsCopy: true } || (request.Witness && !Agent.IsWitness))
             throw JoinClient.AlreadyMember(membership);
+        if (JoinToken.Parse(request.Token) is null)
+            throw Refuse.Conflict("already-member", "token", null,
+                $"this node is already a member of cluster {membership.ClusterId}, and the value is not a join token",
+                "to join that cluster again, copy the whole token that 'overlaynet token show' prints on a manager");
         membership.RefuseOther(request.NodeName, request.Address);
         await _identityGate.WaitAsync(cancel);
         try
         {
+            var trust = Identity.TrustHash;
             _identity.Replace(await JoinClient.JoinAsync(_options.State, request.Token, request.Host, new JoinDetails
             {
                 NodeName = membership.NodeName,
@@ -178,6 +187,8 @@ internal sealed partial class Member : IAsyncDisposable
                 Previous = Identity,
             }, cancel));
             _told = null;
+            if (_manager is not null && trust != Identity.TrustHash)
+                _replaced = (trust, _time.GetTimestamp());
         }
         finally
         {
@@ -187,8 +198,11 @@ internal sealed partial class Member : IAsyncDisposable
         _directory.PointTo(Identity.Membership.Managers);
         Agent.Heartbeat.Wake();
         _events.Append("node", "rejoin", membership.NodeName, $"joined the cluster again through {request.Host}");
-        // So that the operator's next command finds the node connected.
-        for (var begun = _time.GetTimestamp(); !IsConnected && _time.GetElapsedTime(begun) < RejoinTimeout;)
+        // So that the operator's next command finds the node connected, and in its role.
+        bool IsSettled() => IsConnected
+            && Agent.Follower.Committed.Nodes.GetValueOrDefault(membership.NodeId)?.Role == Agent.Membership.Role
+            && Agent.Follower.Committed.Revision >= Volatile.Read(ref _told)?.Revision && _told?.MustReport != true;
+        for (var begun = _time.GetTimestamp(); !IsSettled() && _time.GetElapsedTime(begun) < RejoinTimeout;)
             await Task.Delay(Look / 10, _time, cancel);
     }
 
@@ -397,6 +411,8 @@ internal sealed partial class Member : IAsyncDisposable
         try
         {
             var told = Volatile.Read(ref _told);
+            if (told?.Trust == _replaced.Trust && _time.GetElapsedTime(_replaced.At) < RebuildTime)
+                told = null;
             if (told?.Trust is { } trust && trust != Identity.TrustHash && Identity.Certificate.NotAfter > _time.GetUtcNow())
             {
                 using var response = await Agent.Registry.ForwardAsync(() => new HttpRequestMessage(HttpMethod.Get, "/v1/ca"), _stop.Token);

@@ -31,7 +31,8 @@ internal static partial class RequestHandler
             ApiCall.CheckProtocol(context.Request);
             // Who is a member cannot be said before the registry is up; the caller has other managers to ask.
             if (services is { Registry: null, Starting: { } starting } && context.Features.Get<LocalCallerFeature>() is null)
-                throw Refuse.Unavailable($"this manager's cluster database is not ready: {starting()}");
+                throw Refuse.Unavailable(
+                    $"the cluster database of the manager at {context.Connection.LocalIpAddress} is not ready: {starting()}");
             AgentGeneration.Announce(context, services);
             var known = services.Registry?.Replica.Leases.Revision ?? 0;
             try

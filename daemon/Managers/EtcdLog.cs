@@ -35,6 +35,7 @@ public sealed class EtcdLog(string path)
             reader.BaseStream.Seek(-Math.Min(TailBytes, reader.BaseStream.Length), SeekOrigin.End);
             var lines = reader.ReadToEnd().Split('\n', StringSplitOptions.RemoveEmptyEntries);
             var reason = lines.LastOrDefault(line => line.StartsWith("panic", StringComparison.Ordinal)
+                || line.Contains("permanently removed", StringComparison.Ordinal)
                 || line.Contains("\"level\":\"fatal\"", StringComparison.Ordinal)) ?? lines.LastOrDefault() ?? "";
             reason = reason.Split("\"msg\":", 2)[^1].Split(",\"stacktrace\"")[0];
             return reason[..Math.Min(reason.Length, MaxReasonLength)];

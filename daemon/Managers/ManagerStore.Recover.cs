@@ -16,6 +16,8 @@ internal sealed partial class ManagerStore
     /// <summary>Of a database that is being put together, in the place of which a crash leaves the old one.</summary>
     public const string RestoredEnding = ".restored";
 
+    private static readonly TimeSpan ExportTimeout = TimeSpan.FromSeconds(90);
+
     /// <summary>Everything the store has: confirmed by a majority when there is one, else what this machine's member has, running or
     /// not.</summary>
     /// <exception cref="RegistryStoreException">Nothing can be read.</exception>
@@ -204,8 +206,7 @@ internal sealed partial class ManagerStore
         await WithGateAsync(async () =>
         {
             await Process.StopAsync();
-            var name = $"etcd-export-{Environment.ProcessId}";
-            var copy = Path.Combine(_options.State, name);
+            var copy = Path.Combine(_options.State, "etcd-export");
             if (Directory.Exists(copy))
                 Directory.Delete(copy, recursive: true);
             CopyDirectory(Process.DataPath(record), copy);
@@ -263,7 +264,7 @@ internal sealed partial class ManagerStore
             {
                 throw new RegistryStoreException("this manager's etcd data is damaged: etcd does not start on it", e);
             }
-            catch (GrpcException) when (_time.GetElapsedTime(started) < StartPatience)
+            catch (GrpcException) when (_time.GetElapsedTime(started) < ExportTimeout)
             {
                 await Task.Delay(Pause, _time, cancel);
             }

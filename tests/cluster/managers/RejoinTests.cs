@@ -47,6 +47,23 @@ public sealed class RejoinTests
         static string Book(ClusterNode node) => Commands.Run("cat", $"{node.State}/identity/managers.json").Output;
     }
 
+    [Fact]
+    public void The_only_manager_with_an_expired_certificate_and_no_database_names_the_restore()
+    {
+        using var world = OneManager(workers: 0, settings: "manager.certificateLife: 20s\n");
+        var node = world.Nodes[0];
+        node.Cli("backup");
+        node.PowerOff();
+        Array.ForEach(Directory.GetFiles(node.State, "registry.db*"), File.Delete);
+        Wait.Until("its certificate has expired",
+            () => Commands.Run("openssl", "x509", "-checkend", "0", "-in", $"{node.State}/identity/node.pem").Code == 1, Limit);
+
+        node.Boot();
+
+        Repair(node, "restore");
+        Converge(node, [node]);
+    }
+
     [Theory]
     [InlineData(1)]
     [InlineData(3)]

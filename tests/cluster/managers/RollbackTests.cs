@@ -101,8 +101,10 @@ public sealed class RollbackTests
         ManagersCluster.UntilVoters(managers[0], 3);
     }
 
-    [Fact]
-    public void The_first_manager_rolled_back_to_when_it_was_alone_yields_to_the_majority()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void The_first_manager_rolled_back_to_when_it_was_alone_yields_to_the_majority(bool rotates)
     {
         using var world = new ManagersCluster(workers: 1, managers: false);
         var nodes = world.Nodes;
@@ -112,8 +114,15 @@ public sealed class RollbackTests
         nodes[1].Cli("network", "create", "unused");
         Converge(nodes[1], nodes);
         var before = Generation(nodes[1]);
+        if (rotates)
+            RotateAuthority(nodes[1], nodes);
 
         RollBack(nodes[0]);
+        if (rotates)
+        {
+            UntilStatus(nodes[0], "has another CA");
+            nodes[0].Cli("join", "--token", Token(nodes[1], "manager"), nodes[1].Address);
+        }
 
         Converge(nodes[1], nodes);
         ManagersCluster.UntilVoters(nodes[0], 3);

@@ -56,7 +56,7 @@ internal static class JoinCommand
                 Shell.WriteJson(output, body);
             else
                 output.WriteLine($"Node {status.NodeName} ({status.NodeId}) joined cluster {status.ClusterId} as " +
-                    $"a {Text.Role(status.Role ?? NodeRole.Worker, parsed.GetValue(witness))}.");
+                    $"a {Text.Role(status.Role ?? NodeRole.Worker, status.Witness || parsed.GetValue(witness))}.");
             if (parsed.GetValue(witness))
                 WarnOfWitness(parsed.InvocationConfiguration.Error, status);
         });
