@@ -27,7 +27,7 @@ internal static class VipExplainer
         IEnumerable<FloatingVip> vips = reference is null
             ? snapshot.Vips.Values.OrderBy(vip => vip.Name, StringComparer.Ordinal)
             : [Resolve.Vip(snapshot, reference)];
-        return [.. vips.Select(vip => WithManagersView(Explain(agent, snapshot, vip), agent, snapshot, vip))];
+        return [.. vips.Select(vip => WithClusterView(Explain(agent, snapshot, vip), agent, snapshot, vip))];
     }
 
     /// <summary>One line of <c>overlaynet status</c>.</summary>
@@ -48,7 +48,7 @@ internal static class VipExplainer
     }
 
     /// <summary>Adds what concerns other nodes, which <c>status</c> does not need.</summary>
-    private static VipExplanation WithManagersView(VipExplanation explanation, NodeAgent agent, Snapshot snapshot, FloatingVip vip)
+    private static VipExplanation WithClusterView(VipExplanation explanation, NodeAgent agent, Snapshot snapshot, FloatingVip vip)
     {
         var hasMajority = !agent.Follower.Stale && agent.Follower.SinceContact < ManagerSilence;
         var ownership = VipOwnershipView.Of(snapshot, vip, agent.Membership.NodeId, OwnVipReports.Of(agent.FloatingVips, vip),

@@ -51,7 +51,7 @@ internal sealed partial class Member : IAsyncDisposable
     private readonly SemaphoreSlim _identityGate = new(1, 1);
     private HeartbeatResponse? _told;
 
-    // The CAs that a join replaced. This manager's own, rolled-back store goes on announcing them until it is rebuilt.
+    // The CAs that a join replaced. This manager's own, rolled-back store keeps announcing them until it is rebuilt.
     private (string? Trust, long At) _replaced;
 
     private TaskCompletionSource _toldAnew = new(TaskCreationOptions.RunContinuationsAsynchronously);
