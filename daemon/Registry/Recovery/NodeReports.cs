@@ -35,7 +35,8 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
         foreach (var endpoint in report.Endpoints.Where(endpoint => endpoint.Kind == EndpointKind.Container))
         {
             var wasMissing = core.Current.Endpoints.GetValueOrDefault(endpoint.Id) is null or { Unconfirmed: true };
-            if (await RepeatAsync(nodeId, draft => ReportedEndpoints.Plan(draft, endpoint, report), cancel) is { } error)
+            var confirmed = endpoint with { Unconfirmed = false };
+            if (await RepeatAsync(nodeId, draft => ReportedEndpoints.Plan(draft, confirmed, report), cancel) is { } error)
             {
                 refused.Add($"{endpoint.Name}: {error.Message}");
                 await NoteAsync(nodeId, ReportedEndpoints.Disconnected(core.Current, endpoint, error.Message), cancel);

@@ -37,7 +37,7 @@ internal static class ReportedEndpoints
         var isSame = (stored.NetworkId, stored.Mac, EndpointPlans.Addresses(stored))
             == (network.Id, endpoint.Mac, EndpointPlans.Addresses(endpoint));
         if (isSame && (stored.Name == endpoint.Name || stored.Unconfirmed))
-            draft.Put(endpoint with { Name = stored.Name, Unconfirmed = false });
+            draft.Put(endpoint with { Name = stored.Name });
         else
             EndpointPlans.RemoveContainer(draft, stored);
         return null;

@@ -153,6 +153,23 @@ public sealed class ReassertionTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_restarted_container_keeps_its_namespace_when_another_node_reports_it_first()
+    {
+        var request = RegistryFixture.Endpoint("c", node: 3) with { Ip = "10.5.0.20", Ip6 = "fd00:5::20" };
+        await _live.Registry.Endpoints.CreateAsync(request);
+        await RestoreAsync();
+        await _live.Registry.Endpoints.RemoveAsync(request.Id, null);
+        await _live.Registry.Endpoints.CreateAsync(request);
+        await _live.Registry.Endpoints.UpdateAsync(request.Id, null, new() { State = EndpointState.Healthy });
+
+        await ReportAsync(2);
+        Assert.True(Now.Endpoints[request.Id].Unconfirmed);
+        await ReportAsync(3);
+
+        Assert.Equal((request.Netns, false), (Now.Endpoints[request.Id].Netns, Now.Endpoints[request.Id].Unconfirmed));
+    }
+
+    [Fact]
     public async Task A_container_wins_an_address_from_a_service()
     {
         var old = await _live.ServiceAsync();
