@@ -23,6 +23,11 @@ class Repair(NamedTuple):
     # The role whose join token replaces the word TOKEN.
     role: str | None
 
+    @property
+    def identity(self):
+        """`join` names whichever manager answered last, and any of them will do."""
+        return self.node, self.words[:-1] if self.words[0] == 'join' else self.words
+
 
 def printed_repairs(node, status, gone):
     """Leaves out commands that give up a node, unless that node is among those that are `gone`."""
@@ -59,12 +64,12 @@ def heal(cluster, model, managers=None, gone=()):
             return
         if now > deadline:
             raise Violation('healing', [*dict.fromkeys(attempts), *problems])
-        printed_since = {repair: printed_since.get(repair, now)
-                         for node, status in statuses.items() for repair in printed_repairs(node, status, gone)}
+        printed = [repair for node, status in statuses.items() for repair in printed_repairs(node, status, gone)]
+        printed_since = {repair.identity: printed_since.get(repair.identity, now) for repair in printed}
         # One at a time, since it may make the others unnecessary.
-        if due := next((repair for repair, since in printed_since.items() if now - since >= REPAIR_DELAY), None):
+        if due := next((repair for repair in printed if now - printed_since[repair.identity] >= REPAIR_DELAY), None):
             attempts.append(_run(cluster, due, nodes))
-            del printed_since[due]
+            del printed_since[due.identity]
         time.sleep(POLL_INTERVAL)
 
 

@@ -29,6 +29,10 @@ class LifecycleTests(unittest.TestCase):
             self.assertGreaterEqual(min(counts[name] for name in set(LIFECYCLE) - off), 5)
             self.assertEqual(steps, runnable(steps, managers))
 
+    def test_a_join_is_the_same_repair_through_any_manager(self):
+        first, second = (repairs_of(f'run: overlaynet join --token TOKEN 192.0.2.{node}')[0] for node in (1, 3))
+        self.assertEqual(first.identity, second.identity)
+
     def test_generation_ends_when_no_operation_is_possible(self):
         self.assertEqual([], list(generate_lifecycle(1, ['restore'], 1)))
 
