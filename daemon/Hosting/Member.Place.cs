@@ -65,12 +65,6 @@ internal sealed partial class Member
         await StartListenerAsync();
     }
 
-    /// <summary>Whether a certificate has the node's present name and address, which programs other than ours compare.</summary>
-    private static bool IsNamed(NodeIdentity identity) =>
-        identity.Certificate.Extensions.OfType<X509SubjectAlternativeNameExtension>().FirstOrDefault() is not { } names
-        || (names.EnumerateDnsNames().Contains(identity.Membership.NodeName, StringComparer.OrdinalIgnoreCase)
-            && names.EnumerateIPAddresses().Contains(identity.Membership.Address));
-
     /// <summary>Another machine answers at this node's address, in its name.</summary>
     private async Task<bool> IsElsewhereAsync()
     {

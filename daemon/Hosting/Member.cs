@@ -25,7 +25,7 @@ internal sealed partial class Member : IAsyncDisposable
 {
     private static readonly TimeSpan RoleRetry = TimeSpan.FromSeconds(1),
         ListenRetry = TimeSpan.FromSeconds(5), Look = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan RejoinTimeout = TimeSpan.FromSeconds(10), RebuildTime = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan RejoinTimeout = TimeSpan.FromSeconds(10);
 
     private readonly DaemonOptions _options;
     private readonly IdentityHolder _identity;
@@ -49,12 +49,7 @@ internal sealed partial class Member : IAsyncDisposable
     private Task _keepIdentity = Task.CompletedTask;
     private Task _findManagers = Task.CompletedTask;
     private readonly SemaphoreSlim _identityGate = new(1, 1);
-    private HeartbeatResponse? _told;
-
-    // The CAs that a join replaced. This manager's own, rolled-back store keeps announcing them until it is rebuilt.
-    private (string? Trust, long At) _replaced;
-
-    private TaskCompletionSource _toldAnew = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly CertificateKeeper _certificates;
 
     private Member(DaemonOptions options, NodeIdentity identity, EventLog events, TimeProvider time, ILoggerFactory loggers)
     {
@@ -80,12 +75,9 @@ internal sealed partial class Member : IAsyncDisposable
             : manager.StoreProblem is not null ? ManagerStores.Closed
             : manager.Store.IsExternal ? ManagerStores.External
             : null;
-        Agent.Heartbeat.Answered += answer =>
-        {
-            var before = Interlocked.Exchange(ref _told, answer);
-            if (before?.Trust != answer.Trust || before?.Issuer != answer.Issuer)
-                Interlocked.Exchange(ref _toldAnew, new(TaskCreationOptions.RunContinuationsAsynchronously)).TrySetResult();
-        };
+        _certificates = new CertificateKeeper(
+            options.State, _identity, _identityGate, Agent, () => _manager, loggers.CreateLogger<Member>());
+        Agent.Heartbeat.Answered += _certificates.Heard;
         _copy = new ManagerApiServices(null, null, null)
         {
             ReadFrom = () => Agent.Journal.Listed,
@@ -149,7 +141,8 @@ internal sealed partial class Member : IAsyncDisposable
                 ? null
                 : DockerRuntime.Start(options, member.Agent, member.NodeHttp, time, loggers);
             member._followRole = Supervisor.LoopAsync("role", _ => member.FollowRoleAsync(), member._stop.Token, time);
-            member._keepIdentity = Supervisor.LoopAsync("identity", _ => member.KeepIdentityAsync(), member._stop.Token, time);
+            member._keepIdentity = Supervisor.LoopAsync(
+                "identity", stop => member._certificates.RunAsync(() => member.IsConnected, stop), member._stop.Token, time);
             member._findManagers = Supervisor.LoopAsync("finding managers", stop => member._directory.RunAsync(
                 () => member.IsConnected, node => member.Registry?.Heartbeats.Silence(node.Id) > ManagerPeers.Fresh, stop),
                 member._stop.Token, time);
@@ -176,8 +169,7 @@ internal sealed partial class Member : IAsyncDisposable
         await _identityGate.WaitAsync(cancel);
         try
         {
-            var trust = Identity.TrustHash;
-            _identity.Replace(await JoinClient.JoinAsync(_options.State, request.Token, request.Host, new JoinDetails
+            _certificates.Rejoined(await JoinClient.JoinAsync(_options.State, request.Token, request.Host, new JoinDetails
             {
                 NodeName = membership.NodeName,
                 Address = membership.Address,
@@ -186,9 +178,6 @@ internal sealed partial class Member : IAsyncDisposable
                 Witness = Agent.IsWitness,
                 Previous = Identity,
             }, cancel));
-            _told = null;
-            if (_manager is not null && trust != Identity.TrustHash)
-                _replaced = (trust, _time.GetTimestamp());
         }
         finally
         {
@@ -201,7 +190,7 @@ internal sealed partial class Member : IAsyncDisposable
         // So that the operator's next command finds the node connected, and in its role.
         bool IsSettled() => IsConnected
             && Agent.Follower.Committed.Nodes.GetValueOrDefault(membership.NodeId)?.Role == Agent.Membership.Role
-            && Agent.Follower.Committed.Revision >= Volatile.Read(ref _told)?.Revision && _told?.MustReport != true;
+            && _certificates.LastAnswer is { MustReport: not true } answer && Agent.Follower.Committed.Revision >= answer.Revision;
         for (var begun = _time.GetTimestamp(); !IsSettled() && _time.GetElapsedTime(begun) < RejoinTimeout;)
             await Task.Delay(Look / 10, _time, cancel);
     }
@@ -380,106 +369,8 @@ internal sealed partial class Member : IAsyncDisposable
         _events.Append("node", "certificate-refused", CertificateSubject.Of(certificate)?.NodeId ?? certificate.Subject, why);
     }
 
-    /// <summary>Trusts the CAs that managers say are to be trusted, and gets a certificate in time, of the CA that signs.</summary>
-    private async Task KeepIdentityAsync()
-    {
-        while (!_stop.IsCancellationRequested)
-        {
-            var toldAnew = Volatile.Read(ref _toldAnew).Task;
-            var pause = TimeSpan.FromSeconds(
-                Math.Clamp(CertificateAuthority.LifeOf(_identity.Current.Certificate).TotalSeconds / 30, 0.5, 60));
-            try
-            {
-                await MendIdentityAsync();
-            }
-            catch (Exception e) when (e is RegistryException or IOException or HttpRequestException or CryptographicException)
-            {
-                Log.IdentityNotKept(_loggers.CreateLogger<Member>(), e.Reason());
-                pause = RoleRetry;
-            }
-            catch (OperationCanceledException)
-            {
-                return;
-            }
-            await Task.WhenAny(toldAnew, Task.Delay(pause, _time, _stop.Token));
-        }
-    }
-
-    private async Task MendIdentityAsync()
-    {
-        await _identityGate.WaitAsync(_stop.Token);
-        try
-        {
-            var told = Volatile.Read(ref _told);
-            if (told?.Trust == _replaced.Trust && _time.GetElapsedTime(_replaced.At) < RebuildTime)
-                told = null;
-            if (told?.Trust is { } trust && trust != Identity.TrustHash && Identity.Certificate.NotAfter > _time.GetUtcNow())
-            {
-                using var response = await Agent.Registry.ForwardAsync(() => new HttpRequestMessage(HttpMethod.Get, "/v1/ca"), _stop.Token);
-                var pem = await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync(_stop.Token);
-                if (TrustBundle.Hash(TrustBundle.Parse(pem)) != trust)
-                    return;
-                _identity.Replace(NodeIdentity.ReplaceAuthorities(_options.State, pem));
-                Log.Trusts(_loggers.CreateLogger<Member>(), _identity.Current.Authorities.Count);
-            }
-            var identity = _identity.Current;
-            if (identity.Issuer.Length == 0 || identity.Certificate.NotAfter < _time.GetUtcNow())
-            {
-                // No manager takes this certificate any more. A worker has to join again, which status says.
-                if (_manager is { } manager)
-                {
-                    await RenewFromStoreAsync(manager);
-                    return;
-                }
-                if (!IsConnected)
-                    return;
-            }
-            // Of a new CA only once all trust it, which is when the managers say that it signs.
-            var isOfAnother = told?.Issuer is { } issuer && told.Trust == identity.TrustHash && issuer != identity.Issuer;
-            if (!isOfAnother && !CertificateAuthority.IsDueForRenewal(identity.Certificate, _time.GetUtcNow()) && IsNamed(identity))
-                return;
-            var membership = identity.Membership;
-            using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-            var answer = await Agent.Registry.CertificateAsync(membership.NodeId, NodeKeys.CreateRequest(key, membership.NodeName),
-                _stop.Token);
-            // Another role comes with its own certificate.
-            if (answer.Role != membership.Role)
-                return;
-            UseCertificate(answer.Certificate, key);
-        }
-        finally
-        {
-            _identityGate.Release();
-        }
-    }
-
-    private async Task RenewFromStoreAsync(ManagerPart manager)
-    {
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        var (certificate, authorities) = await manager.SignOwnAsync(NodeKeys.CreateRequest(key, Identity.Membership.NodeName), _stop.Token);
-        NodeIdentity.ReplaceAuthorities(_options.State, authorities).Dispose();
-        UseCertificate(certificate, key);
-    }
-
-    private void UseCertificate(string certificate, ECDsa key)
-    {
-        _identity.Replace(NodeIdentity.Replace(_options.State, Identity.Membership, certificate, key));
-        var end = Identity.Certificate.NotAfter.ToUniversalTime();
-        Log.Renewed(_loggers.CreateLogger<Member>(), end);
-        _events.Append("node", "certificate-renewed", Identity.Membership.NodeName, $"node certificate valid until {end:u}");
-    }
-
     private static partial class Log
     {
-        [LoggerMessage(3, LogLevel.Information, "certificate renewed, valid until {Until:u}")]
-        public static partial void Renewed(ILogger logger, DateTime until);
-
-        [LoggerMessage(4, LogLevel.Information, "the cluster's CA is being replaced: {Count} CAs are trusted now")]
-        public static partial void Trusts(ILogger logger, int count);
-
-        [LoggerMessage(5, LogLevel.Warning, "this node's certificate could not be renewed or updated: {Reason}")]
-        public static partial void IdentityNotKept(ILogger logger, string reason);
-
         [LoggerMessage(7, LogLevel.Warning,
             "cannot listen on {Address} port {Port}, so other nodes cannot request packet captures or path probes from this " +
                 "node: {Reason}")]

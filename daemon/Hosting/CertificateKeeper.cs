@@ -1,0 +1,153 @@
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Agent;
+using OverlayNet.Daemon.Managers;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Security;
+using OverlayNet.Kernel;
+
+namespace OverlayNet.Daemon.Hosting;
+
+/// <summary>Trusts the CAs that the managers announce, and renews this node's certificate in time from the CA that signs.</summary>
+/// <param name="gate">Held by whatever replaces the identity.</param>
+/// <param name="manager">Gives null on a worker.</param>
+internal sealed partial class CertificateKeeper(
+    string state, IdentityHolder holder, SemaphoreSlim gate, NodeAgent agent, Func<ManagerPart?> manager, ILogger logger)
+{
+    private static readonly TimeSpan Retry = TimeSpan.FromSeconds(1), RebuildTime = TimeSpan.FromMinutes(2);
+
+    private HeartbeatResponse? _answer;
+    private TaskCompletionSource _trustChanged = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    // The CAs that a join replaced. This manager's own, rolled-back store keeps announcing them until it is rebuilt.
+    private (string? Trust, long At) _replaced;
+
+    /// <summary>To the last heartbeat; null: none since the start, or since the node joined again.</summary>
+    public HeartbeatResponse? LastAnswer => Volatile.Read(ref _answer);
+
+    private NodeIdentity Identity => holder.Current;
+
+    public void Heard(HeartbeatResponse answer)
+    {
+        var before = Interlocked.Exchange(ref _answer, answer);
+        if (before?.Trust != answer.Trust || before?.Issuer != answer.Issuer)
+            Interlocked.Exchange(ref _trustChanged, new(TaskCreationOptions.RunContinuationsAsynchronously)).TrySetResult();
+    }
+
+    /// <summary>Takes the identity that joining again gave. The caller holds the gate.</summary>
+    public void Rejoined(NodeIdentity identity)
+    {
+        var trust = Identity.TrustHash;
+        holder.Replace(identity);
+        _answer = null;
+        if (manager() is not null && trust != identity.TrustHash)
+            _replaced = (trust, agent.Time.GetTimestamp());
+    }
+
+    /// <param name="isConnected">Whether the node follows a manager that has a majority.</param>
+    public async Task RunAsync(Func<bool> isConnected, CancellationToken stop)
+    {
+        while (!stop.IsCancellationRequested)
+        {
+            var trustChanged = Volatile.Read(ref _trustChanged).Task;
+            var pause = TimeSpan.FromSeconds(Math.Clamp(CertificateAuthority.LifeOf(Identity.Certificate).TotalSeconds / 30, 0.5, 60));
+            await gate.WaitAsync(stop);
+            try
+            {
+                await UpdateAsync(isConnected, stop);
+            }
+            catch (Exception e) when (e is RegistryException or IOException or HttpRequestException or CryptographicException
+                || (e is OperationCanceledException && !stop.IsCancellationRequested))
+            {
+                Log.Failed(logger, e.Reason());
+                pause = Retry;
+            }
+            finally
+            {
+                gate.Release();
+            }
+            await Task.WhenAny(trustChanged, Task.Delay(pause, agent.Time, stop));
+        }
+    }
+
+    /// <summary>Whether a certificate has the node's present name and address, which programs other than ours compare.</summary>
+    private static bool IsNamed(NodeIdentity identity) =>
+        identity.Certificate.Extensions.OfType<X509SubjectAlternativeNameExtension>().FirstOrDefault() is not { } names
+        || (names.EnumerateDnsNames().Contains(identity.Membership.NodeName, StringComparer.OrdinalIgnoreCase)
+            && names.EnumerateIPAddresses().Contains(identity.Membership.Address));
+
+    private async Task UpdateAsync(Func<bool> isConnected, CancellationToken stop)
+    {
+        var (answer, now) = (LastAnswer, agent.Time.GetUtcNow());
+        if (answer?.Trust == _replaced.Trust && agent.Time.GetElapsedTime(_replaced.At) < RebuildTime)
+            answer = null;
+        var hasExpired = Identity.Certificate.NotAfter < now;
+        if (answer?.Trust is { } trust && trust != Identity.TrustHash && !hasExpired && !await TryTrustAsync(trust, stop))
+            return;
+        if (Identity.Issuer.Length == 0 || hasExpired)
+        {
+            // No manager takes this certificate any more. A worker has to join again, which status says.
+            if (manager() is { } own)
+            {
+                await RenewFromStoreAsync(own, stop);
+                return;
+            }
+            if (!isConnected())
+                return;
+        }
+        // Of a new CA only once all trust it, which is when the managers say that it signs.
+        var hasOldIssuer = answer?.Issuer is { } issuer && answer.Trust == Identity.TrustHash && issuer != Identity.Issuer;
+        if (hasOldIssuer || CertificateAuthority.IsDueForRenewal(Identity.Certificate, now) || !IsNamed(Identity))
+            await RenewAsync(stop);
+    }
+
+    private async Task<bool> TryTrustAsync(string hash, CancellationToken stop)
+    {
+        using var response = await agent.Registry.ForwardAsync(() => new HttpRequestMessage(HttpMethod.Get, "/v1/ca"), stop);
+        var pem = await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync(stop);
+        if (TrustBundle.Hash(TrustBundle.Parse(pem)) != hash)
+            return false;
+        holder.Replace(NodeIdentity.ReplaceAuthorities(state, pem));
+        Log.Trusts(logger, Identity.Authorities.Count);
+        return true;
+    }
+
+    private async Task RenewAsync(CancellationToken stop)
+    {
+        var membership = Identity.Membership;
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var answer = await agent.Registry.CertificateAsync(membership.NodeId, NodeKeys.CreateRequest(key, membership.NodeName), stop);
+        // Another role comes with its own certificate.
+        if (answer.Role == membership.Role)
+            Use(answer.Certificate, key);
+    }
+
+    private async Task RenewFromStoreAsync(ManagerPart own, CancellationToken stop)
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var (certificate, authorities) = await own.SignOwnAsync(NodeKeys.CreateRequest(key, Identity.Membership.NodeName), stop);
+        NodeIdentity.ReplaceAuthorities(state, authorities).Dispose();
+        Use(certificate, key);
+    }
+
+    private void Use(string certificate, ECDsa key)
+    {
+        holder.Replace(NodeIdentity.Replace(state, Identity.Membership, certificate, key));
+        var end = Identity.Certificate.NotAfter.ToUniversalTime();
+        Log.Renewed(logger, end);
+        agent.Events.Append("node", "certificate-renewed", Identity.Membership.NodeName, $"node certificate valid until {end:u}");
+    }
+
+    private static partial class Log
+    {
+        [LoggerMessage(3, LogLevel.Information, "certificate renewed, valid until {Until:u}")]
+        public static partial void Renewed(ILogger logger, DateTime until);
+
+        [LoggerMessage(4, LogLevel.Information, "the cluster's CA is being replaced: {Count} CAs are trusted now")]
+        public static partial void Trusts(ILogger logger, int count);
+
+        [LoggerMessage(5, LogLevel.Warning, "this node's certificate could not be renewed or updated: {Reason}")]
+        public static partial void Failed(ILogger logger, string reason);
+    }
+}
