@@ -15,37 +15,14 @@ internal static class DiskAndClock
     /// <summary>A healthy disk takes milliseconds; etcd loses its leader at about this.</summary>
     private static readonly TimeSpan Slow = TimeSpan.FromSeconds(1);
 
-    /// <summary>Writes a few octets and waits until the disk has them, as each change of the registry does.</summary>
+    /// <summary>Writes a byte and waits until the disk has it, as each change of the registry does.</summary>
     /// <param name="state">The daemon's state directory.</param>
     public static IEnumerable<Finding> Disk(string state, bool isManager)
     {
-        var file = Path.Combine(state, "doctor.probe");
         var watch = Stopwatch.StartNew();
-        try
-        {
-            using var stream = new FileStream(file, new FileStreamOptions
-            {
-                Mode = FileMode.Create,
-                Access = FileAccess.Write,
-                BufferSize = 0,
-                Options = FileOptions.DeleteOnClose,
-                UnixCreateMode = FileOps.Private,
-            });
-            stream.Write("doctor"u8);
-            stream.Flush(flushToDisk: true);
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            return [new Finding
-            {
-                Severity = "error",
-                Check = "state.disk",
-                Object = state,
-                Message = StateDisk.Explain(state, e),
-                Remedy = StateDisk.Remedy(state),
-            }];
-        }
-        return Judge(state, watch.Elapsed, isManager);
+        return StateDisk.Problem(state, flush: true) is { } problem
+            ? [new() { Severity = "error", Check = "state.disk", Object = state, Message = problem, Remedy = StateDisk.Remedy(state) }]
+            : Judge(state, watch.Elapsed, isManager);
     }
 
     /// <summary>A row of <c>status</c> while the disk takes no writes.</summary>

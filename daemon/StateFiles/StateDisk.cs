@@ -7,9 +7,10 @@ internal static class StateDisk
 {
     private const int NoSpace = 28, ReadOnly = 30, QuotaExceeded = 122;
 
-    /// <summary>Writes a byte to the state directory, without waiting for the disk.</summary>
+    /// <summary>Writes a byte to the state directory.</summary>
+    /// <param name="flush">Whether to wait until the disk has it.</param>
     /// <returns>Why that failed; null: it worked.</returns>
-    public static string? Problem(string directory)
+    public static string? Problem(string directory, bool flush = false)
     {
         try
         {
@@ -23,6 +24,7 @@ internal static class StateDisk
                 UnixCreateMode = FileOps.Private,
             });
             stream.WriteByte(0);
+            stream.Flush(flushToDisk: flush);
             return null;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
