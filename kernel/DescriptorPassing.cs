@@ -70,6 +70,13 @@ public sealed unsafe class DescriptorChannel : IDisposable
         return null;
     }
 
+    /// <returns>Whether <see cref="Accept"/> has a connection to take.</returns>
+    public bool WaitForPeer(TimeSpan timeout)
+    {
+        var pending = new Libc.PollFd { Fd = _fd, Events = Libc.POLLIN };
+        return Libc.Poll(&pending, 1, (int)timeout.TotalMilliseconds) > 0;
+    }
+
     /// <summary>Waits for a peer.</summary>
     public DescriptorChannel Accept()
     {

@@ -17,13 +17,14 @@ internal static class KeeperProcess
 {
     /// <summary>Of these messages. A daemon and its keeper may be of different releases.</summary>
     private const int Format = 1;
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(10), PathCheck = TimeSpan.FromMilliseconds(200);
 
     /// <summary>Serves one daemon after the other until told to quit.</summary>
     public static int Run(string socketPath)
     {
         var held = new Dictionary<string, SafeFileHandle>();
         using var listener = DescriptorChannel.Listen(socketPath);
+        var inode = FileOps.Inode(socketPath);
         // Where it is a unit of its own: the daemon starts when there is somebody to connect to.
         using (var manager = new ServiceManager(Environment.GetEnvironmentVariable))
             manager.Ready("holding the sockets of overlaynetd");
@@ -31,6 +32,12 @@ internal static class KeeperProcess
         {
             try
             {
+                while (!listener.WaitForPeer(PathCheck))
+                {
+                    // The state directory was replaced. No daemon can find this process now, and its sockets would block theirs.
+                    if (File.Exists(socketPath) && FileOps.Inode(socketPath) != inode)
+                        return 0;
+                }
                 using var peer = listener.Accept();
                 if (!Serve(peer, held))
                     break;

@@ -47,6 +47,9 @@ public static class FileOps
         file.Write(Encoding.UTF8.GetBytes(text));
     }
 
+    /// <exception cref="KernelException">There is no such path.</exception>
+    public static ulong Inode(string path) => Libc.Status(path).Inode;
+
     /// <summary>Renames a file or directory within its directory, over an existing file, and waits until that is on disk.</summary>
     /// <exception cref="KernelException">What rename(2) or fsync(2) said.</exception>
     public static void Rename(string from, string to)
