@@ -40,7 +40,7 @@ internal static class ManagersViewRoute
             Managers = AddressBook.Of(known).Managers,
             Serving = manager is { IsWorking: true, StoreProblem: null },
             HasData = manager?.Store.HasData == true,
-            BackupAt = manager is { IsWorking: false } ? manager.Backups.Newest?.LastWriteTimeUtc : null,
+            BackupAt = manager is { IsWorking: false } ? manager.Backups.Newest?.TakenAt : null,
             StoreToken = manager?.Store.Record?.Token,
         };
     }

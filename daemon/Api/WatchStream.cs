@@ -75,8 +75,7 @@ internal static class WatchStream
         var history = from >= 0 && headers[Protocol.HistoryHeader] is [{ Length: > 0 } name] ? name : null;
         var (copy, before) = (new RegistryPosition(incarnation, from ?? 0, history), call.Registry.Current.Incarnation);
         if (await call.Registry.History.HasLostAsync(copy, call.Aborted))
-            manager.Rollback.Notice(before, nodeId, copy,
-                headers[Protocol.ManagersHeader].ToString().Split(' ', StringSplitOptions.RemoveEmptyEntries));
+            manager.Rollback.Notice(before, nodeId, copy, AgentGeneration.ManagersOf(call.Context.Request));
         else if (incarnation <= call.Registry.Current.Incarnation && !call.Registry.History.Contradicts(copy))
             return;
         throw AgentGeneration.Outdated();

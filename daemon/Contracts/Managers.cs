@@ -168,7 +168,7 @@ public sealed record AssertRequest
     /// <summary>Other nodes' endpoints that the new registry lacks.</summary>
     public IReadOnlyList<Endpoint> Others { get; set; } = [];
 
-    /// <summary>Nodes that the new registry lacks.</summary>
+    /// <summary>Nodes that the new registry lacks, or has with another address, WireGuard key or role.</summary>
     public IReadOnlyList<Node> Nodes { get; set; } = [];
 
     /// <summary>Networks of the reported endpoints that the new registry lacks, and networks whose encryption it lacks.</summary>

@@ -159,12 +159,20 @@ public sealed record Node
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Unadmitted { get; init; }
 
+    /// <summary>When it was last promoted or demoted; 0: never, or by an earlier release.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public long RoleSinceUnixMs { get; init; }
+
     /// <summary>What restores and rollbacks could not keep as this node had it; null: nothing.</summary>
     public IReadOnlyList<RestoreConflict>? Conflicts { get; init; }
 
     /// <inheritdoc cref="UnreadFields"/>
     [JsonExtensionData]
     public UnreadFields? Unread { get; set; }
+
+    /// <summary>Whether this record has a demotion that another record of the same node lacks.</summary>
+    public bool WasDemotedSince(Node other) =>
+        Role == NodeRole.Worker && other.Role == NodeRole.Manager && !Unadmitted && RoleSinceUnixMs > other.RoleSinceUnixMs;
 
     /// <summary>Whether a VRRP advertisement from that address is this node's.</summary>
     public bool AdvertisesFrom(IPAddress source) =>

@@ -102,14 +102,14 @@ internal sealed class RecoveryFindings(NodeAgent agent, NodeIdentity identity, M
             .Concat(own.Store.HasData ? [(position.Incarnation, position.Revision, Name)] : []).DefaultIfEmpty().Max().Item3;
         var backup = own.Backups.Newest;
         var chosen = best ?? views.Where(view => view.BackupAt is not null).Select(view => (view.BackupAt, view.Node))
-            .Append((backup?.LastWriteTimeUtc, Name)).Max().Item2;
+            .Append((backup?.TakenAt, Name)).Max().Item2;
         if (chosen != Name)
             return $"manager {chosen} has the newest data, and 'overlaynet status' there names the repair";
         var missing = string.Join(' ', Known.Managers.Select(node => node.Name).Except([Name, .. views.Select(view => view.Node)]));
-        var command = best is null ? $"restore --force {backup?.FullName ?? "BACKUP"}"
+        var command = best is null ? $"restore --force {backup?.File.FullName ?? "BACKUP"}"
             : missing.Length > 0 ? $"recover --destroyed {missing}" : "recover";
         return (missing.Length > 0 ? $"start the managers {missing}; if they are lost for good" : "too few managers have usable data") +
-            (best is null && backup is not null ? $", and unless you have a backup from after {backup.LastWriteTimeUtc:u}" : "") +
+            (best is null && backup is not null ? $", and unless you have a backup from after {backup.TakenAt:u}" : "") +
             $", run: overlaynet {command}";
     }
 
@@ -132,15 +132,8 @@ internal sealed class RecoveryFindings(NodeAgent agent, NodeIdentity identity, M
                     "if this manager did, start no containers and restore a backup from after the rotation; " +
                     $"without one, or if the node did, see 'overlaynet status' on {name}");
         }
-        var waiting = registry.Nodes.WaitingFor;
-        var silent = string.Join(' ', Known.Nodes.Values
-            .Where(node => waiting.Contains(node.Name) && node.Name != Name && registry.Heartbeats.Silence(node.Id) > MaxSilence)
-            .Select(node => node.Name).Order(StringComparer.Ordinal));
-        if (waiting.Count > 0)
-            yield return Error("recovery.waiting", string.Join(", ", waiting),
-                $"no addresses are allocated until these nodes have reported their containers: {string.Join(", ", waiting)}",
-                "start them and see 'overlaynet status' there" +
-                    (silent.Length > 0 ? $"; if they will not return, run: overlaynet node rm --force {silent}" : ""));
+        if (registry.Nodes.WaitingFor is [_, ..] waiting)
+            yield return Waiting(registry, waiting);
         foreach (var node in Known.Nodes.Values.Where(node => node.Unadmitted))
             yield return Error("recovery.unadmitted", node.Name,
                 $"node {node.Name} lost its membership in a restore or rollback; its containers keep their traffic, but it gets no updates",
@@ -149,6 +142,21 @@ internal sealed class RecoveryFindings(NodeAgent agent, NodeIdentity identity, M
         foreach (var node in Known.Managers.Where(node => node.Store == ManagerStores.Closed && node.Name != Name))
             yield return Error("store.manager", node.Name, $"manager {node.Name} has no working store, so it does not vote",
                 "see 'overlaynet status' there");
+    }
+
+    private Finding Waiting(ClusterRegistry registry, IReadOnlyList<string> waiting)
+    {
+        var silent = Known.Nodes.Values
+            .Where(node => waiting.Contains(node.Name) && node.Name != Name && registry.Heartbeats.Silence(node.Id) > MaxSilence)
+            .OrderBy(node => node.Name, StringComparer.Ordinal)
+            .ToLookup(node => directory.Probed.Any(one => one.View?.Node == node.Name || one.UntrustedId == node.Id), node => node.Name);
+        var (running, off) = (string.Join(", ", silent[true]), string.Join(' ', silent[false]));
+        return Error("recovery.waiting", string.Join(", ", waiting),
+            $"no addresses are allocated until these nodes have reported their containers: {string.Join(", ", waiting)}",
+            (running.Length == 0 ? "" : $"for those that are running ({running}), use 'overlaynet join --token TOKEN " +
+                $"{HostPort.Format(identity.Membership.Address, identity.Membership.ApiPort)}' there, without 'leave'; ")
+            + "start any that are off and see 'overlaynet status' there"
+            + (off.Length > 0 ? $"; if they will not return, run: overlaynet node rm --force {off}" : ""));
     }
 
     /// <summary>A worker lists its own, and a manager those of all nodes.</summary>

@@ -41,6 +41,10 @@ internal static class AgentGeneration
         };
     }
 
+    /// <summary>The names of the managers in a watching agent's copy of the registry.</summary>
+    public static string[] ManagersOf(HttpRequest request) =>
+        request.Headers[Protocol.ManagersHeader].ToString().Split(' ', StringSplitOptions.RemoveEmptyEntries);
+
     private static long? Of(HttpContext context) =>
         long.TryParse(context.Request.Headers[Protocol.GenerationHeader], CultureInfo.InvariantCulture, out var number) ? number : null;
 }

@@ -25,6 +25,9 @@ public record ApiServices(ClusterRegistry? Registry)
     public TimeProvider Time { get; init; } = TimeProvider.System;
     public ILogger Logger { get; init; } = NullLogger.Instance;
 
+    /// <summary>Null on a worker.</summary>
+    internal Action<LostNode>? NoticeLostNode { get; init; }
+
     /// <summary>Has a peer answer a request; null where there is no registry.</summary>
     internal Func<ApiCall, string, Task>? PassToPeer { get; init; }
 }

@@ -63,7 +63,11 @@ internal static partial class RequestHandler
         {
             span?.SetStatus(System.Diagnostics.ActivityStatusCode.Error, e.Message);
             Audit(context, route, services, e.Status, e.Error.Code);
-            await RefuseAsync(context, e.Status, AgentGeneration.Explain(context, services, e));
+            var error = AgentGeneration.Explain(context, services, e);
+            if (e.Status == StatusCodes.Status410Gone && error.Code == ErrorCodes.NodeUnadmitted
+                && LostNode.Of(context, services.Registry!.Dc) is { } lost)
+                services.NoticeLostNode?.Invoke(lost);
+            await RefuseAsync(context, e.Status, error);
         }
         catch (BadHttpRequestException e)
         {

@@ -96,6 +96,19 @@ public sealed record BackupFile(BackupHeader Header, IReadOnlyList<Put> Content)
         }
     }
 
+    public static bool IsIntact(string path)
+    {
+        try
+        {
+            Load(path);
+            return true;
+        }
+        catch (InvalidDataException)
+        {
+            return false;
+        }
+    }
+
     /// <summary>Reads the first line alone; null if that fails.</summary>
     public static BackupHeader? HeaderOf(string path)
     {

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Globalization;
 using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Registry;
@@ -6,15 +7,24 @@ using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Managers;
 
+/// <param name="Header">Null: it cannot be read.</param>
+internal sealed record SavedBackup(FileInfo File, BackupHeader? Header)
+{
+    public DateTime TakenAt => Header?.TakenAt.UtcDateTime ?? File.LastWriteTimeUtc;
+}
+
 /// <summary>Takes a backup at every interval, for each generation and whenever another CA signs, and keeps the newest.</summary>
 /// <param name="backUp">Writes one into <see cref="Folder"/>.</param>
-internal sealed partial class BackupSchedule(DaemonOptions options, Func<CancellationToken, Task> backUp, TimeProvider time, ILogger logger)
+internal sealed partial class BackupSchedule(
+    DaemonOptions options, string clusterId, Func<CancellationToken, Task> backUp, TimeProvider time, ILogger logger)
 {
     public const string Kind = "registry";
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(1), Retry = TimeSpan.FromMinutes(1);
 
-    /// <summary>Null: there is none. Backups from before a recovery or restore do not count.</summary>
-    public FileInfo? Newest => Files().MaxBy(file => file.LastWriteTimeUtc);
+    private readonly ConcurrentDictionary<(string Path, long Length, DateTime WrittenAt), bool> _intact = new();
+
+    /// <summary>The newest that is not damaged; null: there is none. Backups from before a recovery or restore do not count.</summary>
+    public SavedBackup? Newest => Files().FirstOrDefault(IsIntact);
 
     /// <summary>Why the last attempt failed; null: it did not.</summary>
     public string? Failure { get; private set; }
@@ -35,8 +45,7 @@ internal sealed partial class BackupSchedule(DaemonOptions options, Func<Cancell
     public async Task RunAsync(Func<TrustState?> trust, Func<long> generation, CancellationToken stop)
     {
         var newest = Newest;
-        var header = newest is null ? null : BackupFile.HeaderOf(newest.FullName);
-        var (takenAt, savedTrust, savedGeneration) = (newest?.LastWriteTimeUtc, header?.Trust, header?.Incarnation);
+        var (takenAt, savedTrust, savedGeneration) = (newest?.TakenAt, newest?.Header?.Trust, newest?.Header?.Incarnation);
         while (!stop.IsCancellationRequested)
         {
             var current = trust() is { Phase: not AuthorityPhase.Trusting } signing ? signing.Hash : savedTrust;
@@ -57,8 +66,9 @@ internal sealed partial class BackupSchedule(DaemonOptions options, Func<Cancell
         try
         {
             await backUp(stop);
-            foreach (var old in Files().OrderByDescending(file => file.LastWriteTimeUtc).Skip(options.BackupKeep))
-                old.Delete();
+            foreach (var old in Files().Skip(options.BackupKeep))
+                old.File.Delete();
+            _intact.Clear();
             Failure = null;
         }
         catch (Exception e) when (e is RegistryException or IOException)
@@ -68,7 +78,14 @@ internal sealed partial class BackupSchedule(DaemonOptions options, Func<Cancell
         return Failure is null;
     }
 
-    private FileInfo[] Files() => new DirectoryInfo(Folder) is { Exists: true } folder ? folder.GetFiles($"{Kind}-*.backup") : [];
+    /// <summary>Newest first. Backups of a cluster that this host has left are neither offered nor deleted.</summary>
+    private IEnumerable<SavedBackup> Files() =>
+        (new DirectoryInfo(Folder) is { Exists: true } folder ? folder.GetFiles($"{Kind}-*.backup") : [])
+        .Select(file => new SavedBackup(file, BackupFile.HeaderOf(file.FullName)))
+        .Where(backup => (backup.Header?.ClusterId ?? clusterId) == clusterId).OrderByDescending(backup => backup.TakenAt);
+
+    private bool IsIntact(SavedBackup backup) => backup.File is { Exists: true } file
+        && _intact.GetOrAdd((file.FullName, file.Length, file.LastWriteTimeUtc), key => BackupFile.IsIntact(key.Path));
 
     private static partial class Log
     {

@@ -22,7 +22,8 @@ internal static class ExternalStore
         if (IsUsed(options))
             throw Refuse.Conflict("external-store", "registry", null,
                 "the cluster state is in an external etcd, which OverlayNet does not restore",
-                "restore that etcd with its own tools, put its address in the 'store' setting, then start the managers");
+                "restore that etcd with its own tools, put its address in the 'store' setting, then start the managers; " +
+                    "without a snapshot of it, restore the backup on a host that is in no cluster and has no 'store' setting");
     }
 
     /// <exception cref="RegistryStoreException">A certificate or key cannot be read.</exception>

@@ -79,7 +79,8 @@ internal static class FirstRestore
             $"this host is now the manager of cluster {identity.ClusterId}, as node {name} ({node.Id}), " +
                 $"{(!before.Nodes.ContainsKey(node.Id) ? "which is not in the backup" : "which it replaces")}",
             $"restored the cluster state into SQLite (generation {identity.Incarnation}); " +
-                $"nodes that can reach {address} reconnect automatically",
+                (before.Managers.Any(manager => manager.Address.Equals(address)) ? $"nodes that can reach {address} reconnect automatically"
+                    : $"{address} is a new manager address, so run 'overlaynet join' on one running node, and the others follow"),
             "no addresses are allocated until every node has reported its endpoints, and floating VIP leases are granted only after the " +
                 "old leases have expired; remove nodes that will not return: overlaynet node rm --force NAME",
         ]);

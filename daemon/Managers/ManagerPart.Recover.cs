@@ -141,6 +141,11 @@ internal sealed partial class ManagerPart
                 "add --dry-run to list the changes, or --force to restore anyway");
         var (stored, unreadable) = await TryExportAsync(cancel);
         var present = stored?.Try() ?? Snapshot;
+        // The agent may have followed another manager while this one's etcd was cut off.
+        if (stored is { Header.Confirmed: false } && _agent.Follower.Committed is var followed
+            && followed.Position.IsAfter(present.Position))
+            present = followed;
+        NewerManager.RefuseRestore(await _directory.AskManagersAsync(cancel), present.Position, IsWorking);
         var membership = _identity.Current.Membership;
         var self = present.Nodes.GetValueOrDefault(NodeId) ?? restored.Nodes.GetValueOrDefault(NodeId) ?? new Node
         {
@@ -239,7 +244,7 @@ internal sealed partial class ManagerPart
             throw Refuse.Conflict("not-destroyed", "destroyed", living.Name, "this manager is still reachable",
                 "leave the manager out of --destroyed, or shut it down permanently first");
         var voters = others.Count + 1;
-        if (IsWorking)
+        if (IsWorking || NewerManager.Serving(await _directory.AskManagersAsync(cancel), Snapshot.Position) is not null)
             throw Refuse.Conflict("majority-lives", "registry", null, "a majority of the managers is working",
                 "no recovery is needed; check the managers with 'overlaynet node ls --managers'");
         if ((reachable.Count + 1) * 2 > voters && !IsStuck)

@@ -62,7 +62,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         Peers = new ManagerPeers(() => Snapshot, Report, beats => Registry?.Heartbeats.HeardElsewhere(beats), _http, time);
         Propagation = new Propagation(() => Peers.ExchangeSoon(_stop.Token), time);
         Rollback = new RollbackRepair(Store, Peers, time);
-        Backups = new BackupSchedule(options, cancel => BackupAsync(null, cancel), time, loggers.CreateLogger<ManagerPart>());
+        Backups = new BackupSchedule(
+            options, identity.Current.Membership.ClusterId, cancel => BackupAsync(null, cancel), time, loggers.CreateLogger<ManagerPart>());
         Compaction = new CompactionCheck(time);
     }
 
@@ -83,6 +84,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     /// <summary>Why this manager's own store does not work, even if it uses the others' meanwhile; null: it works.</summary>
     public string? StoreProblem => Store.Trouble.Length > 0 ? Store.Trouble
         : Registry is null ? "the manager is still opening the cluster database"
+        : Store.Etcd?.Client.DeniesWrites == true ? "etcd denies this manager's writes; its user needs readwrite permission on /overlaynet/"
         : Store.IsExternal ? IsWorking ? null : $"the external etcd does not answer: {Store.Etcd?.Client.Trouble}"
         : Store.Record is null ? null
         : Store.Process.Running is null ? $"etcd exited: {Store.Process.Log.ExitReason()}"
@@ -309,6 +311,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             {
                 Part = this,
                 Audit = _audit,
+                NoticeLostNode = Rollback.Notice,
                 Desk = desk,
                 Federation = federation,
                 PassToPeer = federation.PassOnAsync,
@@ -356,6 +359,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             if (Registry is not { } registry || !IsWorking || _divergence.IsSuspected)
                 continue;
             await TryAsync(() => Rollback.BreakTieAsync(registry, Serving(), _stop.Token));
+            await TryAsync(() => Rollback.TakeLostNodesAsync(registry, _stop.Token));
             await TryAsync(() => Rollback.TryAsync(registry, [], _stop.Token));
             await TryAsync(() => BeginTimelineAsync(registry));
             await AdvanceAuthorityAsync(registry);

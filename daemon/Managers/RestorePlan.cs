@@ -30,7 +30,7 @@ internal sealed class RestorePlan
             Apply(new Transaction { Puts = [.. Under(stored?.Content, removals)] });
         if (!present.Nodes.IsEmpty && !_base.IsAfter(present.Position))
         {
-            KeepMembers(present);
+            KeepMembers(present, self);
             KeepPeers(present, stored);
             foreach (var network in present.Networks.Values)
                 Apply(draft => ReportedObjects.PlanEncryption(draft, network));
@@ -43,6 +43,8 @@ internal sealed class RestorePlan
         }
         Apply(draft => NodeRegistry.PlanNode(draft, self with { Role = NodeRole.Manager, Unadmitted = false, Conflicts = null }));
         KeepSecrets(backup, stored);
+        if (stored is { Header.Confirmed: false })
+            _changes.Add("the managers have no majority, so changes that this manager has missed are lost too, revocations included");
         _changes.AddRange(RestoreChanges.OfObjects(present, old));
     }
 
@@ -56,12 +58,12 @@ internal sealed class RestorePlan
     private static string NamesOf(IEnumerable<Node> nodes) =>
         string.Join(", ", nodes.Select(node => node.Name).Order(StringComparer.Ordinal));
 
-    private void KeepMembers(Snapshot present)
+    private void KeepMembers(Snapshot present, Node self)
     {
         var old = _state.Snapshot;
         foreach (var node in old.Nodes.Values.Where(node => !present.Nodes.ContainsKey(node.Id)))
         {
-            Apply(draft => draft.Put(ReportedObjects.Unadmitted(node)));
+            Apply(draft => draft.Put(ReportedNodes.Unadmitted(node)));
             // Otherwise an earlier restore or a rollback may have lost it.
             var wasRemoved = _state.WasRemoved(node.Id) || present.Incarnation == old.Incarnation
                 || present.Nodes.Values.Any(other => other.Name == node.Name || other.Address.Equals(node.Address));
@@ -74,12 +76,17 @@ internal sealed class RestorePlan
         Apply(draft =>
         {
             foreach (var node in present.Nodes.Values.Where(node => !_state.WasRemoved(node.Id)))
-                KeepMember(draft, node, old.Nodes.GetValueOrDefault(node.Id));
+                KeepMember(draft, node, old.Nodes.GetValueOrDefault(node.Id), node.Id == self.Id);
         });
     }
 
-    private void KeepMember(Draft draft, Node node, Node? before)
+    private void KeepMember(Draft draft, Node node, Node? before, bool isSelf)
     {
+        if (!isSelf && before?.WasDemotedSince(node) == true)
+        {
+            node = node with { Role = NodeRole.Worker, RoleSinceUnixMs = before.RoleSinceUnixMs, Store = null };
+            _changes.Add($"node {node.Name} is demoted again; a rollback had made it a manager");
+        }
         node = node with { Conflicts = node.Conflicts?.Where(one => one.Netns is not null).ToList() };
         draft.Put(before is null ? node : node with { Labels = before.Labels, Availability = before.Availability });
         draft.Mark(Keys.NodeName(node.Name), node.Id);

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 
@@ -16,6 +17,7 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Tim
     private static readonly TimeSpan NewerGenerationDelay = ManagerPeers.Fresh + TimeSpan.FromSeconds(2);
 
     private readonly ConcurrentDictionary<string, Evidence> _evidence = new();
+    private readonly ConcurrentDictionary<string, (LostNode Node, long At)> _lost = new();
 
     /// <param name="Incarnation">Of this registry when the node asked.</param>
     private sealed record Evidence(long Incarnation, RegistryPosition Copy, IReadOnlyList<string> Managers, long FirstAt, long LastAt);
@@ -26,6 +28,23 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Tim
         var now = time.GetTimestamp();
         var first = _evidence.TryGetValue(nodeId, out var before) && IsCurrent(before, incarnation) ? before.FirstAt : now;
         _evidence[nodeId] = new Evidence(incarnation, copy, managers, first, now);
+    }
+
+    public void Notice(LostNode caller) => _lost[caller.Node.Id] = (caller, time.GetTimestamp());
+
+    /// <summary>A node that joined after the snapshot reveals a rollback too. In the next generation, it is listed.</summary>
+    public async Task TakeLostNodesAsync(ClusterRegistry registry, CancellationToken cancel)
+    {
+        foreach (var (id, (caller, at)) in _lost)
+        {
+            var current = registry.Current;
+            if (time.GetElapsedTime(at) > EvidenceLife || current.Nodes.ContainsKey(id))
+                _lost.TryRemove(id, out _);
+            else if (caller.Copy.Incarnation < current.Incarnation)
+                await registry.Reports.WaitForLostAsync(caller.Node, cancel);
+            else if (await registry.History.HasLostAsync(caller.Copy, cancel))
+                Notice(current.Incarnation, id, caller.Copy, caller.Managers);
+        }
     }
 
     /// <summary>Managers outside this store that may still have the lost changes. Their store must win, so the repair waits.</summary>
@@ -46,7 +65,7 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Tim
         await registry.Reports.NoteAsync(store.Place.Name, ReportedObjects.Conflict("registry",
             "the cluster state was rolled back, for example with a disk snapshot; running containers were kept, but other changes " +
             "since the snapshot are lost",
-            "make those changes again, above all removals of nodes and peers, and token rotations"), cancel);
+            "make those changes again, above all removals of nodes and peers, and token and key rotations"), cancel);
         return true;
     }
 

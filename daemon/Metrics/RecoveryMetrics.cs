@@ -17,7 +17,7 @@ internal static class RecoveryMetrics
             manager is null ? [] : [new Sample(manager.StoreProblem is null ? 1 : 0)]);
         page.Gauge("overlaynet_backup_last_success_timestamp_seconds",
             "Time of the newest backup in this manager's backup directory, in seconds since the Unix epoch; 0 if there is none",
-            manager is null ? [] : [new Sample(manager.Backups.Newest is { } newest ? Seconds(newest.LastWriteTimeUtc) : 0)]);
+            manager is null ? [] : [new Sample(manager.Backups.Newest is { } newest ? Seconds(newest.TakenAt) : 0)]);
         page.Gauge("overlaynet_backup_interval_seconds", "This manager's backup.interval, in seconds; 0 if scheduled backups are off",
             manager is null ? [] : [new Sample(manager.Backups.Interval.TotalSeconds)]);
     }

@@ -29,6 +29,16 @@ internal sealed class ManagerDirectory(DaemonOptions options, IdentityHolder ide
 
     public IEnumerable<ManagersView> Views => _probed.Select(node => node.View).OfType<ManagersView>();
 
+    private Uri Own => new HostPort(identity.Current.Membership.Address.ToString(), options.ApiPort).ToUri();
+
+    /// <summary>What the other managers say right now.</summary>
+    public async Task<IEnumerable<ManagersView>> AskManagersAsync(CancellationToken cancel)
+    {
+        using var probe = new NodeProbe(identity);
+        var found = await Task.WhenAll(Managers().Except([Own]).Select(address => probe.AskAsync(address, cancel)));
+        return found.Select(node => node.View).OfType<ManagersView>();
+    }
+
     /// <summary>The managers to send requests to.</summary>
     public IReadOnlyList<Uri> Managers()
     {
@@ -86,8 +96,7 @@ internal sealed class ManagerDirectory(DaemonOptions options, IdentityHolder ide
 
     private async Task ProbeAsync(NodeProbe probe, IEnumerable<Uri> targets, CancellationToken stop)
     {
-        var own = new HostPort(identity.Current.Membership.Address.ToString(), options.ApiPort).ToUri();
-        var found = (await Task.WhenAll(targets.Except([own]).Select(address => probe.AskAsync(address, stop)))).ToList();
+        var found = (await Task.WhenAll(targets.Except([Own]).Select(address => probe.AskAsync(address, stop)))).ToList();
         // A backup that someone restored on a test host also calls, but has no etcd.
         if (Interlocked.Exchange(ref _caller, null) is { } caller
             && await probe.AskAsync(caller, stop) is { View.StoreToken: not null } node)

@@ -41,7 +41,9 @@ internal sealed class Reassertion(string nodeId, RegistryClient client, EventLog
                 ],
                 Ended = [.. next.ContainersOn(nodeId).Where(one => !exists(one.Netns)).Select(one => one.Id)],
             },
-            .. Missing(Kinds.Node, known.Nodes.Keys).Chunk(MaxPerPart).Select(nodes => About([]) with { Nodes = nodes }),
+            .. known.Nodes.Values.Where(one => next.Nodes.GetValueOrDefault(one.Id) is not { } stored || one.WasDemotedSince(stored)
+                    || !one.Address.Equals(stored.Address) || one.Tunnel?.Active != stored.Tunnel?.Active)
+                .Chunk(MaxPerPart).Select(nodes => About([]) with { Nodes = nodes }),
             .. known.Endpoints.Values.Where(one => one.NodeId != nodeId && one.Kind == EndpointKind.Container
                     && !(next.Endpoints.GetValueOrDefault(one.Id)?.CreatedAtUnixMs >= one.CreatedAtUnixMs))
                 .Chunk(MaxPerPart).Select(others => About(others) with

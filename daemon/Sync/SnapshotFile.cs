@@ -49,12 +49,16 @@ public sealed class SnapshotFile(string stateDirectory, TimeProvider? time = nul
     }
 
     /// <summary>The second copy, if it is newer than <paramref name="saved"/>; null: there is no usable one.</summary>
-    public Snapshot? LoadSpilled(Snapshot saved)
+    /// <param name="saved">Null: it is missing or damaged. Then a copy counts if it has this node.</param>
+    public Snapshot? LoadSpilled(Snapshot? saved, string nodeId)
     {
         try
         {
-            return spillPath is not null && Read(spillPath) is { } spilled && spilled.ClusterId == saved.ClusterId
-                && (spilled.Incarnation, spilled.Revision).CompareTo((saved.Incarnation, saved.Revision)) > 0 ? spilled : null;
+            if (spillPath is null || Read(spillPath) is not { } spilled)
+                return null;
+            var isUsable = saved is null ? spilled.Nodes.ContainsKey(nodeId)
+                : spilled.ClusterId == saved.ClusterId && spilled.Position.IsAfter(saved.Position);
+            return isUsable ? spilled : null;
         }
         catch (Exception e) when (e is InvalidDataException or ArgumentException)
         {

@@ -103,13 +103,13 @@ public sealed partial class SnapshotFollower(
     /// <summary>Reads the file of the run before.</summary>
     public void Load()
     {
-        var saved = file.Load();
+        _saved = file.Load();
+        var newest = file.LoadSpilled(_saved, client.NodeId) ?? _saved;
         if (file.Damage is { } damage)
-            Log.Damaged(logger, damage);
-        if (saved is null)
+            Log.Damaged(logger, damage,
+                newest is null ? "Kernel state is left unchanged until a manager is reachable" : "The second copy is used instead");
+        if (newest is null)
             return;
-        _saved = saved;
-        var newest = file.LoadSpilled(saved) ?? saved;
         Publish(newest, _held);
         Log.Loaded(logger, newest.Revision, newest.Endpoints.Count);
     }
@@ -340,9 +340,8 @@ public sealed partial class SnapshotFollower(
                 "revision {Revision}); they stay in use until they are registered again or stop responding")]
         public static partial void Holding(ILogger logger, int count, long incarnation, long revision);
 
-        [LoggerMessage(6, LogLevel.Error,
-            "cluster state: the cached copy is unusable: {Damage}. Kernel state is left unchanged until a manager is reachable")]
-        public static partial void Damaged(ILogger logger, string damage);
+        [LoggerMessage(6, LogLevel.Error, "cluster state: the cached copy is unusable: {Damage}. {Consequence}")]
+        public static partial void Damaged(ILogger logger, string damage, string consequence);
 
         [LoggerMessage(4, LogLevel.Error, "cluster state: could not save the cached state of revision {Revision} to disk: {Reason}")]
         public static partial void SaveFailed(ILogger logger, long revision, string reason);

@@ -33,9 +33,21 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
                 var before = draft.Snapshot.Nodes.GetValueOrDefault(node.Id);
                 if (before is { Unadmitted: false })
                     return before;
-                if (!node.Witness)
-                    draft.WaitFor(node.Id);
-                return PlanNode(draft, (before ?? node) with { Unadmitted = false, Role = node.Role });
+                if (node.Witness)
+                    draft.StopWaitingFor(node.Id);
+                else
+                    draft.WaitFor(node.Id, knowsMore: before is null);
+                if (before is null)
+                    return PlanNode(draft, node);
+                var after = before with
+                {
+                    Unadmitted = false,
+                    Role = node.Role,
+                    RoleSinceUnixMs = draft.NowUnixMs,
+                    Witness = before.Witness || node.Witness,
+                };
+                draft.Put(after);
+                return after;
             }, cancel);
         core.Record(Kinds.Node, "rejoin", node.Name, by, written.Revision);
     }
@@ -71,22 +83,7 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
             {
                 var before = draft.Require(Kinds.Node, id, reference);
                 changes = before.Role != role;
-                if (!changes)
-                    return before;
-                if (before.Unadmitted)
-                    throw Refuse.Conflict(ErrorCodes.NodeUnadmitted, "node", before.Name, "the node has not joined again since a restore",
-                        "run 'overlaynet join' on that node first");
-                WitnessRules.RefuseWitness(before, "cannot be a worker",
-                    $"remove it with 'overlaynet leave' on {before.Name}; it can then join again with a worker token");
-                if (role == NodeRole.Worker && draft.Snapshot.Nodes.Values.Count(n => n.Role == NodeRole.Manager) == 1)
-                    throw Refuse.Conflict("last-manager", "node", before.Name, "this node is the only manager",
-                        "promote another node first: overlaynet node promote NODE");
-                // Two demotions at once must not both count the other as staying.
-                draft.GuardUnchanged(Keys.Managers);
-                draft.Mark(Keys.Managers, id);
-                var after = before with { Role = role };
-                draft.Put(after);
-                return after;
+                return changes ? PlanRole(draft, before, role) : before;
             }, cancel);
         if (changes)
             core.Record(Kinds.Node, role == NodeRole.Manager ? "promote" : "demote", written.Value.Name, by, written.Revision);
@@ -143,6 +140,24 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
                 return [.. core.Replica.State.Waiting.Select(id => core.Replica.State.Snapshot.Nodes.GetValueOrDefault(id)?.Name ?? id)
                     .Order(StringComparer.Ordinal)];
         }
+    }
+
+    internal static Node PlanRole(Draft draft, Node before, NodeRole role)
+    {
+        if (before.Unadmitted)
+            throw Refuse.Conflict(ErrorCodes.NodeUnadmitted, "node", before.Name, "the node has not joined again since a restore",
+                "run 'overlaynet join' on that node first");
+        WitnessRules.RefuseWitness(before, "cannot be a worker",
+            $"remove it with 'overlaynet leave' on {before.Name}; it can then join again with a worker token");
+        if (role == NodeRole.Worker && draft.Snapshot.Nodes.Values.Count(n => n.Role == NodeRole.Manager) == 1)
+            throw Refuse.Conflict("last-manager", "node", before.Name, "this node is the only manager",
+                "promote another node first: overlaynet node promote NODE");
+        // Two demotions at once must not both count the other as staying.
+        draft.GuardUnchanged(Keys.Managers);
+        draft.Mark(Keys.Managers, before.Id);
+        var after = before with { Role = role, RoleSinceUnixMs = Math.Max(draft.NowUnixMs, before.RoleSinceUnixMs + 1) };
+        draft.Put(after);
+        return after;
     }
 
     internal static Node PlanNode(Draft draft, Node node)

@@ -24,14 +24,8 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
 
         foreach (var network in knowsMore ? report.Networks : [])
             await RepeatAsync(nodeId, draft => ReportedObjects.PlanEncryption(draft, network), cancel);
-        bool IsHeard(string id) => id == nodeId || heartbeats.SinceHeard(id) < MaxSilence;
         foreach (var node in knowsMore ? report.Nodes : [])
-        {
-            if (await RepeatAsync(nodeId, draft => ReportedObjects.PlanNode(draft, node, IsHeard), cancel) is { } error)
-                await NoteAsync(nodeId, ReportedObjects.Conflict(node.Name,
-                    $"node '{node.Name}' is missing from the restored cluster state and could not be kept: {error.Message}",
-                    "remove the older node with 'overlaynet node rm --force NAME', then run 'overlaynet join' on the newer one"), cancel);
-        }
+            await TakeNodeAsync(nodeId, node, cancel);
         foreach (var endpoint in report.Endpoints.Where(endpoint => endpoint.Kind == EndpointKind.Container))
         {
             var wasMissing = core.Current.Endpoints.GetValueOrDefault(endpoint.Id) is null or { Unconfirmed: true };
@@ -67,6 +61,34 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
     {
         var written = await core.WriteAsync(draft => Note(draft, nodeId, conflict), cancel);
         core.Record("registry", "conflict", conflict.Object, "restore", written.Revision, conflict.Message);
+    }
+
+    /// <summary>Takes one step towards listing a node that no member has reported, and holding allocation for its containers.</summary>
+    internal async Task WaitForLostAsync(Node node, CancellationToken cancel)
+    {
+        try
+        {
+            await core.WriteAsync(draft => ReportedNodes.PlanLost(draft, node, SendsHeartbeats), cancel);
+        }
+        catch (RegistryException e) when (e.Status is StatusCodes.Status400BadRequest or StatusCodes.Status409Conflict)
+        {
+            // A member has its name or address, which 'join' on that node says.
+        }
+    }
+
+    private bool SendsHeartbeats(string nodeId) => heartbeats.SinceHeard(nodeId) < MaxSilence;
+
+    private async Task TakeNodeAsync(string reporter, Node node, CancellationToken cancel)
+    {
+        bool IsHeard(string id) => id == reporter || SendsHeartbeats(id);
+        if (node.Id == reporter)
+            await RepeatAsync(reporter, draft => ReportedNodes.PlanDemotion(draft, node), cancel);
+        else if (core.Current.Nodes.ContainsKey(node.Id))
+            await RepeatAsync(reporter, draft => IsHeard(node.Id) ? null : ReportedNodes.PlanSilent(draft, node), cancel);
+        else if (await RepeatAsync(reporter, draft => ReportedNodes.PlanMissing(draft, node, IsHeard), cancel) is { } error)
+            await NoteAsync(reporter, ReportedObjects.Conflict(node.Name,
+                $"node '{node.Name}' is missing from the restored cluster state and could not be kept: {error.Message}",
+                "remove the older node with 'overlaynet node rm --force NAME', then run 'overlaynet join' on the newer one"), cancel);
     }
 
     /// <summary>Commits one step after another, until the plan has nothing left to change.</summary>

@@ -4,8 +4,8 @@ using OverlayNet.Contracts;
 namespace OverlayNet.Daemon.Registry;
 
 /// <summary>
-/// Plans the return of the nodes, networks and services that running containers need. A worker may be the source, so nothing is taken
-/// that grants access: no membership, published port, export, external backend or program.
+/// Plans the return of the networks and services that running containers need. A worker may be the source, so nothing is taken
+/// that grants access: no published port, export, external backend or program.
 /// </summary>
 internal static class ReportedObjects
 {
@@ -13,36 +13,6 @@ internal static class ReportedObjects
         new() { Object = name, Message = message, Remedy = remedy };
 
     public static string OtherName(string name) => $"{name[..Math.Min(name.Length, 56)]}-{RegistryCore.NewId()[..6]}";
-
-    public static Node Unadmitted(Node node) => node with
-    {
-        Unadmitted = true,
-        Role = NodeRole.Worker,
-        State = NodeState.Unmanaged,
-        VipReports = null,
-        Store = null,
-        Conflicts = null,
-    };
-
-    /// <param name="isHeard">Whether a node is sending heartbeats.</param>
-    public static RestoreConflict? PlanNode(Draft draft, Node node, Func<string, bool> isHeard)
-    {
-        if (draft.Snapshot.Nodes.ContainsKey(node.Id) || draft.State.WasRemoved(node.Id))
-            return null;
-        Names.Id("id", node.Id);
-        Names.Label("name", node.Name);
-        Names.Label("dc", node.Dc);
-        NodeIdentityClaims.CheckReachable(node.Address);
-        if (node.Tunnel is { } tunnel)
-            EncryptionRules.Check(tunnel);
-        // A host that was removed and joined again has the name or address of its earlier self, which will never report.
-        var earlier = draft.Snapshot.Nodes.Values.FirstOrDefault(one => one.Name == node.Name || one.Address.Equals(node.Address));
-        if (earlier is { Role: NodeRole.Worker } && draft.State.Waiting.Contains(earlier.Id) && !isHeard(earlier.Id))
-            NodeRegistry.PlanNodeRemoval(draft, earlier.Id, earlier.Name, force: true, forGood: false);
-        else
-            NodeRegistry.PlanNode(draft, Unadmitted(node) with { Labels = NoLabels.Instance });
-        return null;
-    }
 
     /// <summary>Only an operator turns encryption off, never a restore or rollback.</summary>
     public static RestoreConflict? PlanEncryption(Draft draft, Network reported)

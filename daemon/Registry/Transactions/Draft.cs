@@ -189,10 +189,12 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
     }
 
     /// <summary>Allocates no addresses until a node has reported its endpoints.</summary>
-    public void WaitFor(string nodeId)
+    /// <param name="knowsMore">No member knows the node, so its report also counts for other nodes that were lost.</param>
+    public void WaitFor(string nodeId, bool knowsMore = false)
     {
         GuardUnchanged(Keys.Recovery);
-        _puts[Keys.Recovery] = (State.Recovery with { Waiting = [.. State.Waiting.Union([nodeId])] }).ToPut();
+        var from = State.Recovery.Base ?? (knowsMore ? Snapshot.Empty.Position : null);
+        _puts[Keys.Recovery] = (State.Recovery with { Waiting = [.. State.Waiting.Union([nodeId])], Base = from }).ToPut();
     }
 
     /// <summary>Marks the network as used without giving an address, for the guard of its removal.</summary>

@@ -88,6 +88,12 @@ public sealed class ClusterNode
         Start();
     }
 
+    public void DeleteCachedState()
+    {
+        File.Delete($"{State}/snapshot.json");
+        File.Delete($"{Socket}.snapshot.json");
+    }
+
     /// <summary>Takes a snapshot of its state directory, as of a running virtual machine.</summary>
     public void SaveDisk() => Cluster.Script("save-disk", _cluster.Directory, Cluster.Number(Index));
 

@@ -81,6 +81,22 @@ public sealed class EtcdStoreTests(OneEtcd one) : IClassFixture<OneEtcd>
     }
 
     [Fact]
+    public async Task A_watch_shows_nothing_of_the_next_generation()
+    {
+        await using var old = await EtcdStore.CreateAsync(one.Etcd.Options(), new StoreIdentity("c", 1), [], "/raised/");
+        var first = await old.CommitAsync(Put("before", "1"));
+        await old.RaiseIncarnationAsync(2, new Put("after", new byte[] { 1 }), default);
+
+        using var stop = new CancellationTokenSource();
+        await using var watch = old.WatchAsync("", first.Revision, stop.Token).GetAsyncEnumerator();
+
+        Assert.True(await watch.MoveNextAsync());
+        Assert.Equal(first.Revision, watch.Current.Revision);
+        stop.CancelAfter(TimeSpan.FromSeconds(1));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => watch.MoveNextAsync().AsTask());
+    }
+
+    [Fact]
     public async Task Commits_that_come_while_one_is_under_way_go_together()
     {
         await using var store = await EtcdStore.CreateAsync(one.Etcd.Options(), new StoreIdentity("c", 1), [], "/together/");

@@ -96,6 +96,14 @@ public sealed class ExternalStoreTests
         Recovery.Converge(node, [node]);
         Recovery.AssertUninterrupted(traffic);
 
+        foreach (var command in (string[])["user add root:root", "user grant-role root root", "user add client:client", "role add ours",
+            "user grant-role client ours", "role grant-permission ours --prefix read /overlaynet/", "auth enable"])
+            Etcdctl(command.Split(' ')).Succeeded();
+        Assert.Equal(1, node.TryCli("network", "create", "denied").Code);
+        Recovery.UntilStatus(node, "needs readwrite permission");
+        Etcdctl("--user", "root:root", "role", "grant-permission", "ours", "--prefix", "readwrite", "/overlaynet/").Succeeded();
+        Wait.Until("the error ends by itself", () => !Recovery.Status(node).Contains("readwrite", StringComparison.Ordinal));
+
         long Received() => long.Parse(Commands.In(node.Netns, "cat", "/sys/class/net/eth0/statistics/rx_bytes").Text,
             System.Globalization.CultureInfo.InvariantCulture);
         CommandResult Etcdctl(params string[] arguments) => Commands.AsRootIn(cluster.Outside, "env",

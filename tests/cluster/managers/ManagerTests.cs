@@ -199,7 +199,7 @@ public sealed class ManagerTests(ITestOutputHelper output)
         manager.Cli("network", "create", "app");
         manager.Cli("backup", "--output", file);
         worker.Kill();
-        File.Delete($"{worker.State}/snapshot.json");
+        worker.DeleteCachedState();
         manager.Cli("restore", "--force", file);
         Assert.Contains("node2", manager.TryCli("service", "create", "--network", "app", "web").Error, StringComparison.Ordinal);
 

@@ -28,6 +28,14 @@ internal static class Recovery
         Array.ForEach(nodes, node => node.Boot());
     }
 
+    /// <summary>Drops a node's TCP traffic on these ports, until the result is called.</summary>
+    public static Action BlockPorts(ClusterNode node, string ports)
+    {
+        Commands.AsRootIn(node.Netns, "nft", "table inet blocked { chain out { type filter hook output priority 0; oifname lo accept; " +
+            $"tcp dport {{ {ports} }} drop; tcp sport {{ {ports} }} drop; }}; }}").Succeeded();
+        return () => Commands.AsRootIn(node.Netns, "nft", "delete table inet blocked").Succeeded();
+    }
+
     public static void Reinstall(ClusterNode node)
     {
         node.PowerOff();
@@ -74,6 +82,10 @@ internal static class Recovery
 
     public static void UntilAnswered(Container client, string name) =>
         Wait.Until($"{name} answers {client.Name}", () => client.Exec("curl", "-s", "-m", "2", $"http://{name}/").Code == 0);
+
+    /// <summary>Over TCP, which the kernel does not answer.</summary>
+    public static void UntilDaemonAnswersDns(Container client) => Wait.Until("the daemon answers queries", () =>
+        client.Exec("dig", "+tcp", "+short", "+time=1", "+tries=1", "@10.10.0.1", "web") is { Code: 0, Output.Length: > 0 });
 
     public static SteadyClient Traffic(Container client, string name)
     {

@@ -6,8 +6,10 @@ namespace OverlayNet.ClusterTests.Managers;
 /// <summary>Nodes that have lost their managers' addresses or their certificate.</summary>
 public sealed class RejoinTests
 {
-    [Fact]
-    public void Workers_find_a_manager_at_a_new_address_by_join_by_another_node_and_by_a_setting()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Workers_find_a_manager_at_a_new_address_by_join_by_another_node_and_by_a_setting(bool byName)
     {
         using var world = OneManager(workers: 3);
         var (old, joiner, asker, configured) = (world.Nodes[0], world.Nodes[1], world.Nodes[2], world.Nodes[3]);
@@ -27,13 +29,16 @@ public sealed class RejoinTests
         joiner.Cli("join", "--token", Token(manager), manager.Address);
         Found(joiner);
 
-        File.Delete($"{asker.State}/snapshot.json");
+        asker.DeleteCachedState();
         asker.Start();
         Found(asker);
 
         joiner.Stop();
         asker.Stop();
-        configured.Configure($"managers: [localhost:9, {manager.Address}]");
+        // Daemons use the host's resolver, where localhost is the only name that a test can rely on.
+        Cluster.Script("spawn", world.Cluster.Directory, "proxy", configured.Netns,
+            "socat", "TCP4-LISTEN:7474,bind=127.0.0.1,fork", $"TCP:{manager.Address}:7373");
+        configured.Configure($"managers: [localhost:9, {(byName ? "localhost:7474" : manager.Address)}]");
         configured.Start();
         Found(configured);
 
@@ -48,12 +53,16 @@ public sealed class RejoinTests
     }
 
     [Fact]
-    public void The_only_manager_with_an_expired_certificate_and_no_database_names_the_restore()
+    public void The_only_manager_with_an_expired_certificate_and_no_database_names_an_intact_backup()
     {
         using var world = OneManager(workers: 0, settings: "manager.certificateLife: 20s\n");
         var node = world.Nodes[0];
         node.Cli("backup");
+        node.Cli("network", "create", "newer");
+        node.Cli("backup");
         node.PowerOff();
+        var newest = Directory.GetFiles($"{node.State}/backups").MaxBy(File.GetLastWriteTimeUtc)!;
+        File.WriteAllLines(newest, File.ReadAllLines(newest)[..2]);
         Array.ForEach(Directory.GetFiles(node.State, "registry.db*"), File.Delete);
         Wait.Until("its certificate has expired",
             () => Commands.Run("openssl", "x509", "-checkend", "0", "-in", $"{node.State}/identity/node.pem").Code == 1, Limit);
@@ -62,6 +71,24 @@ public sealed class RejoinTests
 
         Repair(node, "restore");
         Converge(node, [node]);
+    }
+
+    [Fact]
+    public void Backups_of_a_former_cluster_do_not_count_and_are_not_deleted()
+    {
+        using var world = OneManager(workers: 0, settings: "backup.keep: 1\n");
+        var node = world.Nodes[0];
+        Wait.Until("the first backup is taken", () => Backups().Length == 1);
+        var former = Backups()[0];
+        node.Cli("leave", "--force");
+
+        node.Cli("init", "--address", node.Address, "--name", "node1");
+
+        Wait.Until("the new cluster has a backup", () => Backups().Any(file => file != former));
+        Converge(node, [node]);
+        Assert.Contains(former, Backups());
+
+        string[] Backups() => Directory.GetFiles(node.State, "registry-*.backup", SearchOption.AllDirectories);
     }
 
     [Theory]

@@ -112,6 +112,50 @@ public sealed class RestoreTests
     }
 
     [Fact]
+    public void A_manager_whose_etcd_is_cut_off_does_not_replace_the_registry_of_the_majority()
+    {
+        using var world = new ManagersCluster(workers: 0);
+        var (nodes, backup) = (world.Nodes, $"{world.Cluster.Directory}/backup");
+        Converge(nodes[0], nodes);
+        nodes[0].Cli("backup", "--output", backup);
+        var before = Generation(nodes[0]);
+        var reconnect = BlockPorts(nodes[2], "7379, 7380");
+        UntilStatus(nodes[2], "the other managers work");
+
+        string[][] commands = [["restore", backup], ["restore", "--force", backup], ["restore", "--dry-run", backup], ["recover"]];
+        Assert.All(commands, command => Assert.Matches("has a working majority|managers is working", nodes[2].TryCli(command).Error));
+
+        reconnect();
+        Converge(nodes[0], nodes);
+        Assert.Equal(before, Generation(nodes[0]));
+    }
+
+    [Fact]
+    public void Nodes_that_lost_their_state_on_disk_keep_containers_that_are_newer_than_the_backup()
+    {
+        using var world = OneManager(workers: 1);
+        var (manager, worker, backup) = (world.Nodes[0], world.Nodes[1], $"{world.Cluster.Directory}/backup");
+        manager.Cli("backup", "--output", backup);
+        var backend = world.Cluster.AddBackend("web2", worker, App, "web");
+        var client = world.Cluster.Attach("client", manager, App);
+        using var traffic = Traffic(client, backend.Address!);
+        Converge(manager, world.Nodes);
+        worker.Stop();
+        manager.Stop();
+        File.WriteAllText($"{worker.State}/snapshot.json", "");
+        Commands.Run("sh", "-c", "rm -r $0/*", manager.State).Succeeded();
+
+        manager.Start();
+        manager.Cli("restore", "--name", "node1", backup);
+        worker.Start();
+
+        Array.ForEach(Directory.GetFiles(worker.State, "snapshot.json.damaged*"), File.Delete);
+        Converge(manager, world.Nodes);
+        UntilDaemonAnswersDns(client);
+        AssertUninterrupted(traffic);
+    }
+
+    [Fact]
     public void A_CA_rotation_takes_a_backup_that_workers_trust_and_an_older_backup_keeps_the_new_CA()
     {
         using var world = OneManager(workers: 1, settings: "backup.interval: 0\n");

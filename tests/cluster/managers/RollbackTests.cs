@@ -25,6 +25,7 @@ public sealed class RollbackTests
         RollBack(manager);
 
         UntilStatus(manager, "node node3 lost its membership");
+        Assert.Matches("node3 +unadmitted", manager.Cli("node", "ls").Output);
         UntilStatus(manager, "without the published port 8080:80");
         Repair(newer, "join", manager);
         Converge(manager, cluster.Nodes);
@@ -170,6 +171,118 @@ public sealed class RollbackTests
         Converge(nodes[0], nodes);
         Converge(nodes[2], nodes);
         UntilAnswered(client, "web3");
+    }
+
+    [Fact]
+    public void A_demoted_manager_stays_a_worker_when_the_others_are_rolled_back()
+    {
+        using var world = new ManagersCluster(workers: 0);
+        var nodes = world.Nodes;
+        Converge(nodes[0], nodes);
+        Array.ForEach([nodes[0], nodes[1]], node => node.SaveDisk());
+        nodes[0].Cli("node", "demote", "node3");
+        Wait.Until("it is a worker", () => nodes[2].Log.Contains("is now a Worker", StringComparison.Ordinal), Limit);
+        Converge(nodes[0], nodes);
+
+        RollBack(nodes[0], nodes[1]);
+
+        Converge(nodes[0], nodes);
+        ManagersCluster.UntilVoters(nodes[0], 2);
+        Assert.DoesNotContain("is now a Manager", nodes[2].Log, StringComparison.Ordinal);
+        Assert.Empty(Directory.GetDirectories(nodes[2].State, "etcd-*"));
+    }
+
+    [Fact]
+    public void A_newer_backup_repeats_a_demotion_that_a_rollback_of_all_managers_lost()
+    {
+        using var world = new ManagersCluster(workers: 1);
+        var (nodes, backup) = (world.Nodes, $"{world.Cluster.Directory}/backup");
+        ClusterNode[] managers = [.. nodes.Take(3)];
+        Converge(nodes[0], nodes);
+        Array.ForEach(managers, node => node.SaveDisk());
+        nodes[0].Cli("node", "demote", "node3");
+        Converge(nodes[0], nodes);
+        nodes[0].Cli("backup", "--output", backup);
+        RollBack(managers);
+        Converge(nodes[0], nodes);
+
+        Assert.Contains("node3 is demoted again", nodes[0].Cli("restore", "--force", backup).Output, StringComparison.Ordinal);
+
+        Converge(nodes[0], nodes);
+        Wait.Until("it has no store", () => Directory.GetDirectories(nodes[2].State, "etcd-*").Length == 0, Limit, () => nodes[2].Log);
+        ManagersCluster.UntilVoters(nodes[0], 2);
+    }
+
+    [Fact]
+    public void A_silent_node_keeps_its_encrypted_traffic_in_a_rollback_across_a_key_rotation()
+    {
+        using var world = OneManager(workers: 2, settings: "tunnel.userspace: true\n");
+        var (manager, worker, silent) = (world.Nodes[0], world.Nodes[1], world.Nodes[2]);
+        manager.Cli("network", "update", "--encrypted", App);
+        world.Populate(silent);
+        var client = world.Cluster.Attach("client", worker, App);
+        manager.SaveDisk();
+        manager.Cli("tunnel", "rotate", "--all");
+        Converge(manager, world.Nodes);
+        var reconnect = BlockPorts(silent, "7373");
+        using var traffic = Traffic(client, "web");
+
+        RollBack(manager);
+
+        Wait.Until("the worker follows the new generation", () => Generation(worker) > 1, Limit);
+        UntilStatus(manager, "node rm --force node3");
+        Assert.Equal(20, client.Ask("http://web/", 20).Count);
+        reconnect();
+        Converge(manager, world.Nodes);
+        AssertUninterrupted(traffic);
+    }
+
+    [Theory]
+    [InlineData("rollback")]
+    [InlineData("restore")]
+    public void Workers_that_no_member_knows_are_listed_and_keep_their_addresses(string loss)
+    {
+        using var world = OneManager(workers: 0);
+        var (cluster, manager, backup) = (world.Cluster, world.Nodes[0], $"{world.Cluster.Directory}/backup");
+        manager.Cli("backup", "--output", backup);
+        manager.SaveDisk();
+        ClusterNode[] workers = [cluster.AddNode(), cluster.AddNode()];
+        Array.ForEach(workers, node => node.Start());
+        Array.ForEach(workers, node => world.Join(node, "worker"));
+        world.Populate(workers[1]);
+        using var traffic = Traffic(cluster.Attach("client", workers[0], App), "web");
+
+        if (loss == "rollback")
+        {
+            RollBack(manager);
+        }
+        else
+        {
+            Reinstall(manager);
+            manager.Cli("restore", "--name", "node1", backup);
+        }
+
+        UntilStatus(manager, "have reported their containers: node2, node3");
+        UntilStatus(manager, "those that are running (node2, node3)");
+        Assert.Contains("node2", manager.TryCli("service", "create", "--network", App, "early").Error, StringComparison.Ordinal);
+        Array.ForEach(workers, node => Repair(node, "join", manager));
+        Converge(manager, cluster.Nodes);
+        AssertUninterrupted(traffic);
+    }
+
+    [Fact]
+    public void A_state_directory_that_is_replaced_by_its_copy_keeps_DNS()
+    {
+        using var world = OneManager(workers: 0);
+        var node = world.Nodes[0];
+        var client = world.Populate(node);
+        node.Stop();
+        Commands.Run("sh", "-c", "cp -a $0 $0.saved && rm -r $0/* && cp -a $0.saved/. $0", node.State).Succeeded();
+
+        node.Start();
+
+        UntilDaemonAnswersDns(client);
+        Assert.Single(Commands.Run("pgrep", "-f", $"keeper {node.State}/keeper.sock").Lines);
     }
 
     [Theory]

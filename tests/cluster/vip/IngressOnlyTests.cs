@@ -23,7 +23,7 @@ public sealed class IngressOnlyTests
         last.Remove();
         manager.Cli("endpoint", "rm", "last");
         // Otherwise the daemon would first apply its cached state, and so know the namespace.
-        File.Delete($"{worker.State}/snapshot.json");
+        worker.DeleteCachedState();
         worker.Start();
 
         Wait.Until("the service VIP is gone", () => !HasVip());

@@ -267,7 +267,7 @@ public sealed class LongLivedFlowTests : IDisposable
 
         _lab.Two.Kill();
         _lab.Do("endpoint rm client");
-        File.Delete($"{_lab.Two.State}/snapshot.json");
+        _lab.Two.DeleteCachedState();
         _lab.Two.Start();
         Wait.Until("the container has no table", () => Commands.AsRootIn(client.Netns, "nft", "list", "tables").Succeeded().Output == "");
     }

@@ -74,6 +74,7 @@ public static class PowerSwitch
             Commands.In(node.Netns, "ip", "link", "del", link);
         Commands.In(node.Netns, "nft", "flush", "ruleset").Succeeded();
         File.Delete($"{node.State}/keeper.sock");
+        File.Delete($"{node.Socket}.snapshot.json");
         // The machine's boot id has not changed, so the daemon would otherwise know that it is not a copy.
         var file = $"{node.State}/identity/session.json";
         var session = JsonNode.Parse(File.ReadAllText(file))!;

@@ -92,8 +92,8 @@ internal static class NodeCommands
     {
         var list = options.List();
         foreach (var node in nodes.OrderBy(node => node.Name, StringComparer.Ordinal))
-            list.Add(node.Id, node.Name, Text.Word(node.State), Text.Word(node.Availability), Text.Role(node.Role, node.Witness),
-                node.Address.ToString(), node.Dc, Text.Or(node.Version));
+            list.Add(node.Id, node.Name, node.Unadmitted ? "unadmitted" : Text.Word(node.State), Text.Word(node.Availability),
+                Text.Role(node.Role, node.Witness), node.Address.ToString(), node.Dc, Text.Or(node.Version));
         return list;
     }
 

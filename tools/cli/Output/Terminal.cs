@@ -23,7 +23,8 @@ internal static class Terminal
     {
         "ok" or "ready" or "healthy" or "running" or "leader" => Green + text + Plain,
         "FAILED" or "NO" or "unhealthy" or "unreachable" or "lost" or "dead" or "hung" => Red + text + Plain,
-        "starting" or "recovering" or "draining" or "unmanaged" or "drain" or "pause" or "stopped" => Yellow + text + Plain,
+        "starting" or "recovering" or "draining" or "unmanaged" or "unadmitted" or "drain" or "pause" or "stopped" =>
+            Yellow + text + Plain,
         _ => text,
     };
 

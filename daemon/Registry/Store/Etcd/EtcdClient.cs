@@ -159,7 +159,13 @@ internal sealed partial class EtcdClient : IAsyncDisposable
                 var sent = _options.Time.GetTimestamp();
                 var answer = await Channel(home).CallAsync(method, request, parser, attempt ?? AttemptTimeout, cancel);
                 Confirmed(sent);
+                DeniesWrites = false;
                 return answer;
+            }
+            catch (GrpcException e) when (e.Code == GrpcCode.PermissionDenied)
+            {
+                DeniesWrites = true;
+                throw;
             }
             catch (GrpcException e) when (e.MayHaveHappened)
             {
@@ -175,6 +181,9 @@ internal sealed partial class EtcdClient : IAsyncDisposable
             }
         }
     }
+
+    /// <summary>The last write was refused for lack of permission.</summary>
+    public bool DeniesWrites { get; private set; }
 
     /// <summary>The channel to a member, one for all users.</summary>
     public EtcdChannel Channel(Uri member)

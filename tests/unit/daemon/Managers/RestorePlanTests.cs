@@ -33,6 +33,22 @@ public sealed class RestorePlanTests
             f.Store.Identity with { Incarnation = incarnation }, await f.Store.RangeAsync(""), "n1", true, DateTimeOffset.UtcNow);
     }
 
+    [Theory]
+    [InlineData(false, true, 2, 5, true)]
+    [InlineData(false, true, 1, 20, false)]
+    [InlineData(false, false, 2, 11, true)]
+    [InlineData(false, false, 2, 10, false)]
+    [InlineData(true, true, 2, 11, false)]
+    [InlineData(true, true, 3, 1, true)]
+    public void A_restore_belongs_on_the_manager_that_knows_most(bool hasMajority, bool serves, int generation, int revision, bool refused)
+    {
+        var other = new ManagersView { Node = "n2", Position = new(generation, revision), Serving = serves, HasData = true };
+
+        var error = Record.Exception(() => NewerManager.RefuseRestore([other], new RegistryPosition(2, 10), hasMajority));
+
+        Assert.Equal(refused, error is not null);
+    }
+
     [Fact]
     public async Task After_a_rollback_the_revocations_of_both_the_backup_and_the_registry_hold()
     {

@@ -170,6 +170,23 @@ public sealed class ReassertionTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_node_that_moved_since_keeps_its_address_until_it_reports_for_itself()
+    {
+        await RestoreAsync();
+        var outdated = _live.Registry.Current;
+        var moved = RegistryFixture.Node(3) with { Address = RegistryFixture.Node(9).Address };
+        await _live.Registry.Nodes.RegisterAsync(moved);
+
+        await ReportAsync(2);
+        Assert.Equal(moved.Address, Now.Nodes[moved.Id].Address);
+
+        await ReportAsync(3);
+        await _live.Registry.Nodes.RegisterAsync(outdated.Nodes[moved.Id]);
+        await ReportAsync(1);
+        Assert.Equal(moved.Address, Now.Nodes[moved.Id].Address);
+    }
+
+    [Fact]
     public async Task A_container_wins_an_address_from_a_service()
     {
         var old = await _live.ServiceAsync();

@@ -46,7 +46,8 @@ public sealed class SnapshotFileTests
 
         Assert.Throws<IOException>(() => file.Save(next));
 
-        Assert.Equal(Text(next), Text(file.LoadSpilled(file.Load()!)!));
+        Assert.Equal(Text(next), Text(file.LoadSpilled(file.Load(), "")!));
+        Assert.Null(file.LoadSpilled(saved: null, "another-node"));
     }
 
     private static string Text(Snapshot snapshot) =>
