@@ -14,7 +14,7 @@ from . import arguments
 from .catalog import LIFECYCLE
 from .driver import Settings, run_steps
 from .errors import HarnessError
-from .generator import generate, generate_lifecycle, runnable, with_cleanup
+from .generator import generate, generate_lifecycle, runnable, until_enough, with_cleanup
 from .reducer import Reducer
 from .sequence import Recording
 
@@ -66,7 +66,8 @@ def _generated_steps(options, seed):
     if options.duration is None:
         return itertools.islice(steps, options.steps)
     deadline = time.monotonic() + options.duration
-    return itertools.takewhile(lambda _: time.monotonic() < deadline, steps)
+    wanted = Counter({name: options.min_count or 0 for name in LIFECYCLE if options.lifecycle and name in options.operations})
+    return until_enough(steps, lambda: time.monotonic() >= deadline, wanted, lambda: time.monotonic() >= deadline + options.duration)
 
 
 def _recorded_steps(options):

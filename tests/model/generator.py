@@ -86,6 +86,16 @@ def _first_allowed(rng, model, names):
     return None
 
 
+def until_enough(steps, is_due, wanted, is_overdue):
+    """Yields steps until the time is up and the `wanted` counts are reached, which takes longer on a slow machine."""
+    counts = Counter()
+    for step in steps:
+        if is_overdue() or (is_due() and counts >= wanted):
+            return
+        counts[step.operation] += 1
+        yield step
+
+
 def with_cleanup(steps, managers=1):
     """Yields the steps, then those that check the final state, remove every network and check again."""
     model = Model(managers)

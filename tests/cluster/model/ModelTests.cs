@@ -61,7 +61,7 @@ public sealed class ModelTests(ITestOutputHelper output)
     [InlineData("1")]
     [InlineData("3")]
     public void Half_an_hour_of_outages_rollbacks_and_restores_agrees_with_the_model(string managers) =>
-        Run(TimeSpan.FromMinutes(45), "--lifecycle", managers, "--duration", "1800", "--min-count", "5", "--quiet");
+        Run(TimeSpan.FromMinutes(75), "--lifecycle", managers, "--duration", "1800", "--min-count", "5", "--quiet");
 
     private string Run(TimeSpan timeout, params string[] arguments)
     {

@@ -4,7 +4,7 @@ import unittest
 from collections import Counter
 
 from ..catalog import FLOATING, LIFECYCLE, NEED_DOCKER, NEED_THREE_MANAGERS, OPERATIONS
-from ..generator import generate_lifecycle, runnable, with_cleanup
+from ..generator import generate_lifecycle, runnable, until_enough, with_cleanup
 from ..healing import Repair, printed_repairs
 from ..registry import differing_copies
 from ..reverting import wrong_objects
@@ -32,6 +32,10 @@ class LifecycleTests(unittest.TestCase):
     def test_a_join_is_the_same_repair_through_any_manager(self):
         first, second = (repairs_of(f'run: overlaynet join --token TOKEN 192.0.2.{node}')[0] for node in (1, 3))
         self.assertEqual(first.identity, second.identity)
+
+    def test_a_soak_goes_on_until_it_has_its_counts(self):
+        steps = until_enough(generate_lifecycle(1, ['backup'], 1), lambda: True, Counter(backup=5), lambda: False)
+        self.assertEqual(5, sum(step.operation == 'backup' for step in steps))
 
     def test_generation_ends_when_no_operation_is_possible(self):
         self.assertEqual([], list(generate_lifecycle(1, ['restore'], 1)))
