@@ -141,6 +141,7 @@ internal sealed class SocketWorld : IDisposable
             var tcp = Open(SocketType.Stream);
             tcp.Bind(new IPEndPoint(IPAddress.IPv6Any, port));
             tcp.Listen(4096);
+            tcp.ReceiveTimeout = 0;
             Start(() =>
             {
                 while (true)
@@ -156,6 +157,8 @@ internal sealed class SocketWorld : IDisposable
                 }
             });
             var udp = Open(SocketType.Dgram);
+            // A server waits for its first client however long the test takes to set up.
+            udp.ReceiveTimeout = 0;
             udp.Bind(new IPEndPoint(IPAddress.IPv6Any, port));
             Start(() =>
             {
