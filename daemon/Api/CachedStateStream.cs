@@ -20,6 +20,9 @@ internal static class CachedStateStream
     public static async Task AnswerAsync(ApiCall call, INodeControl daemon)
     {
         var follower = daemon.RequireAgent().Follower;
+        // Right after init or join, the first copy is still being sent.
+        if (!follower.Synced)
+            await follower.Confirmed.WaitAsync(MaxManagerSilence, call.Aborted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!follower.Synced)
             throw Refuse.Unavailable("this node has not yet received the cluster state");
         var response = call.Context.Response;
