@@ -62,7 +62,7 @@ internal static class StateChecks
         var remedy = path.EndsWith("ca.pem", StringComparison.Ordinal)
             ? "replace the cluster's CA before it expires: run 'overlaynet ca rotate' on a manager (see docs/security.md)"
             : "check that a manager is reachable, so that the certificate renews automatically; if it has expired, " +
-                "run 'overlaynet leave' and join again with a token";
+                "a manager renews its own, and a worker must join again as 'overlaynet status' says, which keeps its containers";
         var when = end.ToUniversalTime().ToString("yyyy-MM-dd HH:mm'Z'", CultureInfo.InvariantCulture);
         if (end <= now)
             yield return Diagnosed.Error("certificate.expired", path, $"the certificate expired on {when}, so managers refuse this node",
