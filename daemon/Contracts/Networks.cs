@@ -50,6 +50,10 @@ public sealed record Network
     /// <summary>No way to the outside: no default route, no egress NAT.</summary>
     public bool Internal { get; init; }
     public bool AllowOverlap { get; init; }
+
+    /// <summary>After a restore, another network on its subnet was kept for running containers. Hosts reach that one.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Superseded { get; init; }
     public IReadOnlyDictionary<string, string> Labels { get; set; } = NoLabels.Instance;
     public long CreatedAtUnixMs { get; init; }
 

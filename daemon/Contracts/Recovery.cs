@@ -48,7 +48,7 @@ public sealed record RestoreConflict
     /// <summary>The namespace of a container that was disconnected; null for other conflicts.</summary>
     public string? Netns { get; init; }
 
-    /// <summary>The network that the container was disconnected from.</summary>
+    /// <summary>The network that it is about. Removing that ends a conflict between networks.</summary>
     public string? NetworkId { get; init; }
 
     /// <inheritdoc cref="UnreadFields"/>

@@ -124,10 +124,11 @@ internal sealed class RecoveryFindings(NodeAgent agent, NodeIdentity identity, M
                 $"start the managers {newer}; if they are lost for good, run: overlaynet recover --destroyed {newer}");
         foreach (var probed in directory.Probed)
         {
-            if (Known.Nodes.GetValueOrDefault(probed.UntrustedId ?? "")?.Name is not { } name)
+            if (Known.Nodes.GetValueOrDefault(probed.UntrustedId ?? "") is not { Name: var name, Role: var role })
                 continue;
+            Func<string, string, string, string, Finding> expired = role == NodeRole.Manager ? Error : Warning;
             yield return probed.HasExpired
-                ? Warning("certificate.expired", name, $"the certificate of node {name} has expired", "see 'overlaynet status' there")
+                ? expired("certificate.expired", name, $"the certificate of node {name} has expired", "see 'overlaynet status' there")
                 : Error("certificate.authority", name, $"node {name} has another CA; it or this manager went back to before a CA rotation",
                     "if this manager did, start no containers and restore a backup from after the rotation; " +
                     $"without one, or if the node did, see 'overlaynet status' on {name}");
@@ -169,7 +170,8 @@ internal sealed class RecoveryFindings(NodeAgent agent, NodeIdentity identity, M
             : node.Name == Name ? Error("recovery.conflict", conflict.Object, conflict.Message, conflict.Remedy)
             : Warning("recovery.conflict", conflict.Object, conflict.Message, $"see 'overlaynet status' on {node.Name}");
 
-    private bool IsResolved(Node node, RestoreConflict conflict) => conflict.Netns is { } netns
-        && ((node.Name == Name && !File.Exists(netns)) || Known.ContainersOn(node.Id)
-            .Any(one => one.NetworkId == conflict.NetworkId && (one.Netns == netns || one.Name == conflict.Object)));
+    private bool IsResolved(Node node, RestoreConflict conflict) => conflict.Netns is not { } netns
+        ? conflict.NetworkId is { } network && !Known.Networks.ContainsKey(network)
+        : (node.Name == Name && !File.Exists(netns)) || Known.ContainersOn(node.Id)
+            .Any(one => one.NetworkId == conflict.NetworkId && (one.Netns == netns || one.Name == conflict.Object));
 }

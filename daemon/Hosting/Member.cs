@@ -337,7 +337,10 @@ internal sealed partial class Member : IAsyncDisposable
             if (answer.Role != role)
                 return;
             if (role == NodeRole.Worker)
+            {
+                await (_manager?.KeepSupersededAsync(_stop.Token) ?? Task.CompletedTask);
                 await RemoveManagerAsync();
+            }
             _identity.Replace(NodeIdentity.Replace(_options.State, membership with { Role = role }, answer.Certificate, key));
         }
         finally

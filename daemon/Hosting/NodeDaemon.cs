@@ -210,6 +210,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         {
             ThrowIfMember();
             var prepared = FirstRestore.Prepare(options, request, time);
+            await FirstRestore.RefuseWhileClusterWorksAsync(prepared, cancellation);
             var preview = prepared.Backup.Preview(request.File, prepared.Plan.Changes);
             if (request.DryRun)
                 return preview;

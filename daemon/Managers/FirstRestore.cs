@@ -5,6 +5,7 @@ using OverlayNet.Daemon.Configuration;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Managers;
@@ -12,6 +13,8 @@ namespace OverlayNet.Daemon.Managers;
 /// <summary>A backup restored on a machine that is a member of nothing: it becomes the cluster's first manager.</summary>
 internal static class FirstRestore
 {
+    private const int MaxProbedNodes = 64;
+
     public sealed record Result(NodeIdentity Identity, SqliteStore Store, IReadOnlyList<string> Steps);
 
     /// <param name="Before">The registry in the backup.</param>
@@ -46,6 +49,22 @@ internal static class FirstRestore
         };
         NodeIdentityClaims.CheckReachable(address);
         return new Prepared(backup, before, node, new RestorePlan(backup, Snapshot.Empty, null, node, time.GetUtcNow()));
+    }
+
+    /// <summary>At a member's address, the other managers would find this host and give up their registry for the backup's.</summary>
+    /// <exception cref="RegistryException">The cluster has a working manager.</exception>
+    public static async Task RefuseWhileClusterWorksAsync(Prepared prepared, CancellationToken cancel)
+    {
+        var nodes = prepared.Before.Nodes.Values.ToLookup(node => node.Address.Equals(prepared.Node.Address));
+        if (!nodes.Contains(true))
+            return;
+        var answers = await Task.WhenAll(nodes[false].OrderByDescending(node => node.Role).Take(MaxProbedNodes).Select(async node =>
+            await NodeProbe.IsManagerOfAsync(prepared.Before.ClusterId, HostPort.Of(node).ToUri(), cancel) ? node : null));
+        if (answers.OfType<Node>().FirstOrDefault() is { } working)
+            throw Refuse.Conflict("registry-works", "registry", null,
+                $"manager {working.Name} is working, and a restore here would discard its changes and revocations since the backup",
+                $"add this host with 'overlaynet join --token TOKEN {HostPort.Format(working.Address, working.ApiPort)}'; to go back to " +
+                    $"the backup, restore it on {working.Name}, or stop the other managers first");
     }
 
     public static async Task<Result> RunAsync(

@@ -75,8 +75,8 @@ internal sealed partial class ManagerPart
             throw Refuse.Invalid("unknown-manager", "destroyed", unknown, "there is no other manager with this name",
                 $"choose from the other managers: {string.Join(", ", others.Select(n => n.Name))}");
         await RefuseWhileAMajorityLivesAsync(request, others, cancel);
-        Step($"the {others.Count + 1} managers have no majority; recovering from this manager; declared destroyed: " +
-            $"{string.Join(", ", request.Destroyed)}");
+        Step($"the {others.Count + 1} managers have no majority; recovering from this manager" +
+            (request.Destroyed.Count > 0 ? $"; declared destroyed: {string.Join(", ", request.Destroyed)}" : ""));
 
         var backup = await ExportAsync(cancel);
         Step($"read {backup.Content.Count} keys at revision {backup.Header.Revision}, cluster state generation " +
@@ -86,7 +86,8 @@ internal sealed partial class ManagerPart
         var lost = others.Where(n => request.Destroyed.Contains(n.Name)).Select(n => n.Id).ToHashSet();
         var recovered = backup.Try();
         var recovery = RecoveryRecord.Of(recovered, recovered.Position);
-        var content = ManagerStore.WithRecovery(backup.Content, recovery with { Waiting = [.. recovery.Waiting.Except(lost)] });
+        var content = ManagerStore.WithRecovery(backup.Content,
+            recovery with { Waiting = [.. recovery.Waiting.Except(lost)], Destroyed = [.. recovery.Waiting.Intersect(lost)] });
         var identity = new StoreIdentity(backup.Header.ClusterId,
             StoreIdentity.Next(Math.Max(backup.Header.Incarnation, snapshot.Incarnation), _time.GetUtcNow()));
         return await ReplaceRegistryAsync(identity, content, kept, steps, Step, cancel);
@@ -145,7 +146,9 @@ internal sealed partial class ManagerPart
         if (stored is { Header.Confirmed: false } && _agent.Follower.Committed is var followed
             && followed.Position.IsAfter(present.Position))
             present = followed;
-        NewerManager.RefuseRestore(await _directory.AskManagersAsync(cancel), present.Position, IsWorking);
+        // The agent's cache has no tokens and no CA, so any manager that has data knows more.
+        var own = stored is null && !Store.HasData ? present.Position with { Revision = 0 } : present.Position;
+        NewerManager.RefuseRestore(await _directory.AskManagersAsync(cancel), own, IsWorking);
         var membership = _identity.Current.Membership;
         var self = present.Nodes.GetValueOrDefault(NodeId) ?? restored.Nodes.GetValueOrDefault(NodeId) ?? new Node
         {
@@ -168,13 +171,23 @@ internal sealed partial class ManagerPart
         return await ReplaceRegistryAsync(identity, plan.Content, kept, steps, Step, cancel) with { Changes = plan.Changes };
     }
 
+    /// <summary>Before this manager gives up a store of an earlier generation, which may be the only one with the lost changes.</summary>
+    public async Task KeepSupersededAsync(CancellationToken cancel)
+    {
+        if (Store.Record?.Incarnation < _agent.Follower.Committed.Incarnation && (await TryExportAsync(cancel)).Stored is { } stored)
+            _events.Append("registry", "backup", Keep("before-demotion", stored),
+                "this manager is a worker in the restored cluster state, and has saved its own; see 'overlaynet node promote'");
+    }
+
     private async Task<(BackupFile? Stored, string? Problem)> TryExportAsync(CancellationToken cancel)
     {
         try
         {
-            return (await ExportAsync(cancel), null);
+            var stored = await ExportAsync(cancel);
+            stored.Try();
+            return (stored, null);
         }
-        catch (RegistryException e) when (!IsWorking)
+        catch (Exception e) when (e is InvalidDataException || (e is RegistryException && !IsWorking))
         {
             return (null, e.Message);
         }

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Configuration;
@@ -52,8 +53,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         _time = time;
         _loggers = loggers;
         _http = new HttpClient(ClusterTls.CreateHandler(() => identity.Current)) { Timeout = Timeout.InfiniteTimeSpan };
-        Store = new ManagerStore(options, identity, agent.Registry.Over(_http).JoinStoreAsync, time,
-            loggers)
+        Store = new ManagerStore(options, identity, agent.Registry.Over(_http, MajorityGeneration).JoinStoreAsync, time, loggers)
         {
             NewestElsewhere = NewestElsewhere,
             KnownManagers = directory.Managers,
@@ -95,7 +95,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     public bool IsStuck => !IsWorking && _time.GetElapsedTime(Volatile.Read(ref _servedAt)) > StuckAfter;
 
     /// <summary>Another manager serves this registry, or a newer one, with a majority.</summary>
-    public bool OthersServe => Serving().Any(other => other.Incarnation >= (Store.Record?.Incarnation ?? 0));
+    public bool OthersServe =>
+        MajorityGeneration() is not null || Serving().Any(other => other.Incarnation >= (Store.Record?.Incarnation ?? 0));
 
     /// <summary>Passes health reports on to the other managers.</summary>
     public HealthSharing Health { get; }
@@ -118,17 +119,21 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     /// <param name="embedded">An SQLite store that is open already.</param>
     public async Task StartAsync(SqliteStore? embedded)
     {
-        if ((embedded is not null || Store.IsEmbedded) && await Store.TryOpenEmbeddedAsync(embedded))
-        {
-            await OpenRegistryAsync();
-        }
-        else
+        if ((embedded is null && !Store.IsEmbedded) || !await TryOpenEmbeddedAsync(embedded))
         {
             _running.Add(Supervisor.JobAsync("store", "opening the cluster database", async stop =>
             {
                 if (Store.Switch is null)
                     await Store.OpenAsync(stop);
-                await OpenRegistryAsync();
+                try
+                {
+                    await OpenRegistryAsync();
+                }
+                catch (JsonException)
+                {
+                    _divergence.NoteUnreadable(Store);
+                    throw;
+                }
             }, _stop.Token, _time));
         }
         _running.Add(Supervisor.LoopAsync("managers", stop => Peers.RunAsync(NodeId, stop), _stop.Token, _time));
@@ -286,6 +291,22 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         _audit.Dispose();
     }
 
+    private async Task<bool> TryOpenEmbeddedAsync(SqliteStore? embedded)
+    {
+        if (!await Store.TryOpenEmbeddedAsync(embedded))
+            return false;
+        try
+        {
+            await OpenRegistryAsync();
+            return true;
+        }
+        catch (JsonException e) when (Registry is null)
+        {
+            await Store.CloseDamagedAsync(e.Reason());
+            return false;
+        }
+    }
+
     private async Task OpenRegistryAsync()
     {
         var store = Store.Switch!;
@@ -355,7 +376,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             await _divergence.CheckAsync(Store, Registry, _directory.Views, _stop.Token);
             var managers = (Registry?.Current.Managers ?? [])
                 .Select(node => $"https://{HostPort.Format(node.Address, _options.EtcdPeerPort)}").ToHashSet();
-            await Store.SuperviseAsync(managers, _divergence.IsCertain, IsTurn, _stop.Token);
+            var isDiverged = _divergence.IsCertain || (_divergence.IsUnreadable(Store) && Registry is null && OthersServe);
+            await Store.SuperviseAsync(managers, isDiverged, IsTurn, _stop.Token);
             if (Registry is not { } registry || !IsWorking || _divergence.IsSuspected)
                 continue;
             await TryAsync(() => Rollback.BreakTieAsync(registry, Serving(), _stop.Token));
@@ -420,6 +442,13 @@ internal sealed partial class ManagerPart : IAsyncDisposable
     /// <summary>The latest incarnation that a manager serves from another store than this manager's.</summary>
     private long NewestElsewhere() => Serving().Where(other => other.Token is null || other.Token != Store.Record?.Token)
         .Select(other => other.Incarnation).DefaultIfEmpty().Max();
+
+    /// <summary>
+    /// What the other members of this manager's store serve, unless another store is newer. A diverged member may have begun a later
+    /// generation by itself, and must still be rebuilt from them.
+    /// </summary>
+    private long? MajorityGeneration() => Serving().DefaultIfEmpty().MaxBy(other => other.Incarnation) is { Token: not null } newest
+        && newest.Token == Store.Record?.Token ? newest.Incarnation : null;
 
     /// <summary>The stores that other managers serve with a majority.</summary>
     private IEnumerable<(long Incarnation, string? Token)> Serving() => Peers.Reports

@@ -106,13 +106,26 @@ internal sealed partial class ManagerStore : IAsyncDisposable
         }
         catch (DamagedStoreException e)
         {
-            Trouble = _damage = e.Message;
-            Log.NotOpen(_logger, e.Message);
+            NoteDamage(e.Message);
             return false;
         }
         await open.SealAsync(false);
         Switch = new StoreSwitch(open);
         return true;
+    }
+
+    /// <summary>Closes an SQLite store that passes its own checks, but has a record that cannot be parsed.</summary>
+    public async Task CloseDamagedAsync(string reason)
+    {
+        await Switch!.DisposeAsync();
+        Switch = null;
+        NoteDamage($"{DatabasePath} cannot be read: a record is damaged: {reason}");
+    }
+
+    private void NoteDamage(string damage)
+    {
+        Trouble = _damage = damage;
+        Log.NotOpen(_logger, damage);
     }
 
     /// <summary>Brings the store up, however long that takes: starts etcd, joins the others' when there is no data, waits for a

@@ -14,10 +14,16 @@ internal sealed class MemberDivergence(TimeProvider time)
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(12);
 
     private (long Since, IRegistryStore Store)? _outvoted;
+    private volatile string? _unreadable;
 
     public bool IsSuspected => _outvoted is not null;
 
     public bool IsCertain => _outvoted is { } found && time.GetElapsedTime(found.Since) > Grace;
+
+    /// <summary>The member has a record that cannot be parsed. Counts once: if a rebuilt member has it too, so do the others.</summary>
+    public void NoteUnreadable(ManagerStore store) => _unreadable ??= store.Record?.DataDirectory;
+
+    public bool IsUnreadable(ManagerStore store) => store.Record is { } record && record.DataDirectory == _unreadable;
 
     public async Task CheckAsync(ManagerStore store, ClusterRegistry? registry, IEnumerable<ManagersView> views, CancellationToken cancel)
     {

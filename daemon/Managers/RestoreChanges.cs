@@ -13,7 +13,10 @@ internal static class RestoreChanges
             network => present.EndpointsOf(network).Any() ? "is kept for its running containers" : "is removed"),
         .. backup.Networks.Values.Where(network => !network.Encrypted && present.Networks.GetValueOrDefault(network.Id)?.Encrypted == true)
             .Select(network => $"network {network.Name} was encrypted after the backup, and stays encrypted"),
-        .. Of(Kinds.Service, "service", present, backup, service => present.EndpointsOf(service).Any()
+        .. Of(Kinds.Service, "service", present, backup, service =>
+            backup.Services.Values.Any(older => (older.NetworkId, older.Name) == (service.NetworkId, service.Name))
+            ? "its containers join the backup's service of that name, with the backup's ports and settings"
+            : present.EndpointsOf(service).Any()
             ? "is kept for its running containers, but without published ports, external backends, exports or an exec check"
             : "is removed"),
         .. Of(Kinds.Vip, "floating VIP", present, backup, _ => "is removed"),

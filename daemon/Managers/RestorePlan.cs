@@ -18,6 +18,9 @@ internal sealed class RestorePlan
     private readonly RegistryPosition _base;
     private readonly long _now;
 
+    // Otherwise an earlier restore or a rollback may have lost a node or peer, and only a record of its removal counts.
+    private readonly bool _missingMeansRemoved;
+
     /// <param name="present">The registry as it is, or a node's cached copy; empty on a host that is not in the cluster.</param>
     /// <param name="stored">The store as it is; null: it cannot be read.</param>
     /// <param name="self">The manager that restores.</param>
@@ -26,6 +29,8 @@ internal sealed class RestorePlan
         (_content, _state, _now) = (backup.Content.ToDictionary(put => put.Key), backup.ToState(), now.ToUnixTimeMilliseconds());
         var old = _state.Snapshot;
         _base = old.Position;
+        // Earlier releases wrote neither this header nor records of removals.
+        _missingMeansRemoved = present.Incarnation == old.Incarnation || backup.Header.Trust is null;
         foreach (var removals in new[] { Keys.RemovedNodePrefix, Keys.RemovedPeerPrefix })
             Apply(new Transaction { Puts = [.. Under(stored?.Content, removals)] });
         if (!present.Nodes.IsEmpty && !_base.IsAfter(present.Position))
@@ -38,6 +43,7 @@ internal sealed class RestorePlan
         else
         {
             _changes.Add($"the members are those in the backup, even if they were removed since: {NamesOf(old.Nodes.Values)}");
+            _changes.Add("nodes that were promoted or demoted after the backup return to their earlier role");
             _changes.Add("nodes that joined after the backup keep exchanging traffic, and 'overlaynet status' lists them; " +
                 "each gets back in with 'overlaynet join', without 'leave'");
         }
@@ -64,8 +70,7 @@ internal sealed class RestorePlan
         foreach (var node in old.Nodes.Values.Where(node => !present.Nodes.ContainsKey(node.Id)))
         {
             Apply(draft => draft.Put(ReportedNodes.Unadmitted(node)));
-            // Otherwise an earlier restore or a rollback may have lost it.
-            var wasRemoved = _state.WasRemoved(node.Id) || present.Incarnation == old.Incarnation
+            var wasRemoved = _state.WasRemoved(node.Id) || _missingMeansRemoved
                 || present.Nodes.Values.Any(other => other.Name == node.Name || other.Address.Equals(node.Address));
             while (wasRemoved && _state.Snapshot.Nodes.ContainsKey(node.Id))
                 Apply(draft => NodeRegistry.PlanNodeRemoval(draft, node.Id, node.Name, force: true));
@@ -117,7 +122,7 @@ internal sealed class RestorePlan
                 Apply(draft => draft.Put(current));
                 continue;
             }
-            if (present.Incarnation != _base.Incarnation && !_content.ContainsKey(Keys.RemovedPeerPrefix + peer.Id))
+            if (!_missingMeansRemoved && !_content.ContainsKey(Keys.RemovedPeerPrefix + peer.Id))
             {
                 _changes.Add($"peer {peer.Name} is created from the backup");
                 continue;

@@ -37,12 +37,13 @@ public static class LocalNetworks
         return !network.Internal && (snapshot.NodeEndpoint(nodeId, network.Id) is not null
             || (node is not null && HostAccess.Covers(node, network)
                 && !node.HostRoutes.Any(route => route.PrefixLength > MaxSummaryPrefix && Overlaps(network, route))))
-            && !rivals.Any();
+            && rivals.All(other => other.Superseded && !network.Superseded && (node is null || !HostAccess.Lists(node, other)));
     }
 
-    /// <summary>Whether the host's route to the network's addresses leads into another network, which host.networks lists.</summary>
+    /// <summary>Whether the host's route to the network's addresses leads into another network.</summary>
     public static bool IsHiddenFromHost(Snapshot snapshot, string nodeId, Network network) =>
-        snapshot.Nodes.TryGetValue(nodeId, out var node) && HostAccess.SettingOf(node)?.Any(name => name != HostAccess.All) == true
+        snapshot.Nodes.TryGetValue(nodeId, out var node)
+        && (network.Superseded || HostAccess.SettingOf(node)?.Any(name => name != HostAccess.All) == true)
         && Overlapping(snapshot, network).Any(other => HasHostAccess(snapshot, nodeId, other));
 
     /// <summary>Whether some node's host may be a client, so that the nodes with containers have to forward its traffic.</summary>

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Security;
@@ -47,10 +48,26 @@ internal sealed class NodeProbe(IdentityHolder identity) : IDisposable
                 };
             }
         }
-        catch (Exception e) when (e is HttpRequestException or IOException or JsonException or CryptographicException
-            || (e is OperationCanceledException && !cancel.IsCancellationRequested))
+        catch (Exception e) when (IsNoAnswer(e, cancel))
         {
             return new(address, null);
+        }
+    }
+
+    /// <summary>Whether a working manager of a cluster is at an address. Needs no certificate, and is not authenticated.</summary>
+    public static async Task<bool> IsManagerOfAsync(string clusterId, Uri address, CancellationToken cancel)
+    {
+        var handler = ClusterTls.CreateUnverifiedHandler();
+        using var http = Client(handler);
+        // Asked only once, and a busy manager must not be taken for a lost one.
+        http.Timeout = handler.ConnectTimeout = TimeSpan.FromSeconds(10);
+        try
+        {
+            return await AuthoritiesAsync(http, address, cancel) is [var first, ..] && TrustBundle.IsOfCluster(first, clusterId);
+        }
+        catch (Exception e) when (IsNoAnswer(e, cancel))
+        {
+            return false;
         }
     }
 
@@ -59,6 +76,16 @@ internal sealed class NodeProbe(IdentityHolder identity) : IDisposable
         _nodes.Dispose();
         _managers.Dispose();
         _unverified.Dispose();
+    }
+
+    private static bool IsNoAnswer(Exception e, CancellationToken cancel) =>
+        e is HttpRequestException or IOException or JsonException or CryptographicException
+        || (e is OperationCanceledException && !cancel.IsCancellationRequested);
+
+    private static async Task<IReadOnlyList<X509Certificate2>?> AuthoritiesAsync(HttpClient http, Uri address, CancellationToken cancel)
+    {
+        using var answer = await http.GetAsync(new Uri(address, "/v1/ca"), cancel);
+        return answer.IsSuccessStatusCode ? TrustBundle.Parse(await answer.Content.ReadAsStringAsync(cancel)) : null;
     }
 
     private static HttpClient Client(SocketsHttpHandler handler) =>
@@ -71,10 +98,8 @@ internal sealed class NodeProbe(IdentityHolder identity) : IDisposable
     /// <summary>The answer is not authenticated, and only chooses the advice in <c>status</c>.</summary>
     private async Task<DateTime?> OtherAuthorityAsync(Uri address, CancellationToken cancel)
     {
-        using var answer = await _unverified.GetAsync(new Uri(address, "/v1/ca"), cancel);
-        if (!answer.IsSuccessStatusCode)
+        if (await AuthoritiesAsync(_unverified, address, cancel) is not { } theirs)
             return null;
-        var theirs = TrustBundle.Parse(await answer.Content.ReadAsStringAsync(cancel));
         var own = identity.Current;
         var isMutual = TrustBundle.Issuer(own.Certificate, theirs) is not null && own.Authorities.Contains(theirs[0]);
         return !isMutual && TrustBundle.IsOfCluster(theirs[0], own.Membership.ClusterId) ? theirs[0].NotBefore : null;

@@ -36,10 +36,14 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
     public string NodeId => selector.ClientId;
 
     /// <summary>The same over other connections: those that are open show the certificate they were made with.</summary>
-    public RegistryClient Over(HttpClient other) => new(other, selector, time, session) { Known = Known };
+    /// <param name="generation">Gives a generation that is new enough although this node's copy may have a later one.</param>
+    public RegistryClient Over(HttpClient other, Func<long?> generation) =>
+        new(other, selector, time, session) { Known = Known, SufficientGeneration = generation };
 
     /// <summary>This node's copy of the registry. A manager that has lost part of it refuses the node's requests.</summary>
     public Func<Snapshot> Known { get; init; } = () => Snapshot.Empty;
+
+    private Func<long?> SufficientGeneration { get; init; } = () => null;
 
     /// <exception cref="RegistryException">Refused, or no manager answers (503, code <c>no-manager</c>).</exception>
     public Task<(Endpoint Endpoint, long Revision)> CreateEndpointAsync(EndpointCreateRequest request, CancellationToken cancellation) =>
@@ -387,7 +391,7 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
             using var request = make();
             request.RequestUri = new Uri(manager, request.RequestUri!);
             request.Headers.Add(Protocol.Header, Protocol.Version.ToString(CultureInfo.InvariantCulture));
-            request.Headers.Add(Protocol.GenerationHeader, Names.Text(Known().Incarnation));
+            request.Headers.Add(Protocol.GenerationHeader, Names.Text(SufficientGeneration() ?? Known().Incarnation));
             if (Traces.Current?.Id is { } trace)
                 request.Headers.TryAddWithoutValidation("traceparent", trace);
             request.Version = HttpVersion.Version11;

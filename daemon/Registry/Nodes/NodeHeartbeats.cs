@@ -108,7 +108,7 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
         Session = heartbeat.Session is null ? null : node.Session?.Number,
         OnOldKey = heartbeat.Tunnel == node.Tunnel ? NodesOnOldKey(node) : null,
         CopyAt = liveness.Claims.CopyAt(node.Id),
-        MustReport = core.Replica.State.Waiting.Contains(node.Id) ? true : null,
+        MustReport = core.Replica.State.Recovery.Expects(node.Id) ? true : null,
     };
 
     /// <exception cref="RegistryException">409: another daemon speaks for the node.</exception>

@@ -40,6 +40,10 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
                 restored.Add(endpoint.Id);
                 core.Record(Kinds.Endpoint, "reassert", endpoint.Name, by, core.Current.Revision, EndpointPlans.Addresses(endpoint));
             }
+            else if (knowsMore)
+            {
+                await RepeatAsync(nodeId, draft => ReportedSettings.Plan(draft, endpoint), cancel);
+            }
         }
         // Whatever is refused here is listed as a conflict when its own node reports it.
         foreach (var endpoint in report.Others.Where(endpoint => knowsMore && endpoint.Kind == EndpointKind.Container))
@@ -52,7 +56,7 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
             Restored = restored,
             Refused = refused,
             Revision = core.Current.Revision,
-            Accepted = recovery.Waiting.Contains(nodeId),
+            Accepted = recovery.Expects(nodeId),
         };
     }
 
@@ -104,7 +108,7 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
                     {
                         draft.IsRestoring = true;
                         // A move to etcd loses nothing and waits for nobody: what is missing then was removed, and must not come back.
-                        var found = draft.State.Waiting.Contains(nodeId) ? step(draft) : null;
+                        var found = draft.State.Recovery.Expects(nodeId) ? step(draft) : null;
                         return (draft.IsEmpty, found is null ? null : Note(draft, nodeId, found));
                     }, cancel);
                 if (conflict is not null)

@@ -1,3 +1,4 @@
+using System.Net;
 using OverlayNet.Contracts;
 
 namespace OverlayNet.Daemon.Registry;
@@ -24,7 +25,11 @@ internal static class ReportedEndpoints
         ReportedObjects.CheckAddresses(network, endpoint.Address4, endpoint.Address6);
         foreach (var service in report.Services.Where(one => endpoint.Serves(one.Id) && !draft.Snapshot.Services.ContainsKey(one.Id)))
         {
-            if (ServedNames.OwnerOf(draft.Snapshot, network, service.Name) is not { } namesake)
+            var namesake = ServedNames.OwnerOf(draft.Snapshot, network, service.Name);
+            var conflict = FreeVips(draft, network, service, namesake);
+            if (!draft.IsEmpty)
+                return conflict;
+            if (namesake is null)
                 return ReportedObjects.PlanService(draft, network, service);
             if (ReportedObjects.TakeVips(draft, network, namesake, service))
                 return null;
@@ -86,25 +91,47 @@ internal static class ReportedEndpoints
         };
     }
 
-    /// <summary>The registry has an earlier run of the container, or has it from before it was fully attached or drained.</summary>
+    /// <summary>The registry has an earlier run of the container, or has it from before it was fully attached.</summary>
     private static bool IsOutdated(Endpoint stored, Endpoint reported) => stored.Unconfirmed
         || stored.CreatedAtUnixMs < reported.CreatedAtUnixMs
-        || (reported.State is EndpointState.Draining or EndpointState.Maintenance && reported.StateSinceUnixMs > stored.StateSinceUnixMs)
         || (stored.CreatedAtUnixMs == reported.CreatedAtUnixMs && stored.State == EndpointState.Starting
             && (reported.State != EndpointState.Starting || stored.Netns != reported.Netns));
 
     private static bool HasNotReported(Draft draft, string nodeId) =>
-        draft.Snapshot.Nodes.TryGetValue(nodeId, out var node) && (node.Unadmitted || draft.State.Waiting.Contains(nodeId));
+        draft.Snapshot.Nodes.TryGetValue(nodeId, out var node) && (node.Unadmitted || draft.State.Recovery.Expects(nodeId));
 
     /// <summary>A later container has got the rival's name or address, and the rival's node has not said that it still runs.</summary>
     private static bool IsSuperseded(Draft draft, Endpoint rival, Endpoint endpoint) =>
         rival.CreatedAtUnixMs < endpoint.CreatedAtUnixMs && HasNotReported(draft, rival.NodeId);
 
+    private static string OwnerOf(Draft draft, Network network, IPAddress address) =>
+        draft.State.Addresses(network.Id).Entries.GetValueOrDefault(address).Owner?.Split('/')[^1] ?? "";
+
+    /// <summary>Takes a reported service's VIP from one older holder, which must have given it up for the service to get it.</summary>
+    private static RestoreConflict? FreeVips(Draft draft, Network network, Service service, Service? namesake)
+    {
+        foreach (var owner in new[] { service.Vip4, service.Vip6 }.OfType<IPAddress>().Select(vip => OwnerOf(draft, network, vip)))
+        {
+            if (owner != namesake?.Id && draft.Snapshot.Services.TryGetValue(owner, out var older)
+                && older.CreatedAtUnixMs < service.CreatedAtUnixMs)
+                return ReportedObjects.MoveService(draft, network, older);
+            if (!draft.Snapshot.Endpoints.TryGetValue(owner, out var rival) || rival.CreatedAtUnixMs >= service.CreatedAtUnixMs
+                || !HasNotReported(draft, rival.NodeId))
+                continue;
+            if (rival.Kind == EndpointKind.Node)
+                MoveNodeEndpoint(draft, network, rival);
+            else
+                EndpointPlans.RemoveContainer(draft, rival);
+            break;
+        }
+        return null;
+    }
+
     private static RestoreConflict? Insert(Draft draft, Network network, Endpoint endpoint, AssertRequest report)
     {
         foreach (var address in Reserves.AddressesOf(endpoint))
         {
-            var owner = draft.State.Addresses(network.Id).Entries.GetValueOrDefault(address).Owner?.Split('/')[^1] ?? "";
+            var owner = OwnerOf(draft, network, address);
             if (draft.Snapshot.Services.TryGetValue(owner, out var service))
                 return ReportedObjects.MoveService(draft, network, service);
             if (!draft.Snapshot.Endpoints.TryGetValue(owner, out var rival))

@@ -9,8 +9,8 @@ namespace OverlayNet.Daemon.Registry;
 /// </summary>
 internal static class ReportedObjects
 {
-    public static RestoreConflict Conflict(string name, string message, string remedy) =>
-        new() { Object = name, Message = message, Remedy = remedy };
+    public static RestoreConflict Conflict(string name, string message, string remedy, string? networkId = null) =>
+        new() { Object = name, Message = message, Remedy = remedy, NetworkId = networkId };
 
     public static string OtherName(string name) => $"{name[..Math.Min(name.Length, 56)]}-{RegistryCore.NewId()[..6]}";
 
@@ -52,8 +52,11 @@ internal static class ReportedObjects
             draft.Claim(Keys.NetworkName(namesake.Name), namesake.Id);
             return Renamed(namesake);
         }
-        var overlapping = others.FirstOrDefault(other => !network.AllowOverlap && !other.AllowOverlap && SubnetAllocation.Subnets(other)
-            .Any(theirs => SubnetAllocation.Subnets(network).Any(ours => Prefixes.Overlap(ours, theirs))));
+        var rivals = others.Where(other => !network.AllowOverlap && !other.AllowOverlap && SubnetAllocation.Subnets(other)
+            .Any(theirs => SubnetAllocation.Subnets(network).Any(ours => Prefixes.Overlap(ours, theirs)))).ToList();
+        foreach (var rival in rivals)
+            draft.Put(rival with { Superseded = true });
+        var overlapping = rivals.FirstOrDefault();
         network = network with
         {
             Name = namesake is null ? name : OtherName(name),
@@ -66,11 +69,12 @@ internal static class ReportedObjects
         draft.GuardUnchanged(Keys.Subnets);
         draft.Mark(Keys.Subnets, network.Id);
         return namesake is not null ? Renamed(network) : overlapping is null ? null : Conflict(name,
-            $"network '{name}' was kept for its running containers, and overlaps network '{overlapping.Name}'",
-            "remove the network that is no longer needed with 'overlaynet network rm'");
+            $"network '{name}' was kept for its running containers, and overlaps network '{overlapping.Name}'; " +
+                "hosts reach only the former",
+            "remove the network that is no longer needed with 'overlaynet network rm'", overlapping.Id);
 
         RestoreConflict Renamed(Network older) => Conflict(name, $"two networks were named '{name}'; the older one is now '{older.Name}'",
-            $"if it is no longer needed, remove it with 'overlaynet network rm {older.Name}'");
+            $"if it is no longer needed, remove it with 'overlaynet network rm {older.Name}'", older.Id);
     }
 
     public static RestoreConflict? PlanService(Draft draft, Network network, Service reported)
@@ -128,7 +132,8 @@ internal static class ReportedObjects
         draft.Free(network.Id, service.Vip4);
         draft.Free(network.Id, service.Vip6);
         draft.Put(moved);
-        return Conflict(service.Name, $"service '{service.Name}' has a new service VIP, because a running container has its old one",
+        return Conflict(service.Name,
+            $"service '{service.Name}' has a new service VIP, because a container or a newer service has its old one",
             "update clients that use the address instead of the name; 'overlaynet service ls' shows the new one");
     }
 

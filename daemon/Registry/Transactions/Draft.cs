@@ -178,14 +178,14 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
     /// <summary>A node has said what it has, or is declared lost.</summary>
     public void StopWaitingFor(string nodeId)
     {
-        if (!State.Waiting.Contains(nodeId))
+        if (!State.Recovery.Expects(nodeId))
             return;
         GuardUnchanged(Keys.Recovery);
-        var waiting = State.Waiting.Where(id => id != nodeId).ToList();
-        if (waiting.Count == 0)
+        var rest = State.Recovery.Without(nodeId);
+        if (rest is { Waiting: [], Destroyed: [] })
             Release(Keys.Recovery);
         else
-            _puts[Keys.Recovery] = (State.Recovery with { Waiting = waiting }).ToPut();
+            _puts[Keys.Recovery] = rest.ToPut();
     }
 
     /// <summary>Allocates no addresses until a node has reported its endpoints.</summary>

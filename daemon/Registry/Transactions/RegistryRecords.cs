@@ -35,6 +35,9 @@ internal sealed record RecoveryRecord
     /// <summary>Ids of the nodes that are waited for.</summary>
     public IReadOnlyList<string> Waiting { get; set; } = [];
 
+    /// <summary>Ids of managers that were declared destroyed. Nothing waits for them, but they report if they return.</summary>
+    public IReadOnlyList<string> Destroyed { get; set; } = [];
+
     /// <summary>The point that the registry went back to; null: it did not, and only waits for readmitted nodes.</summary>
     public RegistryPosition? Base { get; init; }
 
@@ -51,6 +54,11 @@ internal sealed record RecoveryRecord
     /// <summary>Whether a node with that copy of the registry knows changes that were lost.</summary>
     public bool IsBehind(RegistryPosition? known) => Base is not null && known is not null && known.IsAfter(Base)
         && (known.History is null || Timelines.TimelineOf(known.History) != SurvivingTimeline);
+
+    public bool Expects(string nodeId) => Waiting.Contains(nodeId) || Destroyed.Contains(nodeId);
+
+    public RecoveryRecord Without(string nodeId) =>
+        this with { Waiting = [.. Waiting.Except([nodeId])], Destroyed = [.. Destroyed.Except([nodeId])] };
 
     public Put ToPut() => new(Keys.Recovery, JsonSerializer.SerializeToUtf8Bytes(this, RegistryJson.Default.RecoveryRecord));
 }

@@ -99,6 +99,21 @@ public sealed class RebuildTests
     }
 
     [Fact]
+    public void A_member_with_a_record_that_cannot_be_parsed_is_rebuilt()
+    {
+        using var world = new ManagersCluster(workers: 0);
+        var node = world.Nodes[2];
+        Converge(node, world.Nodes);
+        ManagersCluster.KillManager(node);
+        Commands.Run("sh", "-c", "LC_ALL=C sed -i 's/gatewayMac.:/------------/g' $0/etcd-*/member/snap/db", node.State).Succeeded();
+
+        node.Start();
+
+        Converge(node, world.Nodes);
+        Assert.Single(Directory.GetDirectories($"{node.State}/previous-stores"));
+    }
+
+    [Fact]
     public void Full_and_read_only_disks_are_reported_as_such()
     {
         using var cluster = Cluster.Lay(1);

@@ -79,6 +79,7 @@ public sealed class RestoreTests
     [Theory]
     [InlineData("rm $0/registry.db*", "has neither registry.db nor etcd data")]
     [InlineData("rm -f $0/registry.db-*; yes | head -c 9000 >$0/registry.db", "registry.db cannot be read")]
+    [InlineData("LC_ALL=C sed -i 's/gatewayMac.:/------------/g' $0/registry.db*", "a record is damaged")]
     public void The_only_manager_serves_on_without_its_database_and_names_the_restore(string damage, string cause)
     {
         using var world = OneManager(workers: 0);
@@ -153,6 +154,103 @@ public sealed class RestoreTests
         Converge(manager, world.Nodes);
         UntilDaemonAnswersDns(client);
         AssertUninterrupted(traffic);
+    }
+
+    [Fact]
+    public void A_reinstalled_manager_does_not_restore_over_a_working_majority()
+    {
+        using var world = new ManagersCluster(workers: 0);
+        var (nodes, backup) = (world.Nodes, $"{world.Cluster.Directory}/backup");
+        nodes[0].Cli("backup", "--output", backup);
+        Reinstall(nodes[0]);
+        Wait.Until("the others have a leader", () => nodes[1].TryCli("token", "rotate", "manager").Code == 0);
+
+        var refused = nodes[0].TryCli("restore", "--force", "--name", "node1", backup);
+
+        Assert.Equal(2, refused.Code);
+        Assert.Contains("overlaynet join", refused.Error, StringComparison.Ordinal);
+        Assert.Empty(Directory.GetFiles(nodes[0].State, "registry.db*"));
+    }
+
+    [Fact]
+    public void A_manager_whose_promotion_a_restore_undoes_saves_its_registry()
+    {
+        using var world = OneManager(workers: 1);
+        var (first, promoted, backup) = (world.Nodes[0], world.Nodes[1], $"{world.Cluster.Directory}/backup");
+        first.Cli("backup", "--output", backup);
+        first.Cli("node", "promote", "node2");
+        ManagersCluster.UntilVoters(first, 2);
+        first.Cli("network", "create", "newer");
+        Converge(first, world.Nodes);
+        promoted.Stop();
+        Reinstall(first);
+        first.Cli("restore", "--name", "node1", backup);
+
+        promoted.Start();
+
+        Wait.Until("it is a worker", () => promoted.Log.Contains("is now a Worker", StringComparison.Ordinal), Limit, () => promoted.Log);
+        first.Cli("restore", "--force", Directory.GetFiles($"{promoted.State}/backups", "before-demotion-*").Single());
+        first.Cli("network", "inspect", "newer");
+    }
+
+    [Fact]
+    public void A_manager_that_was_declared_destroyed_returns_with_containers_that_the_survivor_had_missed()
+    {
+        using var world = new ManagersCluster(workers: 0);
+        var nodes = world.Nodes;
+        Converge(nodes[0], nodes);
+        nodes[0].PowerOff();
+        Wait.Until("the others have a leader", () => nodes[1].TryCli("token", "rotate", "worker").Code == 0);
+        using var traffic = Traffic(world.Populate(nodes[1]), "web");
+        nodes[2].PowerOff();
+        var reconnect = ManagersCluster.CutOff(nodes[1]);
+        nodes[0].Boot();
+        Repair(nodes[0], "recover --destroyed node2 node3");
+
+        reconnect();
+        nodes[2].Boot();
+
+        Converge(nodes[0], nodes);
+        AssertUninterrupted(traffic);
+        UntilAnswered(world.Cluster.Attach("late", nodes[0], App), "web2");
+    }
+
+    [Fact]
+    public void A_network_that_was_created_again_on_its_subnet_stays_reachable_from_hosts()
+    {
+        using var world = OneManager(workers: 1);
+        var (manager, backup) = (world.Nodes[0], $"{world.Cluster.Directory}/backup");
+        manager.Cli("network", "create", "--subnet", "10.20.0.0/24", "shop");
+        var older = (string)manager.CliJson("network", "inspect", "shop")[0]!["id"]!;
+        manager.Cli("backup", "--output", backup);
+        manager.Cli("network", "rm", "shop");
+        manager.Cli("network", "create", "--subnet", "10.20.0.0/24", "shop");
+        manager.Cli("service", "rm", "web");
+        manager.Cli("service", "create", "--network", App, "--port", "81", "web");
+        var container = world.Cluster.Attach("cart", world.Nodes[1], "shop");
+
+        Assert.Contains("join the backup's service", manager.Cli("restore", "--force", backup).Output, StringComparison.Ordinal);
+
+        Converge(manager, world.Nodes);
+        Assert.All(world.Nodes, node => Commands.AsRootIn(node.Netns, "ping", "-c", "1", "-W", "10", container.Address!).Succeeded());
+        UntilStatus(manager, "two networks were named");
+        manager.Cli("network", "rm", older);
+        Assert.DoesNotContain("network rm", Status(manager), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_manager_without_data_leaves_the_restore_to_one_that_knows_the_revocations()
+    {
+        using var world = new ManagersCluster(workers: 0, count: 2);
+        var (node, backup) = (world.Nodes[1], $"{world.Cluster.Directory}/backup");
+        node.Cli("backup", "--output", backup);
+        Converge(node, world.Nodes);
+        ManagersCluster.KillManager(node);
+        Directory.Delete(Directory.GetDirectories(node.State, "etcd-*").Single(), recursive: true);
+        node.Start();
+        UntilStatus(node, "manager node1 has the newest data");
+
+        Assert.Contains("do that on node1", node.TryCli("restore", "--force", backup).Error, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -285,6 +285,26 @@ public sealed class RollbackTests
         Assert.Single(Commands.Run("pgrep", "-f", $"keeper {node.State}/keeper.sock").Lines);
     }
 
+    [Fact]
+    public void A_member_that_began_a_generation_by_itself_is_rebuilt_from_the_majority()
+    {
+        using var world = new ManagersCluster(workers: 0);
+        var node = world.Nodes[2];
+        using var traffic = Traffic(world.Populate(node), "web");
+        Converge(node, world.Nodes);
+        var (before, cached) = (Generation(node), $"{node.State}/snapshot.json");
+        ManagersCluster.KillManager(node);
+        Directory.Delete(Directory.GetDirectories(node.State, "etcd-*").Single(), recursive: true);
+        File.WriteAllText(cached, File.ReadAllText(cached).Replace($":{before},", $":{before + 5},", StringComparison.Ordinal));
+        Assert.Equal(before + 5, Generation(node));
+
+        node.Start();
+
+        Converge(node, world.Nodes);
+        Assert.True(Generation(world.Nodes[0]) > before + 5);
+        AssertUninterrupted(traffic);
+    }
+
     [Theory]
     [InlineData(1)]
     [InlineData(3)]

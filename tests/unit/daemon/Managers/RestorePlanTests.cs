@@ -11,9 +11,10 @@ namespace OverlayNet.UnitTests.Daemon.Managers;
 public sealed class RestorePlanTests
 {
     [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task A_peer_that_a_rollback_lost_returns_and_one_that_was_removed_does_not(bool isRemoved)
+    [InlineData(true, false)]
+    [InlineData(false, false)]
+    [InlineData(true, true)]
+    public async Task A_peer_that_a_rollback_lost_returns_and_one_that_was_removed_does_not(bool isRemoved, bool byEarlierRelease)
     {
         await using var f = await ApiFixture.StartAsync();
         var rolledBack = await ExportAsync(incarnation: 2);
@@ -23,7 +24,9 @@ public sealed class RestorePlanTests
         await Eventually.True(() => !f.Registry.Current.Peers.IsEmpty);
         var backup = await ExportAsync(incarnation: 1);
         await f.Registry.Peers.RemoveAsync("dc2");
-        var stored = isRemoved ? await ExportAsync(incarnation: 2) : rolledBack;
+        var stored = isRemoved && !byEarlierRelease ? await ExportAsync(incarnation: 2) : rolledBack;
+        if (byEarlierRelease)
+            backup = backup with { Header = backup.Header with { Trust = null } };
 
         var plan = new RestorePlan(backup, stored.Try(), stored, f.Registry.Current.Managers.Single(), DateTimeOffset.UtcNow);
 

@@ -187,6 +187,40 @@ public sealed class ReassertionTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_backend_that_was_activated_since_stays_active_with_its_weight_and_check()
+    {
+        await _live.ServiceAsync();
+        var backend = await _live.EndpointAsync("c", node: 2, service: "web");
+        await _live.Registry.Endpoints.UpdateAsync(backend.Id, null, new() { State = EndpointState.Draining, Weight = 0 });
+        await RestoreAsync();
+        await _live.Registry.Endpoints.UpdateAsync(
+            backend.Id, null, new() { State = EndpointState.Healthy, Weight = 5, Health = ["exec:/bin/true"] });
+
+        await ReportAsync(2);
+
+        Assert.True(Now.Endpoints[backend.Id] is { State: EndpointState.Healthy, Weight: 5, Health.Kind: CheckKind.Exec });
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_service_keeps_the_VIP_that_a_removed_container_or_service_has_in_the_backup(bool wasContainer)
+    {
+        const string vip = "10.5.0.20";
+        var (endpoints, services) = (_live.Registry.Endpoints, _live.Registry.Services);
+        await (wasContainer ? endpoints.CreateAsync(RegistryFixture.Endpoint("old", node: 3) with { Ip = vip })
+            : (Task)services.CreateAsync(new() { Name = "old", Network = "net", Vip = vip }));
+        await RestoreAsync();
+        await (wasContainer ? endpoints.RemoveAsync("id-old-net", null) : (Task)services.RemoveAsync("old", null));
+        await services.CreateAsync(new() { Name = "web", Network = "net", Vip = vip });
+        await _live.EndpointAsync("c", node: 2, service: "web");
+
+        await ReportAsync(2);
+
+        Assert.Equal(vip, $"{Now.Find(Kinds.Service, "web").Value!.Vip4}");
+    }
+
+    [Fact]
     public async Task A_container_wins_an_address_from_a_service()
     {
         var old = await _live.ServiceAsync();
