@@ -121,7 +121,7 @@ internal static class NewCapabilities
     public static IReadOnlyList<string> Harmless { get; } =
         ["Endpoint.missingIpVersions", "Endpoint.restartName", "Node.hostNetworks", "Node.nameServers", "Node.vrrpSources",
             "Node.retiredKey", "Node.session", "Node.tunnel", "Network.vniGiven", "Service.formerlyPublished", "Service.publishMode",
-            "Node.conflicts", "Node.store", "Node.vipReports", .. NewVipSetting.Harmless];
+            "Node.conflicts", "Node.store", "Node.vipReports", "Node.roleSinceUnixMs", "Network.superseded", .. NewVipSetting.Harmless];
 
     /// <summary>What is in use of <paramref name="capabilities"/>.</summary>
     public static DowngradeReport Obstacles(IEnumerable<NewCapability> capabilities, Snapshot snapshot) => new()
