@@ -93,9 +93,11 @@ internal sealed class RecoveryFindings(NodeAgent agent, NodeIdentity identity, M
 
     private string WithoutMajority(ManagerPart own)
     {
-        if (directory.Probed.Where(node => node.HasExpired).Select(node => Known.Nodes.GetValueOrDefault(node.UntrustedId ?? ""))
-                .FirstOrDefault(node => node?.Role == NodeRole.Manager) is { } expired && own.Store.HasData)
-            return $"manager {expired.Name} runs with an expired certificate; wait until it has renewed it, or stop it if it has no data";
+        if (directory.Probed.FirstOrDefault(node => node.IsRenewedManager) is { } renewed)
+            return own.Store.HasData ? "wait until this manager has renewed its certificate"
+                : $"this manager has no data; 'overlaynet status' on the one at {renewed.Address.Authority} names the repair";
+        var expired = Known.Managers.Where(node => directory.Probed.Any(one => one.HasExpired && one.UntrustedId == node.Id))
+            .Select(node => node.Name).ToList();
         var views = directory.Views.ToList();
         var position = Known.Position;
         var best = views.Where(view => view.HasData).Select(view => (view.Position.Incarnation, view.Position.Revision, view.Node))
@@ -105,11 +107,13 @@ internal sealed class RecoveryFindings(NodeAgent agent, NodeIdentity identity, M
             .Append((backup?.TakenAt, Name)).Max().Item2;
         if (chosen != Name)
             return $"manager {chosen} has the newest data, and 'overlaynet status' there names the repair";
-        var missing = string.Join(' ', Known.Managers.Select(node => node.Name).Except([Name, .. views.Select(view => view.Node)]));
+        string[] running = [Name, .. expired, .. views.Select(view => view.Node)];
+        var missing = string.Join(' ', Known.Managers.Select(node => node.Name).Except(running));
         var command = best is null ? $"restore --force {backup?.File.FullName ?? "BACKUP"}"
             : missing.Length > 0 ? $"recover --destroyed {missing}" : "recover";
         return (missing.Length > 0 ? $"start the managers {missing}; if they are lost for good" : "too few managers have usable data") +
             (best is null && backup is not null ? $", and unless you have a backup from after {backup.TakenAt:u}" : "") +
+            (expired.Count > 0 ? $", and if 'overlaynet status' on {string.Join(", ", expired)} (expired) says it has no data" : "") +
             $", run: overlaynet {command}";
     }
 

@@ -2,6 +2,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
 
@@ -9,7 +10,9 @@ namespace OverlayNet.Daemon.Managers;
 
 internal sealed partial class ManagerPart
 {
-    private static readonly TimeSpan LookForRegistry = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan LookForRegistry = TimeSpan.FromMilliseconds(50), RenewalTimeout = TimeSpan.FromSeconds(30);
+
+    private volatile BackupFile? _restoring;
 
     /// <summary>Writes a backup and tries it out.</summary>
     /// <param name="path">Null: among this manager's own.</param>
@@ -148,7 +151,12 @@ internal sealed partial class ManagerPart
             present = followed;
         // The agent's cache has no tokens and no CA, so any manager that has data knows more.
         var own = stored is null && !Store.HasData ? present.Position with { Revision = 0 } : present.Position;
-        NewerManager.RefuseRestore(await _directory.AskManagersAsync(cancel), own, IsWorking);
+        var others = await _directory.AskManagersAsync(cancel);
+        NewerManager.RefuseRestore(ProbedNode.ViewsOf(others), own, IsWorking);
+        if (Array.Find(others, other => other.IsRenewedManager) is { } renewed)
+            throw Refuse.Conflict("manager-behind", "registry", null,
+                $"this manager's certificate has expired, and the manager at {renewed.Address.Authority} may have the cluster state",
+                "see 'overlaynet status' there");
         var membership = _identity.Current.Membership;
         var self = present.Nodes.GetValueOrDefault(NodeId) ?? restored.Nodes.GetValueOrDefault(NodeId) ?? new Node
         {
@@ -168,7 +176,24 @@ internal sealed partial class ManagerPart
             : $"saved a backup of the current cluster state to {kept}");
         var known = new[] { restored.Incarnation, present.Incarnation, _agent.Follower.Committed.Incarnation, NewestElsewhere() }.Max();
         var identity = new StoreIdentity(backup.Header.ClusterId, StoreIdentity.Next(known, _time.GetUtcNow()));
+        await WaitForCertificateAsync(backup with { Content = plan.Content }, cancel);
         return await ReplaceRegistryAsync(identity, plan.Content, kept, steps, Step, cancel) with { Changes = plan.Changes };
+    }
+
+    /// <summary>A new etcd needs a valid certificate. Renewal, which keeps trying, gets the CA key from what is being restored.</summary>
+    private async Task WaitForCertificateAsync(BackupFile restored, CancellationToken cancel)
+    {
+        _restoring = restored;
+        try
+        {
+            var begun = _time.GetTimestamp();
+            while (_identity.Current.Certificate.NotAfter < _time.GetUtcNow() && _time.GetElapsedTime(begun) < RenewalTimeout)
+                await Task.Delay(LookForRegistry, _time, cancel);
+        }
+        finally
+        {
+            _restoring = null;
+        }
     }
 
     /// <summary>Before this manager gives up a store of an earlier generation, which may be the only one with the lost changes.</summary>
@@ -198,7 +223,7 @@ internal sealed partial class ManagerPart
     /// <exception cref="RegistryException">The store cannot be read, or says that this node is no manager.</exception>
     public async Task<(string Certificate, string Authorities)> SignOwnAsync(string csr, CancellationToken cancel)
     {
-        var (stored, self) = (await ExportAsync(cancel), _identity.Current.Membership);
+        var (stored, self) = (_restoring ?? await ExportAsync(cancel), _identity.Current.Membership);
         if (stored.Try().Nodes.GetValueOrDefault(NodeId)?.Role != NodeRole.Manager)
             throw Refuse.NodeUnknown(NodeId);
         var record = stored.Authority;
@@ -257,7 +282,7 @@ internal sealed partial class ManagerPart
             throw Refuse.Conflict("not-destroyed", "destroyed", living.Name, "this manager is still reachable",
                 "leave the manager out of --destroyed, or shut it down permanently first");
         var voters = others.Count + 1;
-        if (IsWorking || NewerManager.Serving(await _directory.AskManagersAsync(cancel), Snapshot.Position) is not null)
+        if (IsWorking || NewerManager.Serving(ProbedNode.ViewsOf(await _directory.AskManagersAsync(cancel)), Snapshot.Position) is not null)
             throw Refuse.Conflict("majority-lives", "registry", null, "a majority of the managers is working",
                 "no recovery is needed; check the managers with 'overlaynet node ls --managers'");
         if ((reachable.Count + 1) * 2 > voters && !IsStuck)

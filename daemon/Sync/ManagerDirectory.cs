@@ -27,16 +27,15 @@ internal sealed class ManagerDirectory(DaemonOptions options, IdentityHolder ide
     /// <summary>The results of the last round of probes.</summary>
     public IReadOnlyList<ProbedNode> Probed => _probed;
 
-    public IEnumerable<ManagersView> Views => _probed.Select(node => node.View).OfType<ManagersView>();
+    public IEnumerable<ManagersView> Views => ProbedNode.ViewsOf(_probed);
 
     private Uri Own => new HostPort(identity.Current.Membership.Address.ToString(), options.ApiPort).ToUri();
 
     /// <summary>What the other managers say right now.</summary>
-    public async Task<IEnumerable<ManagersView>> AskManagersAsync(CancellationToken cancel)
+    public async Task<ProbedNode[]> AskManagersAsync(CancellationToken cancel)
     {
         using var probe = new NodeProbe(identity);
-        var found = await Task.WhenAll(Managers().Except([Own]).Select(address => probe.AskAsync(address, cancel)));
-        return found.Select(node => node.View).OfType<ManagersView>();
+        return await Task.WhenAll(Managers().Except([Own]).Select(address => probe.AskAsync(address, cancel)));
     }
 
     /// <summary>The managers to send requests to.</summary>
@@ -47,7 +46,9 @@ internal sealed class ManagerDirectory(DaemonOptions options, IdentityHolder ide
         if (serving.FindAll(node => node.View!.Position.Incarnation > registry.Incarnation) is [_, ..] newer && registry.Incarnation > 0)
             return newer.ConvertAll(node => node.Address);
         var stored = _book?.Managers ?? (registry.Nodes.IsEmpty ? identity.Current.Membership.Managers : []);
-        return [.. AddressesOf(registry.Managers).Union(AddressBook.Uris(stored)).Union(serving.Select(node => node.Address))];
+        var all = AddressesOf(registry.Managers).Union(AddressBook.Uris(stored)).Union(serving.Select(node => node.Address));
+        // A promoted node is listed before it serves, and learns of its promotion only from another manager.
+        return [.. identity.Current.Membership.Role == NodeRole.Worker ? all.Except([Own]) : all];
     }
 
     /// <summary>Takes the managers that a <c>join</c> has named.</summary>

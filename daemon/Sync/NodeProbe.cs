@@ -16,6 +16,12 @@ internal sealed record ProbedNode(Uri Address, ManagersView? View, DateTime? Oth
 
     /// <summary>That certificate is from a trusted CA, and has only expired.</summary>
     public bool HasExpired { get; init; }
+
+    /// <summary>A manager with a valid certificate is there, and only this node's own has expired.</summary>
+    public bool IsRenewedManager { get; init; }
+
+    public static IEnumerable<ManagersView> ViewsOf(IEnumerable<ProbedNode> nodes) =>
+        nodes.Select(node => node.View).OfType<ManagersView>();
 }
 
 /// <summary>Asks another node what it knows about the managers.</summary>
@@ -45,6 +51,8 @@ internal sealed class NodeProbe(IdentityHolder identity) : IDisposable
                 {
                     UntrustedId = TrustBundle.Issuer(shown, trusted) is null ? CertificateSubject.Of(shown)?.NodeId : null,
                     HasExpired = TrustBundle.Issuer(shown, trusted, allowExpired: true) is not null,
+                    IsRenewedManager = ClusterTls.MemberOf(shown, trusted) is { Role: NodeRole.Manager }
+                        && TrustBundle.Issuer(identity.Current.Certificate, trusted) is null,
                 };
             }
         }
@@ -61,14 +69,7 @@ internal sealed class NodeProbe(IdentityHolder identity) : IDisposable
         using var http = Client(handler);
         // Asked only once, and a busy manager must not be taken for a lost one.
         http.Timeout = handler.ConnectTimeout = TimeSpan.FromSeconds(10);
-        try
-        {
-            return await AuthoritiesAsync(http, address, cancel) is [var first, ..] && TrustBundle.IsOfCluster(first, clusterId);
-        }
-        catch (Exception e) when (IsNoAnswer(e, cancel))
-        {
-            return false;
-        }
+        return await AuthoritiesAsync(http, address, cancel) is [var first, ..] && TrustBundle.IsOfCluster(first, clusterId);
     }
 
     public void Dispose()
@@ -84,8 +85,14 @@ internal sealed class NodeProbe(IdentityHolder identity) : IDisposable
 
     private static async Task<IReadOnlyList<X509Certificate2>?> AuthoritiesAsync(HttpClient http, Uri address, CancellationToken cancel)
     {
-        using var answer = await http.GetAsync(new Uri(address, "/v1/ca"), cancel);
-        return answer.IsSuccessStatusCode ? TrustBundle.Parse(await answer.Content.ReadAsStringAsync(cancel)) : null;
+        try
+        {
+            return TrustBundle.Parse(await http.GetStringAsync(new Uri(address, "/v1/ca"), cancel));
+        }
+        catch (Exception e) when (IsNoAnswer(e, cancel))
+        {
+            return null;
+        }
     }
 
     private static HttpClient Client(SocketsHttpHandler handler) =>
@@ -98,7 +105,7 @@ internal sealed class NodeProbe(IdentityHolder identity) : IDisposable
     /// <summary>The answer is not authenticated, and only chooses the advice in <c>status</c>.</summary>
     private async Task<DateTime?> OtherAuthorityAsync(Uri address, CancellationToken cancel)
     {
-        if (await AuthoritiesAsync(_unverified, address, cancel) is not { } theirs)
+        if (await AuthoritiesAsync(_unverified, address, cancel) is not [_, ..] theirs)
             return null;
         var own = identity.Current;
         var isMutual = TrustBundle.Issuer(own.Certificate, theirs) is not null && own.Authorities.Contains(theirs[0]);

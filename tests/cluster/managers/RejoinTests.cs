@@ -64,8 +64,7 @@ public sealed class RejoinTests
         var newest = Directory.GetFiles($"{node.State}/backups").MaxBy(File.GetLastWriteTimeUtc)!;
         File.WriteAllLines(newest, File.ReadAllLines(newest)[..2]);
         Array.ForEach(Directory.GetFiles(node.State, "registry.db*"), File.Delete);
-        Wait.Until("its certificate has expired",
-            () => Commands.Run("openssl", "x509", "-checkend", "0", "-in", $"{node.State}/identity/node.pem").Code == 1, Limit);
+        UntilExpired(node);
 
         node.Boot();
 
@@ -92,6 +91,47 @@ public sealed class RejoinTests
     }
 
     [Theory]
+    [InlineData("recover")]
+    [InlineData("restore")]
+    public void Expired_managers_with_lost_etcd_data_name_a_repair_that_works(string repair)
+    {
+        using var world = new ManagersCluster(workers: 0, settings: "manager.certificateLife: 60s\n", count: 2);
+        var (first, second, backup) = (world.Nodes[0], world.Nodes[1], $"{world.Cluster.Directory}/backup");
+        first.Cli("backup", "--output", backup);
+        Converge(first, world.Nodes);
+        Array.ForEach([first, second], node => node.PowerOff());
+        foreach (var node in repair == "recover" ? [second] : world.Nodes)
+            Directory.Delete(Directory.GetDirectories(node.State, "etcd-*").Single(), recursive: true);
+        UntilExpired(first, second);
+        Array.ForEach([first, second], node => node.Boot());
+        if (repair == "recover")
+        {
+            UntilStatus(second, "this manager has no data");
+            Assert.Equal(2, second.TryCli("restore", "--force", backup).Code);
+        }
+
+        Repair(first, repair);
+
+        Repair(second, "join", first);
+        Converge(first, world.Nodes);
+    }
+
+    [Fact]
+    public void A_worker_that_was_promoted_while_it_expired_joins_again_as_a_manager()
+    {
+        using var world = OneManager(workers: 1, settings: "manager.certificateLife: 40s\n");
+        var (manager, worker) = (world.Nodes[0], world.Nodes[1]);
+        worker.Stop();
+        manager.Cli("node", "promote", "node2");
+        UntilExpired(worker);
+        worker.Start();
+
+        worker.Cli("join", "--token", Token(manager, "manager"), manager.Address);
+
+        ManagersCluster.UntilVoters(manager, 2, Limit);
+    }
+
+    [Theory]
     [InlineData(1)]
     [InlineData(3)]
     public void Managers_renew_expired_certificates_and_a_worker_joins_again_with_its_containers(int count)
@@ -101,8 +141,7 @@ public sealed class RejoinTests
         using var traffic = Traffic(world.Populate(worker), "web");
         var id = worker.Id;
         managers.ForEach(node => node.PowerOff());
-        Wait.Until("all certificates have expired", () => world.Nodes.All(
-            node => Commands.Run("openssl", "x509", "-checkend", "0", "-in", $"{node.State}/identity/node.pem").Code == 1), Limit);
+        UntilExpired([.. world.Nodes]);
         Assert.True(Metric(worker, "overlaynet_certificate_expiry_timestamp_seconds") <= DateTimeOffset.UtcNow.ToUnixTimeSeconds());
 
         managers.ForEach(node => node.Boot());
@@ -113,4 +152,7 @@ public sealed class RejoinTests
         Assert.Equal(id, (string)worker.CliJson("status")["nodeId"]!);
         AssertUninterrupted(traffic);
     }
+
+    private static void UntilExpired(params ClusterNode[] nodes) => Wait.Until("the certificates have expired", () => nodes.All(
+        node => Commands.Run("openssl", "x509", "-checkend", "0", "-in", $"{node.State}/identity/node.pem").Code == 1), Limit);
 }
