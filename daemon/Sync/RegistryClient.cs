@@ -178,9 +178,15 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
 
     /// <summary>A place in the store, for this node as a manager.</summary>
     /// <inheritdoc cref="CreateEndpointAsync"/>
-    public async Task<StoreJoinResponse> JoinStoreAsync(StoreJoinRequest request, CancellationToken cancellation) =>
-        (await SendAsync(HttpMethod.Post, "/v1/managers/store", request, ManagersJson.Default.StoreJoinRequest,
+    public async Task<StoreJoinResponse> JoinStoreAsync(StoreJoinRequest request, CancellationToken cancellation)
+    {
+        // The majority takes no heartbeat from a member with a later generation until that member has been rebuilt.
+        var isAhead = SufficientGeneration() < Known().Incarnation;
+        if (!isAhead || session is { IsCopy: true })
+            await AdmitAsync(cancellation);
+        return (await SendUnaskedAsync(HttpMethod.Post, "/v1/managers/store", request, ManagersJson.Default.StoreJoinRequest,
             ManagersJson.Default.StoreJoinResponse, cancellation, StoreJoinTimeout)).Item1;
+    }
 
     /// <summary>The watch stream from a revision on; ends when the manager closes it, has lost its majority, or a better one is fit
     /// again.</summary>
