@@ -75,6 +75,8 @@ public sealed class DockerToolsTests(DockerCluster cluster) : IClassFixture<Dock
         Wait.Until("two tasks on the network", () => cluster.Endpoints("swarm-made").Count(endpoint => endpoint.State == "healthy") == 2,
             TimeSpan.FromSeconds(90), () => one.Run("service", "ps", "--no-trunc", "tasks-of-swarm").Output);
         var tasks = cluster.Endpoints("swarm-made").ToList();
+        Wait.Until("both tasks have started",
+            () => cluster.Hosts.Sum(host => host.Run("ps", "-q", "--filter", "name=tasks-of-swarm").Lines.Count) == 2);
         var from = cluster.Hosts.Select(host => (host, id: host.Run("ps", "-q", "--filter", "name=tasks-of-swarm").Lines))
             .First(entry => entry.id.Count > 0);
         foreach (var task in tasks)
