@@ -6,7 +6,7 @@ namespace OverlayNet.Daemon.Managers;
 public sealed class EtcdLog(string path)
 {
     public const long MaxBytes = 16 << 20;
-    private const int TailBytes = 8 << 10, MaxReasonLength = 400;
+    private const int TailBytes = 256 << 10, MaxShutdownLines = 40, MaxReasonLength = 400;
 
     /// <summary>Copies a full log to <c>.1</c> and empties it in place, because etcd keeps it open.</summary>
     public void Rotate()
@@ -34,9 +34,12 @@ public sealed class EtcdLog(string path)
             using var reader = new StreamReader(new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite));
             reader.BaseStream.Seek(-Math.Min(TailBytes, reader.BaseStream.Length), SeekOrigin.End);
             var lines = reader.ReadToEnd().Split('\n', StringSplitOptions.RemoveEmptyEntries);
-            var reason = lines.LastOrDefault(line => line.StartsWith("panic", StringComparison.Ordinal)
-                || line.Contains("permanently removed", StringComparison.Ordinal)
-                || line.Contains("\"level\":\"fatal\"", StringComparison.Ordinal)) ?? lines.LastOrDefault() ?? "";
+            // A crash of the Go runtime is followed by the stacks of all goroutines, which have frames named "panic(...)".
+            var stack = lines.Reverse().TakeWhile(line => !line.StartsWith('{'));
+            var reason = stack.FirstOrDefault(line => line.StartsWith("panic: ", StringComparison.Ordinal)
+                    || line.StartsWith("fatal error: ", StringComparison.Ordinal))
+                ?? lines.TakeLast(MaxShutdownLines).LastOrDefault(line => line.Contains("permanently removed", StringComparison.Ordinal)
+                    || line.Contains("\"level\":\"fatal\"", StringComparison.Ordinal)) ?? lines.LastOrDefault() ?? "";
             reason = reason.Split("\"msg\":", 2)[^1].Split(",\"stacktrace\"")[0];
             return reason[..Math.Min(reason.Length, MaxReasonLength)];
         }
