@@ -98,7 +98,7 @@ internal sealed class RecoveryFindings(NodeAgent agent, NodeIdentity identity, M
                 : $"this manager has no data; 'overlaynet status' on the one at {renewed.Address.Authority} names the repair";
         var expired = Known.Managers.Where(node => directory.Probed.Any(one => one.HasExpired && one.UntrustedId == node.Id))
             .Select(node => node.Name).ToList();
-        var views = directory.Views.ToList();
+        var views = directory.Recent.All.ToList();
         var position = Known.Position;
         var best = views.Where(view => view.HasData).Select(view => (view.Position.Incarnation, view.Position.Revision, view.Node))
             .Concat(own.Store.HasData ? [(position.Incarnation, position.Revision, Name)] : []).DefaultIfEmpty().Max().Item3;

@@ -29,6 +29,8 @@ internal sealed class ManagerDirectory(DaemonOptions options, IdentityHolder ide
 
     public IEnumerable<ManagersView> Views => ProbedNode.ViewsOf(_probed);
 
+    public RecentViews Recent { get; } = new(time);
+
     private Uri Own => new HostPort(identity.Current.Membership.Address.ToString(), options.ApiPort).ToUri();
 
     /// <summary>What the other managers say right now.</summary>
@@ -103,6 +105,7 @@ internal sealed class ManagerDirectory(DaemonOptions options, IdentityHolder ide
             && await probe.AskAsync(caller, stop) is { View.StoreToken: not null } node)
             found.Add(node);
         _probed = found;
+        Recent.Update(Views);
         _leads = [.. Views.SelectMany(view => AddressBook.Uris(view.Managers)).Distinct().Take(MaxLeads)];
     }
 
