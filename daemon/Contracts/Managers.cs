@@ -8,6 +8,9 @@ public sealed record ManagerReport
 {
     public required string NodeId { get; init; }
 
+    /// <summary>Null from an earlier release.</summary>
+    public IPAddress? Address { get; init; }
+
     /// <summary>sqlite, etcd, or none while it has no store (yet).</summary>
     public required string Store { get; init; }
     public string ClusterId { get; set; } = "";
@@ -197,6 +200,9 @@ public sealed record AssertResponse
 
     /// <summary>The registry was waiting for this report, so endpoints that it still lacks afterwards have ended.</summary>
     public bool Accepted { get; init; }
+
+    /// <summary>The node's copy had changes that the registry has lost.</summary>
+    public bool KnewMore { get; init; }
 }
 
 [JsonSourceGenerationOptions(

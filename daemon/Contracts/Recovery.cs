@@ -1,3 +1,4 @@
+using System.Net;
 using System.Text.Json.Serialization;
 
 namespace OverlayNet.Contracts;
@@ -29,6 +30,9 @@ public sealed record ManagersView
 
     /// <summary>When a manager without a working store took its newest backup; null: it has none, or its store works.</summary>
     public DateTime? BackupAt { get; init; }
+
+    /// <summary>The asking node's address in this manager's registry; null unless it has been a member in this generation.</summary>
+    public IPAddress? AskerAddress { get; init; }
 }
 
 /// <summary>Proves that a joining node holds the key of a certificate, which may have expired.</summary>

@@ -27,8 +27,9 @@ internal sealed class Reassertion(string nodeId, RegistryClient client, EventLog
             [.. ids.Distinct().Where(id => !next.All(kind).ContainsKey(id))
                 .Select(id => known.All(kind).GetValueOrDefault(id)).OfType<T>()];
 
+        // Oldest first: a container that was renamed must have its new name before a newer one claims the old one.
         var living = known.Endpoints.Values.Where(one => one.NodeId == nodeId && (one.Kind == EndpointKind.Node || exists(one.Netns)))
-            .OrderBy(one => one.Id, StringComparer.Ordinal).ToList();
+            .Select(one => WithRestoredServices(one, known, next)).OrderBy(one => one.CreatedAtUnixMs).ToList();
         List<AssertRequest> parts =
         [
             About(living) with
@@ -45,8 +46,8 @@ internal sealed class Reassertion(string nodeId, RegistryClient client, EventLog
                     || !one.Address.Equals(stored.Address) || one.Tunnel?.Active != stored.Tunnel?.Active)
                 .Chunk(MaxPerPart).Select(nodes => About([]) with { Nodes = nodes }),
             .. known.Endpoints.Values.Where(one => one.NodeId != nodeId && one.Kind == EndpointKind.Container
-                    && !(next.Endpoints.GetValueOrDefault(one.Id)?.CreatedAtUnixMs >= one.CreatedAtUnixMs))
-                .Chunk(MaxPerPart).Select(others => About(others) with
+                    && IsNewer(one, next.Endpoints.GetValueOrDefault(one.Id)))
+                .OrderBy(one => one.CreatedAtUnixMs).Chunk(MaxPerPart).Select(others => About(others) with
                 {
                     Others = [.. others,
                         .. Missing(Kinds.Endpoint, others.Select(one => Snapshot.NodeEndpointId(one.NodeId, one.NetworkId)))],
@@ -72,5 +73,18 @@ internal sealed class Reassertion(string nodeId, RegistryClient client, EventLog
                 $"again{(answer.Refused.Count > 0 ? $", refused: {string.Join("; ", answer.Refused)}" : "")}",
             next.Revision);
         return answer;
+    }
+
+    private static bool IsNewer(Endpoint known, Endpoint? stored) => stored is null || stored.CreatedAtUnixMs < known.CreatedAtUnixMs
+        || (stored.CreatedAtUnixMs == known.CreatedAtUnixMs && (stored.Name != known.Name || !known.Served().All(stored.Serves)));
+
+    /// <summary>A restore that brings a removed service back also gives it its members back.</summary>
+    private static Endpoint WithRestoredServices(Endpoint endpoint, Snapshot known, Snapshot next)
+    {
+        if (!next.Endpoints.TryGetValue(endpoint.Id, out var stored) || stored.CreatedAtUnixMs != endpoint.CreatedAtUnixMs)
+            return endpoint;
+        var names = endpoint.Served().Select(id => known.Services.GetValueOrDefault(id)?.Name).ToHashSet();
+        return ServedServices.Add(endpoint, stored,
+            stored.Served().Where(id => !known.Services.ContainsKey(id) && !names.Contains(next.Services.GetValueOrDefault(id)?.Name)));
     }
 }

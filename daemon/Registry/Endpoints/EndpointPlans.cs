@@ -147,7 +147,7 @@ internal static class EndpointPlans
         ClaimMac(draft, network, endpoint);
     }
 
-    private static void JoinServices(Draft draft, Endpoint endpoint)
+    public static void JoinServices(Draft draft, Endpoint endpoint)
     {
         foreach (var service in endpoint.Served())
         {

@@ -42,7 +42,7 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
             }
             else if (knowsMore)
             {
-                await RepeatAsync(nodeId, draft => ReportedSettings.Plan(draft, endpoint), cancel);
+                await RepeatAsync(nodeId, draft => ReportedSettings.Plan(draft, endpoint, report), cancel);
             }
         }
         // Whatever is refused here is listed as a conflict when its own node reports it.
@@ -57,6 +57,7 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
             Refused = refused,
             Revision = core.Current.Revision,
             Accepted = recovery.Expects(nodeId),
+            KnewMore = knowsMore,
         };
     }
 
@@ -85,10 +86,11 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
     private async Task TakeNodeAsync(string reporter, Node node, CancellationToken cancel)
     {
         bool IsHeard(string id) => id == reporter || SendsHeartbeats(id);
+        await RepeatAsync(reporter, draft => node.Id != reporter && IsHeard(node.Id) ? null : ReportedNodes.PlanKey(draft, node), cancel);
         if (node.Id == reporter)
             await RepeatAsync(reporter, draft => ReportedNodes.PlanDemotion(draft, node), cancel);
         else if (core.Current.Nodes.ContainsKey(node.Id))
-            await RepeatAsync(reporter, draft => IsHeard(node.Id) ? null : ReportedNodes.PlanSilent(draft, node), cancel);
+            await RepeatAsync(reporter, draft => IsHeard(node.Id) ? null : ReportedNodes.PlanAddress(draft, node), cancel);
         else if (await RepeatAsync(reporter, draft => ReportedNodes.PlanMissing(draft, node, IsHeard), cancel) is { } error)
             await NoteAsync(reporter, ReportedObjects.Conflict(node.Name,
                 $"node '{node.Name}' is missing from the restored cluster state and could not be kept: {error.Message}",

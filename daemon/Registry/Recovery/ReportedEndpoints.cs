@@ -23,20 +23,9 @@ internal static class ReportedEndpoints
                 ?? throw Refuse.Conflict("network-gone", "network", endpoint.NetworkId, "the network no longer exists in the cluster",
                     "attach the container to another network"));
         ReportedObjects.CheckAddresses(network, endpoint.Address4, endpoint.Address6);
-        foreach (var service in report.Services.Where(one => endpoint.Serves(one.Id) && !draft.Snapshot.Services.ContainsKey(one.Id)))
-        {
-            var namesake = ServedNames.OwnerOf(draft.Snapshot, network, service.Name);
-            var conflict = FreeVips(draft, network, service, namesake);
-            if (!draft.IsEmpty)
-                return conflict;
-            if (namesake is null)
-                return ReportedObjects.PlanService(draft, network, service);
-            if (ReportedObjects.TakeVips(draft, network, namesake, service))
-                return null;
-            endpoint = WithService(endpoint, service.Id, namesake.Id);
-        }
-        endpoint = ServedServices.Keep(endpoint, id => draft.Snapshot.Services.GetValueOrDefault(id)?.NetworkId == network.Id);
-
+        (endpoint, var conflict) = PlanServices(draft, network, endpoint, report);
+        if (!draft.IsEmpty)
+            return conflict;
         if (stored is null)
             return Insert(draft, network, endpoint, report);
         var isSame = (stored.NetworkId, stored.Mac, EndpointPlans.Addresses(stored))
@@ -48,21 +37,44 @@ internal static class ReportedEndpoints
         return null;
     }
 
+    /// <summary>Plans the next step towards having every service that a container serves.</summary>
+    /// <returns>If nothing is left to plan, the endpoint with the ids that these services have in the registry.</returns>
+    public static (Endpoint Endpoint, RestoreConflict? Conflict) PlanServices(
+        Draft draft, Network network, Endpoint endpoint, AssertRequest report)
+    {
+        foreach (var service in report.Services.Where(one => endpoint.Serves(one.Id) && !draft.Snapshot.Services.ContainsKey(one.Id)))
+        {
+            var namesake = ServedNames.OwnerOf(draft.Snapshot, network, service.Name);
+            var conflict = FreeVips(draft, network, service, namesake);
+            if (!draft.IsEmpty)
+                return (endpoint, conflict);
+            if (namesake is null)
+                return (endpoint, ReportedObjects.PlanService(draft, network, service));
+            if (ReportedObjects.TakeVips(draft, network, namesake, service))
+                return (endpoint, null);
+            endpoint = WithService(endpoint, service.Id, namesake.Id);
+        }
+        return (ServedServices.Keep(endpoint, id => draft.Snapshot.Services.GetValueOrDefault(id)?.NetworkId == network.Id), null);
+    }
+
     /// <summary>Keeps another node's container reachable until that node reports for itself.</summary>
     public static RestoreConflict? PlanUnconfirmed(Draft draft, Endpoint endpoint, AssertRequest report)
     {
-        if (!HasNotReported(draft, endpoint.NodeId)
-            || draft.Snapshot.Endpoints.GetValueOrDefault(endpoint.Id)?.CreatedAtUnixMs >= endpoint.CreatedAtUnixMs)
+        var stored = draft.Snapshot.Endpoints.GetValueOrDefault(endpoint.Id);
+        if (!HasNotReported(draft, endpoint.NodeId) || stored?.CreatedAtUnixMs > endpoint.CreatedAtUnixMs)
             return null;
         draft.GuardUnchanged(Keys.Recovery);
         // One node must not choose a namespace or a check's program for another.
-        return Plan(draft, endpoint with
+        endpoint = endpoint with
         {
             Unconfirmed = true,
             Netns = "",
             Health = null,
             FurtherServices = [.. endpoint.FurtherServices.Select(further => further with { Health = null })],
-        }, report);
+        };
+        return stored?.CreatedAtUnixMs == endpoint.CreatedAtUnixMs
+            ? ReportedSettings.PlanUnconfirmed(draft, endpoint, report)
+            : Plan(draft, endpoint, report);
     }
 
     public static RestoreConflict Disconnected(Snapshot registry, Endpoint endpoint, string reason)
@@ -97,7 +109,7 @@ internal static class ReportedEndpoints
         || (stored.CreatedAtUnixMs == reported.CreatedAtUnixMs && stored.State == EndpointState.Starting
             && (reported.State != EndpointState.Starting || stored.Netns != reported.Netns));
 
-    private static bool HasNotReported(Draft draft, string nodeId) =>
+    public static bool HasNotReported(Draft draft, string nodeId) =>
         draft.Snapshot.Nodes.TryGetValue(nodeId, out var node) && (node.Unadmitted || draft.State.Recovery.Expects(nodeId));
 
     /// <summary>A later container has got the rival's name or address, and the rival's node has not said that it still runs.</summary>
@@ -156,9 +168,7 @@ internal static class ReportedEndpoints
                 return null;
             }
             endpoint = endpoint with { Name = ReportedObjects.OtherName(endpoint.Name) };
-            conflict = ReportedObjects.Conflict(namesake.Name,
-                $"two running containers were named '{namesake.Name}'; the one at {EndpointPlans.Addresses(endpoint)} is now " +
-                $"'{endpoint.Name}'", "stop the container that is no longer needed");
+            conflict = ReportedObjects.SameName(namesake.Name, endpoint);
         }
         // Another report is being committed with this address; the node tries again.
         if (draft.Reclaim(network, Kinds.Endpoint.Key(endpoint.Id), endpoint.Address4, endpoint.Address6) is { } busy)

@@ -34,17 +34,22 @@ internal static class ReportedNodes
         return null;
     }
 
-    /// <summary>Keeps a silent node reachable at its newer address and WireGuard key. Its own heartbeat overrides both.</summary>
-    public static RestoreConflict? PlanSilent(Draft draft, Node reported)
+    /// <summary>Keeps a node reachable with its newer WireGuard key. Its own heartbeat overrides that.</summary>
+    public static RestoreConflict? PlanKey(Draft draft, Node reported)
     {
-        if (!draft.State.Waiting.Contains(reported.Id) || !draft.Snapshot.Nodes.TryGetValue(reported.Id, out var stored))
-            return null;
-        if (NodeTunnel.Of(reported) is { } tunnel && tunnel.Active.Generation > (NodeTunnel.Of(stored)?.Active.Generation ?? 0))
+        if (Expected(draft, reported.Id) is { } stored && NodeTunnel.Of(reported) is { } tunnel
+            && tunnel.Active.Generation > (NodeTunnel.Of(stored)?.Active.Generation ?? 0))
         {
             EncryptionRules.Check(tunnel);
             draft.Put(stored with { Tunnel = tunnel, Features = [.. stored.Features.Union([NodeTunnel.Feature])] });
         }
-        else if (stored.Role == NodeRole.Worker && !stored.Address.Equals(reported.Address))
+        return null;
+    }
+
+    /// <summary>The same for a worker's newer address.</summary>
+    public static RestoreConflict? PlanAddress(Draft draft, Node reported)
+    {
+        if (Expected(draft, reported.Id) is { Role: NodeRole.Worker } stored && !stored.Address.Equals(reported.Address))
         {
             NodeIdentityClaims.CheckReachable(reported.Address);
             NodeRegistry.PlanNode(draft, stored with { Address = reported.Address });
@@ -75,4 +80,7 @@ internal static class ReportedNodes
     /// <summary>A host that was removed and joined again has the name or address of a node that will never report.</summary>
     private static Node? EarlierSelf(Draft draft, Node node) =>
         draft.Snapshot.Nodes.Values.FirstOrDefault(one => one.Name == node.Name || one.Address.Equals(node.Address));
+
+    private static Node? Expected(Draft draft, string nodeId) =>
+        draft.State.Recovery.Expects(nodeId) ? draft.Snapshot.Nodes.GetValueOrDefault(nodeId) : null;
 }

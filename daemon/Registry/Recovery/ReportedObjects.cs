@@ -14,6 +14,10 @@ internal static class ReportedObjects
 
     public static string OtherName(string name) => $"{name[..Math.Min(name.Length, 56)]}-{RegistryCore.NewId()[..6]}";
 
+    public static RestoreConflict SameName(string name, Endpoint renamed) => Conflict(name,
+        $"two running containers were named '{name}'; the one at {EndpointPlans.Addresses(renamed)} is now '{renamed.Name}'",
+        "stop the container that is no longer needed");
+
     /// <summary>Only an operator turns encryption off, never a restore or rollback.</summary>
     public static RestoreConflict? PlanEncryption(Draft draft, Network reported)
     {

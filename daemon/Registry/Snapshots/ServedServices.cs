@@ -30,6 +30,11 @@ internal static class ServedServices
         Set(endpoint, [.. endpoint.Served().Where(stays)],
             _ => throw new InvalidOperationException("internal error: a service was added to an endpoint during a removal"));
 
+    /// <summary>The same endpoint with more services, each as another version of the endpoint serves it.</summary>
+    public static Endpoint Add(Endpoint endpoint, Endpoint source, IEnumerable<string> services) =>
+        Set(endpoint, [.. endpoint.Served().Union(services)],
+            id => source.FurtherServices.FirstOrDefault(further => further.ServiceId == id) ?? AsFurther(source, id));
+
     private static FurtherService AsFurther(Endpoint endpoint, string serviceId) => new()
     {
         ServiceId = serviceId,

@@ -235,6 +235,47 @@ public sealed class ReassertionTests : IAsyncLifetime
         Assert.Contains("has a new service VIP", Assert.Single(Conflicts), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(2, 3)]
+    [InlineData(3, 2)]
+    public async Task Older_containers_keep_the_services_and_names_that_they_got_since(int first, int second)
+    {
+        var endpoints = _live.Registry.Endpoints;
+        var (blue, green) = (await _live.EndpointAsync("blue", node: 2), await _live.EndpointAsync("green", node: 3));
+        await RestoreAsync();
+        var service = await _live.ServiceAsync();
+        await endpoints.UpdateAsync(blue.Id, null, new() { Name = "retired", Service = "web", Aliases = ["shop"] });
+        await endpoints.UpdateAsync(green.Id, null, new() { Name = "blue" });
+        await endpoints.CreateAsync(RegistryFixture.Endpoint("green", node: 2) with { Id = "id-a" });
+
+        foreach (var node in new[] { first, second })
+        {
+            await ReportAsync(node);
+            Assert.Equal(Containers(_live.Registry.Current), Containers(Now));
+        }
+
+        Assert.Equal(service.Vip4, Now.Services[service.Id].Vip4);
+        Assert.Equal(["shop"], Now.Endpoints[blue.Id].Aliases);
+        Assert.Empty(Conflicts);
+    }
+
+    [Fact]
+    public async Task A_removed_service_returns_with_its_members_but_a_container_does_not_return_to_one_that_it_left()
+    {
+        var removed = await _live.ServiceAsync();
+        await _live.Registry.Services.CreateAsync(new() { Name = "left", Network = "net" });
+        var container = await _live.EndpointAsync("c", node: 2, service: "left");
+        var member = await _live.EndpointAsync("d", node: 2, service: "web");
+        await RestoreAsync();
+        await _live.Registry.Services.RemoveAsync("web", null, force: true);
+        await _live.Registry.Endpoints.UpdateAsync(container.Id, null, new() { Service = "" });
+
+        await ReportAsync(2);
+
+        Assert.Empty(Now.Endpoints[container.Id].Served());
+        Assert.Equal([removed.Id], Now.Endpoints[member.Id].Served());
+    }
+
     private static HashSet<string> Containers(Snapshot registry) =>
     [
         .. registry.Endpoints.Values.Where(one => one.Kind == EndpointKind.Container)
