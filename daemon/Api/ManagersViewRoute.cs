@@ -18,9 +18,9 @@ internal static class ManagersViewRoute
     public static void Map(WebApplication app, NodeAgent agent, ManagerPart? manager, ManagerDirectory directory)
     {
         var route = new ApiRoute("GET", NodeProbe.Route, Access.Anyone, "Say where the managers are", call =>
-            call.Context.Connection.ClientCertificate is null
+            call.Context.Connection.ClientCertificate is not { } asker
                 ? throw Refuse.Forbidden(call.By, "this request requires a cluster client certificate", "join the cluster first")
-                : call.AnswerAsync(View(agent, manager), ManagersJson.Default.ManagersView));
+                : call.AnswerAsync(View(agent, manager, CertificateSubject.Of(asker)?.NodeId ?? ""), ManagersJson.Default.ManagersView));
         app.MapMethods(route.Path, [route.Method], context =>
         {
             if (manager is { Store.IsEmbedded: true } && context.Connection is { ClientCertificate: { } caller, RemoteIpAddress: { } from }
@@ -30,7 +30,7 @@ internal static class ManagersViewRoute
         });
     }
 
-    private static ManagersView View(NodeAgent agent, ManagerPart? manager)
+    private static ManagersView View(NodeAgent agent, ManagerPart? manager, string askerId)
     {
         var known = manager?.Registry?.Current ?? agent.Follower.Committed;
         return new ManagersView
@@ -42,6 +42,9 @@ internal static class ManagersViewRoute
             HasData = manager?.Store.HasData == true,
             BackupAt = manager is { IsWorking: false } ? manager.Backups.Newest?.TakenAt : null,
             StoreToken = manager?.Store.Record?.Token,
+            AskerAddress = manager?.Registry?.Replica.State.Recovery.Expects(askerId) == false
+                ? known.Nodes.GetValueOrDefault(askerId)?.Address
+                : null,
         };
     }
 }

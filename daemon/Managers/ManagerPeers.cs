@@ -30,6 +30,9 @@ internal sealed class ManagerPeers(Func<Snapshot> registry, Func<ManagerReport> 
     /// <summary>Takes another manager's report and answers with this one's.</summary>
     public ManagerReport Take(ManagerReport report)
     {
+        // A backup that someone restored on a test host has a manager's id and a later generation, but must not replace this store.
+        if (report.Address?.Equals(registry().Nodes.GetValueOrDefault(report.NodeId)?.Address) == false)
+            return own();
         _reports[report.NodeId] = (time.GetTimestamp(), report);
         heard(report.Beats);
         return own();

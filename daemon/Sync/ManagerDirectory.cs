@@ -100,9 +100,10 @@ internal sealed class ManagerDirectory(DaemonOptions options, IdentityHolder ide
     private async Task ProbeAsync(NodeProbe probe, IEnumerable<Uri> targets, CancellationToken stop)
     {
         var found = (await Task.WhenAll(targets.Except([Own]).Select(address => probe.AskAsync(address, stop)))).ToList();
-        // A backup that someone restored on a test host also calls, but has no etcd.
+        // A backup that someone restored on a test host also calls, but this node has never been a part of that generation.
         if (Interlocked.Exchange(ref _caller, null) is { } caller
-            && await probe.AskAsync(caller, stop) is { View.StoreToken: not null } node)
+            && await probe.AskAsync(caller, stop) is { View.StoreToken: not null } node
+            && identity.Current.Membership.Address.Equals(node.View.AskerAddress))
             found.Add(node);
         _probed = found;
         Recent.Update(Views);

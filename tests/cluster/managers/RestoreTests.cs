@@ -273,5 +273,33 @@ public sealed class RestoreTests
         Converge(manager, world.Nodes);
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public void A_restore_that_is_rehearsed_on_spare_hosts_leaves_the_cluster_alone(int managers)
+    {
+        using var world = new ManagersCluster(workers: 1, count: managers);
+        var (nodes, backup) = (world.Nodes.ToList(), $"{world.Cluster.Directory}/backup");
+        Converge(nodes[0], nodes);
+        nodes[0].Cli("backup", "--output", backup);
+        var before = Generation(nodes[0]);
+        ClusterNode[] spares = [world.Cluster.AddNode(), world.Cluster.AddNode()];
+        Array.ForEach(spares, node => node.Start());
+
+        spares[0].Cli("restore", "--name", "node1", "--address", spares[0].Address, backup);
+        if (managers > 1)
+        {
+            // Otherwise its reports overwrite those of the spare that has its id.
+            nodes[0].Stop();
+            nodes.RemoveAt(0);
+        }
+        spares[1].Cli("join", "--token", Token(spares[0], "manager"), spares[0].Address);
+        // Several rounds of probes.
+        Thread.Sleep(TimeSpan.FromSeconds(15));
+
+        Converge(nodes[0], nodes);
+        Assert.All(nodes, node => Assert.Equal((before, false), (Generation(node), Directory.Exists($"{node.State}/previous-stores"))));
+    }
+
     private static List<string> Changes(CommandResult restore) => [.. restore.Lines.Where(line => line.StartsWith('-'))];
 }
