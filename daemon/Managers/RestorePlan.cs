@@ -31,12 +31,13 @@ internal sealed class RestorePlan
         _base = old.Position;
         // Earlier releases wrote neither this header nor records of removals.
         _missingMeansRemoved = present.Incarnation == old.Incarnation || backup.Header.Trust is null;
-        foreach (var removals in new[] { Keys.RemovedNodePrefix, Keys.RemovedPeerPrefix })
+        foreach (var removals in new[] { Keys.RemovedNodePrefix, Keys.RemovedPeerPrefix, Keys.RemovedExportPrefix })
             Apply(new Transaction { Puts = [.. Under(stored?.Content, removals)] });
         if (!present.Nodes.IsEmpty && !_base.IsAfter(present.Position))
         {
             KeepMembers(present, self);
             KeepPeers(present, stored);
+            KeepWithdrawals(present);
             foreach (var network in present.Networks.Values)
                 Apply(draft => ReportedObjects.PlanEncryption(draft, network));
         }
@@ -134,6 +135,21 @@ internal sealed class RestorePlan
             .Select(peer => $"peer {peer.Name} was added after the backup, and is removed"));
         Apply(new Transaction { Deletes = [.. Under(_content.Values, Keys.PeerTokenPrefix).Select(put => put.Key)] });
         Apply(new Transaction { Puts = [.. Under(stored?.Content, Keys.PeerTokenPrefix)] });
+    }
+
+    private void KeepWithdrawals(Snapshot present)
+    {
+        foreach (var service in _state.Snapshot.Services.Values)
+        {
+            var current = present.Services.GetValueOrDefault(service.Id);
+            bool IsWithdrawn(string peer) => current?.Peering?.ExportedTo.Contains(peer) != true
+                && ((current is not null && _missingMeansRemoved) || _content.ContainsKey(Keys.RemovedExport(service.Id, peer)));
+            if (service.Peering is not { } peering || peering.ExportedTo.Where(IsWithdrawn).ToList() is not [_, ..] withdrawn)
+                continue;
+            var left = peering with { ExportedTo = [.. peering.ExportedTo.Except(withdrawn)] };
+            Apply(draft => draft.Put(service with { Peering = left.ExportedTo.Count + left.Remotes.Count == 0 ? null : left }));
+            _changes.Add($"the export of service {service.Name} to {string.Join(", ", withdrawn)} was withdrawn, and stays withdrawn");
+        }
     }
 
     private void KeepSecrets(BackupFile backup, BackupFile? stored)

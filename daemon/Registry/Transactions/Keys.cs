@@ -23,6 +23,9 @@ internal static class Keys
     /// <summary>The same for a removed peer.</summary>
     public const string RemovedPeerPrefix = "meta/removed-peer/";
 
+    /// <summary>Followed by SERVICE-ID/PEER-NAME: the export was withdrawn at some time, so a restore does not bring it back.</summary>
+    public const string RemovedExportPrefix = "meta/removed-export/";
+
     /// <summary>Put by every traced change beside what it changes: the traceparent of the span that wrote it.</summary>
     public const string Trace = "trace";
     public const string CertificateAuthority = "secret/ca";
@@ -120,4 +123,6 @@ internal static class Keys
     public static string BidPrefix(string set) => $"{LeasePrefix}{set}/bid/";
 
     private static string Hex(IPAddress address) => Convert.ToHexStringLower(address.GetAddressBytes());
+
+    public static string RemovedExport(string serviceId, string peer) => $"{RemovedExportPrefix}{serviceId}/{peer}";
 }
