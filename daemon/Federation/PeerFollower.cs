@@ -16,7 +16,7 @@ namespace OverlayNet.Daemon.Federation;
 /// and answer both carry an offer: one side that reaches and trusts the other is enough, as behind NAT or after a CA was replaced.
 /// Nothing in this cluster waits for it.
 /// </summary>
-internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secrets, string nodeId, TimeProvider time)
+internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secrets, OfferHold hold, string nodeId, TimeProvider time)
 {
     public const string ExchangePath = "/v1/peering/exchange";
     private const string Name = "data centres";
@@ -112,6 +112,8 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
     private async Task<PeerExchange> SayAsync(Peer peer, string theyHave, CancellationToken cancel)
     {
         var (contact, authorities) = (ContactOf(peer), (await secrets.TrustAsync(cancel)).Pem);
+        if (hold.Holds(peer))
+            return new PeerExchange("", contact.Theirs?.Digest ?? "");
         // Now and then without a change, too: weights of endpoints that start slowly grow with the time.
         if (contact.Ours is not { } ours || ours.Revision != registry.Current.Revision || ours.Offer.Site.Authorities != authorities
             || time.GetElapsedTime(ours.At) > Silent)

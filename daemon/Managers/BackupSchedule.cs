@@ -24,7 +24,8 @@ internal sealed partial class BackupSchedule(
     private readonly ConcurrentDictionary<(string Path, long Length, DateTime WrittenAt), bool> _intact = new();
 
     /// <summary>The newest that is not damaged; null: there is none. Backups from before a recovery or restore do not count.</summary>
-    public SavedBackup? Newest => Files().FirstOrDefault(IsIntact);
+    /// <remarks>One that a wrong clock has dated in the future counts only if there is no other.</remarks>
+    public SavedBackup? Newest => Files().OrderBy(backup => backup.TakenAt > time.GetUtcNow().UtcDateTime).FirstOrDefault(IsIntact);
 
     /// <summary>Why the last attempt failed; null: it did not.</summary>
     public string? Failure { get; private set; }

@@ -151,6 +151,12 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             await Ready.WaitAsync(stop);
             await _services!.Federation!.RunAsync(stop);
         }, _stop.Token, _time));
+        _running.Add(Supervisor.LoopAsync("lost changes", async stop =>
+        {
+            await Ready.WaitAsync(stop);
+            await new LostChanges(new PreviousStores(_options.State, _time), _identity.Current.Membership, _agent.Follower, Backups, _time)
+                .RunAsync(Registry!, stop);
+        }, _stop.Token, _time));
         _running.Add(Supervisor.LoopAsync("store health", WatchStoreAsync, _stop.Token, _time));
         _running.Add(Supervisor.LoopAsync("backups", async stop =>
         {
@@ -324,7 +330,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         var logger = _loggers.CreateLogger<ManagerApiServices>();
         var desk = new HealthDesk(Registry, new HealthDeskOptions(), _events, _time, _loggers.CreateLogger<HealthDesk>());
         desk.Start();
-        var federation = new PeerFollower(Registry, secrets, NodeId, _time);
+        var hold = new OfferHold(Registry, () => Rollback.IsPending(Registry), _time);
+        var federation = new PeerFollower(Registry, secrets, hold, NodeId, _time);
         Volatile.Write(ref _services,
             new ManagerApiServices(Registry, secrets,
                 new JoinService(Registry, secrets, _events, logger, acceptManagers: Store.IsExternal || Tool.Etcd.IsInstalled,
@@ -462,6 +469,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         return new ManagerReport
         {
             NodeId = NodeId,
+            Address = _identity.Current.Membership.Address,
             Store = Store.Switch is null ? "none" : Store.Etcd is null ? "sqlite" : "etcd",
             ClusterId = Store.Switch?.Identity.ClusterId ?? "",
             Incarnation = Store.Switch?.Identity.Incarnation ?? 0,

@@ -1,12 +1,7 @@
-using System.Net;
-using System.Net.Sockets;
-using System.Security.Cryptography;
-using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
-using OverlayNet.Daemon.Security;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Managers;
@@ -15,8 +10,6 @@ internal sealed partial class ManagerStore
 {
     /// <summary>Of a database that is being put together, in the place of which a crash leaves the old one.</summary>
     public const string RestoredEnding = ".restored";
-
-    private static readonly TimeSpan ExportTimeout = TimeSpan.FromSeconds(90);
 
     /// <summary>Everything the store has: confirmed by a majority when there is one, else what this machine's member has, running or
     /// not.</summary>
@@ -50,7 +43,7 @@ internal sealed partial class ManagerStore
         }
         if (Record is not { } record || !Directory.Exists(Process.DataPath(record)) || IsDataLost(record))
             throw new RegistryStoreException("this manager has no local copy of the cluster state");
-        return await ExportFromDiskAsync(record, node, cancel);
+        return await ExportFromDiskAsync(record, cancel);
     }
 
     /// <summary>Takes the store's place in a new cluster of one member.</summary>
@@ -196,94 +189,16 @@ internal sealed partial class ManagerStore
         }
     }
 
-    /// <summary>
-    /// A member that has been started without a majority serves nobody. A copy of its data can be opened alone: it forgets the others
-    /// (--force-new-cluster), listens on loopback only, and is thrown away when it has been read.
-    /// </summary>
-    private async Task<BackupFile> ExportFromDiskAsync(StoreRecord record, string node, CancellationToken cancel)
+    /// <summary>A member that has been started without a majority serves nobody.</summary>
+    private async Task<BackupFile> ExportFromDiskAsync(StoreRecord record, CancellationToken cancel)
     {
         BackupFile? backup = null;
         await WithGateAsync(async () =>
         {
             await Process.StopAsync();
-            var copy = Path.Combine(_options.State, "etcd-export");
-            if (Directory.Exists(copy))
-                Directory.Delete(copy, recursive: true);
-            CopyDirectory(Process.DataPath(record), copy);
-            var place = new EtcdPlace(copy, Place.Name, IPAddress.Loopback, FreePort(), FreePort());
-            var (client, peer) = (place.ClientUrl, place.PeerUrl);
-            using var identity = ScratchIdentity(copy);
-            EtcdProcess.RequireInstalled();
-            using var process = Launcher.Start(Tool.Etcd,
-                [
-                    "--name", Place.Name, "--data-dir", copy, "--listen-client-urls", client, "--advertise-client-urls", client,
-                    "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", $"{Place.Name}={peer}",
-                    "--force-new-cluster", "--logger", "zap", "--log-level", "error", .. place.TlsFlags,
-                ], EtcdProcess.Variables);
-            process.BeginErrorReadLine();
-            process.BeginOutputReadLine();
-            try
-            {
-                backup = await ReadAloneAsync(
-                    new EtcdClientOptions { Members = [new Uri(client)], Handler = () => ClusterTls.CreateHandler(identity), Time = _time },
-                    node, () => process.HasExited, cancel);
-            }
-            finally
-            {
-                process.Kill();
-                await process.WaitForExitAsync(CancellationToken.None);
-                Directory.Delete(copy, recursive: true);
-            }
+            backup = await new EtcdDataReader(_identity.Current.Membership, _time)
+                .ReadAsync(Process.DataPath(record), Path.Combine(_options.State, "etcd-export"), cancel);
         }, cancel);
         return backup!;
-    }
-
-    /// <summary>From a CA of its own: the node's certificate may have expired, and no other local user may read the copy.</summary>
-    private NodeIdentity ScratchIdentity(string directory)
-    {
-        var self = _identity.Current.Membership;
-        using var authority = CertificateAuthority.Create(self.ClusterId, _time);
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        var certificate = authority.Sign(NodeKeys.CreateRequest(key, self.NodeName),
-            new CertificateSubject(self.NodeId, NodeRole.Manager, self.ClusterId), self.NodeName, IPAddress.Loopback);
-        return NodeIdentity.Save(directory, self, certificate, key, authority.CertificatePem);
-    }
-
-    private async Task<BackupFile> ReadAloneAsync(EtcdClientOptions client, string node, Func<bool> hasExited, CancellationToken cancel)
-    {
-        var started = _time.GetTimestamp();
-        while (true)
-        {
-            try
-            {
-                await using var store = await EtcdStore.OpenAsync(client, cancel: cancel)
-                    ?? throw new RegistryStoreException("this manager's etcd data contains no cluster state");
-                return BackupFile.Of(store.Identity, await store.RangeAsync("", cancel: cancel), node, confirmed: false, _time.GetUtcNow());
-            }
-            catch (GrpcException e) when (hasExited())
-            {
-                throw new RegistryStoreException("this manager's etcd data is damaged: etcd does not start on it", e);
-            }
-            catch (GrpcException) when (_time.GetElapsedTime(started) < ExportTimeout)
-            {
-                await Task.Delay(Pause, _time, cancel);
-            }
-        }
-    }
-
-    private static void CopyDirectory(string from, string to)
-    {
-        FileOps.CreateDirectory(to, FileOps.PrivateDirectory);
-        foreach (var directory in Directory.EnumerateDirectories(from, "*", SearchOption.AllDirectories))
-            FileOps.CreateDirectory(Path.Combine(to, Path.GetRelativePath(from, directory)), FileOps.PrivateDirectory);
-        foreach (var file in Directory.EnumerateFiles(from, "*", SearchOption.AllDirectories))
-            File.Copy(file, Path.Combine(to, Path.GetRelativePath(from, file)));
-    }
-
-    private static int FreePort()
-    {
-        using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-        socket.Bind(new IPEndPoint(IPAddress.Loopback, 0));
-        return ((IPEndPoint)socket.LocalEndPoint!).Port;
     }
 }

@@ -10,6 +10,11 @@ internal sealed class PreviousStores(string stateDirectory, TimeProvider time)
 
     public string Folder { get; } = Path.Combine(stateDirectory, "previous-stores");
 
+    /// <summary>The etcd data directory that was kept last; null: there is none.</summary>
+    public string? NewestMember => Directory.Exists(Folder) && Directory.GetDirectories(Folder).Max(StringComparer.Ordinal) is { } newest
+        ? Directory.GetDirectories(newest, "etcd-*").FirstOrDefault()
+        : null;
+
     /// <param name="pattern">Matches the files or directories to move, within the state directory.</param>
     public void Keep(string pattern)
     {

@@ -10,6 +10,8 @@ namespace OverlayNet.Daemon.Managers;
 /// <summary>Treats a rollback of the registry as a restore, once a node has shown changes that the registry has lost.</summary>
 internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, TimeProvider time)
 {
+    private const string NoticeObject = "registry";
+
     // A node asks again every few seconds for as long as no manager has its changes.
     private static readonly TimeSpan EvidenceLife = TimeSpan.FromSeconds(15);
 
@@ -21,6 +23,13 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Tim
 
     /// <param name="Incarnation">Of this registry when the node asked.</param>
     private sealed record Evidence(long Incarnation, RegistryPosition Copy, IReadOnlyList<string> Managers, long FirstAt, long LastAt);
+
+    /// <summary>Whether a registry has been through a rollback. A restore, which discards changes on purpose, resets that.</summary>
+    public static bool HasRepaired(Snapshot registry) =>
+        registry.Nodes.Values.SelectMany(node => node.Conflicts ?? []).Any(conflict => conflict.Object == NoticeObject);
+
+    /// <summary>Whether a node has shown lost changes, and the repair has not begun yet.</summary>
+    public bool IsPending(ClusterRegistry registry) => Current(registry).Any();
 
     /// <param name="managers">The names of the managers in the node's copy.</param>
     public void Notice(long incarnation, string nodeId, RegistryPosition copy, IReadOnlyList<string> managers)
@@ -62,7 +71,7 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Tim
             return false;
         var next = StoreIdentity.Next(evidence.Copy.Incarnation, time.GetUtcNow());
         await store.RaiseIncarnationAsync(current, next, registry.History.RecoveryFrom(evidence.Copy), cancel);
-        await registry.Reports.NoteAsync(store.Place.Name, ReportedObjects.Conflict("registry",
+        await registry.Reports.NoteAsync(store.Place.Name, ReportedObjects.Conflict(NoticeObject,
             "the cluster state was rolled back, for example with a disk snapshot; running containers were kept, but other changes " +
             "since the snapshot are lost",
             "make those changes again, above all removals of nodes and peers, and token and key rotations"), cancel);

@@ -325,4 +325,32 @@ public sealed class RollbackTests
         Converge(manager, nodes);
         AssertUninterrupted(traffic);
     }
+
+    [Fact]
+    public void An_intact_manager_that_is_outvoted_names_the_restore_that_brings_its_changes_back()
+    {
+        using var world = new ManagersCluster(workers: 1);
+        var (stale, reverted, intact, worker) = (world.Nodes[0], world.Nodes[1], world.Nodes[2], world.Nodes[3]);
+        Converge(intact, world.Nodes);
+        var (revoked, before) = (Token(intact), Generation(intact));
+        reverted.SaveDisk();
+        stale.PowerOff();
+        Wait.Until("the others have a leader", () => intact.TryCli("token", "rotate", "worker").Code == 0);
+        intact.Cli("network", "create", "later");
+        Converge(intact, world.Nodes.Skip(1));
+        intact.PowerOff();
+        RollBack(reverted);
+        stale.Boot();
+        Wait.Until("the majority has begun a generation", () => Generation(worker) > before, Limit);
+
+        intact.Boot();
+        UntilStatus(stale, "manager node3 had changes");
+        Converge(intact, world.Nodes);
+        intact.Cli(Status(stale).Split("revocations included, use 'overlaynet ")[1].Split('\'')[0].Split(' '));
+
+        Converge(intact, world.Nodes);
+        stale.Cli("network", "inspect", "later");
+        Assert.Contains("rotated or revoked", worker.TryCli("join", "--token", revoked, stale.Address).Error, StringComparison.Ordinal);
+        Assert.DoesNotContain("had changes", Status(stale), StringComparison.Ordinal);
+    }
 }

@@ -1,0 +1,30 @@
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Registry;
+
+namespace OverlayNet.Daemon.Federation;
+
+/// <summary>
+/// Keeps a registry that may have gone back from sending old keys and backends to peers, which keep the last offer meanwhile.
+/// </summary>
+/// <param name="isRolledBack">Whether a node has shown changes that the registry has lost.</param>
+internal sealed class OfferHold(ClusterRegistry registry, Func<bool> isRolledBack, TimeProvider time)
+{
+    // Running nodes reconnect and report within this time. Those that are off must not hold up the offer.
+    private static readonly TimeSpan ReportTime = TimeSpan.FromSeconds(5);
+
+    private readonly HashSet<string> _peersAtStart = [.. registry.Current.Peers.Keys];
+    private readonly long _startedAt = time.GetTimestamp();
+    private readonly Lock _gate = new();
+    private (long Number, long SeenAt) _generation;
+
+    public bool Holds(Peer peer)
+    {
+        lock (_gate)
+        {
+            if (_generation.Number != registry.Current.Incarnation)
+                _generation = (registry.Current.Incarnation, time.GetTimestamp());
+            return isRolledBack() || (_peersAtStart.Contains(peer.Id) && time.GetElapsedTime(_startedAt) < ReportTime)
+                || (time.GetElapsedTime(_generation.SeenAt) < ReportTime && registry.Nodes.WaitingFor.Count > 0);
+        }
+    }
+}

@@ -1,0 +1,30 @@
+using static OverlayNet.ClusterTests.Managers.Recovery;
+
+namespace OverlayNet.ClusterTests.Federation;
+
+/// <summary>Restores and rollbacks of a cluster that exports a service.</summary>
+public sealed class PeeredRecoveryTests
+{
+    [Fact]
+    public void A_peer_gets_no_old_keys_from_a_rollback_and_no_withdrawn_export_from_a_restore()
+    {
+        using var sites = new Sites(1, 2);
+        var (manager, nodes, backup) = (sites[2].Manager, sites[2].Nodes, $"{sites.Cluster.Directory}/backup");
+        manager.Cli("detach", sites[2].Client.Name);
+        manager.Cli("backup", "--output", backup);
+        manager.SaveDisk();
+        manager.Cli("restore", "--force", backup);
+        Converge(manager, nodes);
+        manager.Cli("tunnel", "rotate", "--all");
+        using var traffic = Traffic(sites[1].Client, "web.app.dc2.overlay.internal");
+
+        RollBack(manager);
+        Converge(manager, nodes);
+        AssertUninterrupted(traffic);
+
+        manager.Cli("service", "export", "--to", "", "web");
+        Assert.Contains("to dc1 was withdrawn", manager.Cli("restore", "--force", backup).Output, StringComparison.Ordinal);
+        Converge(manager, nodes);
+        Assert.Null(manager.CliJson("service", "inspect", "web")[0]!["peering"]);
+    }
+}
