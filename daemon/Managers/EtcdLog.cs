@@ -8,6 +8,10 @@ public sealed class EtcdLog(string path)
     public const long MaxBytes = 16 << 20;
     private const int TailBytes = 256 << 10, MaxShutdownLines = 40, MaxReasonLength = 400;
 
+    private volatile Reading? _last;
+
+    private sealed record Reading(long Length, DateTime WrittenAt, string Reason);
+
     /// <summary>Copies a full log to <c>.1</c> and empties it in place, because etcd keeps it open.</summary>
     public void Rotate()
     {
@@ -28,6 +32,14 @@ public sealed class EtcdLog(string path)
 
     /// <summary>Why etcd exited: its last fatal error, or else its last line.</summary>
     public string ExitReason()
+    {
+        if (new FileInfo(path) is not { Exists: true, Length: var length, LastWriteTimeUtc: var writtenAt })
+            return "";
+        return (_last is { } last && (last.Length, last.WrittenAt) == (length, writtenAt) ? last
+            : _last = new Reading(length, writtenAt, ReadExitReason())).Reason;
+    }
+
+    private string ReadExitReason()
     {
         try
         {
