@@ -55,8 +55,9 @@ internal static class ReportedSettings
             return null;
         var holder = draft.Snapshot.EndpointsNamed(wanted, draft.Snapshot.Networks[stored.NetworkId])
             .FirstOrDefault(one => one.Kind == EndpointKind.Container && one.Id != stored.Id);
+        // An unconfirmed endpoint's conflict was listed when it got its suffix.
         if (holder is not null && !ReportedEndpoints.HasNotReported(draft, holder.NodeId))
-            return ReportedObjects.SameName(wanted, stored);
+            return stored.Unconfirmed ? null : ReportedObjects.SameName(wanted, stored);
         var (renamed, name) = holder is null ? (stored, wanted) : (holder, ReportedObjects.OtherName(holder.Name));
         draft.Put(renamed with { Name = name });
         draft.Release(Keys.EndpointName(stored.NetworkId, renamed.Name));
