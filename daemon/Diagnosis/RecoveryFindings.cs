@@ -5,6 +5,7 @@ using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Diagnosis;
 
@@ -13,7 +14,9 @@ namespace OverlayNet.Daemon.Diagnosis;
 /// "run: overlaynet ..." names a command for this node.
 /// </summary>
 /// <param name="manager">Null on a worker.</param>
-internal sealed class RecoveryFindings(NodeAgent agent, NodeIdentity identity, ManagerDirectory directory, ManagerPart? manager)
+/// <param name="signingFailure">Why this manager could not sign its own certificate; null: it has not failed to.</param>
+internal sealed class RecoveryFindings(
+    NodeAgent agent, NodeIdentity identity, ManagerDirectory directory, ManagerPart? manager, Exception? signingFailure)
 {
     private static readonly TimeSpan MaxSilence = TimeSpan.FromSeconds(10);
 
@@ -54,11 +57,7 @@ internal sealed class RecoveryFindings(NodeAgent agent, NodeIdentity identity, M
         var (role, end) = (identity.Membership.Role, identity.Certificate.NotAfter.ToUniversalTime());
         var other = directory.Probed.Where(node => node.OtherAuthoritySince is not null).MaxBy(node => node.OtherAuthoritySince);
         if (end < agent.Time.GetUtcNow())
-            return Error("certificate.expired", Name, $"this node's certificate expired at {end:u}",
-                manager?.Store is { HasData: true } or { IsEmbedded: true } or { IsExternal: true }
-                    || (manager is not null && !HasOtherManager)
-                    ? "this manager renews it by itself, as soon as it can read the CA key from its store"
-                    : Rejoin.Remedy(role, (other?.Address ?? directory.Managers().FirstOrDefault())?.Authority ?? "MANAGER"));
+            return Error("certificate.expired", Name, $"this node's certificate expired at {end:u}", Renewal(other?.Address));
         var isOutdated = manager is { IsWorking: true }
             ? other?.OtherAuthoritySince > identity.Authorities.Max(authority => authority.NotBefore)
             : agent.Follower.Stale || agent.Heartbeat.Trouble is not null;
@@ -66,6 +65,19 @@ internal sealed class RecoveryFindings(NodeAgent agent, NodeIdentity identity, M
             $"the manager at {other.Address.Authority} has another CA than this node, after a restore or rollback across a CA rotation",
             Rejoin.Remedy(role, other.Address.Authority));
     }
+
+    /// <param name="working">Another manager that works; null: none was found.</param>
+    private string Renewal(Uri? working) => (manager, signingFailure) switch
+    {
+        (null, _) => Rejoin.Remedy(identity.Membership.Role, (working ?? directory.Managers().FirstOrDefault())?.Authority ?? "MANAGER"),
+        (_, null) => "this manager renews it by itself, as soon as it can read the CA key from its store",
+        (_, RegistryException { Status: StatusCodes.Status410Gone }) =>
+            "this node was removed from the cluster; use 'overlaynet leave --force', then join it as a new node",
+        (_, RegistryException { Status: StatusCodes.Status403Forbidden }) => "this node was demoted, so it cannot renew it by itself; " +
+            Rejoin.Remedy(NodeRole.Worker, working?.Authority ?? "MANAGER"),
+        _ => $"this manager cannot read the CA key from its store to renew it ({signingFailure.Reason()}); " +
+            (working is null ? "repair the store, or start the other managers" : Rejoin.Remedy(NodeRole.Manager, working.Authority)),
+    };
 
     /// <summary>Renewal begins when a third of the validity is left, so it has been failing for some time.</summary>
     private Finding? Expiry() =>
@@ -83,7 +95,8 @@ internal sealed class RecoveryFindings(NodeAgent agent, NodeIdentity identity, M
         return Error("store.unavailable", Name, $"this manager has no working store: {disk ?? problem}",
             disk is not null ? StateDisk.Remedy(state)
             : joinsAgain ? "repair this node's certificate or membership first"
-            : own.Store.IsExternal ? "check that etcd and the settings store and etcd.*; if it lost data, restore it from its snapshot"
+            : own.Store.IsExternal ? "check that etcd and the settings store and etcd.*; if it lost data, restore it from its snapshot, " +
+                $"or use 'overlaynet restore' with a file from {state}/backups on a host without the store setting"
             : own.OthersServe ? "the other managers work, and lost or outdated data is rebuilt from them automatically; if this " +
                 $"persists, check {state}/etcd.log and that the etcd ports are open between the managers"
             : !own.IsStuck && (own.Store.Record is not null || Known.Managers.Count() != 1 || own.Store.Trouble.Length == 0)
@@ -156,11 +169,15 @@ internal sealed class RecoveryFindings(NodeAgent agent, NodeIdentity identity, M
             .OrderBy(node => node.Name, StringComparer.Ordinal)
             .ToLookup(node => directory.Probed.Any(one => one.View?.Node == node.Name || one.UntrustedId == node.Id), node => node.Name);
         var (running, off) = (string.Join(", ", silent[true]), string.Join(' ', silent[false]));
+        // A registry in SQLite has one manager, so it was restored in the place of the others.
+        var replaced = string.Join(", ", silent[false].Intersect(Known.Managers.Select(node => node.Name))
+            .Where(_ => manager!.Store.IsEmbedded));
         return Error("recovery.waiting", string.Join(", ", waiting),
             $"no addresses are allocated until these nodes have reported their containers: {string.Join(", ", waiting)}",
             (running.Length == 0 ? "" : $"for those that are running ({running}), use 'overlaynet join --token TOKEN " +
                 $"{HostPort.Format(identity.Membership.Address, identity.Membership.ApiPort)}' there, without 'leave'; ")
-            + "start any that are off and see 'overlaynet status' there"
+            + (replaced.Length == 0 ? "start any that are off" : $"keep the replaced managers ({replaced}) off; start other nodes")
+            + " and see 'overlaynet status' there"
             + (off.Length > 0 ? $"; if they will not return, run: overlaynet node rm --force {off}" : ""));
     }
 

@@ -26,6 +26,9 @@ internal sealed partial class CertificateKeeper(
     /// <summary>To the last heartbeat; null: none since the start, or since the node joined again.</summary>
     public HeartbeatResponse? LastAnswer => Volatile.Read(ref _answer);
 
+    /// <summary>Why this manager's last attempt to sign its own certificate failed; null: it did not, or none is needed.</summary>
+    public Exception? SigningFailure { get; private set; }
+
     private NodeIdentity Identity => holder.Current;
 
     public void Heard(HeartbeatResponse answer)
@@ -40,7 +43,7 @@ internal sealed partial class CertificateKeeper(
     {
         var trust = Identity.TrustHash;
         holder.Replace(identity);
-        _answer = null;
+        (_answer, SigningFailure) = (null, null);
         if (manager() is not null && trust != identity.TrustHash)
             _replaced = (trust, agent.Time.GetTimestamp());
     }
@@ -58,7 +61,7 @@ internal sealed partial class CertificateKeeper(
                 await UpdateAsync(isConnected, stop);
             }
             catch (Exception e) when (e is RegistryException or IOException or HttpRequestException or CryptographicException
-                || (e is OperationCanceledException && !stop.IsCancellationRequested))
+                or InvalidDataException || (e is OperationCanceledException && !stop.IsCancellationRequested))
             {
                 Log.Failed(logger, e.Reason());
                 pause = Retry;
@@ -85,7 +88,9 @@ internal sealed partial class CertificateKeeper(
         var hasExpired = Identity.Certificate.NotAfter < now;
         if (answer?.Trust is { } trust && trust != Identity.TrustHash && !hasExpired && !await TryTrustAsync(trust, stop))
             return;
-        if (Identity.Issuer.Length == 0 || hasExpired)
+        // Signed while a clock was ahead. Daemons accept such a certificate, but etcd does not.
+        var isPremature = manager() is not null && Identity.Certificate.NotBefore > now && Identity.Authorities[0].NotBefore < now;
+        if (Identity.Issuer.Length == 0 || hasExpired || isPremature)
         {
             // No manager takes this certificate any more. A worker has to join again, which status says.
             if (manager() is { } own)
@@ -126,9 +131,18 @@ internal sealed partial class CertificateKeeper(
     private async Task RenewFromStoreAsync(ManagerPart own, CancellationToken stop)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        var (certificate, authorities) = await own.SignOwnAsync(NodeKeys.CreateRequest(key, Identity.Membership.NodeName), stop);
-        NodeIdentity.ReplaceAuthorities(state, authorities).Dispose();
-        Use(certificate, key);
+        try
+        {
+            var (certificate, authorities) = await own.SignOwnAsync(NodeKeys.CreateRequest(key, Identity.Membership.NodeName), stop);
+            NodeIdentity.ReplaceAuthorities(state, authorities).Dispose();
+            Use(certificate, key);
+            SigningFailure = null;
+        }
+        catch (Exception e) when (e is RegistryException or InvalidDataException)
+        {
+            SigningFailure = e;
+            throw;
+        }
     }
 
     private void Use(string certificate, ECDsa key)

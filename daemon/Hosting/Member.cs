@@ -105,7 +105,7 @@ internal sealed partial class Member : IAsyncDisposable
 
     public NodeIdentity Identity => _identity.Current;
 
-    public RecoveryFindings Recovery => new(Agent, Identity, _directory, _manager);
+    public RecoveryFindings Recovery => new(Agent, Identity, _directory, _manager, _certificates.SigningFailure);
 
     private bool IsConnected => Agent is { Heartbeat.Trouble: null, Follower: { Stale: false, IsFollowing: true } };
 

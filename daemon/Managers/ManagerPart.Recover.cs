@@ -220,12 +220,15 @@ internal sealed partial class ManagerPart
 
     /// <summary>Signs a certificate for this manager with the CA key in its own store, which needs no valid certificate.</summary>
     /// <returns>The certificate and the CAs to trust, as PEM.</returns>
-    /// <exception cref="RegistryException">The store cannot be read, or says that this node is no manager.</exception>
+    /// <exception cref="RegistryException">503: the store cannot be read. 403: this node was demoted. 410: it was removed.</exception>
+    /// <exception cref="InvalidDataException">A record is damaged.</exception>
     public async Task<(string Certificate, string Authorities)> SignOwnAsync(string csr, CancellationToken cancel)
     {
         var (stored, self) = (_restoring ?? await ExportAsync(cancel), _identity.Current.Membership);
-        if (stored.Try().Nodes.GetValueOrDefault(NodeId)?.Role != NodeRole.Manager)
-            throw Refuse.NodeUnknown(NodeId);
+        var node = stored.Try().Nodes.GetValueOrDefault(NodeId) ?? throw Refuse.NodeUnknown(NodeId);
+        if (node.Role != NodeRole.Manager)
+            throw Refuse.Forbidden(self.NodeName, "this node was demoted, and only a manager signs its own certificate",
+                "join it again with a worker token");
         var record = stored.Authority;
         using var authority = CertificateAuthority.Load(record.CertificatePem, record.KeyPem, _time, _options.CertificateLife);
         return (authority.Sign(csr, new CertificateSubject(NodeId, NodeRole.Manager, self.ClusterId), self.NodeName, self.Address),

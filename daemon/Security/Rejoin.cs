@@ -10,8 +10,9 @@ namespace OverlayNet.Daemon.Security;
 internal static class Rejoin
 {
     public static string Remedy(NodeRole role, string manager) =>
-        $"this node keeps its containers if it joins again: get TOKEN with 'overlaynet token show " +
-        $"{(role == NodeRole.Manager ? "manager" : "worker")}' on a working manager, and run: overlaynet join --token TOKEN {manager}";
+        "this node keeps its containers if it joins again: get TOKEN with 'overlaynet token show " +
+        (role == NodeRole.Manager ? "manager'" : "worker' ('manager' if the node was promoted meanwhile)") +
+        $" on a working manager, and run: overlaynet join --token TOKEN {manager}";
 
     public static IdentityProof Prove(X509Certificate2 certificate, string csr)
     {

@@ -24,6 +24,7 @@ public sealed class RejoinTests
         var manager = world.Cluster.AddNode();
         manager.Start();
         manager.Cli("restore", "--name", "node5", "--address", manager.Address, backup);
+        UntilStatus(manager, "keep the replaced managers (node1) off");
         manager.Cli("node", "rm", "--force", "node1");
 
         joiner.Cli("join", "--token", Token(manager), manager.Address);
@@ -116,6 +117,72 @@ public sealed class RejoinTests
         Converge(first, world.Nodes);
     }
 
+    [Theory]
+    [InlineData("damaged")]
+    [InlineData("demoted")]
+    [InlineData("removed")]
+    public void An_expired_manager_that_cannot_sign_for_itself_names_the_repair(string what)
+    {
+        using var world = new ManagersCluster(workers: 0, settings: "manager.certificateLife: 45s\n");
+        var (other, node) = (world.Nodes[0], world.Nodes[2]);
+        using var traffic = Traffic(world.Populate(node), "web");
+        Converge(other, world.Nodes);
+        if (what == "damaged")
+        {
+            ManagersCluster.KillManager(node);
+            Commands.Run("sh", "-c", "truncate -s 8192 $0/etcd-*/member/snap/db", node.State).Succeeded();
+        }
+        else
+        {
+            // Its etcd keeps running, and so stores the change.
+            node.Kill();
+            other.Cli(what == "demoted" ? ["node", "demote", "node3"] : ["node", "rm", "--force", "node3"]);
+        }
+        UntilExpired(node);
+
+        node.Start();
+
+        if (what == "removed")
+        {
+            UntilStatus(node, "this node was removed from the cluster; use 'overlaynet leave --force'");
+            node.Cli("leave", "--force");
+            world.Join(node, "worker");
+            Converge(other, world.Nodes);
+            return;
+        }
+        UntilStatus(node, what == "demoted" ? "token show worker" : "token show manager");
+        Repair(node, "join", other);
+        Converge(other, world.Nodes);
+        ManagersCluster.UntilVoters(other, what == "demoted" ? 2 : 3, Limit);
+        AssertUninterrupted(traffic);
+        Assert.Equal(what == "demoted", Directory.GetDirectories(node.State, "etcd-*").Length == 0);
+    }
+
+    [Fact]
+    public void A_manager_replaces_a_certificate_and_a_backup_that_a_wrong_clock_dated_in_the_future()
+    {
+        using var world = new ManagersCluster(workers: 0, managers: false, count: 2);
+        var (node, environment) = (world.Nodes[0], $"{world.Nodes[0].Directory}/environment");
+        var library = Directory.GetDirectories("/usr/lib", "*-linux-gnu").Select(folder => $"{folder}/faketime/libfaketimeMT.so.1");
+        node.Stop();
+        File.WriteAllLines(environment, [$"LD_PRELOAD={library.First(File.Exists)}", "FAKETIME=+3y", "DONT_FAKE_MONOTONIC=1"]);
+        node.Start();
+        Wait.Until("it has renewed its certificate", () => Expiry() > 4 && Backup() > 2, Limit);
+        node.Stop();
+        File.Delete(environment);
+
+        node.Start();
+
+        Wait.Until("both are from the present", () => Expiry() is > 1 and < 3 && Backup() is > -1 and < 1, Limit);
+        world.Join(world.Nodes[1], "manager");
+        ManagersCluster.UntilVoters(node, 2);
+
+        double Expiry() => YearsFromNow("overlaynet_certificate_expiry_timestamp_seconds");
+        double Backup() => YearsFromNow("overlaynet_backup_last_success_timestamp_seconds");
+        double YearsFromNow(string metric) =>
+            (DateTimeOffset.UnixEpoch.AddSeconds(Metric(node, metric)) - DateTimeOffset.UtcNow).Days / 365d;
+    }
+
     [Fact]
     public void A_worker_that_was_promoted_while_it_expired_joins_again_as_a_manager()
     {
@@ -125,6 +192,7 @@ public sealed class RejoinTests
         manager.Cli("node", "promote", "node2");
         UntilExpired(worker);
         worker.Start();
+        UntilStatus(worker, "'manager' if the node was promoted");
 
         worker.Cli("join", "--token", Token(manager, "manager"), manager.Address);
 
