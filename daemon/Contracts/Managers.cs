@@ -200,9 +200,6 @@ public sealed record AssertResponse
 
     /// <summary>The registry was waiting for this report, so endpoints that it still lacks afterwards have ended.</summary>
     public bool Accepted { get; init; }
-
-    /// <summary>The node's copy had changes that the registry has lost.</summary>
-    public bool KnewMore { get; init; }
 }
 
 [JsonSourceGenerationOptions(

@@ -17,6 +17,9 @@ public sealed record BackupHeader(string Format, string ClusterId, long Incarnat
 {
     /// <summary>The CAs in it (<see cref="TrustBundle.Hash"/>); null: from an earlier release.</summary>
     public string? Trust { get; init; }
+
+    /// <summary>Null: from an earlier release.</summary>
+    public HistorySummary? History { get; init; }
 }
 
 internal sealed record BackupEntry(string Key, byte[] Value);
@@ -146,6 +149,7 @@ public sealed record BackupFile(BackupHeader Header, IReadOnlyList<Put> Content)
             Trust = all.Items.FirstOrDefault(item => item.Key == Keys.CertificateAuthority) is { } stored
                 ? TrustBundle.Hash(TrustBundle.Parse(AuthorityRecord.Parse(stored.Value).TrustPem))
                 : null,
+            History = HistorySummary.Of(identity, all),
         },
         [.. all.Items.Select(i => new Put(i.Key, i.Value))]);
 

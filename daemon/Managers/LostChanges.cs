@@ -1,7 +1,7 @@
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Security;
-using OverlayNet.Daemon.Sync;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Managers;
 
@@ -9,14 +9,14 @@ namespace OverlayNet.Daemon.Managers;
 /// A rolled-back manager and one that was off can form a majority, from which the only intact member is then rebuilt. This turns that
 /// member's old data into a backup, and names the restore that brings its changes and revocations back.
 /// </summary>
-internal sealed class LostChanges(
-    PreviousStores previous, Membership self, SnapshotFollower follower, BackupSchedule backups, TimeProvider time)
+internal sealed partial class LostChanges(
+    PreviousStores previous, Membership self, BackupSchedule backups, TimeProvider time, ILogger logger)
 {
-    // The rebuild and the node's report come in either order.
-    private static readonly TimeSpan Period = TimeSpan.FromSeconds(2), RebuildTime = TimeSpan.FromMinutes(10);
+    // Beside the old data, so that a restart neither misses it nor lists it twice.
+    private const string ExaminedFile = "examined";
+    private static readonly TimeSpan Period = TimeSpan.FromSeconds(2), Retry = TimeSpan.FromSeconds(15);
 
-    private string? _examined;
-    private string? _unlisted;
+    private (string Data, string? Backup) _saved;
 
     public async Task RunAsync(ClusterRegistry registry, CancellationToken stop)
     {
@@ -25,34 +25,59 @@ internal sealed class LostChanges(
         {
             try
             {
-                _unlisted ??= await SaveAsync(registry, stop);
-                if (_unlisted is not { } path)
-                    continue;
-                await registry.Reports.NoteAsync(self.NodeId, ReportedObjects.Conflict(self.NodeName,
-                    $"manager {self.NodeName} had changes that the other managers lost in the rollback, and has saved them",
-                    $"to get them back, revocations included, use 'overlaynet restore --force {path}' on {self.NodeName}"), stop);
-                _unlisted = null;
+                await ExamineAsync(registry, stop);
+                timer.Period = Period;
             }
-            catch (Exception e) when (e is RegistryException or RegistryStoreException or InvalidDataException or IOException)
+            catch (Exception e) when (e is RegistryException or IOException)
             {
-                // Unreadable data stays in previous-stores. A backup that could not be listed is listed at the next tick.
+                Log.Postponed(logger, e.Reason());
+                timer.Period = Retry;
             }
         }
     }
 
-    /// <returns>The backup's path; null: there is nothing to save.</returns>
-    private async Task<string?> SaveAsync(ClusterRegistry registry, CancellationToken stop)
+    private async Task ExamineAsync(ClusterRegistry registry, CancellationToken stop)
     {
-        if (follower.Lost is not { } lost || time.GetElapsedTime(lost.At) > RebuildTime
-            || registry.Current.Incarnation != lost.ReportedTo || !RollbackRepair.HasRepaired(registry.Current)
-            || previous.NewestMember is not { } data || data == _examined)
+        if (registry.Replica.State.RolledBack is not { } rollback || previous.NewestMember is not { } data)
+            return;
+        var marker = Path.Combine(Path.GetDirectoryName(data)!, ExaminedFile);
+        if (File.Exists(marker))
+            return;
+        if (_saved.Data != data)
+            _saved = (data, await SaveAsync(data, rollback, stop));
+        if (_saved.Backup is { } path)
+            await registry.Reports.NoteAsync(self.NodeId, ReportedObjects.Conflict(self.NodeName,
+                $"manager {self.NodeName} had changes that the other managers lost in the rollback, and has saved them",
+                $"to get them back, revocations included, use 'overlaynet restore --force {path}' on {self.NodeName}"), stop);
+        FileOps.Write(marker, "", FileOps.Private);
+    }
+
+    /// <returns>The backup's path; null: there is nothing to save.</returns>
+    private async Task<string?> SaveAsync(string data, Succession rollback, CancellationToken stop)
+    {
+        try
+        {
+            var stored = await new EtcdDataReader(self, time).ReadAsync(data, Path.Combine(Path.GetDirectoryName(data)!, "copy"), stop);
+            if (!rollback.HasLost(stored.Header.History!.End))
+                return null;
+            stored.Try();
+            var path = backups.NewPath("before-rebuild", stored.Header);
+            stored.Save(path);
+            return path;
+        }
+        catch (Exception e) when (e is RegistryStoreException or InvalidDataException)
+        {
+            Log.Unreadable(logger, data, e.Reason());
             return null;
-        _examined = data;
-        var stored = await new EtcdDataReader(self, time).ReadAsync(data, Path.Combine(Path.GetDirectoryName(data)!, "copy"), stop);
-        if (lost.Position.IsAfter(stored.Try().Position))
-            return null;
-        var path = backups.NewPath("before-rebuild", stored.Header);
-        stored.Save(path);
-        return path;
+        }
+    }
+
+    private static partial class Log
+    {
+        [LoggerMessage(2, LogLevel.Warning, "cluster database: could not save the changes that a rollback lost, retrying: {Reason}")]
+        public static partial void Postponed(ILogger logger, string reason);
+
+        [LoggerMessage(3, LogLevel.Warning, "cluster database: cannot check {Folder} for changes that a rollback lost: {Reason}")]
+        public static partial void Unreadable(ILogger logger, string folder, string reason);
     }
 }

@@ -88,9 +88,9 @@ internal sealed partial class ManagerPart
         Step($"saved a backup of the current cluster state to {kept}");
         var lost = others.Where(n => request.Destroyed.Contains(n.Name)).Select(n => n.Id).ToHashSet();
         var recovered = backup.Try();
-        var recovery = RecoveryRecord.Of(recovered, recovered.Position);
-        var content = ManagerStore.WithRecovery(backup.Content,
-            recovery with { Waiting = [.. recovery.Waiting.Except(lost)], Destroyed = [.. recovery.Waiting.Intersect(lost)] });
+        var recovery = RecoveryRecord.Of(recovered, recovered.Position, backup.Header.History);
+        recovery = recovery with { Waiting = [.. recovery.Waiting.Except(lost)], Destroyed = [.. recovery.Waiting.Intersect(lost)] };
+        var content = ManagerStore.With(backup.Content, recovery.ToPut());
         var identity = new StoreIdentity(backup.Header.ClusterId,
             StoreIdentity.Next(Math.Max(backup.Header.Incarnation, snapshot.Incarnation), _time.GetUtcNow()));
         return await ReplaceRegistryAsync(identity, content, kept, steps, Step, cancel);

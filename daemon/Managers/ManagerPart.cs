@@ -154,7 +154,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         _running.Add(Supervisor.LoopAsync("lost changes", async stop =>
         {
             await Ready.WaitAsync(stop);
-            await new LostChanges(new PreviousStores(_options.State, _time), _identity.Current.Membership, _agent.Follower, Backups, _time)
+            await new LostChanges(Store.Previous, _identity.Current.Membership, Backups, _time, _loggers.CreateLogger<ManagerPart>())
                 .RunAsync(Registry!, stop);
         }, _stop.Token, _time));
         _running.Add(Supervisor.LoopAsync("store health", WatchStoreAsync, _stop.Token, _time));

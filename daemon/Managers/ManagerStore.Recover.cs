@@ -62,13 +62,14 @@ internal sealed partial class ManagerStore
         }, cancel);
     }
 
-    /// <summary>The content of a restored or recovered registry, which waits for its nodes before it allocates addresses.</summary>
-    public static IReadOnlyList<Put> WithRecovery(IEnumerable<Put> content, RecoveryRecord recovery) =>
-        [.. content.Where(put => put.Key != Keys.Recovery), recovery.ToPut()];
+    /// <summary>A registry's content with some records added or replaced.</summary>
+    public static IReadOnlyList<Put> With(IEnumerable<Put> content, params IReadOnlyList<Put> records) =>
+        [.. content.ExceptBy(records.Select(put => put.Key), put => put.Key), .. records];
 
     /// <summary>Gives the registry a new incarnation and keeps its content, including writes that are under way.</summary>
     /// <param name="from">Nothing is done unless the registry still has this incarnation.</param>
-    public async Task RaiseIncarnationAsync(long from, long to, RecoveryRecord recovery, CancellationToken cancel)
+    /// <param name="records">Written together with the new incarnation.</param>
+    public async Task RaiseIncarnationAsync(long from, long to, IReadOnlyList<Put> records, CancellationToken cancel)
     {
         await WithGateAsync(async () =>
         {
@@ -76,14 +77,14 @@ internal sealed partial class ManagerStore
                 return;
             if (Switch.Current is not SqliteStore sqlite)
             {
-                await Etcd!.RaiseIncarnationAsync(to, recovery.ToPut(), cancel);
+                await Etcd!.RaiseIncarnationAsync(to, records, cancel);
                 return;
             }
             try
             {
                 await sqlite.SealAsync(true, cancel);
                 var content = Puts((await sqlite.RangeAsync("", cancel: cancel)).Items);
-                await ReplaceDatabaseAsync(sqlite.Identity with { Incarnation = to }, WithRecovery(content, recovery), _ => { }, cancel);
+                await ReplaceDatabaseAsync(sqlite.Identity with { Incarnation = to }, With(content, records), _ => { }, cancel);
             }
             catch when (Switch.Current == sqlite)
             {
@@ -127,7 +128,7 @@ internal sealed partial class ManagerStore
     {
         if (Switch is null)
         {
-            _previous.Keep(File.Exists(DatabasePath) ? DatabaseFile + "*" : "etcd-*");
+            Previous.Keep(File.Exists(DatabasePath) ? DatabaseFile + "*" : "etcd-*");
             StoreRecord.Delete(_options.State);
             _damage = null;
         }
@@ -196,8 +197,17 @@ internal sealed partial class ManagerStore
         await WithGateAsync(async () =>
         {
             await Process.StopAsync();
-            backup = await new EtcdDataReader(_identity.Current.Membership, _time)
-                .ReadAsync(Process.DataPath(record), Path.Combine(_options.State, "etcd-export"), cancel);
+            try
+            {
+                backup = await new EtcdDataReader(_identity.Current.Membership, _time)
+                    .ReadAsync(Process.DataPath(record), Path.Combine(_options.State, "etcd-export"), cancel);
+                _unreadable = null;
+            }
+            catch (RegistryStoreException) when (Tool.Etcd.IsInstalled)
+            {
+                _unreadable = record.DataDirectory;
+                throw;
+            }
         }, cancel);
         return backup!;
     }

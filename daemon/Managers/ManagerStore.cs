@@ -29,13 +29,15 @@ internal sealed partial class ManagerStore : IAsyncDisposable
     private readonly ILogger _logger;
     private readonly SemaphoreSlim _gate = new(1, 1);
     private readonly EtcdReserve _reserve = new();
-    private readonly PreviousStores _previous;
     private CancellationTokenSource _attempt = new();
     private readonly CancellationTokenSource _stop = new();
     private volatile bool _recovering, _rejoining;
 
     // Why the database or its record could not be read at the start.
     private string? _damage;
+
+    // The data directory that the last attempt to read it without its member found damaged.
+    private volatile string? _unreadable;
 
     public ManagerStore(DaemonOptions options, IdentityHolder identity, StoreJoin join, TimeProvider time, ILoggerFactory loggers)
     {
@@ -49,7 +51,7 @@ internal sealed partial class ManagerStore : IAsyncDisposable
         Place = new EtcdPlace(options.State, membership.NodeId, membership.Address, options.EtcdClientPort, options.EtcdPeerPort,
             options.StoreQuota);
         Process = new EtcdProcess(Place);
-        _previous = new PreviousStores(options.State, time);
+        Previous = new PreviousStores(options.State, time);
         try
         {
             Record = StoreRecord.Load(options.State);
@@ -63,6 +65,8 @@ internal sealed partial class ManagerStore : IAsyncDisposable
     public EtcdPlace Place { get; }
 
     public EtcdProcess Process { get; }
+
+    public PreviousStores Previous { get; }
 
     /// <summary>Null: SQLite.</summary>
     public StoreRecord? Record { get; private set; }
@@ -79,8 +83,9 @@ internal sealed partial class ManagerStore : IAsyncDisposable
     /// <summary>The API addresses of the managers, as far as this node knows them.</summary>
     public Func<IEnumerable<Uri>> KnownManagers { get; init; } = () => [];
 
-    /// <summary>This manager's etcd member has served before, and its data is neither missing nor makes etcd crash.</summary>
-    public bool HasData => Record is { Incarnation: > 0 } record && !IsDataLost(record) && !Process.IsUnstable;
+    /// <summary>This manager's etcd member has served before, and its data is neither missing nor damaged.</summary>
+    public bool HasData => Record is { Incarnation: > 0 } record && !IsDataLost(record) && !Process.IsUnstable
+        && (Switch is not null || record.DataDirectory != _unreadable);
 
     /// <summary>What hinders, or empty.</summary>
     public string Trouble { get; private set; } = "";
@@ -203,7 +208,7 @@ internal sealed partial class ManagerStore : IAsyncDisposable
         Record = null;
         RemoveData(except: null);
         RemoveDatabase();
-        _previous.Delete();
+        Previous.Delete();
     }
 
     public EtcdClientOptions ClientOptions(IReadOnlyList<Uri>? members = null) => new()
@@ -269,9 +274,9 @@ internal sealed partial class ManagerStore : IAsyncDisposable
             InitialState = "existing",
         };
         if (Record is not { Incarnation: 0 })
-            _previous.Keep(Record?.DataDirectory ?? (Switch is null ? "etcd-*" : DatabaseFile + "*"));
+            Previous.Keep(Record?.DataDirectory ?? (Switch is null ? "etcd-*" : DatabaseFile + "*"));
         if (Record is not null || Switch is not null)
-            Log.Rebuilding(_logger, _previous.Folder);
+            Log.Rebuilding(_logger, Previous.Folder);
         record.Save(_options.State);
         Record = record;
         RemoveData(except: record.DataDirectory);

@@ -10,8 +10,6 @@ namespace OverlayNet.Daemon.Managers;
 /// <summary>Treats a rollback of the registry as a restore, once a node has shown changes that the registry has lost.</summary>
 internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, TimeProvider time)
 {
-    private const string NoticeObject = "registry";
-
     // A node asks again every few seconds for as long as no manager has its changes.
     private static readonly TimeSpan EvidenceLife = TimeSpan.FromSeconds(15);
 
@@ -23,10 +21,6 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Tim
 
     /// <param name="Incarnation">Of this registry when the node asked.</param>
     private sealed record Evidence(long Incarnation, RegistryPosition Copy, IReadOnlyList<string> Managers, long FirstAt, long LastAt);
-
-    /// <summary>Whether a registry has been through a rollback. A restore, which discards changes on purpose, resets that.</summary>
-    public static bool HasRepaired(Snapshot registry) =>
-        registry.Nodes.Values.SelectMany(node => node.Conflicts ?? []).Any(conflict => conflict.Object == NoticeObject);
 
     /// <summary>Whether a node has shown lost changes, and the repair has not begun yet.</summary>
     public bool IsPending(ClusterRegistry registry) => Current(registry).Any();
@@ -49,10 +43,10 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Tim
             var current = registry.Current;
             if (time.GetElapsedTime(at) > EvidenceLife || current.Nodes.ContainsKey(id))
                 _lost.TryRemove(id, out _);
-            else if (caller.Copy.Incarnation < current.Incarnation)
-                await registry.Reports.WaitForLostAsync(caller.Node, cancel);
             else if (await registry.History.HasLostAsync(caller.Copy, cancel))
                 Notice(current.Incarnation, id, caller.Copy, caller.Managers);
+            else if (caller.Copy.Incarnation < current.Incarnation)
+                await registry.Reports.WaitForLostAsync(caller.Node, cancel);
         }
     }
 
@@ -69,9 +63,11 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Tim
             || (destroyed.Count == 0 && evidence.Copy.Incarnation > current && time.GetElapsedTime(evidence.FirstAt) < NewerGenerationDelay)
             || WaitsFor(registry).Except(destroyed).Any())
             return false;
-        var next = StoreIdentity.Next(evidence.Copy.Incarnation, time.GetUtcNow());
-        await store.RaiseIncarnationAsync(current, next, registry.History.RecoveryFrom(evidence.Copy), cancel);
-        await registry.Reports.NoteAsync(store.Place.Name, ReportedObjects.Conflict(NoticeObject,
+        var next = StoreIdentity.Next(Math.Max(current, evidence.Copy.Incarnation), time.GetUtcNow());
+        var recovery = registry.History.RecoveryFrom(evidence.Copy);
+        await store.RaiseIncarnationAsync(
+            current, next, [recovery.ToPut(), new Succession(next, recovery.History!).ToPut(Keys.RolledBack)], cancel);
+        await registry.Reports.NoteAsync(store.Place.Name, ReportedObjects.Conflict("registry",
             "the cluster state was rolled back, for example with a disk snapshot; running containers were kept, but other changes " +
             "since the snapshot are lost",
             "make those changes again, above all removals of nodes and peers, and token and key rotations"), cancel);
@@ -82,13 +78,13 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Tim
     /// <param name="others">The stores that other managers serve.</param>
     public Task BreakTieAsync(ClusterRegistry registry, IEnumerable<(long Incarnation, string? Token)> others, CancellationToken cancel)
     {
-        var (current, own) = (registry.Current, store.Record?.Token);
+        var (current, own, recovery) = (registry.Current, store.Record?.Token, registry.Replica.State.Recovery);
         var rivals = others.Where(other => other.Incarnation >= current.Incarnation && other.Token is not null && other.Token != own)
             .ToList();
         return own is not null && rivals.Count > 0 && store.Record?.Incarnation == current.Incarnation
             && rivals.TrueForAll(rival => rival.Incarnation == current.Incarnation && string.CompareOrdinal(own, rival.Token) < 0)
                 ? store.RaiseIncarnationAsync(current.Incarnation, StoreIdentity.Next(current.Incarnation, time.GetUtcNow()),
-                    RecoveryRecord.Of(current, registry.Replica.State.Recovery.Base ?? current.Position), cancel)
+                    [RecoveryRecord.Of(current, recovery.Base ?? current.Position, recovery.History).ToPut()], cancel)
                 : Task.CompletedTask;
     }
 

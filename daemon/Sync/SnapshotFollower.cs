@@ -7,11 +7,6 @@ using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Sync;
 
-/// <summary>A node's copy of the registry that had changes which the managers have lost.</summary>
-/// <param name="ReportedTo">The generation that lacks them.</param>
-/// <param name="At">The timestamp of the node's report.</param>
-public sealed record LostCopy(RegistryPosition Position, long ReportedTo, long At);
-
 /// <summary>
 /// Keeps the node's copy of the registry: starts from the file, follows a manager's watch stream, and goes on with what
 /// it has while none answers.
@@ -104,9 +99,6 @@ public sealed partial class SnapshotFollower(
                 return _changed.Task;
         }
     }
-
-    /// <summary>Null: no registry that this run has reported to lacked any of this node's changes.</summary>
-    public LostCopy? Lost { get; private set; }
 
     /// <summary>Reads the file of the run before.</summary>
     public void Load()
@@ -237,7 +229,6 @@ public sealed partial class SnapshotFollower(
             {
                 // Until the new registry knows what is here, the old one is gone by: it may have come from an older backup.
                 _asserted = (message.Incarnation, await reassert(_local().ApplyTo(known), known.Apply(message), cancellation));
-                Lost = _asserted.Answer.KnewMore ? new LostCopy(known.Position, message.Incarnation, time.GetTimestamp()) : Lost;
                 return;
             }
             // The time that this node needs for a large snapshot is not the manager's silence.

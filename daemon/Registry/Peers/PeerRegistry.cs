@@ -104,12 +104,11 @@ public sealed class PeerRegistry(RegistryCore core, ServiceRegistry serviceRegis
             var remotes = peering.Remotes.Where(remote => remote.Peer != name).ToList();
             if (remotes.Count == peering.Remotes.Count && !peering.ExportedTo.Contains(name))
                 return peering;
-            var left = (remotes.Count == 0 ? new ServicePeering() : peering) with
+            return PeeringRules.NullIfEmpty((remotes.Count == 0 ? new ServicePeering() : peering) with
             {
                 Remotes = remotes,
                 ExportedTo = [.. peering.ExportedTo.Except([name])],
-            };
-            return remotes.Count + left.ExportedTo.Count == 0 ? null : left;
+            });
         }, cancel);
     }
 
@@ -125,7 +124,7 @@ public sealed class PeerRegistry(RegistryCore core, ServiceRegistry serviceRegis
                     foreach (var seen in some)
                     {
                         if (draft.Snapshot.Services.GetValueOrDefault(seen.Id) is { Peering: { } peering } service)
-                            draft.Put(service with { Peering = change(peering) });
+                            ExportPlans.Put(draft, service with { Peering = change(peering) });
                     }
                     return true;
                 }, cancel);

@@ -16,7 +16,7 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
                 "report only the endpoints of the calling node");
         var (restored, refused) = (new List<string>(), new List<string>());
         var recovery = core.Replica.State.Recovery;
-        var knowsMore = recovery.IsBehind(report.Known);
+        var knowsMore = report.Known is { } known && (recovery.IsBehind(known) || core.Replica.State.Converted?.HasLost(known) == true);
         var living = report.Endpoints.Select(endpoint => endpoint.Id).ToHashSet();
         if (report.Part == 0)
             await RepeatAsync(nodeId, draft => RemoveOne(draft, nodeId, endpoint => !living.Contains(endpoint.Id)
@@ -57,7 +57,6 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
             Refused = refused,
             Revision = core.Current.Revision,
             Accepted = recovery.Expects(nodeId),
-            KnewMore = knowsMore,
         };
     }
 

@@ -17,6 +17,13 @@ internal sealed class RegistryHistory(RegistryCore core)
     public async Task<bool> HasLostAsync(RegistryPosition copy, CancellationToken cancel) =>
         Lacks(copy) && await core.Replica.ConfirmAsync(cancel) && Lacks(copy);
 
+    /// <summary>The history so far.</summary>
+    public HistorySummary Summary()
+    {
+        lock (core.Replica.Gate)
+            return core.Replica.State.Timelines.UpTo(core.Replica.State.Leases.Revision);
+    }
+
     /// <summary>What to wait for after the rollback that a copy has revealed.</summary>
     public RecoveryRecord RecoveryFrom(RegistryPosition copy)
     {
@@ -25,19 +32,22 @@ internal sealed class RegistryHistory(RegistryCore core)
             var current = core.Replica.State.Snapshot;
             var (timeline, start) = core.Replica.State.Timelines.At(current.Revision);
             var fork = copy.Incarnation == current.Incarnation ? Math.Min(start, copy.Revision) : start;
-            return RecoveryRecord.Of(current, new RegistryPosition(current.Incarnation, fork - 1)) with
+            return RecoveryRecord.Of(current, new RegistryPosition(current.Incarnation, fork - 1), Summary()) with
             {
                 SurvivingTimeline = Timelines.TimelineOf(copy.History ?? "") == timeline ? null : timeline,
             };
         }
     }
 
-    /// <summary>Whether the registry has passed a copy's revision with other changes. That needs no majority to say.</summary>
+    /// <summary>Whether the registry has passed a copy's position with other changes. That needs no majority to say.</summary>
     public bool Contradicts(RegistryPosition copy)
     {
         lock (core.Replica.Gate)
         {
             var state = core.Replica.State;
+            // Every other change of the incarnation waits for the nodes' reports, so it hides no rollback.
+            if (state.Converted is { } converted && converted.Incarnation == state.Snapshot.Incarnation && converted.HasLost(copy))
+                return true;
             return copy.Incarnation == state.Snapshot.Incarnation && copy.Revision <= state.Leases.Revision && copy.History is { } history
                 && (state.Timelines.Excludes(copy.Revision, history)
                     || (Timelines.DigestOf(history) is { } digest && core.Replica.Feed.Excludes(copy.Revision, digest)));

@@ -50,6 +50,8 @@ internal static class ReportedEndpoints
                 return (endpoint, conflict);
             if (namesake is null)
                 return (endpoint, ReportedObjects.PlanService(draft, network, service));
+            if (ReportedObjects.PlanWithdrawal(draft, namesake, service) is { } withdrawal)
+                return (endpoint, withdrawal);
             if (ReportedObjects.TakeVips(draft, network, namesake, service))
                 return (endpoint, null);
             endpoint = WithService(endpoint, service.Id, namesake.Id);

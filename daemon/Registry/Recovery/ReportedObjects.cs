@@ -26,6 +26,20 @@ internal static class ReportedObjects
         return null;
     }
 
+    /// <summary>A service that gets the containers of its successor of the same name loses the exports that those never had.</summary>
+    /// <returns>Null: it has none.</returns>
+    public static RestoreConflict? PlanWithdrawal(Draft draft, Service stored, Service reported)
+    {
+        if (stored.CreatedAtUnixMs >= reported.CreatedAtUnixMs
+            || stored.Peering?.ExportedTo.Where(peer => !PeeringRules.Exports(reported, peer)).ToList() is not [_, ..] peers)
+            return null;
+        ExportPlans.Withdraw(draft, stored, peers);
+        return Conflict(stored.Name,
+            $"service '{stored.Name}' got the containers of a newer service that was not exported to {string.Join(", ", peers)}, " +
+                "so that export was withdrawn",
+            "if the peer should reach these containers, export the service again with 'overlaynet service export'");
+    }
+
     /// <summary>Gives a service the VIPs of its successor of the same name, which clients are connected to.</summary>
     /// <returns>Whether it did.</returns>
     public static bool TakeVips(Draft draft, Network network, Service stored, Service reported)

@@ -36,12 +36,12 @@ internal static class PeeringRules
         if (export is not null)
             peering = peering with { ExportedTo = [.. List(export).Select(name => Named(snapshot, name).Name)] };
         foreach (var name in peering.ExportedTo.Except(service.Peering?.ExportedTo ?? []))
-            Limits.Check("export", snapshot.Services.Values.Count(other => other.Peering?.ExportedTo.Contains(name) == true) + 1,
+            Limits.Check("export", snapshot.Services.Values.Count(other => Exports(other, name)) + 1,
                 MostExports, "services for one peer");
         if (import is not null || failover is not null)
             peering = WithRemotes(snapshot, network, service, peering,
                 import ?? ImportOf(service) ?? "", failover ?? FailoverOf(service) ?? "");
-        if (peering.ExportedTo.Count + peering.Remotes.Count == 0)
+        if (NullIfEmpty(peering) is null)
             return service with { Peering = null };
         if (network.Internal)
             throw Refuse.Invalid("network-internal", "network", network.Name,
@@ -78,6 +78,11 @@ internal static class PeeringRules
     /// <returns>Null: it is not exported any more, or the peer is none.</returns>
     public static PeerExport? ExportOf(Snapshot snapshot, RemoteService remote) =>
         snapshot.PeerNamed(remote.Peer)?.Site.Exports.FirstOrDefault(export => export.Name == remote.Export);
+
+    /// <summary>A service without exports and remotes stores no peering.</summary>
+    public static ServicePeering? NullIfEmpty(ServicePeering peering) => peering is { ExportedTo: [], Remotes: [] } ? null : peering;
+
+    public static bool Exports(Service? service, string peer) => service?.Peering?.ExportedTo.Contains(peer) == true;
 
     public static bool Concerns(Service service, string peer) =>
         service.Peering is { } peering && (peering.ExportedTo.Contains(peer) || peering.Remotes.Any(remote => remote.Peer == peer));

@@ -115,9 +115,7 @@ public sealed class ServiceRegistry(RegistryCore core)
             draft.GuardAlive(Kinds.Network.Key(network.Id));
             draft.TouchNetwork(network);
         }
-        foreach (var peer in before?.Peering?.ExportedTo.Except(after.Peering?.ExportedTo ?? []) ?? [])
-            draft.Mark(Keys.RemovedExport(after.Id, peer), after.Name);
-        draft.Put(after);
+        ExportPlans.Put(draft, after);
         return after;
     }
 

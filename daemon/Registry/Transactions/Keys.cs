@@ -17,13 +17,19 @@ internal static class Keys
     /// <summary>See <see cref="Timelines"/>.</summary>
     public const string TimelinePrefix = "meta/timeline/";
 
+    /// <summary>A <see cref="Succession"/>: the move from SQLite to etcd, which waits for no node.</summary>
+    public const string Converted = "meta/converted";
+
+    /// <summary>A <see cref="Succession"/>: the last repair of a rollback. A restore discards changes on purpose, and deletes it.</summary>
+    public const string RolledBack = "meta/rolled-back";
+
     /// <summary>Followed by the id of a removed node. Kept for good, so that no restore or report brings the node back.</summary>
     public const string RemovedNodePrefix = "meta/removed-node/";
 
     /// <summary>The same for a removed peer.</summary>
     public const string RemovedPeerPrefix = "meta/removed-peer/";
 
-    /// <summary>Followed by SERVICE-ID/PEER-NAME: the export was withdrawn at some time, so a restore does not bring it back.</summary>
+    /// <summary>Followed by SERVICE-ID/PEER-NAME: the export is withdrawn, and a restore does not bring it back.</summary>
     public const string RemovedExportPrefix = "meta/removed-export/";
 
     /// <summary>Put by every traced change beside what it changes: the traceparent of the span that wrote it.</summary>

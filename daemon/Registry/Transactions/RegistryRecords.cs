@@ -44,16 +44,20 @@ internal sealed record RecoveryRecord
     /// <summary>After a rollback, the timeline that the managers began since. Nodes that followed it have lost nothing.</summary>
     public string? SurvivingTimeline { get; init; }
 
+    /// <summary>The history that the registry continues. A copy from before <see cref="Base"/> may still be on another one.</summary>
+    public HistorySummary? History { get; init; }
+
     /// <summary>Waits for every member that can have containers.</summary>
-    public static RecoveryRecord Of(Snapshot registry, RegistryPosition from) => new()
+    public static RecoveryRecord Of(Snapshot registry, RegistryPosition from, HistorySummary? history) => new()
     {
         Waiting = [.. registry.DataNodes.Where(node => !node.Unadmitted).Select(node => node.Id).Order(StringComparer.Ordinal)],
         Base = from,
+        History = history,
     };
 
     /// <summary>Whether a node with that copy of the registry knows changes that were lost.</summary>
-    public bool IsBehind(RegistryPosition? known) => Base is not null && known is not null && known.IsAfter(Base)
-        && (known.History is null || Timelines.TimelineOf(known.History) != SurvivingTimeline);
+    public bool IsBehind(RegistryPosition known) => History?.Contradicts(known) == true
+        || (Base is not null && known.IsAfter(Base) && (known.History is null || Timelines.TimelineOf(known.History) != SurvivingTimeline));
 
     public bool Expects(string nodeId) => Waiting.Contains(nodeId) || Destroyed.Contains(nodeId);
 
@@ -61,6 +65,16 @@ internal sealed record RecoveryRecord
         this with { Waiting = [.. Waiting.Except([nodeId])], Destroyed = [.. Destroyed.Except([nodeId])] };
 
     public Put ToPut() => new(Keys.Recovery, JsonSerializer.SerializeToUtf8Bytes(this, RegistryJson.Default.RecoveryRecord));
+}
+
+/// <summary>An incarnation that took over the content of the one before it.</summary>
+/// <param name="From">The history of that content.</param>
+internal sealed record Succession(long Incarnation, HistorySummary From)
+{
+    /// <summary>Whether a copy from an earlier incarnation has changes that were not taken over.</summary>
+    public bool HasLost(RegistryPosition copy) => copy.Incarnation < Incarnation && From.Lacks(copy);
+
+    public Put ToPut(string key) => new(key, JsonSerializer.SerializeToUtf8Bytes(this, RegistryJson.Default.Succession));
 }
 
 /// <summary>What only managers read.</summary>
@@ -71,4 +85,5 @@ internal sealed record RecoveryRecord
 [JsonSerializable(typeof(ClusterRecord))]
 [JsonSerializable(typeof(AllocationRecord))]
 [JsonSerializable(typeof(RecoveryRecord))]
+[JsonSerializable(typeof(Succession))]
 internal sealed partial class RegistryJson : JsonSerializerContext;

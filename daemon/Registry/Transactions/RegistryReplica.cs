@@ -155,7 +155,7 @@ internal sealed partial class RegistryReplica
         var isSame = Current.Incarnation == 0 || Current.Incarnation == identity.Incarnation;
         var (since, recent) = stale || all.Revision == 0 || !isSame
             ? (all.Revision, [])
-            : await RecentAsync(TimelinesOf(identity, all), all.Revision, cancel);
+            : await RecentAsync(Timelines.Of(identity, all), all.Revision, cancel);
         lock (Gate)
         {
             if (identity.Incarnation <= Current.Incarnation)
@@ -173,10 +173,6 @@ internal sealed partial class RegistryReplica
         }
         return next;
     }
-
-    private static Timelines TimelinesOf(StoreIdentity identity, RangePage all) => all.Items
-        .Where(item => item.Key.StartsWith(Keys.TimelinePrefix, StringComparison.Ordinal))
-        .Aggregate(new Timelines(identity.Incarnation, []), (timelines, item) => timelines.With(new KeyChange(item.Key, item)));
 
     /// <summary>What led to a revision: agents that were nearly as far need no snapshot after this manager's start.</summary>
     /// <returns>After which revision, and the messages from there on; nothing when the store does not say in time.</returns>

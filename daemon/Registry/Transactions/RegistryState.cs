@@ -33,6 +33,12 @@ internal sealed class RegistryState
 
     public Timelines Timelines { get; private set; } = new(0, []);
 
+    /// <inheritdoc cref="Keys.Converted"/>
+    public Succession? Converted { get; private set; }
+
+    /// <inheritdoc cref="Keys.RolledBack"/>
+    public Succession? RolledBack { get; private set; }
+
     public int LastVni { get; private set; }
 
     /// <summary>Leases and bids of floating VIPs.</summary>
@@ -97,7 +103,7 @@ internal sealed class RegistryState
             table.Entries.Clear();
         LastVni = 0;
         VipAddresses.Clear();
-        (Recovery, Timelines) = (new(), new(identity.Incarnation, []));
+        (Recovery, Timelines, Converted, RolledBack) = (new(), new(identity.Incarnation, []), null, null);
         var objects = new List<RegistryChange>();
         Leases = LeaseTable.Empty with { Incarnation = identity.Incarnation, Revision = all.Revision };
         var cluster = new ClusterRecord();
@@ -198,12 +204,19 @@ internal sealed class RegistryState
         if (change.Key == Keys.Recovery)
             Recovery = change.Value is null ? new()
                 : JsonSerializer.Deserialize(change.Value.Value.Span, RegistryJson.Default.RecoveryRecord)!;
+        if (change.Key == Keys.Converted)
+            Converted = SuccessionOf(change);
+        if (change.Key == Keys.RolledBack)
+            RolledBack = SuccessionOf(change);
         if (change.Key.StartsWith(Keys.TimelinePrefix, StringComparison.Ordinal))
             Timelines = Timelines.With(change);
         if (change.Key.StartsWith(Keys.AllocationPrefix, StringComparison.Ordinal))
             IndexAllocation(change);
         return IndexObject(change);
     }
+
+    private static Succession? SuccessionOf(KeyChange change) =>
+        change.Value is null ? null : JsonSerializer.Deserialize(change.Value.Value.Span, RegistryJson.Default.Succession);
 
     private static RegistryChange? IndexObject(KeyChange change)
     {

@@ -17,9 +17,16 @@ internal sealed record Timelines(long Incarnation, ImmutableList<(string Key, lo
     private const char Separator = '.';
 
     // A restore copies the keys of earlier incarnations, whose revisions then mean nothing.
-    private string Prefix => $"{Keys.TimelinePrefix}{Names.Text(Incarnation)}/";
+    private string Prefix => PrefixOf(Incarnation);
 
     private IEnumerable<(string Key, long Revision)> Own => Starts.Where(one => one.Key.StartsWith(Prefix, StringComparison.Ordinal));
+
+    public static Timelines Of(StoreIdentity identity, RangePage all) => all.Items
+        .Where(item => item.Key.StartsWith(Keys.TimelinePrefix, StringComparison.Ordinal))
+        .Aggregate(new Timelines(identity.Incarnation, []), (timelines, item) => timelines.With(new KeyChange(item.Key, item)));
+
+    public static Timelines Of(HistorySummary summary) => new(summary.Incarnation,
+        [.. summary.Starts.OrderBy(start => start.Value).Select(start => (PrefixOf(summary.Incarnation) + start.Key, start.Value))]);
 
     public static string TimelineOf(string history) => history.Split(Separator)[0];
 
@@ -33,6 +40,9 @@ internal sealed record Timelines(long Incarnation, ImmutableList<(string Key, lo
             Starts = change.Value is { } value ? [.. others.Add((change.Key, value.CreateRevision)).OrderBy(one => one.Item2)] : others,
         };
     }
+
+    public HistorySummary UpTo(long revision) =>
+        new(Incarnation, revision, Own.ToDictionary(one => one.Key[Prefix.Length..], one => one.Revision));
 
     /// <summary>Adds the start of a timeline to a transaction, and removes old ones.</summary>
     public void Begin(Draft draft, string id)
@@ -65,4 +75,6 @@ internal sealed record Timelines(long Incarnation, ImmutableList<(string Key, lo
         }
         return $"{At(batch.Revision).Id}{Separator}{(digest == 0 ? "" : digest.ToString("x", CultureInfo.InvariantCulture))}";
     }
+
+    private static string PrefixOf(long incarnation) => $"{Keys.TimelinePrefix}{Names.Text(incarnation)}/";
 }

@@ -62,6 +62,96 @@ public sealed class RollbackTests
         UntilAnswered(loser, "10.10.0.51");
     }
 
+    [Theory]
+    [InlineData("a second manager")]
+    [InlineData("a second manager after a restore")]
+    [InlineData("a restore")]
+    public void A_rollback_is_not_hidden_by_what_happens_before_the_first_node_returns(string what)
+    {
+        using var world = OneManager(workers: 1, settings: "tunnel.userspace: true\n");
+        var (cluster, manager, worker, backup) = (world.Cluster, world.Nodes[0], world.Nodes[1], $"{world.Cluster.Directory}/backup");
+        manager.SaveDisk();
+        if (what.EndsWith("after a restore", StringComparison.Ordinal))
+        {
+            manager.Cli("backup", "--output", backup);
+            manager.Cli("restore", "--force", backup);
+            Converge(manager, cluster.Nodes);
+        }
+        manager.Cli("network", "update", "--encrypted", App);
+        using var traffic = Traffic(world.Populate(worker), "web");
+        Converge(manager, cluster.Nodes);
+        var revision = (long)worker.CliJson("status")["registryRevision"]!;
+        var reconnect = BlockPorts(worker, "7373");
+        RollBack(manager);
+        for (var i = 0; i < revision; i++)
+            manager.Cli("node", "update", "--label-add", $"round={i}", "node1");
+
+        if (what == "a restore")
+        {
+            manager.Cli("backup", "--output", backup);
+            manager.Cli("restore", "--force", backup);
+        }
+        else
+        {
+            var second = cluster.AddNode();
+            second.Configure("tunnel.userspace: true");
+            second.Start();
+            world.Join(second, "manager");
+            ManagersCluster.UntilVoters(manager, 2);
+        }
+        reconnect();
+
+        Converge(manager, cluster.Nodes);
+        AssertUninterrupted(traffic);
+        Assert.True((bool)manager.CliJson("network", "inspect", App)[0]!["encrypted"]!);
+        Assert.Equal(what != "a restore", Status(manager).Contains("was rolled back", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void A_node_that_only_missed_the_move_to_etcd_reveals_no_rollback()
+    {
+        using var world = OneManager(workers: 2);
+        var (manager, away) = (world.Nodes[0], world.Nodes[2]);
+        using var traffic = Traffic(world.Populate(away), "web");
+        Converge(manager, world.Nodes);
+        var reconnect = BlockPorts(away, "7373");
+        manager.Cli("network", "create", "later");
+        manager.Cli("node", "promote", "node2");
+        ManagersCluster.UntilVoters(manager, 2);
+        Converge(manager, world.Nodes.Take(2));
+        var generation = Generation(manager);
+
+        reconnect();
+
+        Converge(manager, world.Nodes);
+        Assert.Equal(generation, Generation(away));
+        AssertUninterrupted(traffic);
+    }
+
+    [Fact]
+    public void A_restore_over_an_unnoticed_rollback_keeps_a_node_that_joined_after_the_snapshot()
+    {
+        using var world = OneManager(workers: 0);
+        var (manager, backup) = (world.Nodes[0], $"{world.Cluster.Directory}/backup");
+        manager.SaveDisk();
+        var newer = world.Cluster.AddNode();
+        newer.Start();
+        world.Join(newer, "worker");
+        using var traffic = Traffic(world.Populate(newer), "web");
+        var revision = (long)manager.CliJson("backup", "--output", backup)["revision"]!;
+        var reconnect = BlockPorts(newer, "7373");
+        RollBack(manager);
+        for (var i = 0; i < revision; i++)
+            manager.Cli("node", "update", "--label-add", $"round={i}", "node1");
+
+        Assert.Contains("node2 is in the backup but not", manager.Cli("restore", "--force", backup).Output, StringComparison.Ordinal);
+
+        reconnect();
+        Repair(newer, "join", manager);
+        Converge(manager, world.Nodes);
+        AssertUninterrupted(traffic);
+    }
+
     [Fact]
     public void A_state_directory_that_is_rolled_back_under_running_containers_costs_them_nothing()
     {
@@ -345,7 +435,10 @@ public sealed class RollbackTests
 
         intact.Boot();
         UntilStatus(stale, "manager node3 had changes");
+        intact.Kill();
+        intact.Start();
         Converge(intact, world.Nodes);
+        Assert.Single(Directory.GetFiles($"{intact.State}/backups", "before-rebuild-*"));
         intact.Cli(Status(stale).Split("revocations included, use 'overlaynet ")[1].Split('\'')[0].Split(' '));
 
         Converge(intact, world.Nodes);

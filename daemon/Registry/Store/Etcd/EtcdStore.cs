@@ -297,7 +297,7 @@ public sealed partial class EtcdStore : IRegistryStore
     }
 
     /// <summary>Begins the next incarnation in place, together with one write. Does nothing if another manager was faster.</summary>
-    internal Task RaiseIncarnationAsync(long incarnation, Put put, CancellationToken cancel) => _client.WriteAsync(
+    internal Task RaiseIncarnationAsync(long incarnation, IEnumerable<Put> puts, CancellationToken cancel) => _client.WriteAsync(
         EtcdMethods.Txn, new TxnRequest
         {
             Compare = { new Compare { Key = _identityKey, Target = Compare.Types.CompareTarget.Value, Value = _identityValue } },
@@ -305,7 +305,7 @@ public sealed partial class EtcdStore : IRegistryStore
             {
                 EtcdImport.PutOp(_root + IdentityKey, ByteString.CopyFrom(
                     JsonSerializer.SerializeToUtf8Bytes(Identity with { Incarnation = incarnation }, EtcdJson.Default.StoreIdentity))),
-                EtcdImport.PutOp(_prefix + put.Key, ByteString.CopyFrom(put.Value.Span)),
+                puts.Select(put => EtcdImport.PutOp(_prefix + put.Key, ByteString.CopyFrom(put.Value.Span))),
             },
         }, TxnResponse.Parser, cancel);
 

@@ -1,5 +1,7 @@
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Registry.Store;
 
 namespace OverlayNet.UnitTests.Daemon.Registry;
 
@@ -27,6 +29,32 @@ public sealed class HistoryTests
 
         Assert.True(await after.Registry.History.HasLostAsync(before.Registry.Current.Position, default));
         Assert.False(await after.Registry.History.HasLostAsync(common, default));
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(20)]
+    public async Task The_move_to_etcd_hides_no_rollback(int changes)
+    {
+        await using var before = await RegistryFixture.StartAsync();
+        await using var after = await RegistryFixture.StartAsync();
+        List<RegistryPosition> kept = [new(0, 0), after.Registry.Current.Position];
+        for (var i = 0; i < 3; i++)
+            await before.NetworkAsync($"lost{i}");
+        await after.Registry.History.BeginTimelineAsync(default);
+        for (var i = 0; i < changes; i++)
+            await after.NetworkAsync($"new{i}");
+        kept.Add(after.Registry.Current.Position);
+        var content = await after.Store.RangeAsync("");
+
+        await using var store = await SqliteStore.CreateAsync(new SqliteStoreOptions { Path = after.Directory.File("moved.db") },
+            after.Store.Identity with { Incarnation = 10 }, ManagerStore.With(content.Items.Select(item => new Put(item.Key, item.Value)),
+                new Succession(10, HistorySummary.Of(after.Store.Identity, content)).ToPut(Keys.Converted)));
+        await using var moved = await ClusterRegistry.StartAsync(store, new ClusterRegistryOptions());
+
+        Assert.True(await moved.History.HasLostAsync(before.Registry.Current.Position, default));
+        Assert.True(await moved.History.HasLostAsync(new RegistryPosition(5, 1), default));
+        Assert.DoesNotContain(kept.Append(moved.Current.Position), moved.History.Contradicts);
     }
 
     [Fact]

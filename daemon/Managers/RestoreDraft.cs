@@ -1,0 +1,75 @@
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Registry.Store;
+
+namespace OverlayNet.Daemon.Managers;
+
+/// <summary>A backup's content while a restore merges the present registry into it, and what is known about the two. Pure.</summary>
+internal sealed class RestoreDraft
+{
+    private readonly Dictionary<string, Put> _content;
+    private readonly long _now;
+
+    /// <param name="present">The registry as it is, or a node's cached copy; empty on a host that is not in the cluster.</param>
+    /// <param name="stored">The store as it is; null: it cannot be read.</param>
+    public RestoreDraft(BackupFile backup, Snapshot present, BackupFile? stored, DateTimeOffset now)
+    {
+        (_content, State, _now) = (backup.Content.ToDictionary(put => put.Key), backup.ToState(), now.ToUnixTimeMilliseconds());
+        (Backup, Present, Stored) = (State.Snapshot, present, stored);
+        IsBackupNewer = Backup.Position.IsAfter(present.Position);
+        IsFromEarlierRelease = backup.Header.Trust is null;
+        var hasDiverged = backup.Header.History is { } history && stored?.Header.History?.Contradicts(history.End) == true;
+        ContinuesBackup = !IsBackupNewer && !hasDiverged && (present.Incarnation == Backup.Incarnation || IsFromEarlierRelease);
+        HasRemovalRecords = !IsFromEarlierRelease && stored is { Header: var header }
+            && !present.Position.IsAfter(new(header.Incarnation, header.Revision));
+        foreach (var removals in new[] { Keys.RemovedNodePrefix, Keys.RemovedPeerPrefix, Keys.RemovedExportPrefix })
+            Apply(new Transaction { Puts = [.. StoredUnder(removals)] });
+    }
+
+    /// <summary>The registry in the backup, unchanged.</summary>
+    public Snapshot Backup { get; }
+
+    public Snapshot Present { get; }
+
+    public BackupFile? Stored { get; }
+
+    /// <summary>The result so far.</summary>
+    public RegistryState State { get; }
+
+    public IEnumerable<Put> Content => _content.Values;
+
+    /// <summary>What the restore changes, for the operator.</summary>
+    public List<string> Changes { get; } = [];
+
+    /// <summary>The backup has the higher position, because the present registry is lagging or was rolled back.</summary>
+    public bool IsBackupNewer { get; }
+
+    /// <summary>Earlier releases kept no records of removals.</summary>
+    public bool IsFromEarlierRelease { get; }
+
+    /// <summary>No restore or rollback is known to lie between the two, so what the present registry lacks was removed, not lost.</summary>
+    public bool ContinuesBackup { get; }
+
+    /// <summary>Every removal since the backup has a record in <see cref="Content"/>. A cached copy has none.</summary>
+    public bool HasRemovalRecords { get; }
+
+    public bool Has(string key) => _content.ContainsKey(key);
+
+    public IEnumerable<Put> StoredUnder(string prefix) =>
+        (Stored?.Content ?? []).Where(put => put.Key.StartsWith(prefix, StringComparison.Ordinal));
+
+    public void Apply(Action<Draft> plan)
+    {
+        var draft = new Draft(State, _now, TimeSpan.Zero);
+        plan(draft);
+        Apply(draft.ToTransaction());
+    }
+
+    public void Apply(Transaction transaction)
+    {
+        State.Simulate(transaction);
+        foreach (var put in transaction.Puts)
+            _content[put.Key] = put;
+        foreach (var key in transaction.Deletes)
+            _content.Remove(key);
+    }
+}

@@ -1,0 +1,64 @@
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Registry.Store;
+
+namespace OverlayNet.Daemon.Managers;
+
+/// <summary>Keeps a restore from giving a peer any access that was taken away: its membership, a used token or an export.</summary>
+internal static class RestoredPeers
+{
+    public static void Merge(RestoreDraft restore)
+    {
+        foreach (var peer in restore.Backup.Peers.Values)
+            MergePeer(restore, peer);
+        restore.Changes.AddRange(restore.Present.Peers.Values.Where(peer => !restore.Backup.Peers.ContainsKey(peer.Id))
+            .Select(peer => $"peer {peer.Name} is not in the backup, and is removed"));
+        // Whichever of the two lacks a token may have used it up.
+        var tokens = restore.Content.Select(put => put.Key).Where(key => key.StartsWith(Keys.PeerTokenPrefix, StringComparison.Ordinal));
+        restore.Apply(new Transaction { Deletes = [.. tokens.Except(restore.StoredUnder(Keys.PeerTokenPrefix).Select(put => put.Key))] });
+        foreach (var service in restore.Backup.Services.Values)
+            KeepWithdrawals(restore, service);
+    }
+
+    private static void MergePeer(RestoreDraft restore, Peer peer)
+    {
+        var removal = Keys.RemovedPeerPrefix + peer.Id;
+        if (restore.Present.Peers.TryGetValue(peer.Id, out var current))
+        {
+            // A peer that was removed and added again has another secret, and may have less access.
+            if (restore.IsBackupNewer && (current.SecretHash == peer.SecretHash || !restore.StoredUnder(removal).Any()))
+                return;
+            restore.Apply(draft => draft.Put(current));
+            restore.Apply(new Transaction { Puts = [.. restore.StoredUnder(Keys.PeerSecret(peer.Id))] });
+        }
+        else if (restore.ContinuesBackup || restore.StoredUnder(removal).Any())
+        {
+            restore.Apply(new Transaction { Deletes = [Kinds.Peer.Key(peer.Id), Keys.PeerSecret(peer.Id)] });
+            restore.Changes.Add($"peer {peer.Name} was removed after the backup, and stays removed");
+        }
+        else
+        {
+            restore.Changes.Add($"peer {peer.Name} is created from the backup");
+        }
+    }
+
+    private static void KeepWithdrawals(RestoreDraft restore, Service service)
+    {
+        if (service.Peering is not { ExportedTo: [_, ..] exported })
+            return;
+        var same = restore.Present.Services.GetValueOrDefault(service.Id);
+        // The containers of a newer service with one of its names join it, and must not become reachable that way.
+        var successors = restore.Present.Networks.GetValueOrDefault(service.NetworkId) is { } network
+            ? restore.Present.ServicesOf(network).Where(other => !restore.Backup.Services.ContainsKey(other.Id)
+                && other.CreatedAtUnixMs > service.CreatedAtUnixMs
+                && ServedNames.OwnerOf(restore.Backup, network, other.Name)?.Id == service.Id).ToList()
+            : [];
+        bool IsWithdrawn(string peer) => successors.Exists(other => !PeeringRules.Exports(other, peer))
+            || (!PeeringRules.Exports(same, peer)
+                && ((same is not null && restore.ContinuesBackup) || restore.Has(Keys.RemovedExport(service.Id, peer))));
+        if (exported.Where(IsWithdrawn).ToList() is not [_, ..] withdrawn)
+            return;
+        restore.Apply(draft => ExportPlans.Withdraw(draft, service, withdrawn));
+        restore.Changes.Add($"the export of service {service.Name} to {string.Join(", ", withdrawn)} was withdrawn, and stays withdrawn");
+    }
+}
