@@ -44,7 +44,12 @@ public sealed record Peer
     public UnreadFields? Unread { get; set; }
 }
 
-public sealed record PeerSilence(long SinceUnixMs, string Reason);
+public sealed record PeerSilence(long SinceUnixMs, string Reason)
+{
+    /// <summary>The peer's managers answer, but do not know this cluster's secret.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Refused { get; init; }
+}
 
 /// <summary>What a cluster tells a peer of itself that seldom changes.</summary>
 /// <param name="Authorities">Its CAs, in PEM.</param>

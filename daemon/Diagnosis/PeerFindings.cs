@@ -25,7 +25,7 @@ internal static class PeerFindings
             Name = $"peer {peer.Name}",
             Revision = revision,
             Ok = trouble is null,
-            LastError = trouble?.Message,
+            LastError = peer.Silence is { Refused: true } ? $"{trouble!.Message}; {trouble.Remedy}" : trouble?.Message,
             Detail = $"exports {peer.Offers.Count} services; {peer.Ways.Count - Lost(peer).Count} of {peer.Ways.Count} nodes reachable",
         };
 
@@ -55,7 +55,19 @@ internal static class PeerFindings
 
     private static IEnumerable<Finding> Of(PeerReport peer)
     {
-        if (peer.Silence is { } silence)
+        if (peer.Silence is { Refused: true } refusal)
+            yield return new Finding
+            {
+                Severity = "warning",
+                Check = "peer.silent",
+                Object = peer.Name,
+                Message = "the peer cluster's managers do not accept this cluster: the peering was removed there, or one of the clusters " +
+                    "was restored or rolled back to before it",
+                Evidence = refusal.Reason,
+                Remedy = "restore a backup that has the current peering; or use 'overlaynet peer rm' on a manager of each cluster that " +
+                    "lists the other, then 'overlaynet peer token create' in one and 'overlaynet peer add' in the other",
+            };
+        else if (peer.Silence is { } silence)
             yield return new Finding
             {
                 Severity = "warning",

@@ -19,11 +19,16 @@ internal sealed class PeerClient(string name, HttpMessageHandler handler, IReadO
     private readonly HttpClient _http = new(handler) { MaxResponseContentBufferSize = MostAnswerBytes };
     private int _first;
 
+    /// <summary>A manager has answered the last <see cref="PostAsync"/>, and did not accept the secret.</summary>
+    public bool IsRefused { get; private set; }
+
     /// <exception cref="RegistryException">502: no manager answers, or one refuses or says what cannot be read.</exception>
     public async Task<TAnswer> PostAsync<TBody, TAnswer>(string path, TBody body, JsonTypeInfo<TBody> bodyType,
         JsonTypeInfo<TAnswer> answerType, CancellationToken cancel)
     {
+        IsRefused = false;
         var (status, answer) = await SendAsync(HttpMethod.Post, path, JsonSerializer.SerializeToUtf8Bytes(body, bodyType), false, cancel);
+        IsRefused = status == HttpStatusCode.Forbidden;
         Limits.Check("answer", answer.Length, RequestBody.MaxBytes, "bytes");
         if (status == HttpStatusCode.OK)
             return RequestBody.Parse(answer, answerType, strict: false);

@@ -85,9 +85,12 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
         if (await ExchangeAsync(peer, stop) is not { } reason)
             return;
         var since = contact.FailingSince ??= began;
-        if (peer.Silence is null && time.GetUtcNow() - since >= Silent && !registry.IsStale)
-            await registry.Peers.ChangeAsync(peer.Id,
-                (_, known) => known with { Silence = new(since.ToUnixTimeMilliseconds(), reason) }, stop);
+        var silence = new PeerSilence(peer.Silence?.SinceUnixMs ?? since.ToUnixTimeMilliseconds(), reason)
+        {
+            Refused = contact.Client?.IsRefused == true,
+        };
+        if (peer.Silence?.Refused != silence.Refused && time.GetUtcNow() - since >= Silent && !registry.IsStale)
+            await registry.Peers.ChangeAsync(peer.Id, (_, known) => known with { Silence = silence }, stop);
         await Task.Delay(AfterFailure, time, stop);
     }
 

@@ -20,25 +20,27 @@ internal static class RestoredPeers
             KeepWithdrawals(restore, service);
     }
 
-    private static void MergePeer(RestoreDraft restore, Peer peer)
+    /// <summary>A peer that was added again has another secret, and the records of removals say which peering is current.</summary>
+    private static void MergePeer(RestoreDraft restore, Peer saved)
     {
-        var removal = Keys.RemovedPeerPrefix + peer.Id;
-        if (restore.Present.Peers.TryGetValue(peer.Id, out var current))
+        var wasRemoved = restore.Has(Keys.RemovedPeer(saved));
+        var present = restore.Present.Peers.GetValueOrDefault(saved.Id);
+        if (present is not null && !restore.Has(Keys.RemovedPeer(present)))
         {
-            // A peer that was removed and added again has another secret, and may have less access.
-            if (restore.IsBackupNewer && (current.SecretHash == peer.SecretHash || !restore.StoredUnder(removal).Any()))
+            if (restore.IsBackupNewer && !wasRemoved)
                 return;
-            restore.Apply(draft => draft.Put(current));
-            restore.Apply(new Transaction { Puts = [.. restore.StoredUnder(Keys.PeerSecret(peer.Id))] });
+            restore.Apply(draft => draft.Put(present));
+            restore.Apply(new Transaction { Puts = [.. restore.StoredUnder(Keys.PeerSecret(saved.Id))] });
         }
-        else if (restore.ContinuesBackup || restore.StoredUnder(removal).Any())
+        else if (wasRemoved || (present is null && restore.ContinuesBackup))
         {
-            restore.Apply(new Transaction { Deletes = [Kinds.Peer.Key(peer.Id), Keys.PeerSecret(peer.Id)] });
-            restore.Changes.Add($"peer {peer.Name} was removed after the backup, and stays removed");
+            restore.Apply(new Transaction { Deletes = [Kinds.Peer.Key(saved.Id), Keys.PeerSecret(saved.Id)] });
+            restore.Changes.Add($"peer {saved.Name} was removed after the backup, and stays removed");
         }
         else
         {
-            restore.Changes.Add($"peer {peer.Name} is created from the backup");
+            restore.Changes.Add(present is null ? $"peer {saved.Name} is created from the backup"
+                : $"peer {saved.Name} gets its newer secret and the access level '{saved.Allow}' from the backup");
         }
     }
 

@@ -49,7 +49,7 @@ public sealed class PeerRegistry(RegistryCore core, ServiceRegistry serviceRegis
                 var peer = PeeringRules.Named(draft.Snapshot, name);
                 draft.Delete(Kinds.Peer.Key(peer.Id));
                 draft.Release(Keys.PeerSecret(peer.Id));
-                draft.Mark(Keys.RemovedPeerPrefix + peer.Id, peer.Name);
+                draft.Mark(Keys.RemovedPeer(peer), peer.Name);
                 return peer;
             }, cancel);
         core.Record(Kinds.Peer, "remove", name, by, written.Revision);

@@ -20,13 +20,13 @@ internal static class Keys
     /// <summary>A <see cref="Succession"/>: the move from SQLite to etcd, which waits for no node.</summary>
     public const string Converted = "meta/converted";
 
-    /// <summary>A <see cref="Succession"/>: the last repair of a rollback. A restore discards changes on purpose, and deletes it.</summary>
+    /// <summary>Present from the repair of a rollback until a restore or recovery, which discards changes on purpose.</summary>
     public const string RolledBack = "meta/rolled-back";
 
     /// <summary>Followed by the id of a removed node. Kept for good, so that no restore or report brings the node back.</summary>
     public const string RemovedNodePrefix = "meta/removed-node/";
 
-    /// <summary>The same for a removed peer.</summary>
+    /// <summary>Followed by PEER-ID/SECRET-HASH: one peering that was ended. The same cluster may be a peer again.</summary>
     public const string RemovedPeerPrefix = "meta/removed-peer/";
 
     /// <summary>Followed by SERVICE-ID/PEER-NAME: the export is withdrawn, and a restore does not bring it back.</summary>
@@ -129,6 +129,8 @@ internal static class Keys
     public static string BidPrefix(string set) => $"{LeasePrefix}{set}/bid/";
 
     private static string Hex(IPAddress address) => Convert.ToHexStringLower(address.GetAddressBytes());
+
+    public static string RemovedPeer(Peer peer) => $"{RemovedPeerPrefix}{peer.Id}/{peer.SecretHash}";
 
     public static string RemovedExport(string serviceId, string peer) => $"{RemovedExportPrefix}{serviceId}/{peer}";
 }

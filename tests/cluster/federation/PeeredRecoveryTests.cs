@@ -28,6 +28,27 @@ public sealed class PeeredRecoveryTests
         Assert.Null(manager.CliJson("service", "inspect", "web")[0]!["peering"]);
     }
 
+    [Fact]
+    public void A_peering_that_a_rollback_broke_is_named_and_a_newer_backup_repairs_it()
+    {
+        using var sites = new Sites(1, 2);
+        var (other, manager, backup) = (sites[1].Manager, sites[2].Manager, $"{sites.Cluster.Directory}/backup");
+        manager.Cli("detach", sites[2].Client.Name);
+        manager.SaveDisk();
+        manager.Cli("peer", "rm", "dc1");
+        other.Cli("peer", "rm", "dc2");
+        other.Cli("peer", "add", "--name", "dc2", manager.Cli("peer", "token", "create", "--name", "dc1", "--quiet").Text, manager.Address);
+        manager.Cli("backup", "--output", backup);
+        RollBack(manager);
+        UntilStatus(manager, "was rolled back, for example");
+        Array.ForEach([manager, other], node => UntilStatus(node, "restore a backup that has the current peering"));
+
+        Assert.Contains("dc1 gets its newer secret", manager.Cli("restore", "--force", backup).Output, StringComparison.Ordinal);
+
+        Converge(manager, sites[2].Nodes);
+        Converge(other, [other]);
+    }
+
     [Theory]
     [InlineData("restore")]
     [InlineData("rollback")]

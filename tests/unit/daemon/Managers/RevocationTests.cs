@@ -81,6 +81,24 @@ public sealed class RevocationTests : IAsyncLifetime
     }
 
     [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_peering_that_a_rollback_brought_back_yields_to_its_successor_in_the_backup(bool isBackupNewer)
+    {
+        var backup = await BackUpAsync(isBackupNewer, rollsBack: true, async () =>
+        {
+            await _registry.Peers.RemoveAsync("dc2");
+            await AddPeerAsync("second", "none");
+        });
+
+        var restored = await RestoreAsync(backup, isBackupNewer);
+
+        Assert.Equal(("none", "second"), (restored.Try().Peers[PeerId].Allow, restored.Try().Peers[PeerId].SecretHash));
+        Assert.Equal("second", Encoding.ASCII.GetString(restored.Content.Single(put => put.Key == Keys.PeerSecret(PeerId)).Value.Span));
+        Assert.Contains("peer dc2 gets its newer secret and the access level 'none' from the backup", _changes);
+    }
+
+    [Theory]
     [MemberData(nameof(Histories))]
     public async Task A_service_that_was_created_again_without_its_export_is_not_exported(bool isBackupNewer, bool rollsBack)
     {
