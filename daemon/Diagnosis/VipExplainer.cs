@@ -131,12 +131,15 @@ internal static class VipExplainer
             Unheld = explanation.Holder is null && explanation.SecondsInState > Math.Max(NobodyAfterSeconds, electionSeconds)
                 && (!isHeld || agent.Follower.Stale),
         };
-        return explanation with { Failure = FailureOf(explanation, instance, vip) };
+        return explanation with { Failure = FailureOf(explanation, instance, vip, agent.Follower.IsFollowing) };
     }
 
-    private static string? FailureOf(VipExplanation explanation, FloatingVipInstance instance, FloatingVip vip) =>
+    /// <param name="knowsLeases">False: a node that seems to be a rival may have got the lease since.</param>
+    private static string? FailureOf(VipExplanation explanation, FloatingVipInstance instance, FloatingVip vip, bool knowsLeases) =>
         instance.CurrentRivals is [var rival, ..]
-            ? $"{rival} also advertises this floating VIP, so two hosts may answer for it: find that host, and stop it or change its VRID"
+            ? $"{rival} also advertises this floating VIP, so two hosts may answer for it: " + (knowsLeases || instance.Fenced is null
+                ? "find that host, and stop it or change its VRID"
+                : "this node reaches no manager, so check with 'overlaynet vip ls' on a manager whether that host holds the lease")
         : instance.TakeoverFailure(vip.Id) is { } reason ? new VipTakeoverFailure(explanation.Node, reason).ToString()
         : explanation.Unheld
             ? "no node holds this floating VIP; this node does not take it because: " +
