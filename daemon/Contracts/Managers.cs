@@ -200,6 +200,9 @@ public sealed record AssertResponse
 
     /// <summary>The registry was waiting for this report, so endpoints that it still lacks afterwards have ended.</summary>
     public bool Accepted { get; init; }
+
+    /// <summary>The node's copy had changes that the registry has lost in a rollback, rather than discarded in a restore.</summary>
+    public bool LostInRollback { get; init; }
 }
 
 [JsonSourceGenerationOptions(

@@ -49,6 +49,9 @@ public sealed record RestoreConflict
     public required string Remedy { get; init; }
     public long AtUnixMs { get; init; }
 
+    /// <summary>The same moment by the nodes' clocks, if the manager's was far behind.</summary>
+    public long? NodeClockUnixMs { get; init; }
+
     /// <summary>The namespace of a container that was disconnected; null for other conflicts.</summary>
     public string? Netns { get; init; }
 
@@ -59,6 +62,7 @@ public sealed record RestoreConflict
     [JsonExtensionData]
     public UnreadFields? Unread { get; set; }
 
-    /// <summary>Conflicts are shown for a day.</summary>
-    public bool IsRecent(long nowUnixMs) => nowUnixMs - AtUnixMs < TimeSpan.MillisecondsPerDay;
+    /// <summary>Conflicts are shown for a day. A disconnected container's own node shows it until it is resolved.</summary>
+    public bool IsRecent(long nowUnixMs) => nowUnixMs - AtUnixMs < TimeSpan.MillisecondsPerDay
+        || (NodeClockUnixMs is { } other && Math.Abs(nowUnixMs - other) < TimeSpan.MillisecondsPerDay);
 }

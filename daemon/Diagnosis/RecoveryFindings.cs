@@ -22,7 +22,7 @@ internal sealed class RecoveryFindings(
 
     private Snapshot Known => manager?.Registry?.Current ?? agent.Follower.Committed;
 
-    private bool HasOtherManager => directory.Probed.Any(node => node.OtherAuthoritySince is not null);
+    private bool HasOtherManager => directory.Recent.All.Any(node => node.OtherAuthoritySince is not null);
 
     private string Name => identity.Membership.NodeName;
 
@@ -55,7 +55,7 @@ internal sealed class RecoveryFindings(
     private Finding? Lockout()
     {
         var (role, end) = (identity.Membership.Role, identity.Certificate.NotAfter.ToUniversalTime());
-        var other = directory.Probed.Where(node => node.OtherAuthoritySince is not null).MaxBy(node => node.OtherAuthoritySince);
+        var other = directory.Recent.All.Where(node => node.OtherAuthoritySince is not null).MaxBy(node => node.OtherAuthoritySince);
         if (end < agent.Time.GetUtcNow())
             return Error("certificate.expired", Name, $"this node's certificate expired at {end:u}", Renewal(other?.Address));
         var isOutdated = manager is { IsWorking: true }
@@ -71,6 +71,7 @@ internal sealed class RecoveryFindings(
     {
         (null, _) => Rejoin.Remedy(identity.Membership.Role, (working ?? directory.Managers().FirstOrDefault())?.Authority ?? "MANAGER"),
         (_, null) => "this manager renews it by itself, as soon as it can read the CA key from its store",
+        (_, IOException) => $"this manager renews it by itself, as soon as it can write to its disk ({signingFailure.Reason()})",
         (_, RegistryException { Status: StatusCodes.Status410Gone }) =>
             "this node was removed from the cluster; use 'overlaynet leave --force', then join it as a new node",
         (_, RegistryException { Status: StatusCodes.Status403Forbidden }) => "this node was demoted, so it cannot renew it by itself; " +
@@ -106,12 +107,12 @@ internal sealed class RecoveryFindings(
 
     private string WithoutMajority(ManagerPart own)
     {
-        if (directory.Probed.FirstOrDefault(node => node.IsRenewedManager) is { } renewed)
+        if (directory.Recent.All.FirstOrDefault(node => node.IsRenewedManager) is { } renewed)
             return own.Store.HasData ? "wait until this manager has renewed its certificate"
                 : $"this manager has no data; 'overlaynet status' on the one at {renewed.Address.Authority} names the repair";
-        var expired = Known.Managers.Where(node => directory.Probed.Any(one => one.HasExpired && one.UntrustedId == node.Id))
+        var expired = Known.Managers.Where(node => directory.Recent.All.Any(one => one.HasExpired && one.UntrustedId == node.Id))
             .Select(node => node.Name).ToList();
-        var views = directory.Recent.All.ToList();
+        var views = ProbedNode.ViewsOf(directory.Recent.All).ToList();
         var position = Known.Position;
         var best = views.Where(view => view.HasData).Select(view => (view.Position.Incarnation, view.Position.Revision, view.Node))
             .Concat(own.Store.HasData ? [(position.Incarnation, position.Revision, Name)] : []).DefaultIfEmpty().Max().Item3;
@@ -186,13 +187,13 @@ internal sealed class RecoveryFindings(
         from node in Known.Nodes.Values
         where manager is not null || node.Name == Name
         from conflict in node.Conflicts ?? []
-        where conflict.IsRecent(agent.Time.GetUtcNow().ToUnixTimeMilliseconds()) && !IsResolved(node, conflict)
+        where (node.Name == Name && conflict.Netns is not null) || conflict.IsRecent(agent.Time.GetUtcNow().ToUnixTimeMilliseconds())
+        where !IsResolved(node, conflict)
         select conflict.Netns is null ? Warning("recovery.conflict", conflict.Object, conflict.Message, conflict.Remedy)
             : node.Name == Name ? Error("recovery.conflict", conflict.Object, conflict.Message, conflict.Remedy)
             : Warning("recovery.conflict", conflict.Object, conflict.Message, $"see 'overlaynet status' on {node.Name}");
 
     private bool IsResolved(Node node, RestoreConflict conflict) => conflict.Netns is not { } netns
         ? conflict.NetworkId is { } network && !Known.Networks.ContainsKey(network)
-        : (node.Name == Name && !File.Exists(netns)) || Known.ContainersOn(node.Id)
-            .Any(one => one.NetworkId == conflict.NetworkId && (one.Netns == netns || one.Name == conflict.Object));
+        : (node.Name == Name && !File.Exists(netns)) || ConflictUpkeep.IsReattached(Known, node, conflict);
 }

@@ -138,7 +138,7 @@ internal sealed partial class CertificateKeeper(
             Use(certificate, key);
             SigningFailure = null;
         }
-        catch (Exception e) when (e is RegistryException or InvalidDataException)
+        catch (Exception e) when (e is RegistryException or InvalidDataException or IOException)
         {
             SigningFailure = e;
             throw;

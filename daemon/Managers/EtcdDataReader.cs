@@ -74,7 +74,8 @@ internal sealed class EtcdDataReader(Membership self, TimeProvider time)
             }
             catch (GrpcException e) when (hasExited())
             {
-                throw new RegistryStoreException("this manager's etcd data is damaged: etcd does not start on it", e);
+                throw new RegistryStoreException(
+                    "etcd does not start on this manager's data, which is damaged or belongs to a member that was removed", e);
             }
             catch (GrpcException) when (time.GetElapsedTime(started) < StartTimeout)
             {

@@ -1,6 +1,8 @@
+using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Security;
+using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Managers;
@@ -10,13 +12,15 @@ namespace OverlayNet.Daemon.Managers;
 /// member's old data into a backup, and names the restore that brings its changes and revocations back.
 /// </summary>
 internal sealed partial class LostChanges(
-    PreviousStores previous, Membership self, BackupSchedule backups, TimeProvider time, ILogger logger)
+    PreviousStores previous, LostCopy copy, Membership self, BackupSchedule backups, TimeProvider time, ILogger logger)
 {
-    // Beside the old data, so that a restart neither misses it nor lists it twice.
-    private const string ExaminedFile = "examined";
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(2), Retry = TimeSpan.FromSeconds(15);
 
+    // The node's report and the rebuild come in either order. A member that is not rebuilt within this time has the majority's data.
+    private static readonly TimeSpan RebuildTime = TimeSpan.FromMinutes(10);
+
     private (string Data, string? Backup) _saved;
+    private long? _waitingSince;
 
     public async Task RunAsync(ClusterRegistry registry, CancellationToken stop)
     {
@@ -38,29 +42,37 @@ internal sealed partial class LostChanges(
 
     private async Task ExamineAsync(ClusterRegistry registry, CancellationToken stop)
     {
-        if (registry.Replica.State.RolledBack is not { } rollback || previous.NewestMember is not { } data)
+        if (copy.Load() is not { } lost)
+        {
+            _waitingSince = null;
             return;
-        var marker = Path.Combine(Path.GetDirectoryName(data)!, ExaminedFile);
-        if (File.Exists(marker))
-            return;
-        if (_saved.Data != data)
-            _saved = (data, await SaveAsync(data, rollback, stop));
-        if (_saved.Backup is { } path)
+        }
+        // Absent after a restore, and while this manager still reads its own old data.
+        var isRolledBack = registry.Replica.ChangedAt(Keys.RolledBack) != 0;
+        if (isRolledBack && previous.NewestMember is { } data && data != _saved.Data)
+            _saved = (data, await SaveAsync(data, lost, stop));
+        if (isRolledBack && _saved.Backup is { } path)
+        {
             await registry.Reports.NoteAsync(self.NodeId, ReportedObjects.Conflict(self.NodeName,
                 $"manager {self.NodeName} had changes that the other managers lost in the rollback, and has saved them",
                 $"to get them back, revocations included, use 'overlaynet restore --force {path}' on {self.NodeName}"), stop);
-        FileOps.Write(marker, "", FileOps.Private);
+        }
+        else if (time.GetElapsedTime(_waitingSince ??= time.GetTimestamp()) < RebuildTime)
+        {
+            return;
+        }
+        copy.Forget();
+        _saved.Backup = null;
     }
 
     /// <returns>The backup's path; null: there is nothing to save.</returns>
-    private async Task<string?> SaveAsync(string data, Succession rollback, CancellationToken stop)
+    private async Task<string?> SaveAsync(string data, RegistryPosition lost, CancellationToken stop)
     {
         try
         {
             var stored = await new EtcdDataReader(self, time).ReadAsync(data, Path.Combine(Path.GetDirectoryName(data)!, "copy"), stop);
-            if (!rollback.HasLost(stored.Header.History!.End))
+            if (lost.IsAfter(stored.Try().Position))
                 return null;
-            stored.Try();
             var path = backups.NewPath("before-rebuild", stored.Header);
             stored.Save(path);
             return path;

@@ -90,7 +90,7 @@ internal sealed partial class ManagerPart
         var recovered = backup.Try();
         var recovery = RecoveryRecord.Of(recovered, recovered.Position, backup.Header.History);
         recovery = recovery with { Waiting = [.. recovery.Waiting.Except(lost)], Destroyed = [.. recovery.Waiting.Intersect(lost)] };
-        var content = ManagerStore.With(backup.Content, recovery.ToPut());
+        var content = ManagerStore.With(backup.Content.Where(put => put.Key != Keys.RolledBack), recovery.ToPut());
         var identity = new StoreIdentity(backup.Header.ClusterId,
             StoreIdentity.Next(Math.Max(backup.Header.Incarnation, snapshot.Incarnation), _time.GetUtcNow()));
         return await ReplaceRegistryAsync(identity, content, kept, steps, Step, cancel);

@@ -154,8 +154,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         _running.Add(Supervisor.LoopAsync("lost changes", async stop =>
         {
             await Ready.WaitAsync(stop);
-            await new LostChanges(Store.Previous, _identity.Current.Membership, Backups, _time, _loggers.CreateLogger<ManagerPart>())
-                .RunAsync(Registry!, stop);
+            await new LostChanges(Store.Previous, new LostCopy(_options.State), _identity.Current.Membership, Backups, _time,
+                _loggers.CreateLogger<ManagerPart>()).RunAsync(Registry!, stop);
         }, _stop.Token, _time));
         _running.Add(Supervisor.LoopAsync("store health", WatchStoreAsync, _stop.Token, _time));
         _running.Add(Supervisor.LoopAsync("backups", async stop =>
@@ -390,6 +390,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             await TryAsync(() => Rollback.BreakTieAsync(registry, Serving(), _stop.Token));
             await TryAsync(() => Rollback.TakeLostNodesAsync(registry, _stop.Token));
             await TryAsync(() => Rollback.TryAsync(registry, [], _stop.Token));
+            await TryAsync(() => registry.Reports.UpdateConflictsAsync(_stop.Token));
             await TryAsync(() => BeginTimelineAsync(registry));
             await AdvanceAuthorityAsync(registry);
         }

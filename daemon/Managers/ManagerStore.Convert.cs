@@ -34,7 +34,7 @@ internal sealed partial class ManagerStore
                 var now = await sqlite.RangeAsync("", cancel: cancel);
                 await import.PutAsync(Puts(now.Items.Where(item => item.ModRevision > content.Revision)), cancel);
                 var succession = new Succession(record.Incarnation, HistorySummary.Of(sqlite.Identity, now));
-                await import.PutAsync([succession.ToPut(Keys.Converted)], cancel);
+                await import.PutAsync([succession.ToPut()], cancel);
                 await import.DeleteAsync(content.Items.Select(item => item.Key).Except(now.Items.Select(item => item.Key)), cancel);
             }, cancel);
             record.Save(_options.State);

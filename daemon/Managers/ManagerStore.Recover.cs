@@ -11,6 +11,11 @@ internal sealed partial class ManagerStore
     /// <summary>Of a database that is being put together, in the place of which a crash leaves the old one.</summary>
     public const string RestoredEnding = ".restored";
 
+    // Each read copies the data and starts an etcd, and an expired manager asks every second.
+    private static readonly TimeSpan RereadAfter = TimeSpan.FromSeconds(30);
+
+    private sealed record FailedRead(string DataDirectory, string Reason, long At);
+
     /// <summary>Everything the store has: confirmed by a majority when there is one, else what this machine's member has, running or
     /// not.</summary>
     /// <exception cref="RegistryStoreException">Nothing can be read.</exception>
@@ -193,6 +198,8 @@ internal sealed partial class ManagerStore
     /// <summary>A member that has been started without a majority serves nobody.</summary>
     private async Task<BackupFile> ExportFromDiskAsync(StoreRecord record, CancellationToken cancel)
     {
+        if (_failedRead is { } failed && failed.DataDirectory == record.DataDirectory && _time.GetElapsedTime(failed.At) < RereadAfter)
+            throw new RegistryStoreException(failed.Reason);
         BackupFile? backup = null;
         await WithGateAsync(async () =>
         {
@@ -201,11 +208,11 @@ internal sealed partial class ManagerStore
             {
                 backup = await new EtcdDataReader(_identity.Current.Membership, _time)
                     .ReadAsync(Process.DataPath(record), Path.Combine(_options.State, "etcd-export"), cancel);
-                _unreadable = null;
+                _failedRead = null;
             }
-            catch (RegistryStoreException) when (Tool.Etcd.IsInstalled)
+            catch (RegistryStoreException e) when (Tool.Etcd.IsInstalled)
             {
-                _unreadable = record.DataDirectory;
+                _failedRead = new FailedRead(record.DataDirectory, e.Message, _time.GetTimestamp());
                 throw;
             }
         }, cancel);

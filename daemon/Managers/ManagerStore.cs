@@ -36,8 +36,8 @@ internal sealed partial class ManagerStore : IAsyncDisposable
     // Why the database or its record could not be read at the start.
     private string? _damage;
 
-    // The data directory that the last attempt to read it without its member found damaged.
-    private volatile string? _unreadable;
+    // The last attempt to read the member's data from the disk, if it failed.
+    private volatile FailedRead? _failedRead;
 
     public ManagerStore(DaemonOptions options, IdentityHolder identity, StoreJoin join, TimeProvider time, ILoggerFactory loggers)
     {
@@ -85,7 +85,7 @@ internal sealed partial class ManagerStore : IAsyncDisposable
 
     /// <summary>This manager's etcd member has served before, and its data is neither missing nor damaged.</summary>
     public bool HasData => Record is { Incarnation: > 0 } record && !IsDataLost(record) && !Process.IsUnstable
-        && (Switch is not null || record.DataDirectory != _unreadable);
+        && (Switch is not null || record.DataDirectory != _failedRead?.DataDirectory);
 
     /// <summary>What hinders, or empty.</summary>
     public string Trouble { get; private set; } = "";

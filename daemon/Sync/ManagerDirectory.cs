@@ -29,7 +29,7 @@ internal sealed class ManagerDirectory(DaemonOptions options, IdentityHolder ide
 
     public IEnumerable<ManagersView> Views => ProbedNode.ViewsOf(_probed);
 
-    public RecentViews Recent { get; } = new(time);
+    public RecentProbes Recent { get; } = new(time);
 
     private Uri Own => new HostPort(identity.Current.Membership.Address.ToString(), options.ApiPort).ToUri();
 
@@ -57,6 +57,7 @@ internal sealed class ManagerDirectory(DaemonOptions options, IdentityHolder ide
     public void PointTo(IReadOnlyList<string> managers)
     {
         _probed = [];
+        Recent.Clear();
         Save((_book ?? new AddressBook()) with { Managers = managers });
     }
 
@@ -78,6 +79,7 @@ internal sealed class ManagerDirectory(DaemonOptions options, IdentityHolder ide
             if (connected && identity.Current.Membership.Role != NodeRole.Manager)
             {
                 (_probed, _leads) = ([], []);
+                Recent.Clear();
             }
             else if (time.GetElapsedTime(probedAt) >= ProbePeriod)
             {
@@ -106,7 +108,7 @@ internal sealed class ManagerDirectory(DaemonOptions options, IdentityHolder ide
             && identity.Current.Membership.Address.Equals(node.View.AskerAddress))
             found.Add(node);
         _probed = found;
-        Recent.Update(Views);
+        Recent.Update(found);
         _leads = [.. Views.SelectMany(view => AddressBook.Uris(view.Managers)).Distinct().Take(MaxLeads)];
     }
 

@@ -33,27 +33,24 @@ internal sealed class NodeProbe(IdentityHolder identity) : IDisposable
     private readonly HttpClient _managers = Client(ClusterTls.CreateHandler(() => identity.Current));
     private readonly HttpClient _unverified = Client(ClusterTls.CreateUnverifiedHandler());
 
+    private bool HasOwnExpired => TrustBundle.Issuer(identity.Current.Certificate, identity.Current.Authorities) is null;
+
     public async Task<ProbedNode> AskAsync(Uri address, CancellationToken cancel)
     {
         try
         {
             try
             {
+                // No node accepts an expired certificate, and a busy one may not refuse it before the timeout.
+                if (HasOwnExpired)
+                    return await InspectAsync(address, cancel);
                 // Managers act on what is said about a store, so that counts only from a manager's certificate.
                 var view = await ViewAsync(_nodes, address, cancel);
                 return new(address, view is { Serving: true } or { HasData: true } ? await ViewAsync(_managers, address, cancel) : view);
             }
             catch (HttpRequestException e) when (e is { StatusCode: null, HttpRequestError: not HttpRequestError.ConnectionError })
             {
-                using var shown = await ClusterTls.CertificateAtAsync(address, cancel);
-                var trusted = identity.Current.Authorities;
-                return shown is null ? new(address, null) : new(address, null, await OtherAuthorityAsync(address, cancel))
-                {
-                    UntrustedId = TrustBundle.Issuer(shown, trusted) is null ? CertificateSubject.Of(shown)?.NodeId : null,
-                    HasExpired = TrustBundle.Issuer(shown, trusted, allowExpired: true) is not null,
-                    IsRenewedManager = ClusterTls.MemberOf(shown, trusted) is { Role: NodeRole.Manager }
-                        && TrustBundle.Issuer(identity.Current.Certificate, trusted) is null,
-                };
+                return await InspectAsync(address, cancel);
             }
         }
         catch (Exception e) when (IsNoAnswer(e, cancel))
@@ -101,6 +98,19 @@ internal sealed class NodeProbe(IdentityHolder identity) : IDisposable
     private static async Task<ManagersView?> ViewAsync(HttpClient http, Uri address, CancellationToken cancel) =>
         JsonSerializer.Deserialize(await http.GetByteArrayAsync(new Uri(address, Route), cancel), ManagersJson.Default.ManagersView)
             is { Position: not null } view ? view : null;
+
+    /// <summary>What the certificate of a node says, when one of the two does not accept the other's.</summary>
+    private async Task<ProbedNode> InspectAsync(Uri address, CancellationToken cancel)
+    {
+        using var shown = await ClusterTls.CertificateAtAsync(address, cancel);
+        var trusted = identity.Current.Authorities;
+        return shown is null ? new(address, null) : new(address, null, await OtherAuthorityAsync(address, cancel))
+        {
+            UntrustedId = TrustBundle.Issuer(shown, trusted) is null ? CertificateSubject.Of(shown)?.NodeId : null,
+            HasExpired = TrustBundle.Issuer(shown, trusted, allowExpired: true) is not null,
+            IsRenewedManager = ClusterTls.MemberOf(shown, trusted) is { Role: NodeRole.Manager } && HasOwnExpired,
+        };
+    }
 
     /// <summary>The answer is not authenticated, and only chooses the advice in <c>status</c>.</summary>
     private async Task<DateTime?> OtherAuthorityAsync(Uri address, CancellationToken cancel)

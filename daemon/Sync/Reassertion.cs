@@ -61,6 +61,8 @@ internal sealed class Reassertion(string nodeId, RegistryClient client, EventLog
     {
         var parts = Report(nodeId, known, next, File.Exists);
         var answer = await client.AssertAsync(nodeId, parts[0], cancellation);
+        if (answer.LostInRollback && known.Nodes.GetValueOrDefault(nodeId)?.Role == NodeRole.Manager)
+            new LostCopy(events.StateDirectory).Remember(known.Position);
         foreach (var part in parts.Skip(1))
             answer = answer with { Revision = (await client.AssertAsync(nodeId, part, cancellation)).Revision };
         // Every node that joins starts without a snapshot, and nothing was replaced for it.

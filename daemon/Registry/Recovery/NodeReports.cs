@@ -57,6 +57,7 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
             Refused = refused,
             Revision = core.Current.Revision,
             Accepted = recovery.Expects(nodeId),
+            LostInRollback = knowsMore && core.Replica.ChangedAt(Keys.RolledBack) != 0,
         };
     }
 
@@ -65,6 +66,20 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
     {
         var written = await core.WriteAsync(draft => Note(draft, nodeId, conflict), cancel);
         core.Record("registry", "conflict", conflict.Object, "restore", written.Revision, conflict.Message);
+    }
+
+    /// <inheritdoc cref="ConflictUpkeep.Plan"/>
+    public Task UpdateConflictsAsync(CancellationToken cancel)
+    {
+        if (!core.Current.Nodes.Values.Any(node => node.Conflicts is [_, ..]))
+            return Task.CompletedTask;
+        var skewMs = heartbeats.NodeLags().Max(node => node.ClockSkewMs) ?? 0;
+        return core.WriteAsync(
+            draft =>
+            {
+                ConflictUpkeep.Plan(draft, (long)skewMs);
+                return true;
+            }, cancel);
     }
 
     /// <summary>Takes one step towards listing a node that no member has reported, and holding allocation for its containers.</summary>
@@ -127,7 +142,8 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
     private static RestoreConflict Note(Draft draft, string nodeId, RestoreConflict conflict)
     {
         var node = draft.Snapshot.Nodes.GetValueOrDefault(nodeId) ?? throw Refuse.NodeUnknown(nodeId);
-        var earlier = (node.Conflicts ?? []).Where(one => one.IsRecent(draft.NowUnixMs) && one.Message != conflict.Message);
+        var earlier = (node.Conflicts ?? [])
+            .Where(one => (one.Netns is not null || one.IsRecent(draft.NowUnixMs)) && one.Message != conflict.Message);
         draft.Put(node with { Conflicts = [.. earlier.TakeLast(MaxConflicts - 1), conflict with { AtUnixMs = draft.NowUnixMs }] });
         return conflict;
     }

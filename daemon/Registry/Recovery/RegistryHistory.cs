@@ -17,13 +17,6 @@ internal sealed class RegistryHistory(RegistryCore core)
     public async Task<bool> HasLostAsync(RegistryPosition copy, CancellationToken cancel) =>
         Lacks(copy) && await core.Replica.ConfirmAsync(cancel) && Lacks(copy);
 
-    /// <summary>The history so far.</summary>
-    public HistorySummary Summary()
-    {
-        lock (core.Replica.Gate)
-            return core.Replica.State.Timelines.UpTo(core.Replica.State.Leases.Revision);
-    }
-
     /// <summary>What to wait for after the rollback that a copy has revealed.</summary>
     public RecoveryRecord RecoveryFrom(RegistryPosition copy)
     {
@@ -32,7 +25,8 @@ internal sealed class RegistryHistory(RegistryCore core)
             var current = core.Replica.State.Snapshot;
             var (timeline, start) = core.Replica.State.Timelines.At(current.Revision);
             var fork = copy.Incarnation == current.Incarnation ? Math.Min(start, copy.Revision) : start;
-            return RecoveryRecord.Of(current, new RegistryPosition(current.Incarnation, fork - 1), Summary()) with
+            var history = core.Replica.State.Timelines.UpTo(core.Replica.State.Leases.Revision);
+            return RecoveryRecord.Of(current, new RegistryPosition(current.Incarnation, fork - 1), history) with
             {
                 SurvivingTimeline = Timelines.TimelineOf(copy.History ?? "") == timeline ? null : timeline,
             };

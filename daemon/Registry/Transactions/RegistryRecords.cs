@@ -74,7 +74,7 @@ internal sealed record Succession(long Incarnation, HistorySummary From)
     /// <summary>Whether a copy from an earlier incarnation has changes that were not taken over.</summary>
     public bool HasLost(RegistryPosition copy) => copy.Incarnation < Incarnation && From.Lacks(copy);
 
-    public Put ToPut(string key) => new(key, JsonSerializer.SerializeToUtf8Bytes(this, RegistryJson.Default.Succession));
+    public Put ToPut() => new(Keys.Converted, JsonSerializer.SerializeToUtf8Bytes(this, RegistryJson.Default.Succession));
 }
 
 /// <summary>What only managers read.</summary>

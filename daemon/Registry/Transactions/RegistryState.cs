@@ -36,9 +36,6 @@ internal sealed class RegistryState
     /// <inheritdoc cref="Keys.Converted"/>
     public Succession? Converted { get; private set; }
 
-    /// <inheritdoc cref="Keys.RolledBack"/>
-    public Succession? RolledBack { get; private set; }
-
     public int LastVni { get; private set; }
 
     /// <summary>Leases and bids of floating VIPs.</summary>
@@ -103,7 +100,7 @@ internal sealed class RegistryState
             table.Entries.Clear();
         LastVni = 0;
         VipAddresses.Clear();
-        (Recovery, Timelines, Converted, RolledBack) = (new(), new(identity.Incarnation, []), null, null);
+        (Recovery, Timelines, Converted) = (new(), new(identity.Incarnation, []), null);
         var objects = new List<RegistryChange>();
         Leases = LeaseTable.Empty with { Incarnation = identity.Incarnation, Revision = all.Revision };
         var cluster = new ClusterRecord();
@@ -205,18 +202,13 @@ internal sealed class RegistryState
             Recovery = change.Value is null ? new()
                 : JsonSerializer.Deserialize(change.Value.Value.Span, RegistryJson.Default.RecoveryRecord)!;
         if (change.Key == Keys.Converted)
-            Converted = SuccessionOf(change);
-        if (change.Key == Keys.RolledBack)
-            RolledBack = SuccessionOf(change);
+            Converted = change.Value is null ? null : JsonSerializer.Deserialize(change.Value.Value.Span, RegistryJson.Default.Succession);
         if (change.Key.StartsWith(Keys.TimelinePrefix, StringComparison.Ordinal))
             Timelines = Timelines.With(change);
         if (change.Key.StartsWith(Keys.AllocationPrefix, StringComparison.Ordinal))
             IndexAllocation(change);
         return IndexObject(change);
     }
-
-    private static Succession? SuccessionOf(KeyChange change) =>
-        change.Value is null ? null : JsonSerializer.Deserialize(change.Value.Value.Span, RegistryJson.Default.Succession);
 
     private static RegistryChange? IndexObject(KeyChange change)
     {

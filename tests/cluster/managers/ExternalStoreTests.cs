@@ -113,6 +113,37 @@ public sealed class ExternalStoreTests
         ]);
     }
 
+    [Fact]
+    public void Expired_managers_learn_from_the_external_etcd_that_they_were_demoted_or_removed()
+    {
+        using var cluster = Cluster.Lay(3);
+        var (manager, demoted, removed) = (cluster.Nodes[0], cluster.Nodes[1], cluster.Nodes[2]);
+        var pki = Directory.CreateDirectory($"{cluster.Directory}/pki").FullName;
+        Certificates(pki);
+        StartEtcd(cluster, pki);
+        foreach (var node in cluster.Nodes)
+        {
+            node.Configure($"store: etcd://{Cluster.OutsideAddress}:2379", $"etcd.ca: {pki}/ca.pem", $"etcd.cert: {pki}/client.pem",
+                $"etcd.key: {pki}/client.key", "manager.certificateLife: 40s");
+            node.Start();
+            node.Cli(node == manager ? ["init"] : ["join", "--token", Recovery.Token(manager, "manager"), manager.Address]);
+        }
+        Array.ForEach([demoted, removed], node => node.Stop());
+        manager.Cli("node", "demote", "node2");
+        manager.Cli("node", "rm", "--force", "node3");
+        Recovery.UntilExpired(demoted, removed);
+
+        Array.ForEach([demoted, removed], node => node.Start());
+
+        Recovery.UntilStatus(removed, "this node was removed from the cluster; use 'overlaynet leave --force'");
+        removed.Cli("leave", "--force");
+        Recovery.UntilStatus(demoted, "this node was demoted");
+        Recovery.UntilStatus(demoted, $"--token TOKEN {manager.Address}");
+        Recovery.Repair(demoted, "join", manager);
+        Recovery.Converge(manager, [manager, demoted]);
+        Assert.Equal("worker", (string)demoted.CliJson("status")["role"]!);
+    }
+
     private static void StartEtcd(Cluster cluster, string pki) =>
         Cluster.Script("spawn", cluster.Directory, "etcd", cluster.Outside, "env", "ETCD_UNSUPPORTED_ARCH=arm64", "etcd",
             "--name", "theirs", "--data-dir", $"{cluster.Directory}/their-etcd", "--max-txn-ops", "1024", "--logger", "zap", "--log-level",

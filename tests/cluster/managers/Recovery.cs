@@ -36,6 +36,15 @@ internal static class Recovery
         return () => Commands.AsRootIn(node.Netns, "nft", "delete table inet blocked").Succeeded();
     }
 
+    /// <summary>Sets the clock that a node's daemon has from its next start on.</summary>
+    /// <param name="offset">As faketime takes it; null: the real time.</param>
+    public static void ShiftClock(ClusterNode node, string? offset)
+    {
+        var library = Directory.GetDirectories("/usr/lib", "*-linux-gnu").Select(folder => $"{folder}/faketime/libfaketimeMT.so.1");
+        File.WriteAllLines($"{node.Directory}/environment",
+            offset is null ? [] : [$"LD_PRELOAD={library.First(File.Exists)}", $"FAKETIME={offset}", "DONT_FAKE_MONOTONIC=1"]);
+    }
+
     public static void Reinstall(ClusterNode node)
     {
         node.PowerOff();
@@ -79,6 +88,9 @@ internal static class Recovery
             && nodes.All(node => File.ReadAllText($"{node.State}/identity/ca.pem").Split("BEGIN").Length == 2), Limit);
         Converge(manager, nodes);
     }
+
+    public static void UntilExpired(params ClusterNode[] nodes) => Wait.Until("the certificates have expired", () => nodes.All(
+        node => Commands.Run("openssl", "x509", "-checkend", "0", "-in", $"{node.State}/identity/node.pem").Code == 1), Limit);
 
     public static void UntilAnswered(Container client, string name) =>
         Wait.Until($"{name} answers {client.Name}", () => client.Exec("curl", "-s", "-m", "2", $"http://{name}/").Code == 0);

@@ -144,13 +144,14 @@ public sealed class RejoinTests
 
         if (what == "removed")
         {
-            UntilStatus(node, "this node was removed from the cluster; use 'overlaynet leave --force'");
+            UntilStatus(node, "run: overlaynet join");
+            var refusal = node.TryCli("join", "--token", Token(other, "manager"), other.Address).Error;
+            Assert.Contains("run 'overlaynet leave --force'", refusal, StringComparison.Ordinal);
             node.Cli("leave", "--force");
             world.Join(node, "worker");
             Converge(other, world.Nodes);
             return;
         }
-        UntilStatus(node, what == "demoted" ? "token show worker" : "token show manager");
         Repair(node, "join", other);
         Converge(other, world.Nodes);
         ManagersCluster.UntilVoters(other, what == "demoted" ? 2 : 3, Limit);
@@ -162,14 +163,13 @@ public sealed class RejoinTests
     public void A_manager_replaces_a_certificate_and_a_backup_that_a_wrong_clock_dated_in_the_future()
     {
         using var world = new ManagersCluster(workers: 0, managers: false, count: 2);
-        var (node, environment) = (world.Nodes[0], $"{world.Nodes[0].Directory}/environment");
-        var library = Directory.GetDirectories("/usr/lib", "*-linux-gnu").Select(folder => $"{folder}/faketime/libfaketimeMT.so.1");
+        var node = world.Nodes[0];
         node.Stop();
-        File.WriteAllLines(environment, [$"LD_PRELOAD={library.First(File.Exists)}", "FAKETIME=+3y", "DONT_FAKE_MONOTONIC=1"]);
+        ShiftClock(node, "+3y");
         node.Start();
         Wait.Until("it has renewed its certificate", () => Expiry() > 4 && Backup() > 2, Limit);
         node.Stop();
-        File.Delete(environment);
+        ShiftClock(node, null);
 
         node.Start();
 
@@ -220,7 +220,4 @@ public sealed class RejoinTests
         Assert.Equal(id, (string)worker.CliJson("status")["nodeId"]!);
         AssertUninterrupted(traffic);
     }
-
-    private static void UntilExpired(params ClusterNode[] nodes) => Wait.Until("the certificates have expired", () => nodes.All(
-        node => Commands.Run("openssl", "x509", "-checkend", "0", "-in", $"{node.State}/identity/node.pem").Code == 1), Limit);
 }

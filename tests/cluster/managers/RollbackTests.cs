@@ -35,8 +35,10 @@ public sealed class RollbackTests
         UntilAnswered(cluster.Attach("late", manager, "shop"), "cart1");
     }
 
-    [Fact]
-    public void A_node_that_returns_after_the_manager_has_passed_its_revision_notices_and_lists_conflicts()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_node_that_returns_after_the_manager_has_passed_its_revision_notices_and_lists_conflicts(bool hasSnapshotClock)
     {
         using var world = OneManager(workers: 1);
         var (cluster, manager, worker) = (world.Cluster, world.Nodes[0], world.Nodes[1]);
@@ -46,6 +48,8 @@ public sealed class RollbackTests
         Converge(manager, cluster.Nodes);
         var revision = (long)worker.CliJson("status")["registryRevision"]!;
         worker.Stop();
+        if (hasSnapshotClock)
+            ShiftClock(manager, "-2d");
         RollBack(manager);
         Converge(manager, [manager]);
         var winner = cluster.Attach("winner", manager, App, null, "--ip", "10.10.0.50");
@@ -56,7 +60,18 @@ public sealed class RollbackTests
 
         UntilStatus(manager, "container 'loser' was disconnected");
         Wait.Until("its interface is gone", () => loser.Exec("ip", "-o", "link", "show", "type", "veth").Output.Length == 0);
+        if (hasSnapshotClock)
+        {
+            UntilStatus(worker, "run: overlaynet attach");
+            Wait.Until("the notices have both dates", () => manager.CliJson("node", "inspect", "node1")[0]!["conflicts"]!.AsArray()
+                .All(conflict => conflict!["nodeClockUnixMs"] is not null));
+            manager.Stop();
+            ShiftClock(manager, null);
+            manager.Start();
+            UntilStatus(manager, "was rolled back");
+        }
         Repair(worker, "attach");
+        Wait.Until("the conflict is dropped", () => !manager.Cli("node", "inspect", "node2").Output.Contains("was disconnected"));
         Converge(manager, cluster.Nodes);
         UntilAnswered(winner, "kept");
         UntilAnswered(loser, "10.10.0.51");

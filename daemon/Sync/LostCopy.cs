@@ -1,0 +1,43 @@
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.StateFiles;
+using OverlayNet.Kernel;
+
+namespace OverlayNet.Daemon.Sync;
+
+/// <summary>
+/// Remembers, across restarts, that this manager's copy of the registry had changes which a rollback lost. Its etcd member may have them
+/// too.
+/// </summary>
+internal sealed class LostCopy(string stateDirectory)
+{
+    private readonly string _path = Path.Combine(stateDirectory, "identity", "lost-copy.json");
+
+    /// <returns>The copy's position; null: none is remembered.</returns>
+    public RegistryPosition? Load()
+    {
+        try
+        {
+            return StateFile.Read(_path, ManagersJson.Default.RegistryPosition, known: 1, _ => 1);
+        }
+        catch (InvalidDataException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>The first position stays: a repair can take several generations, and the member's data is from before them.</summary>
+    public void Remember(RegistryPosition position)
+    {
+        try
+        {
+            if (Load() is null)
+                StateFile.Replace(_path, position, ManagersJson.Default.RegistryPosition);
+        }
+        catch (IOException)
+        {
+            // A full disk must not keep the node from following the registry. The member's data stays in previous-stores.
+        }
+    }
+
+    public void Forget() => FileOps.Delete(_path);
+}
