@@ -88,7 +88,7 @@ internal sealed partial class NodeDaemon
             // The node was removed while its daemon was down, so the managers refuse even to start a session with it.
             return null;
         }
-        catch (RegistryException e) when (e.Error.Code == "no-manager")
+        catch (RegistryException e) when (e.Status == StatusCodes.Status503ServiceUnavailable)
         {
             refusal = e.Error with { Remedy = $"restore a manager, or run 'overlaynet leave --force' on this node and {later}" };
             if (!force)
