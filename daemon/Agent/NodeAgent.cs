@@ -128,7 +128,9 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         Heartbeat = new Heartbeat(registry, options.HeartbeatInterval, Compose, time, loggers.CreateLogger<Heartbeat>());
         var contact = new ManagerContact(
             () => Heartbeat.Acknowledged, () => Heartbeat.Trouble is not null, options.HeartbeatInterval, time);
-        var remotes = new RemoteReadiness(registry, Follower, contact, loggers.CreateLogger<RemoteReadiness>());
+        var handshakes = new TunnelHandshakes(
+            () => TunnelDevices.Read(ObjectNames.TunnelNetns(membership.NodeId)).Values.SelectMany(device => device.Peers), time);
+        var remotes = new RemoteReadiness(registry, Follower, contact, handshakes, loggers.CreateLogger<RemoteReadiness>());
         _committer = new JournalCommitter(membership.NodeId, Journal, registry, Follower, contact, remotes, Tell, time,
             loggers.CreateLogger<JournalCommitter>());
         Reserve = new AddressReserve(membership.NodeId, options.State, Journal, registry, Follower, contact, time);

@@ -28,6 +28,23 @@ public sealed class FirstPacketTests
     }
 
     [Fact]
+    public void The_first_container_of_a_node_starts_after_a_failed_WireGuard_handshake_has_been_repeated()
+    {
+        using var cluster = Cluster.Start(2, 4, EncryptedCluster.Userspace);
+        EncryptedCluster.UntilKeys(cluster.Nodes[0]);
+        // Each node's first handshake initiation (type 1, 148 bytes) is lost. Two that cross have the same effect.
+        foreach (var node in cluster.Nodes)
+            Commands.AsRootIn(node.Netns, "nft", "table inet lossy { chain sent { type filter hook postrouting priority 0; " +
+                "udp length 156 @th,64,8 1 numgen inc mod 1000 0 counter drop; }; }").Succeeded();
+        using var network = new FirstPacketNetwork(cluster, cluster.Nodes[0], ["auto"], "--encrypted");
+
+        network.AssertAllAnswered(network.Run(cluster.Nodes[1]));
+
+        Assert.All(cluster.Nodes, node =>
+            Assert.Contains("packets 1 ", Commands.AsRootIn(node.Netns, "nft", "list table inet lossy").Output, StringComparison.Ordinal));
+    }
+
+    [Fact]
     public void An_address_that_comes_back_with_another_MAC_is_answered_at_once()
     {
         using var cluster = Cluster.Start(2);
