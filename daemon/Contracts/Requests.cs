@@ -182,6 +182,9 @@ public sealed record HeartbeatRequest
     /// <summary>Null: nothing to report.</summary>
     public IReadOnlyList<VipMemberReport>? VipReports { get; init; }
 
+    /// <summary>The <see cref="RestoreConflict.Netns"/> of this node's disconnected containers that have ended; null: none.</summary>
+    public IReadOnlyList<string>? EndedNamespaces { get; init; }
+
     /// <inheritdoc cref="Node.Store"/>
     public string? Store { get; init; }
     public int UnderlayMtu { get; init; }

@@ -163,6 +163,7 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
     /// <returns>The same object when the heartbeat says nothing new.</returns>
     private static Node WithNews(Node node, HeartbeatRequest heartbeat, bool isNext)
     {
+        node = ConflictUpkeep.WithoutEnded(node, heartbeat.EndedNamespaces);
         var isNews = node.State != NodeState.Ready
             || isNext
             || (heartbeat.Features is not null && heartbeat.Tunnel != node.Tunnel)

@@ -12,8 +12,18 @@ internal static class ConflictUpkeep
         && registry.ContainersOn(node.Id)
             .Any(one => one.NetworkId == conflict.NetworkId && (one.Netns == conflict.Netns || one.Name == conflict.Object));
 
+    /// <summary>The namespaces of a node's disconnected containers that no longer exist; null: none.</summary>
+    public static IReadOnlyList<string>? Ended(Node? node, Func<string, bool> exists) =>
+        node?.Conflicts?.Select(one => one.Netns).OfType<string>().Where(netns => !exists(netns)).ToList() is [_, ..] ended ? ended : null;
+
+    /// <summary>Drops the conflicts of containers that have ended, because another container may get the same namespace path.</summary>
+    /// <returns>The same object if there are none.</returns>
+    public static Node WithoutEnded(Node node, IReadOnlyList<string>? ended) =>
+        ended is not null && node.Conflicts?.Where(one => !ended.Contains(one.Netns)).ToList() is { } kept
+            && kept.Count < node.Conflicts.Count ? node with { Conflicts = kept } : node;
+
     /// <summary>
-    /// Drops the conflicts of reattached containers, and dates the others by the nodes' clock too if that is far ahead. A reverted virtual
+    /// Drops expired and resolved conflicts, and dates the others by the nodes' clock too if that is far ahead. A reverted virtual
     /// machine has the snapshot's time until that is corrected, and what it has listed would then seem to have expired.
     /// </summary>
     /// <param name="skewMs">How far the most advanced node's clock is ahead of this manager's.</param>
@@ -22,7 +32,8 @@ internal static class ConflictUpkeep
         var changed = 0;
         foreach (var node in draft.Snapshot.Nodes.Values.Where(node => node.Conflicts is [_, ..]))
         {
-            var kept = node.Conflicts!.Where(one => !IsReattached(draft.Snapshot, node, one))
+            var kept = node.Conflicts!
+                .Where(one => one.Netns is null ? one.IsRecent(draft.NowUnixMs) : !IsReattached(draft.Snapshot, node, one))
                 .Select(one => skewMs > MinSkewMs && one.NodeClockUnixMs is null && one.IsRecent(draft.NowUnixMs)
                     ? one with { NodeClockUnixMs = one.AtUnixMs + skewMs }
                     : one).ToList();

@@ -142,8 +142,7 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
     private static RestoreConflict Note(Draft draft, string nodeId, RestoreConflict conflict)
     {
         var node = draft.Snapshot.Nodes.GetValueOrDefault(nodeId) ?? throw Refuse.NodeUnknown(nodeId);
-        var earlier = (node.Conflicts ?? [])
-            .Where(one => (one.Netns is not null || one.IsRecent(draft.NowUnixMs)) && one.Message != conflict.Message);
+        var earlier = (node.Conflicts ?? []).Where(one => one.Message != conflict.Message);
         draft.Put(node with { Conflicts = [.. earlier.TakeLast(MaxConflicts - 1), conflict with { AtUnixMs = draft.NowUnixMs }] });
         return conflict;
     }

@@ -221,6 +221,28 @@ public sealed class ReassertionTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_notice_is_dropped_after_a_day_and_a_disconnected_container_when_it_has_ended()
+    {
+        await RestoreAsync();
+        var container = await _live.EndpointAsync("c", node: 2);
+        await _restored.Reports.NoteAsync(container.NodeId, ReportedObjects.Conflict("n2", "notice", "none"), default);
+        await _restored.Reports.NoteAsync(container.NodeId, ReportedEndpoints.Disconnected(Now, container, "reason"), default);
+        await _restored.Reports.UpdateConflictsAsync(default);
+        Assert.Equal(2, Conflicts.Count());
+
+        _live.Time.Advance(TimeSpan.FromHours(25));
+        await _restored.Reports.UpdateConflictsAsync(default);
+        await BeatAsync(exists: true);
+        Assert.Contains("was disconnected", Assert.Single(Conflicts), StringComparison.Ordinal);
+
+        await BeatAsync(exists: false);
+        Assert.Empty(Conflicts);
+
+        Task BeatAsync(bool exists) => _restored.Heartbeats.ReceiveAsync(
+            new() { NodeId = container.NodeId, EndedNamespaces = ConflictUpkeep.Ended(Now.Nodes[container.NodeId], _ => exists) });
+    }
+
+    [Fact]
     public async Task A_container_wins_an_address_from_a_service()
     {
         var old = await _live.ServiceAsync();
