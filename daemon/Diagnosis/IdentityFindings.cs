@@ -78,8 +78,8 @@ internal static class IdentityFindings
                 Message = "no interface of this host has the node's underlay address, so VXLAN traffic from other nodes cannot arrive",
                 Remedy = membership.Role == NodeRole.Worker
                     ? "add the address to an interface again, or set node.address to an address of this host and restart the daemon"
-                    : "add the address to an interface again; or run 'overlaynet node rm --force' for this node on another manager, " +
-                        "then 'overlaynet leave' and 'overlaynet join' on this host",
+                    : "add the address to an interface again; to move this manager to another, use 'overlaynet node demote " +
+                        $"{membership.NodeName}' on another manager, and 'node promote' once 'node ls' shows the new address",
             };
         }
     }

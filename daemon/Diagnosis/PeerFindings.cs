@@ -64,8 +64,9 @@ internal static class PeerFindings
                 Message = "the peer cluster's managers do not accept this cluster: the peering was removed there, or one of the clusters " +
                     "was restored or rolled back to before it",
                 Evidence = refusal.Reason,
-                Remedy = "restore a backup that has the current peering; or use 'overlaynet peer rm' on a manager of each cluster that " +
-                    "lists the other, then 'overlaynet peer token create' in one and 'overlaynet peer add' in the other",
+                Remedy = "use 'overlaynet peer rm' on a manager of each cluster that lists the other; to peer them again, then use " +
+                    "'overlaynet peer token create' in one and 'overlaynet peer add' in the other; after a restore or rollback, " +
+                    "you can instead restore a backup that has the current peering",
             };
         else if (peer.Silence is { } silence)
             yield return new Finding

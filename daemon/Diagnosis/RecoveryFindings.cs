@@ -1,11 +1,13 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Daemon.Diagnosis;
 
@@ -69,13 +71,13 @@ internal sealed class RecoveryFindings(
     /// <param name="working">Another manager that works; null: none was found.</param>
     private string Renewal(Uri? working) => (manager, signingFailure) switch
     {
-        (null, _) => Rejoin.Remedy(identity.Membership.Role, (working ?? directory.Managers().FirstOrDefault())?.Authority ?? "MANAGER"),
+        (null, _) => Rejoin.Remedy(identity.Membership.Role, working?.Authority),
         (_, null) => "this manager renews it by itself, as soon as it can read the CA key from its store",
         (_, IOException) => $"this manager renews it by itself, as soon as it can write to its disk ({signingFailure.Reason()})",
         (_, RegistryException { Status: StatusCodes.Status410Gone }) =>
             "this node was removed from the cluster; use 'overlaynet leave --force', then join it as a new node",
         (_, RegistryException { Status: StatusCodes.Status403Forbidden }) => "this node was demoted, so it cannot renew it by itself; " +
-            Rejoin.Remedy(NodeRole.Worker, working?.Authority ?? "MANAGER"),
+            Rejoin.Remedy(NodeRole.Worker, working?.Authority),
         _ => $"this manager cannot read the CA key from its store to renew it ({signingFailure.Reason()}); " +
             (working is null ? "repair the store, or start the other managers" : Rejoin.Remedy(NodeRole.Manager, working.Authority)),
     };
@@ -96,6 +98,7 @@ internal sealed class RecoveryFindings(
         return Error("store.unavailable", Name, $"this manager has no working store: {disk ?? problem}",
             disk is not null ? StateDisk.Remedy(state)
             : joinsAgain ? "repair this node's certificate or membership first"
+            : !own.Store.IsExternal && !HasOwnAddress() ? "etcd listens on this node's address, so repair that first"
             : own.Store.IsExternal ? "check that etcd and the settings store and etcd.*; if it lost data, restore it from its snapshot, " +
                 $"or use 'overlaynet restore' with a file from {state}/backups on a host without the store setting"
             : own.OthersServe ? "the other managers work, and lost or outdated data is rebuilt from them automatically; if this " +
@@ -103,6 +106,12 @@ internal sealed class RecoveryFindings(
             : !own.IsStuck && (own.Store.Record is not null || Known.Managers.Count() != 1 || own.Store.Trouble.Length == 0)
                 ? "start any manager that is off; if the managers do not recover within a minute, this line names the repair"
             : WithoutMajority(own));
+    }
+
+    private bool HasOwnAddress()
+    {
+        using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
+        return HostFacts.Has(socket, identity.Membership.Address);
     }
 
     private string WithoutMajority(ManagerPart own)

@@ -9,10 +9,12 @@ namespace OverlayNet.Daemon.Security;
 /// <summary>How a member that joins again shows which node it is.</summary>
 internal static class Rejoin
 {
-    public static string Remedy(NodeRole role, string manager) =>
+    /// <param name="manager">The address of a manager that works; null: none was found.</param>
+    public static string Remedy(NodeRole role, string? manager) =>
         "this node keeps its containers if it joins again: get TOKEN with 'overlaynet token show " +
         (role == NodeRole.Manager ? "manager'" : "worker' ('manager' if the node was promoted meanwhile)") +
-        $" on a working manager, and run: overlaynet join --token TOKEN {manager}";
+        (manager is null ? " on a working manager (none has answered yet), and use 'overlaynet join --token TOKEN MANAGER' here"
+            : $" on a working manager, and run: overlaynet join --token TOKEN {manager}");
 
     public static IdentityProof Prove(X509Certificate2 certificate, string csr)
     {

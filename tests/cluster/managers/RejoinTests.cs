@@ -54,6 +54,31 @@ public sealed class RejoinTests
     }
 
     [Fact]
+    public void A_manager_with_a_new_address_names_a_repair_that_keeps_its_containers()
+    {
+        using var world = new ManagersCluster(workers: 0);
+        var (moved, other) = (world.Nodes[0], world.Nodes[1]);
+        var (near, far) = (world.Populate(moved), world.Populate(other));
+        Converge(other, world.Nodes);
+        ManagersCluster.KillManager(moved);
+        Commands.In(moved.Netns, "sh", "-c",
+            $"ip address del {moved.Address}/24 dev eth0 && ip address add 192.0.2.11/24 dev eth0").Succeeded();
+        Commands.Run("sed", "-i", $"s/{moved.Address}$/192.0.2.11/", $"{moved.Directory}/config.yaml").Succeeded();
+        moved.Start();
+        UntilStatus(moved, "use 'overlaynet node demote node1' on another manager");
+        UntilStatus(moved, "etcd listens on this node's address");
+        Wait.Until("the others have a leader", () => other.TryCli("node", "update", "--label-add", "a=b", other.Name).Code == 0);
+
+        other.Cli("node", "demote", "node1");
+        Wait.Until("the new address is listed", () => other.Cli("node", "ls").Output.Contains("192.0.2.11", StringComparison.Ordinal));
+        other.Cli("node", "promote", "node1");
+
+        ManagersCluster.UntilVoters(other, 3, Limit);
+        Converge(other, world.Nodes);
+        far.Exec("ping", "-c1", "-W5", near.Address!).Succeeded();
+    }
+
+    [Fact]
     public void The_only_manager_with_an_expired_certificate_and_no_database_names_an_intact_backup()
     {
         using var world = OneManager(workers: 0, settings: "manager.certificateLife: 20s\n");
@@ -210,6 +235,7 @@ public sealed class RejoinTests
         var id = worker.Id;
         managers.ForEach(node => node.PowerOff());
         UntilExpired([.. world.Nodes]);
+        UntilStatus(worker, "none has answered yet");
         Assert.True(Metric(worker, "overlaynet_certificate_expiry_timestamp_seconds") <= DateTimeOffset.UtcNow.ToUnixTimeSeconds());
 
         managers.ForEach(node => node.Boot());
