@@ -224,7 +224,7 @@ internal sealed partial class ManagerPart
     /// <exception cref="InvalidDataException">A record is damaged.</exception>
     public async Task<(string Certificate, string Authorities)> SignOwnAsync(string csr, CancellationToken cancel)
     {
-        var (stored, self) = (_restoring ?? await ExportAsync(cancel), _identity.Current.Membership);
+        var (stored, self) = (_restoring ?? await ExportAsync(cancel, isPolled: true), _identity.Current.Membership);
         var node = stored.Try().Nodes.GetValueOrDefault(NodeId) ?? throw Refuse.NodeUnknown(NodeId);
         if (node.Role != NodeRole.Manager)
             throw Refuse.Forbidden(self.NodeName, "this node was demoted, and only a manager signs its own certificate",
@@ -325,11 +325,11 @@ internal sealed partial class ManagerPart
         return false;
     }
 
-    private async Task<BackupFile> ExportAsync(CancellationToken cancel)
+    private async Task<BackupFile> ExportAsync(CancellationToken cancel, bool isPolled = false)
     {
         try
         {
-            return await Store.ExportAsync(_identity.Current.Membership.NodeName, cancel);
+            return await Store.ExportAsync(_identity.Current.Membership.NodeName, isPolled, cancel);
         }
         catch (RegistryStoreException e)
         {

@@ -33,8 +33,8 @@ internal sealed partial class ManagerStore
                     $"migrating the cluster state to etcd: copied {content.Items.Count} keys; SQLite is read-only from revision {last}");
                 var now = await sqlite.RangeAsync("", cancel: cancel);
                 await import.PutAsync(Puts(now.Items.Where(item => item.ModRevision > content.Revision)), cancel);
-                var succession = new Succession(record.Incarnation, HistorySummary.Of(sqlite.Identity, now));
-                await import.PutAsync([succession.ToPut()], cancel);
+                var conversion = new ConversionRecord(record.Incarnation, HistorySummary.Of(sqlite.Identity, now));
+                await import.PutAsync([conversion.ToPut()], cancel);
                 await import.DeleteAsync(content.Items.Select(item => item.Key).Except(now.Items.Select(item => item.Key)), cancel);
             }, cancel);
             record.Save(_options.State);

@@ -11,15 +11,15 @@ internal sealed partial class ManagerStore
     /// <summary>Of a database that is being put together, in the place of which a crash leaves the old one.</summary>
     public const string RestoredEnding = ".restored";
 
-    // Each read copies the data and starts an etcd, and an expired manager asks every second.
     private static readonly TimeSpan RereadAfter = TimeSpan.FromSeconds(30);
 
     private sealed record FailedRead(string DataDirectory, string Reason, long At);
 
     /// <summary>Everything the store has: confirmed by a majority when there is one, else what this machine's member has, running or
     /// not.</summary>
+    /// <param name="isPolled">The caller asks every second. Each read from disk starts an etcd, so a failure is then reused.</param>
     /// <exception cref="RegistryStoreException">Nothing can be read.</exception>
-    public async Task<BackupFile> ExportAsync(string node, CancellationToken cancel)
+    public async Task<BackupFile> ExportAsync(string node, bool isPolled, CancellationToken cancel)
     {
         if (Switch is { } store)
         {
@@ -48,6 +48,9 @@ internal sealed partial class ManagerStore
         }
         if (Record is not { } record || !Directory.Exists(Process.DataPath(record)) || IsDataLost(record))
             throw new RegistryStoreException("this manager has no local copy of the cluster state");
+        if (isPolled && _failedRead is { } failed && failed.DataDirectory == record.DataDirectory
+            && _time.GetElapsedTime(failed.At) < RereadAfter)
+            throw new RegistryStoreException(failed.Reason);
         return await ExportFromDiskAsync(record, cancel);
     }
 
@@ -198,8 +201,6 @@ internal sealed partial class ManagerStore
     /// <summary>A member that has been started without a majority serves nobody.</summary>
     private async Task<BackupFile> ExportFromDiskAsync(StoreRecord record, CancellationToken cancel)
     {
-        if (_failedRead is { } failed && failed.DataDirectory == record.DataDirectory && _time.GetElapsedTime(failed.At) < RereadAfter)
-            throw new RegistryStoreException(failed.Reason);
         BackupFile? backup = null;
         await WithGateAsync(async () =>
         {

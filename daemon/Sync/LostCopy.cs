@@ -17,7 +17,7 @@ internal sealed class LostCopy(string stateDirectory)
     {
         try
         {
-            return StateFile.Read(_path, ManagersJson.Default.RegistryPosition, known: 1, _ => 1);
+            return File.Exists(_path) ? StateFile.Read(_path, ManagersJson.Default.RegistryPosition, known: 1, _ => 1) : null;
         }
         catch (InvalidDataException)
         {

@@ -33,7 +33,8 @@ internal sealed class NodeProbe(IdentityHolder identity) : IDisposable
     private readonly HttpClient _managers = Client(ClusterTls.CreateHandler(() => identity.Current));
     private readonly HttpClient _unverified = Client(ClusterTls.CreateUnverifiedHandler());
 
-    private bool HasOwnExpired => TrustBundle.Issuer(identity.Current.Certificate, identity.Current.Authorities) is null;
+    /// <summary>This node's certificate has expired, or is from a CA that is no longer trusted.</summary>
+    private bool IsOwnInvalid => identity.Current is var own && (own.Issuer.Length == 0 || own.Certificate.NotAfter < DateTime.Now);
 
     public async Task<ProbedNode> AskAsync(Uri address, CancellationToken cancel)
     {
@@ -42,7 +43,7 @@ internal sealed class NodeProbe(IdentityHolder identity) : IDisposable
             try
             {
                 // No node accepts an expired certificate, and a busy one may not refuse it before the timeout.
-                if (HasOwnExpired)
+                if (IsOwnInvalid)
                     return await InspectAsync(address, cancel);
                 // Managers act on what is said about a store, so that counts only from a manager's certificate.
                 var view = await ViewAsync(_nodes, address, cancel);
@@ -108,7 +109,7 @@ internal sealed class NodeProbe(IdentityHolder identity) : IDisposable
         {
             UntrustedId = TrustBundle.Issuer(shown, trusted) is null ? CertificateSubject.Of(shown)?.NodeId : null,
             HasExpired = TrustBundle.Issuer(shown, trusted, allowExpired: true) is not null,
-            IsRenewedManager = ClusterTls.MemberOf(shown, trusted) is { Role: NodeRole.Manager } && HasOwnExpired,
+            IsRenewedManager = ClusterTls.MemberOf(shown, trusted) is { Role: NodeRole.Manager } && IsOwnInvalid,
         };
     }
 

@@ -17,7 +17,7 @@ internal static class Keys
     /// <summary>See <see cref="Timelines"/>.</summary>
     public const string TimelinePrefix = "meta/timeline/";
 
-    /// <summary>A <see cref="Succession"/>: the move from SQLite to etcd, which waits for no node.</summary>
+    /// <summary>A <see cref="ConversionRecord"/>: the move from SQLite to etcd, which waits for no node.</summary>
     public const string Converted = "meta/converted";
 
     /// <summary>Present from the repair of a rollback until a restore or recovery, which discards changes on purpose.</summary>

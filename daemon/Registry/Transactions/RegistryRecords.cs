@@ -67,14 +67,14 @@ internal sealed record RecoveryRecord
     public Put ToPut() => new(Keys.Recovery, JsonSerializer.SerializeToUtf8Bytes(this, RegistryJson.Default.RecoveryRecord));
 }
 
-/// <summary>An incarnation that took over the content of the one before it.</summary>
+/// <summary>The incarnation that began with the move from SQLite to etcd.</summary>
 /// <param name="From">The history of that content.</param>
-internal sealed record Succession(long Incarnation, HistorySummary From)
+internal sealed record ConversionRecord(long Incarnation, HistorySummary From)
 {
     /// <summary>Whether a copy from an earlier incarnation has changes that were not taken over.</summary>
     public bool HasLost(RegistryPosition copy) => copy.Incarnation < Incarnation && From.Lacks(copy);
 
-    public Put ToPut() => new(Keys.Converted, JsonSerializer.SerializeToUtf8Bytes(this, RegistryJson.Default.Succession));
+    public Put ToPut() => new(Keys.Converted, JsonSerializer.SerializeToUtf8Bytes(this, RegistryJson.Default.ConversionRecord));
 }
 
 /// <summary>What only managers read.</summary>
@@ -85,5 +85,5 @@ internal sealed record Succession(long Incarnation, HistorySummary From)
 [JsonSerializable(typeof(ClusterRecord))]
 [JsonSerializable(typeof(AllocationRecord))]
 [JsonSerializable(typeof(RecoveryRecord))]
-[JsonSerializable(typeof(Succession))]
+[JsonSerializable(typeof(ConversionRecord))]
 internal sealed partial class RegistryJson : JsonSerializerContext;

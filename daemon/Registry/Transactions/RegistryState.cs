@@ -34,7 +34,7 @@ internal sealed class RegistryState
     public Timelines Timelines { get; private set; } = new(0, []);
 
     /// <inheritdoc cref="Keys.Converted"/>
-    public Succession? Converted { get; private set; }
+    public ConversionRecord? Converted { get; private set; }
 
     public int LastVni { get; private set; }
 
@@ -202,7 +202,8 @@ internal sealed class RegistryState
             Recovery = change.Value is null ? new()
                 : JsonSerializer.Deserialize(change.Value.Value.Span, RegistryJson.Default.RecoveryRecord)!;
         if (change.Key == Keys.Converted)
-            Converted = change.Value is null ? null : JsonSerializer.Deserialize(change.Value.Value.Span, RegistryJson.Default.Succession);
+            Converted = change.Value is null ? null
+                : JsonSerializer.Deserialize(change.Value.Value.Span, RegistryJson.Default.ConversionRecord);
         if (change.Key.StartsWith(Keys.TimelinePrefix, StringComparison.Ordinal))
             Timelines = Timelines.With(change);
         if (change.Key.StartsWith(Keys.AllocationPrefix, StringComparison.Ordinal))

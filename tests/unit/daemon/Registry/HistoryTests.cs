@@ -49,7 +49,7 @@ public sealed class HistoryTests
 
         await using var store = await SqliteStore.CreateAsync(new SqliteStoreOptions { Path = after.Directory.File("moved.db") },
             after.Store.Identity with { Incarnation = 10 }, ManagerStore.With(content.Items.Select(item => new Put(item.Key, item.Value)),
-                new Succession(10, HistorySummary.Of(after.Store.Identity, content)).ToPut()));
+                new ConversionRecord(10, HistorySummary.Of(after.Store.Identity, content)).ToPut()));
         await using var moved = await ClusterRegistry.StartAsync(store, new ClusterRegistryOptions());
 
         Assert.True(await moved.History.HasLostAsync(before.Registry.Current.Position, default));
