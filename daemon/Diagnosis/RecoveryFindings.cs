@@ -167,10 +167,23 @@ internal sealed class RecoveryFindings(
                 $"node {node.Name} lost its membership in a restore or rollback; its containers keep their traffic, but it gets no updates",
                 "readmit it with the 'overlaynet join' command that 'overlaynet status' prints there; if it will not return, " +
                     $"run: overlaynet node rm --force {node.Name}");
+        foreach (var finding in Known.Networks.Values.Where(network => network.Encrypted).SelectMany(WithoutWireGuard))
+            yield return finding;
+        foreach (var clash in NodeAddressClashes.Of(Known))
+            yield return Warning("recovery.conflict", clash.Object, clash.Message, clash.Remedy);
         foreach (var node in Known.Managers.Where(node => node.Store == ManagerStores.Closed && node.Name != Name))
             yield return Error("store.manager", node.Name, $"manager {node.Name} has no working store, so it does not vote",
                 "see 'overlaynet status' there");
     }
+
+    /// <summary>A restore can encrypt a network again, and a node can lose WireGuard in a kernel upgrade.</summary>
+    private IEnumerable<Finding> WithoutWireGuard(Network network) =>
+        from node in Known.DataNodes
+        where node.Features.Count > 0 && NodeTunnel.Of(node) is null && Known.NodeEndpoint(node.Id, network.Id) is not null
+        select Error("tunnel.missing", network.Name,
+            $"network {network.Name} is encrypted, and node {node.Name} has no WireGuard, so its containers are disconnected from it",
+            $"on {node.Name}, {EncryptionRules.WireGuardRemedy}, then restart its daemon; or, if the network's traffic may be " +
+                $"unencrypted, run: overlaynet network update --encrypted=false {network.Name}");
 
     private Finding Waiting(ClusterRegistry registry, IReadOnlyList<string> waiting)
     {

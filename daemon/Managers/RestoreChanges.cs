@@ -7,12 +7,14 @@ namespace OverlayNet.Daemon.Managers;
 /// <summary>Describes how a backup differs from the present registry. Pure.</summary>
 internal static class RestoreChanges
 {
+    /// <param name="backup">With what the restore keeps from the present registry.</param>
     public static IEnumerable<string> OfObjects(Snapshot present, Snapshot backup) =>
     [
         .. Of(Kinds.Network, "network", present, backup,
-            network => present.EndpointsOf(network).Any() ? "is kept for its running containers" : "is removed"),
-        .. backup.Networks.Values.Where(network => !network.Encrypted && present.Networks.GetValueOrDefault(network.Id)?.Encrypted == true)
-            .Select(network => $"network {network.Name} was encrypted after the backup, and stays encrypted"),
+            network => !present.EndpointsOf(network).Any() ? "is removed"
+                : backup.Networks.Values.All(other => other.Name != network.Name) ? "is kept for its running containers"
+                : "is kept for its running containers; the backup has another network of that name, with its own services, " +
+                    "published ports and floating VIPs, and the older of the two gets a suffix"),
         .. Of(Kinds.Service, "service", present, backup, service =>
             backup.Services.Values.Any(older => (older.NetworkId, older.Name) == (service.NetworkId, service.Name))
             ? "its containers join the backup's service of that name, with the backup's ports and settings"

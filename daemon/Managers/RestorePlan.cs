@@ -28,19 +28,22 @@ internal sealed class RestorePlan
             changes.Add("nodes that were promoted or demoted after the backup return to their earlier role");
             changes.Add("nodes that joined after the backup keep exchanging traffic, and 'overlaynet status' lists them; " +
                 "each gets back in with 'overlaynet join', without 'leave'");
+            changes.AddRange(saved.Networks.Values.Where(network => network.Encrypted).Select(network => network.Name)
+                .Order(StringComparer.Ordinal).Select(name => $"network {name} is encrypted; if that was turned off after the backup, " +
+                    "newer nodes cannot use it until they are back in"));
         }
         else
         {
             RestoredMembers.Merge(_restore, self);
             RestoredPeers.Merge(_restore);
-            foreach (var network in present.Networks.Values)
-                _restore.Apply(draft => ReportedObjects.PlanEncryption(draft, network));
+            RestoredNetworks.Merge(_restore);
         }
         _restore.Apply(draft => NodeRegistry.PlanNode(draft, self with { Role = NodeRole.Manager, Unadmitted = false, Conflicts = null }));
         KeepSecrets(backup, stored);
         if (stored is { Header.Confirmed: false })
             changes.Add("the managers have no majority, so changes that this manager has missed are lost too, revocations included");
-        changes.AddRange(RestoreChanges.OfObjects(present, saved));
+        changes.AddRange(RestoreChanges.OfObjects(present, _restore.State.Snapshot));
+        changes.AddRange(NodeAddressClashes.Of(_restore.State.Snapshot).Select(clash => clash.Message));
         var recovery = RecoveryRecord.Of(_restore.State.Snapshot, saved.Position, backup.Header.History);
         _restore.Apply(new Transaction { Puts = [recovery.ToPut()], Deletes = [Keys.RolledBack] });
     }

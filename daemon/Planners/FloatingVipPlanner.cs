@@ -182,6 +182,8 @@ public static class FloatingVipPlanner
     {
         if (node.Availability == NodeAvailability.Drain)
             return "the node is drained";
+        if (vips.Select(vip => NodeAddressClashes.At(snapshot, vip)).FirstOrDefault(owner => owner is not null) is { } owner)
+            return $"a floating address is also the address of node {owner.Name}";
         foreach (var vip in vips.Where(vip => vip.Ports.Count > 0))
         {
             // The services that are left keep the address.

@@ -26,6 +26,8 @@ public static class LocalNetworks
     /// <summary>Whether the host's processes reach the network's addresses. The host tells networks apart by address only.</summary>
     public static bool HasHostAccess(Snapshot snapshot, string nodeId, Network network)
     {
+        if (NodeAddressClashes.In(snapshot, network) is not null)
+            return false;
         var node = snapshot.Nodes.GetValueOrDefault(nodeId);
         var rivals = Overlapping(snapshot, network);
         if (node is not null && HostAccess.Lists(node, network))

@@ -38,7 +38,8 @@ internal sealed class Reassertion(string nodeId, RegistryClient client, EventLog
                 Networks =
                 [
                     .. About(living).Networks,
-                    .. known.Networks.Values.Where(one => one.Encrypted && next.Networks.GetValueOrDefault(one.Id) is { Encrypted: false }),
+                    .. known.Networks.Values.Where(one => next.Networks.TryGetValue(one.Id, out var stored)
+                        && (one.Encrypted, one.Name) != (stored.Encrypted, stored.Name)),
                 ],
                 Ended = [.. next.ContainersOn(nodeId).Where(one => !exists(one.Netns)).Select(one => one.Id)],
             },

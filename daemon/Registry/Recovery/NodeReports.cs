@@ -23,14 +23,18 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
                 && (report.Ended.Contains(endpoint.Id) || (knowsMore && endpoint.Netns.Length > 0))), cancel);
 
         foreach (var network in knowsMore ? report.Networks : [])
-            await RepeatAsync(nodeId, draft => ReportedObjects.PlanEncryption(draft, network), cancel);
+        {
+            if (report.Endpoints.Any(endpoint => endpoint.NetworkId == network.Id))
+                await RepeatAsync(nodeId, draft => ReportedNetworks.PlanName(draft, network), cancel);
+            await RepeatAsync(nodeId, draft => ReportedNetworks.PlanEncryption(draft, network), cancel);
+        }
         foreach (var node in knowsMore ? report.Nodes : [])
             await TakeNodeAsync(nodeId, node, cancel);
         foreach (var endpoint in report.Endpoints.Where(endpoint => endpoint.Kind == EndpointKind.Container))
         {
             var wasMissing = core.Current.Endpoints.GetValueOrDefault(endpoint.Id) is null or { Unconfirmed: true };
             var confirmed = endpoint with { Unconfirmed = false };
-            if (await RepeatAsync(nodeId, draft => ReportedEndpoints.Plan(draft, confirmed, report), cancel) is { } error)
+            if (await KeepAsync(nodeId, confirmed, report, ReportedEndpoints.Plan, cancel) is { } error)
             {
                 refused.Add($"{endpoint.Name}: {error.Message}");
                 await NoteAsync(nodeId, ReportedEndpoints.Disconnected(core.Current, endpoint, error.Message), cancel);
@@ -47,7 +51,7 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
         }
         // Whatever is refused here is listed as a conflict when its own node reports it.
         foreach (var endpoint in report.Others.Where(endpoint => knowsMore && endpoint.Kind == EndpointKind.Container))
-            await RepeatAsync(nodeId, draft => ReportedEndpoints.PlanUnconfirmed(draft, endpoint, report), cancel);
+            await KeepAsync(nodeId, endpoint, report, ReportedEndpoints.PlanUnconfirmed, cancel);
 
         if (!report.More)
             await RepeatAsync(nodeId, draft => Finish(draft, nodeId), cancel);
@@ -96,6 +100,22 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
     }
 
     private bool SendsHeartbeats(string nodeId) => heartbeats.SinceHeard(nodeId) < MaxSilence;
+
+    /// <summary>Keeps a container with its services, or else without those that the registry refuses.</summary>
+    /// <returns>Why the container itself was refused; null: it was not.</returns>
+    private async Task<ErrorBody?> KeepAsync(string nodeId, Endpoint endpoint, AssertRequest report,
+        Func<Draft, Endpoint, AssertRequest, RestoreConflict?> plan, CancellationToken cancel)
+    {
+        if (await RepeatAsync(nodeId, draft => plan(draft, endpoint, report), cancel) is not { } reason)
+            return null;
+        if (await RepeatAsync(nodeId, draft => plan(draft, endpoint, report with { Services = [] }), cancel) is { } error)
+            return error;
+        if (report.Services.FirstOrDefault(one => endpoint.Serves(one.Id) && !core.Current.Services.ContainsKey(one.Id)) is { } lost)
+            await NoteAsync(nodeId, ReportedObjects.Conflict(lost.Name,
+                $"service '{lost.Name}' could not be kept, so its running containers no longer serve it: {reason.Message}",
+                $"{reason.Remedy}; then create the service again, and restart its containers or attach them again"), cancel);
+        return null;
+    }
 
     private async Task TakeNodeAsync(string reporter, Node node, CancellationToken cancel)
     {

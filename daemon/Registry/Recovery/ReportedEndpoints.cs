@@ -19,7 +19,7 @@ internal static class ReportedEndpoints
         if (stored is not null && !IsOutdated(stored, endpoint))
             return null;
         if (!draft.Snapshot.Networks.TryGetValue(endpoint.NetworkId, out var network))
-            return ReportedObjects.PlanNetwork(draft, report.Networks.FirstOrDefault(one => one.Id == endpoint.NetworkId)
+            return ReportedNetworks.PlanMissing(draft, report.Networks.FirstOrDefault(one => one.Id == endpoint.NetworkId)
                 ?? throw Refuse.Conflict("network-gone", "network", endpoint.NetworkId, "the network no longer exists in the cluster",
                     "attach the container to another network"));
         ReportedObjects.CheckAddresses(network, endpoint.Address4, endpoint.Address6);

@@ -4,7 +4,7 @@ using OverlayNet.Contracts;
 namespace OverlayNet.Daemon.Registry;
 
 /// <summary>
-/// Plans the return of the networks and services that running containers need. A worker may be the source, so nothing is taken
+/// Plans the return of the services that running containers need. A worker may be the source, so nothing is taken
 /// that grants access: no published port, export, external backend or program.
 /// </summary>
 internal static class ReportedObjects
@@ -17,14 +17,6 @@ internal static class ReportedObjects
     public static RestoreConflict SameName(string name, Endpoint renamed) => Conflict(name,
         $"two running containers were named '{name}'; the one at {EndpointPlans.Addresses(renamed)} is now '{renamed.Name}'",
         "stop the container that is no longer needed");
-
-    /// <summary>Only an operator turns encryption off, never a restore or rollback.</summary>
-    public static RestoreConflict? PlanEncryption(Draft draft, Network reported)
-    {
-        if (reported.Encrypted && draft.Snapshot.Networks.GetValueOrDefault(reported.Id) is { Encrypted: false } stored)
-            draft.Put(stored with { Encrypted = true });
-        return null;
-    }
 
     /// <summary>A service that gets the containers of its successor of the same name loses the exports that those never had.</summary>
     /// <returns>Null: it has none.</returns>
@@ -54,45 +46,6 @@ internal static class ReportedObjects
             draft.Free(network.Id, old);
         draft.Put(stored with { Vip4 = reported.Vip4, Vip6 = reported.Vip6, CreatedAtUnixMs = reported.CreatedAtUnixMs });
         return true;
-    }
-
-    /// <summary>Of two networks with one name, the newer keeps it. Overlapping subnets stay, isolated from each other.</summary>
-    public static RestoreConflict? PlanNetwork(Draft draft, Network network)
-    {
-        Validate(draft.Snapshot, network);
-        var (name, others) = (network.Name, draft.Snapshot.Networks.Values);
-        var namesake = others.FirstOrDefault(other => other.Name == name);
-        if (namesake?.CreatedAtUnixMs < network.CreatedAtUnixMs)
-        {
-            namesake = namesake with { Name = OtherName(name) };
-            draft.Put(namesake);
-            draft.Release(Keys.NetworkName(name));
-            draft.Claim(Keys.NetworkName(namesake.Name), namesake.Id);
-            return Renamed(namesake);
-        }
-        var rivals = others.Where(other => !network.AllowOverlap && !other.AllowOverlap && SubnetAllocation.Subnets(other)
-            .Any(theirs => SubnetAllocation.Subnets(network).Any(ours => Prefixes.Overlap(ours, theirs)))).ToList();
-        foreach (var rival in rivals)
-            draft.Put(rival with { Superseded = true });
-        var overlapping = rivals.FirstOrDefault();
-        network = network with
-        {
-            Name = namesake is null ? name : OtherName(name),
-            Vni = NetworkRegistry.ChooseVni(draft, others.Any(other => other.Vni == network.Vni) ? null : network.Vni),
-            AllowOverlap = network.AllowOverlap || overlapping is not null,
-        };
-        draft.Put(network);
-        draft.Claim(Keys.NetworkName(network.Name), network.Id);
-        draft.Claim(Keys.Vni(network.Vni), network.Id);
-        draft.GuardUnchanged(Keys.Subnets);
-        draft.Mark(Keys.Subnets, network.Id);
-        return namesake is not null ? Renamed(network) : overlapping is null ? null : Conflict(name,
-            $"network '{name}' was kept for its running containers, and overlaps network '{overlapping.Name}'; " +
-                "hosts reach only the former",
-            "remove the network that is no longer needed with 'overlaynet network rm'", overlapping.Id);
-
-        RestoreConflict Renamed(Network older) => Conflict(name, $"two networks were named '{name}'; the older one is now '{older.Name}'",
-            $"if it is no longer needed, remove it with 'overlaynet network rm {older.Name}'", older.Id);
     }
 
     public static RestoreConflict? PlanService(Draft draft, Network network, Service reported)
@@ -137,10 +90,14 @@ internal static class ReportedObjects
         draft.Put(service);
         foreach (var key in ServiceRegistry.IndexKeys(service))
             draft.Claim(key, service.Id);
-        return LostSettings(reported, service).ToList() is [_, ..] lost
-            ? Conflict(service.Name, $"service '{service.Name}' was kept for its running containers, but without {string.Join(", ", lost)}",
-                "set these again with 'overlaynet service update' or 'overlaynet apply'")
-            : null;
+        if (LostSettings(reported, service).ToList() is not [_, ..] lost)
+            return null;
+        var holder = draft.Snapshot.Services.Values.FirstOrDefault(other => other.Ports.Any(port => reported.Ports.Any(port.Overlaps)));
+        return Conflict(service.Name,
+            $"service '{service.Name}' was kept for its running containers, but without {string.Join(", ", lost)}",
+            (holder is null ? "" : $"service '{holder.Name}' of network '{draft.Snapshot.Networks[holder.NetworkId].Name}' has the " +
+                "port, so remove that service and its floating VIPs first; ") +
+                "set these again with 'overlaynet service update' or 'overlaynet apply'");
     }
 
     /// <summary>Frees a service's VIPs for a running container: clients find a service by name, but a container cannot move.</summary>
@@ -163,25 +120,6 @@ internal static class ReportedObjects
                 throw Refuse.Invalid("invalid-address", "ip", address?.ToString(),
                     $"expected one address in each subnet of '{network.Name}'", "attach the container again");
         }
-    }
-
-    private static void Validate(Snapshot registry, Network network)
-    {
-        Names.Id("id", network.Id);
-        NetworkSettings.Parse(new NetworkCreateRequest
-        {
-            Name = network.Name,
-            Subnet = network.Subnet4?.ToString(),
-            Subnet6 = network.Subnet6?.ToString(),
-            IpRange = network.IpRange4?.ToString(),
-            Gateway = network.Gateway4?.ToString(),
-            Gateway6 = network.Gateway6?.ToString(),
-            Vni = network.Vni,
-            Mtu = network.Mtu,
-        });
-        CheckAddresses(network, network.Gateway4, network.Gateway6);
-        foreach (var subnet in SubnetAllocation.Subnets(network))
-            SubnetAllocation.CheckOverlap(registry, subnet, allowOverlap: true);
     }
 
     private static Service WithNewVips(Draft draft, Network network, Service service)

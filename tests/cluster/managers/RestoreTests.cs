@@ -1,4 +1,6 @@
+using System.Text.Json.Nodes;
 using OverlayNet.ClusterTests.Harness;
+using OverlayNet.ClusterTests.Tunnel;
 using static OverlayNet.ClusterTests.Managers.Recovery;
 
 namespace OverlayNet.ClusterTests.Managers;
@@ -42,6 +44,129 @@ public sealed class RestoreTests
         Assert.Contains("was removed", removed.TryCli("join", "--token", Token(manager), manager.Address).Error, StringComparison.Ordinal);
         Assert.All([rotated, (string)revoked["token"]!], token => Assert.Contains(
             "rotated or revoked", newer.TryCli("join", "--token", token, manager.Address).Error, StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_network_and_a_floating_VIP_from_the_backup_do_not_take_a_newer_node_s_address(bool onNewHost)
+    {
+        using var world = OneManager(workers: 1);
+        var (manager, worker, backup) = (world.Nodes[0], world.Nodes[1], $"{world.Cluster.Directory}/backup");
+        manager.Cli("network", "create", "--subnet", "10.50.0.0/24", "old");
+        manager.Cli("service", "create", "--network", "old", "--port", "80", "idle");
+        manager.Cli("vip", "create", "--address", "192.0.2.4/24", "--vrid", "51", "--interface", "eth0", "front");
+        manager.Cli("backup", "--output", backup);
+        manager.Cli("vip", "rm", "front");
+        manager.Cli("service", "rm", "idle");
+        manager.Cli("network", "rm", "old");
+        var (routed, plain) = (world.Cluster.AddNode(), world.Cluster.AddNode());
+        Commands.In(routed.Netns, "ip", "address", "add", "10.50.0.9/32", "dev", "eth0").Succeeded();
+        Commands.In(routed.Netns, "ip", "route", "add", "192.0.2.0/25", "dev", "eth0", "src", "10.50.0.9").Succeeded();
+        foreach (var node in new[] { manager, worker, plain })
+            Commands.In(node.Netns, "ip", "route", "add", "10.0.0.0/8", "via", routed.Address).Succeeded();
+        Commands.Run("sed", "-i", $"s/{routed.Address}$/10.50.0.9/", $"{routed.Directory}/config.yaml").Succeeded();
+        Converge(manager, [manager, worker]);
+        foreach (var node in new[] { routed, plain })
+        {
+            node.Start();
+            node.Cli("join", "--token", Token(manager), manager.Address);
+            world.Populate(node);
+        }
+        Converge(manager, world.Nodes);
+        using var traffic = Traffic(world.Cluster.Attach("client", worker, App), "web");
+        if (onNewHost)
+        {
+            Reinstall(manager);
+            Commands.In(manager.Netns, "ip", "route", "add", "10.0.0.0/8", "via", routed.Address).Succeeded();
+        }
+
+        var listed = manager.Cli("restore", "--force", "--name", "node1", backup).Output;
+
+        foreach (var node in onNewHost ? [routed, plain] : Array.Empty<ClusterNode>())
+            Repair(node, "join", manager);
+        foreach (var text in (string[])["old contains the address of node node3", "front has the address of node node4"])
+        {
+            Assert.Equal(!onNewHost, listed.Contains(text, StringComparison.Ordinal));
+            UntilStatus(manager, text);
+        }
+        Wait.Until("no node is fit to hold the VIP", () => new[] { manager, worker }.All(
+            node => node.Cli("vip", "explain", "front").Output.Contains("also the address of node node4", StringComparison.Ordinal)));
+        manager.Cli("vip", "rm", "front");
+        Converge(manager, world.Nodes);
+        AssertUninterrupted(traffic);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Encryption_that_was_turned_off_for_a_node_without_WireGuard_stays_off_or_status_names_the_command(bool onNewHost)
+    {
+        using var world = OneManager(workers: 1, settings: EncryptedCluster.Userspace + "\n");
+        var (manager, worker, backup) = (world.Nodes[0], world.Nodes[1], $"{world.Cluster.Directory}/backup");
+        EncryptedCluster.UntilKeys(manager);
+        manager.Cli("network", "update", "--encrypted", App);
+        manager.Cli("backup", "--output", backup);
+        manager.Cli("network", "update", "--encrypted=false", App);
+        var plain = world.Cluster.AddNode();
+        // It cannot store a key then, and so has no tunnel, whatever the kernel offers.
+        Directory.CreateDirectory($"{plain.State}/tunnel.json.new");
+        plain.Start();
+        world.Join(plain, "worker");
+        world.Populate(plain);
+        var client = world.Cluster.Attach("client", worker, App);
+        Converge(manager, world.Nodes);
+        if (onNewHost)
+        {
+            Reinstall(manager);
+            var output = manager.Cli("restore", "--name", "node1", backup).Output;
+            Assert.Contains("network app is encrypted;", output, StringComparison.Ordinal);
+            UntilStatus(manager, "network 'app' is encrypted again");
+            Repair(plain, "join", manager);
+            Repair(manager, "network update --encrypted=false");
+            Converge(manager, world.Nodes);
+            UntilAnswered(client, "web");
+            return;
+        }
+        using var traffic = Traffic(client, "web");
+
+        var listed = Changes(manager.Cli("restore", "--force", backup));
+
+        Assert.Contains(listed, line => line.EndsWith("stays off, because these nodes have no WireGuard: node3", StringComparison.Ordinal));
+        Converge(manager, world.Nodes);
+        AssertUninterrupted(traffic);
+    }
+
+    [Fact]
+    public async Task A_network_keeps_its_newer_name_and_a_reused_VNI_on_a_new_host()
+    {
+        using var world = OneManager(workers: 1);
+        var (manager, worker, backup) = (world.Nodes[0], world.Nodes[1], $"{world.Cluster.Directory}/backup");
+        manager.Cli("network", "create", "--vni", "5000", "old");
+        manager.Cli("network", "create", "before");
+        manager.Cli("backup", "--output", backup);
+        manager.Cli("network", "rm", "old");
+        manager.Cli("network", "create", "--vni", "5000", "new");
+        using (var api = new NodeApi(manager))
+            await api.SendAsync(HttpMethod.Patch, "/v1/networks/before", new JsonObject { ["name"] = "after" });
+        var newer = world.Cluster.AddNode();
+        newer.Start();
+        world.Join(newer, "worker");
+        var clients = new List<SteadyClient>();
+        foreach (var network in (string[])["new", "after"])
+        {
+            world.Cluster.Attach($"{network}-server", newer, network).Serve(80);
+            clients.Add(Traffic(world.Cluster.Attach($"{network}-client", worker, network), $"{network}-server"));
+        }
+        Reinstall(manager);
+
+        manager.Cli("restore", "--name", "node1", backup);
+
+        UntilStatus(manager, "two networks had VNI 5000; 'old' now has");
+        Repair(newer, "join", manager);
+        Converge(manager, world.Nodes);
+        manager.Cli("network", "inspect", "after");
+        clients.ForEach(AssertUninterrupted);
     }
 
     [Fact]

@@ -1,3 +1,5 @@
+using System.Net;
+using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Managers;
 using OverlayNet.Daemon.Registry;
@@ -121,6 +123,90 @@ public sealed class ReassertionTests : IAsyncLifetime
         Assert.Equal((container.Address4, old.Id), (Now.Endpoints[container.Id].Address4, Now.Endpoints[container.Id].ServiceId));
         Assert.Equal((service.Vip4, service.Vip6), (Now.Services[old.Id].Vip4, Now.Services[old.Id].Vip6));
         Assert.Equal(["n1"], _restored.Nodes.WaitingFor);
+    }
+
+    [Fact]
+    public async Task A_report_does_not_turn_encryption_off_but_says_that_it_is_on_again()
+    {
+        var known = _live.Registry.Current;
+        var network = known.Networks.Values.Single();
+        var encrypted = JsonSerializer.SerializeToUtf8Bytes(network with { Encrypted = true }, Kinds.Network.Json);
+        await _live.Store.CommitAsync(new Transaction { Puts = [new Put(Kinds.Network.Key(network.Id), encrypted)] });
+        await Eventually.True(() => _live.Registry.Current.Revision > known.Revision);
+        await RestoreAsync();
+        known = _live.Registry.Current;
+
+        await ReportAsync(2, known.Apply(
+            new WatchMessage { Incarnation = known.Incarnation, Revision = known.Revision + 1, Changes = [new() { Network = network }] }));
+
+        Assert.True(Now.Networks.Values.Single().Encrypted);
+        Assert.Contains("is encrypted again", Assert.Single(Conflicts), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_renamed_network_keeps_its_new_name_only_for_running_containers(bool hasContainer)
+    {
+        await RestoreAsync();
+        await _live.Registry.Networks.UpdateAsync("net", new NetworkUpdateRequest { Name = "new" });
+        if (hasContainer)
+            await _live.EndpointAsync("c", "new", node: 2);
+
+        await ReportAsync(2);
+
+        Assert.Equal(hasContainer ? "new" : "net", Now.Networks.Values.Single().Name);
+    }
+
+    [Fact]
+    public async Task A_network_on_the_subnet_of_a_node_that_has_left_keeps_its_containers()
+    {
+        await _live.Registry.Nodes.RegisterAsync(RegistryFixture.Node(4) with { HostRoutes = [IPNetwork.Parse("10.6.0.0/16")] });
+        await RestoreAsync();
+        await _live.Registry.Nodes.RemoveAsync("n4", force: true);
+        await _live.NetworkAsync("app", "10.6.0.0/24");
+        await _live.EndpointAsync("c", "app", node: 2);
+
+        await ReportAsync(2);
+
+        Assert.Equal(Containers(_live.Registry.Current), Containers(Now));
+    }
+
+    [Theory]
+    [InlineData(2)]
+    [InlineData(3)]
+    public async Task A_container_outlives_a_service_that_the_restored_registry_refuses(int reporter)
+    {
+        await RestoreAsync();
+        var service = await _live.ServiceAsync();
+        var container = await _live.EndpointAsync("c", node: 2, service: "web");
+        var known = _live.Registry.Current;
+
+        await ReportAsync(reporter, known.Apply(new WatchMessage
+        {
+            Incarnation = known.Incarnation,
+            Revision = known.Revision + 1,
+            Changes = [new() { Service = service with { Scheduler = "of-a-later-release" } }],
+        }));
+
+        Assert.Equal(container.Address4, Now.Endpoints[container.Id].Address4);
+        Assert.StartsWith("service 'web' could not be kept", Assert.Single(Conflicts), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_network_with_containers_keeps_a_VNI_that_a_removed_one_had()
+    {
+        var old = _live.Registry.Current.Networks.Values.Single();
+        await RestoreAsync();
+        await _live.Registry.Networks.RemoveAsync("net");
+        await _live.Registry.Networks.CreateAsync(new() { Name = "app", Vni = old.Vni, Subnet = "10.6.0.0/24" });
+        await _live.EndpointAsync("c", "app", node: 2);
+
+        await ReportAsync(2);
+
+        Assert.Equal(old.Vni, Now.Find(Kinds.Network, "app").Value!.Vni);
+        Assert.Equal($"two networks had VNI {old.Vni}; 'net' now has VNI {Now.Networks[old.Id].Vni}", Assert.Single(Conflicts));
+        Assert.NotEqual(old.Vni, Now.Networks[old.Id].Vni);
     }
 
     [Fact]
