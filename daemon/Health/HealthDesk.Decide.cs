@@ -212,7 +212,7 @@ internal sealed partial class HealthDesk
             return Ruling.Wait;
         // Nobody can be asked, and its lease is over: that decides, while most others are heard (else it is this manager that
         // hears nothing) and while it would not empty the service.
-        if (c is { Silent: true, PeersAsked: 0, Backend.Node.State: NodeState.Unmanaged or NodeState.Down } && c.HearsMost && !confirm)
+        if (c is { Silent: true, PeersAsked: 0, HearsMost: true, Backend.Node: { } node } && !confirm && HasTimedOut(node))
             return Ruling.Withdraw;
         // What an application says of itself, or a command finds inside its container, is no question of who reaches it.
         if (c.OwnWord)
@@ -222,6 +222,13 @@ internal sealed partial class HealthDesk
             new Ballot(verdict, (ProbeOutcome)(c.Own?.Outcome ?? CheckOutcome.NoAnswer), c.OwnTrusted, c.PeersAsked, c.PeersPassing,
                 c.PeersFailing, c.Overdue), confirm);
     }
+
+    /// <summary>
+    /// A manager that has just started has not heard from the nodes that could probe yet. An unadmitted node's heartbeats are refused,
+    /// so its silence says nothing.
+    /// </summary>
+    private bool HasTimedOut(Node node) => node is { State: NodeState.Unmanaged or NodeState.Down, Unadmitted: false }
+        && (_registry.Heartbeats.SinceHeard(node.Id) is not null || _registry.Heartbeats.IsSilent(node.Id));
 
     /// <summary>Which of those that would go are too many at once; those that went just before count as going too.</summary>
     private IReadOnlyDictionary<string, string> Questioned(Snapshot snapshot, Service? service, List<Case> cases, long nowUnixMs)

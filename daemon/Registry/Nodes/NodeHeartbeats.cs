@@ -66,6 +66,9 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
     /// <summary>The same, but since this manager began to listen for a node that it has never heard.</summary>
     public TimeSpan Silence(string nodeId) => liveness.SinceHeard(nodeId) ?? liveness.Silence(nodeId);
 
+    /// <summary>Whether this manager has listened for a node for the whole timeout, in vain.</summary>
+    public bool IsSilent(string nodeId) => liveness.IsSilent(nodeId, int.MaxValue);
+
     /// <summary>The heartbeats that come to this manager.</summary>
     public IReadOnlyList<NodeBeat> OwnBeats() => liveness.Own();
 

@@ -1,7 +1,10 @@
+using System.Text.Json;
 using Microsoft.Extensions.Logging.Abstractions;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Health;
 using OverlayNet.Daemon.Planners;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.UnitTests.Daemon.Registry;
 
 namespace OverlayNet.UnitTests.Daemon.Health;
@@ -146,6 +149,39 @@ public sealed class HealthDeskTests : IAsyncLifetime
         // It returns: by passing, and with a quarter of its weight.
         await Pass(TimeSpan.FromSeconds(12));
         Assert.Equal((EndpointState.Recovering, 2), (State("web2"), Of("web2").RampEighths));
+    }
+
+    [Theory]
+    [InlineData(false, EndpointState.Unreachable)]
+    [InlineData(true, EndpointState.Healthy)]
+    public async Task A_new_manager_waits_for_probes_of_a_node_that_it_has_never_heard(bool isUnadmitted, EndpointState later)
+    {
+        await _fixture.Registry.Nodes.RegisterAsync(RegistryFixture.Node(4));
+        await _fixture.NetworkAsync("alone", "10.2.0.0/16");
+        await _fixture.ServiceAsync("lonely", "alone", "80");
+        foreach (var name in new[] { "lonely1", "lonely2", "lonely3" })
+        {
+            await _fixture.EndpointAsync(name, "alone", node: name == "lonely1" ? 4 : 1, service: "lonely");
+            await _fixture.Registry.Endpoints.UpdateAsync(name, null, new EndpointUpdateRequest { State = EndpointState.Healthy });
+        }
+        var node = RegistryFixture.Node(4) with { State = NodeState.Unmanaged, Unadmitted = isUnadmitted };
+        await _fixture.Store.CommitAsync(
+            new Transaction { Puts = [new Put(Kinds.Node.Key(node.Id), JsonSerializer.SerializeToUtf8Bytes(node, Kinds.Node.Json))] });
+        await Eventually.True(() => _fixture.Registry.Current.Nodes[node.Id].State == NodeState.Unmanaged);
+
+        await Pass(TimeSpan.FromSeconds(20), distrusted: 1);
+        Assert.Equal(EndpointState.Healthy, Now());
+
+        // The registry counts silence only while its own timer keeps up with the clock.
+        for (var i = 0; i < 1000 && !_fixture.Registry.Heartbeats.IsSilent(node.Id); i++)
+        {
+            await Pass(TimeSpan.FromSeconds(1), distrusted: 1);
+            await Task.Delay(5);
+        }
+        await Round(distrusted: 1);
+        Assert.Equal(later, Now());
+
+        EndpointState Now() => _fixture.Registry.Current.Endpoints["id-lonely1-alone"].State;
     }
 
     [Fact]
