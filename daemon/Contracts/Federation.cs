@@ -46,7 +46,7 @@ public sealed record Peer
 
 public sealed record PeerSilence(long SinceUnixMs, string Reason)
 {
-    /// <summary>The peer's managers answer, but do not know this cluster's secret.</summary>
+    /// <summary>The peer's managers answer, but do not know this cluster's secret, or have a CA that it does not know.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Refused { get; init; }
 }

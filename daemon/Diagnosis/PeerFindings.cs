@@ -61,8 +61,8 @@ internal static class PeerFindings
                 Severity = "warning",
                 Check = "peer.silent",
                 Object = peer.Name,
-                Message = "the peer cluster's managers do not accept this cluster: the peering was removed there, or one of the clusters " +
-                    "was restored or rolled back to before it",
+                Message = "the peer cluster's managers answer, but the clusters do not trust each other: the peering was removed there, " +
+                    "or one of them was restored or rolled back to before the peering, or to before CA rotations",
                 Evidence = refusal.Reason,
                 Remedy = "use 'overlaynet peer rm' on a manager of each cluster that lists the other; to peer them again, then use " +
                     "'overlaynet peer token create' in one and 'overlaynet peer add' in the other; after a restore or rollback, " +

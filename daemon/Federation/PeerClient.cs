@@ -1,4 +1,5 @@
 using System.Net;
+using System.Security.Authentication;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using OverlayNet.Contracts;
@@ -19,21 +20,20 @@ internal sealed class PeerClient(string name, HttpMessageHandler handler, IReadO
     private readonly HttpClient _http = new(handler) { MaxResponseContentBufferSize = MostAnswerBytes };
     private int _first;
 
-    /// <summary>A manager has answered the last <see cref="PostAsync"/>, and did not accept the secret.</summary>
-    public bool IsRefused { get; private set; }
+    /// <summary>Whether a request failed because the peer did not accept the secret, or showed a certificate of an unknown CA.</summary>
+    public static bool IsRefusal(Exception failure) => failure.InnerException is AuthenticationException;
 
     /// <exception cref="RegistryException">502: no manager answers, or one refuses or says what cannot be read.</exception>
     public async Task<TAnswer> PostAsync<TBody, TAnswer>(string path, TBody body, JsonTypeInfo<TBody> bodyType,
         JsonTypeInfo<TAnswer> answerType, CancellationToken cancel)
     {
-        IsRefused = false;
         var (status, answer) = await SendAsync(HttpMethod.Post, path, JsonSerializer.SerializeToUtf8Bytes(body, bodyType), false, cancel);
-        IsRefused = status == HttpStatusCode.Forbidden;
         Limits.Check("answer", answer.Length, RequestBody.MaxBytes, "bytes");
         if (status == HttpStatusCode.OK)
             return RequestBody.Parse(answer, answerType, strict: false);
         var error = RequestBody.Parse(answer, OverlayNetJson.Default.ErrorBody, strict: false);
-        throw Failure("peer-refuses", $"refused the request: {Plain(error.Message)}", $"in the peer cluster: {Plain(error.Remedy)}");
+        throw Failure("peer-refuses", $"refused the request: {Plain(error.Message)}", $"in the peer cluster: {Plain(error.Remedy)}",
+            status == HttpStatusCode.Forbidden ? new AuthenticationException(Plain(error.Message)) : null);
     }
 
     /// <param name="isCommand">A person's request: it may take long, and is not sent again once it may have arrived.</param>
@@ -42,6 +42,7 @@ internal sealed class PeerClient(string name, HttpMessageHandler handler, IReadO
         CancellationToken cancel)
     {
         var (first, reason) = (_first, "");
+        AuthenticationException? untrusted = null;
         foreach (var index in Enumerable.Range(first, managers.Count).Select(index => index % managers.Count))
         {
             using var request = new HttpRequestMessage(method, $"https://{managers[index]}{path}");
@@ -62,19 +63,21 @@ internal sealed class PeerClient(string name, HttpMessageHandler handler, IReadO
                 && !cancel.IsCancellationRequested)
             {
                 reason = e is HttpRequestException ? e.GetBaseException().Reason() : "the request timed out";
+                untrusted ??= e.GetBaseException() as AuthenticationException;
                 if (isCommand && e is not HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError })
                     break;
             }
         }
         throw Failure("peer-silent", $"is unreachable at {string.Join(", ", managers)}: {Plain(reason)}",
-            "check that the peer's managers are running and that their API port (TCP 7373 by default) is reachable");
+            "check that the peer's managers are running and that their API port (TCP 7373 by default) is reachable", untrusted);
     }
 
     public void Dispose() => _http.Dispose();
 
     /// <summary>Never 503: a worker would take that for this manager's own failure.</summary>
-    public RegistryException Failure(string code, string what, string remedy) => new(StatusCodes.Status502BadGateway,
-        new ErrorBody { Code = code, Field = "peer", Value = name, Message = $"peer {name} {what}", Remedy = remedy });
+    public RegistryException Failure(string code, string what, string remedy, Exception? cause = null) =>
+        new(StatusCodes.Status502BadGateway,
+            new ErrorBody { Code = code, Field = "peer", Value = name, Message = $"peer {name} {what}", Remedy = remedy }, cause);
 
     /// <summary>A stranger's words end up on terminals.</summary>
     private static string Plain(string? text) => string.Concat(Limits.Shown(text ?? "").Where(character => !char.IsControl(character)));

@@ -82,12 +82,12 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
     private async Task AskAsync(Peer peer, CancellationToken stop)
     {
         var (contact, began) = (ContactOf(peer), time.GetUtcNow());
-        if (await ExchangeAsync(peer, stop) is not { } reason)
+        if (await ExchangeAsync(peer, stop) is not { } failure)
             return;
         var since = contact.FailingSince ??= began;
-        var silence = new PeerSilence(peer.Silence?.SinceUnixMs ?? since.ToUnixTimeMilliseconds(), reason)
+        var silence = new PeerSilence(peer.Silence?.SinceUnixMs ?? since.ToUnixTimeMilliseconds(), failure.Message)
         {
-            Refused = contact.Client?.IsRefused == true,
+            Refused = PeerClient.IsRefusal(failure),
         };
         if (peer.Silence?.Refused != silence.Refused && time.GetUtcNow() - since >= Silent && !registry.IsStale)
             await registry.Peers.ChangeAsync(peer.Id, (_, known) => known with { Silence = silence }, stop);
@@ -95,7 +95,7 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
     }
 
     /// <returns>Why it failed; null: it did not.</returns>
-    private async Task<string?> ExchangeAsync(Peer peer, CancellationToken cancel)
+    private async Task<Exception?> ExchangeAsync(Peer peer, CancellationToken cancel)
     {
         try
         {
@@ -108,7 +108,7 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
         }
         catch (Exception e) when (e is RegistryException or RegistryStoreException)
         {
-            return e.Message;
+            return e;
         }
     }
 

@@ -29,6 +29,24 @@ public sealed class PeeredRecoveryTests
     }
 
     [Fact]
+    public void A_rollback_across_both_clusters_CA_rotations_names_the_commands_that_peer_them_again()
+    {
+        using var sites = new Sites(1, 1);
+        var (other, manager) = (sites[1].Manager, sites[2].Manager);
+        manager.Cli("detach", sites[2].Client.Name);
+        manager.SaveDisk();
+        Array.ForEach([manager, other], node => RotateAuthority(node, [node]));
+
+        RollBack(manager);
+
+        Array.ForEach([manager, other], node => UntilStatus(node, "use 'overlaynet peer rm'"));
+        manager.Cli("peer", "rm", "dc1");
+        other.Cli("peer", "rm", "dc2");
+        other.Cli("peer", "add", "--name", "dc2", manager.Cli("peer", "token", "create", "--name", "dc1", "--quiet").Text, manager.Address);
+        Array.ForEach([manager, other], node => Converge(node, [node]));
+    }
+
+    [Fact]
     public void A_peering_that_a_rollback_broke_is_named_and_a_newer_backup_repairs_it()
     {
         using var sites = new Sites(1, 2);
