@@ -78,7 +78,7 @@ internal static class WatchStream
             manager.Rollback.Notice(before, nodeId, copy, AgentGeneration.ManagersOf(call.Context.Request));
         else if (incarnation <= call.Registry.Current.Incarnation && !call.Registry.History.Contradicts(copy))
             return;
-        throw AgentGeneration.Outdated();
+        throw Refuse.Outdated();
     }
 
     private static async Task SendAsync(IAsyncEnumerable<ReadOnlyMemory<byte>> pieces, Stream stream, SemaphoreSlim writing,

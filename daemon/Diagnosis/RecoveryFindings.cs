@@ -146,9 +146,8 @@ internal sealed class RecoveryFindings(
             yield return Warning("backup.failed", Name, failure, "fix the cause; the manager tries again every minute");
         if (own.Registry is not { } registry || !own.IsWorking)
             yield break;
-        if (string.Join(' ', own.Rollback.WaitsFor(registry)) is { Length: > 0 } newer)
-            yield return Error("recovery.rolled-back", Name, "this manager's cluster state is older than that of its nodes",
-                $"start the managers {newer}; if they are lost for good, run: overlaynet recover --destroyed {newer}");
+        if (own.Rollback.WaitsFor(registry) is [_, ..] newer)
+            yield return RolledBack(newer);
         foreach (var probed in directory.Probed)
         {
             if (Known.Nodes.GetValueOrDefault(probed.UntrustedId ?? "") is not { Name: var name, Role: var role })
@@ -174,6 +173,15 @@ internal sealed class RecoveryFindings(
         foreach (var node in Known.Managers.Where(node => node.Store == ManagerStores.Closed && node.Name != Name))
             yield return Error("store.manager", node.Name, $"manager {node.Name} has no working store, so it does not vote",
                 "see 'overlaynet status' there");
+    }
+
+    private Finding RolledBack(IReadOnlyList<string> newer)
+    {
+        var names = string.Join(' ', newer);
+        return Error("recovery.rolled-back", Name, "this manager's cluster state is older than that of its nodes",
+            ProbedNode.ViewsOf(directory.Recent.All).FirstOrDefault(view => view.HasData && newer.Contains(view.Node)) is { } running
+                ? $"manager {running.Node} has newer data; if this persists, 'overlaynet status' there names the repair"
+                : $"start the managers {names}; if they are lost for good, run: overlaynet recover --destroyed {names}");
     }
 
     /// <summary>A restore can encrypt a network again, and a node can lose WireGuard in a kernel upgrade.</summary>

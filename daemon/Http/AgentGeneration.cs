@@ -18,12 +18,8 @@ internal static class AgentGeneration
     public static void Check(ApiRoute route, ApiCall call)
     {
         if (route.Path != "/v1/watch" && Of(call.Context) > call.Services.Registry?.Current.Incarnation)
-            throw Outdated();
+            throw Refuse.Outdated();
     }
-
-    public static RegistryException Outdated() => Refuse.Unavailable(
-        "this manager's cluster state lacks changes that this node has; the manager was rolled back, or has missed a restore",
-        "wait a few seconds; if this persists, 'overlaynet status' on the manager names the repair");
 
     /// <summary>Tells an unknown node that was never removed how it gets back in.</summary>
     public static ErrorBody Explain(HttpContext context, ApiServices services, RegistryException refusal)

@@ -322,6 +322,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             Logger = _loggers.CreateLogger<ClusterRegistry>(),
             Events = _events,
             NodeTimeout = _options.UnmanagedAfter,
+            IsRolledBack = Rollback.IsPending,
+            IsRunningManager = id => id == NodeId || Peers.Reports.Any(report => report.NodeId == id),
         }, _stop.Token);
         await TryAsync(() => BeginTimelineAsync(Registry));
         var secrets = new ClusterSecrets(store, _time, _options.CertificateLife);
@@ -330,7 +332,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         var logger = _loggers.CreateLogger<ManagerApiServices>();
         var desk = new HealthDesk(Registry, new HealthDeskOptions(), _events, _time, _loggers.CreateLogger<HealthDesk>());
         desk.Start();
-        var hold = new OfferHold(Registry, () => Rollback.IsPending(Registry), _time);
+        var hold = new OfferHold(Registry, () => Registry.IsRolledBack, _time);
         var federation = new PeerFollower(Registry, secrets, hold, NodeId, _time);
         Volatile.Write(ref _services,
             new ManagerApiServices(Registry, secrets,

@@ -22,8 +22,8 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Tim
     /// <param name="Incarnation">Of this registry when the node asked.</param>
     private sealed record Evidence(long Incarnation, RegistryPosition Copy, IReadOnlyList<string> Managers, long FirstAt, long LastAt);
 
-    /// <summary>Whether a node has shown lost changes, and the repair has not begun yet.</summary>
-    public bool IsPending(ClusterRegistry registry) => Current(registry).Any();
+    /// <inheritdoc cref="ClusterRegistryOptions.IsRolledBack"/>
+    public bool IsPending(long incarnation) => _evidence.Any(entry => IsCurrent(entry.Value, incarnation));
 
     /// <param name="managers">The names of the managers in the node's copy.</param>
     public void Notice(long incarnation, string nodeId, RegistryPosition copy, IReadOnlyList<string> managers)

@@ -61,6 +61,9 @@ public sealed class ClusterRegistry : IAsyncDisposable
     /// <inheritdoc cref="RegistryReplica.IsStale"/>
     public bool IsStale => Replica.IsStale;
 
+    /// <inheritdoc cref="ClusterRegistryOptions.IsRolledBack"/>
+    public bool IsRolledBack => _core.Options.IsRolledBack(Current.Incarnation);
+
     internal RegistryReplica Replica => _core.Replica;
 
     /// <summary>Reads the store and begins to follow it.</summary>

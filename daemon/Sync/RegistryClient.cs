@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Globalization;
 using System.Net;
 using System.Runtime.CompilerServices;
@@ -26,6 +27,9 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
     private const int MostStarts = 10;
     private long _lastAnswer;
     private volatile HeartbeatChannel? _heartbeats;
+
+    // Managers that have refused a request because their generation is older than this node's.
+    private readonly ConcurrentDictionary<Uri, bool> _outdated = new();
 
     /// <summary>Timestamp of the last answer of a manager that was no refusal; 0: none yet.</summary>
     public long LastAnswer => Volatile.Read(ref _lastAnswer);
@@ -207,7 +211,7 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
                     { Protocol.ManagersHeader, string.Join(' ', Known().Managers.Select(node => node.Name)) },
                 },
             },
-            HttpCompletionOption.ResponseHeadersRead, cancellation);
+            HttpCompletionOption.ResponseHeadersRead, cancellation, isWatch: true);
         await ThrowIfRefusedAsync(response, cancellation);
         var manager = new Uri(response.RequestMessage!.RequestUri!, "/");
         var since = time.GetTimestamp();
@@ -364,13 +368,13 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
 
     /// <remarks>Every call of an agent may be made twice: objects carry ids that the caller chose.</remarks>
     private async Task<HttpResponseMessage> AskAsync(Func<HttpRequestMessage> make, HttpCompletionOption completion,
-        CancellationToken cancellation, TimeSpan? attempt = null)
+        CancellationToken cancellation, TimeSpan? attempt = null, bool isWatch = false)
     {
         for (var starts = 0; ; starts++)
         {
             try
             {
-                return await AskOnceAsync(make, completion, cancellation, attempt);
+                return await AskOnceAsync(make, completion, attempt, isWatch, cancellation);
             }
             catch (RegistryException e) when (starts < MostStarts
                 && e.InnerException is HttpRequestException
@@ -387,11 +391,12 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
     }
 
     private async Task<HttpResponseMessage> AskOnceAsync(Func<HttpRequestMessage> make, HttpCompletionOption completion,
-        CancellationToken cancellation, TimeSpan? attempt)
+        TimeSpan? attempt, bool isWatch, CancellationToken cancellation)
     {
         Exception? last = null;
         HttpResponseMessage? refusal = null;
-        var managers = selector.Order();
+        // Only a watch shows a manager what it has lost, and one without a majority would otherwise take every watch.
+        var managers = isWatch ? [.. selector.Order().OrderByDescending(manager => _outdated.TryRemove(manager, out _))] : selector.Order();
         foreach (var manager in managers)
         {
             using var request = make();
@@ -424,6 +429,8 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
                 if (response.StatusCode == HttpStatusCode.ServiceUnavailable
                     || (response.StatusCode == HttpStatusCode.Gone && IsBehind(response)))
                 {
+                    if (IsBehind(response))
+                        _outdated[manager] = true;
                     selector.Failed(manager);
                     DaemonInstruments.RegistryRetries.Add(1);
                     refusal = response;

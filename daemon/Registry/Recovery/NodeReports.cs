@@ -91,7 +91,7 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
     {
         try
         {
-            await core.WriteAsync(draft => ReportedNodes.PlanLost(draft, node, SendsHeartbeats), cancel);
+            await core.WriteAsync(draft => ReportedNodes.PlanLost(draft, node, IsRunning), cancel);
         }
         catch (RegistryException e) when (e.Status is StatusCodes.Status400BadRequest or StatusCodes.Status409Conflict)
         {
@@ -99,7 +99,7 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
         }
     }
 
-    private bool SendsHeartbeats(string nodeId) => heartbeats.SinceHeard(nodeId) < MaxSilence;
+    private bool IsRunning(string nodeId) => heartbeats.SinceHeard(nodeId) < MaxSilence || core.Options.IsRunningManager(nodeId);
 
     /// <summary>Keeps a container with its services, or else without those that the registry refuses.</summary>
     /// <returns>Why the container itself was refused; null: it was not.</returns>
@@ -119,7 +119,7 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
 
     private async Task TakeNodeAsync(string reporter, Node node, CancellationToken cancel)
     {
-        bool IsHeard(string id) => id == reporter || SendsHeartbeats(id);
+        bool IsHeard(string id) => id == reporter || IsRunning(id);
         await RepeatAsync(reporter, draft => node.Id != reporter && IsHeard(node.Id) ? null : ReportedNodes.PlanKey(draft, node), cancel);
         if (node.Id == reporter)
             await RepeatAsync(reporter, draft => ReportedNodes.PlanDemotion(draft, node), cancel);
@@ -127,8 +127,9 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
             await RepeatAsync(reporter, draft => IsHeard(node.Id) ? null : ReportedNodes.PlanAddress(draft, node), cancel);
         else if (await RepeatAsync(reporter, draft => ReportedNodes.PlanMissing(draft, node, IsHeard), cancel) is { } error)
             await NoteAsync(reporter, ReportedObjects.Conflict(node.Name,
-                $"node '{node.Name}' is missing from the restored cluster state and could not be kept: {error.Message}",
-                "remove the older node with 'overlaynet node rm --force NAME', then run 'overlaynet join' on the newer one"), cancel);
+                $"node '{node.Name}' ({node.Id}) is missing from the restored cluster state and could not be kept, so its containers " +
+                    $"are unreachable until it joins again: {error.Message}",
+                "remove the other node with 'overlaynet node rm --force ID', then run 'overlaynet join' on this one"), cancel);
     }
 
     /// <summary>Commits one step after another, until the plan has nothing left to change.</summary>

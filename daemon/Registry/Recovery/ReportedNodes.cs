@@ -15,7 +15,7 @@ internal static class ReportedNodes
         Conflicts = null,
     };
 
-    /// <param name="isHeard">Whether a node is sending heartbeats.</param>
+    /// <param name="isHeard">Whether a node is known to be running.</param>
     public static RestoreConflict? PlanMissing(Draft draft, Node node, Func<string, bool> isHeard)
     {
         if (draft.Snapshot.Nodes.ContainsKey(node.Id) || draft.State.WasRemoved(node.Id))
@@ -27,7 +27,7 @@ internal static class ReportedNodes
         if (node.Tunnel is { } tunnel)
             EncryptionRules.Check(tunnel);
         var earlier = EarlierSelf(draft, node);
-        if (earlier is { Role: NodeRole.Worker } && draft.State.Waiting.Contains(earlier.Id) && !isHeard(earlier.Id))
+        if (earlier is not null && draft.State.Waiting.Contains(earlier.Id) && !isHeard(earlier.Id))
             NodeRegistry.PlanNodeRemoval(draft, earlier.Id, earlier.Name, force: true, forGood: false);
         else
             NodeRegistry.PlanNode(draft, Unadmitted(node) with { Labels = NoLabels.Instance });

@@ -19,4 +19,10 @@ public sealed record ClusterRegistryOptions
 
     /// <summary>Revisions kept for watchers that come back; who is further behind gets a snapshot.</summary>
     public int FeedRevisions { get; init; } = 4096;
+
+    /// <summary>Whether a node has shown that this incarnation has lost changes, and the repair has not begun yet.</summary>
+    public Func<long, bool> IsRolledBack { get; init; } = _ => false;
+
+    /// <summary>Whether a node, given by its id, is this manager or another that is running.</summary>
+    public Func<string, bool> IsRunningManager { get; init; } = _ => false;
 }

@@ -25,10 +25,16 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
     /// <summary>It takes in a node's report after a restore, and so may allocate addresses while other reports are missing.</summary>
     public bool IsRestoring { get; set; }
 
+    /// <inheritdoc cref="ClusterRegistryOptions.IsRolledBack"/>
+    public bool IsRolledBack { get; init; }
+
     public bool IsEmpty => _puts.Count == 0 && _deletes.Count == 0;
 
     /// <summary>The nodes, peers, networks, services, endpoints and floating VIPs that it would store.</summary>
     public IEnumerable<object> Objects => _objects.Values;
+
+    /// <summary>Running containers may have addresses that seem to be free.</summary>
+    private bool MayLackAddresses => IsRolledBack || State.Waiting.Count > 0;
 
     public Transaction ToTransaction() => new()
     {
@@ -109,7 +115,7 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
     public (IPAddress? Address4, IPAddress? Address6) Allocate(
         Network network, string ownerKey, IPAddress? wanted4, IPAddress? wanted6, string field4, string field6, string? reserveOf = null)
     {
-        if (State.Waiting.Count > 0 && !IsRestoring)
+        if (MayLackAddresses && !IsRestoring)
             throw Recovering();
         var table = State.Addresses(network.Id);
         var (pool4, pool6) = (AddressPool.Of(table, Snapshot, network, v6: false), AddressPool.Of(table, Snapshot, network, v6: true));
@@ -142,7 +148,7 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
     {
         if (wanted is null || wanted.Equals(before))
             return before;
-        if (State.Waiting.Count > 0)
+        if (MayLackAddresses)
             throw Recovering();
         var table = State.Addresses(network.Id);
         var isIp4 = wanted.AddressFamily == System.Net.Sockets.AddressFamily.InterNetwork;
@@ -235,7 +241,7 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
     public bool ReserveNext(string nodeId, Network network, bool v6, bool forNode)
     {
         var table = State.Addresses(network.Id);
-        if (State.Waiting.Count > 0
+        if (MayLackAddresses
             || AddressPool.Of(table, Snapshot, network, v6) is not { IsHalfTaken: false } pool
             || pool.Next(v6 ? table.Last6 : table.Last4, NowUnixMs, quarantine) is not { } address)
             return false;
@@ -331,6 +337,8 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
 
     private RegistryException Recovering()
     {
+        if (IsRolledBack)
+            return Refuse.Outdated();
         var names = State.Waiting.Select(id => Snapshot.Nodes.GetValueOrDefault(id)?.Name ?? id).Order(StringComparer.Ordinal).ToList();
         return new RegistryException(StatusCodes.Status503ServiceUnavailable, new ErrorBody
         {

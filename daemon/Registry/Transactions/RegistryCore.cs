@@ -201,5 +201,8 @@ public sealed class RegistryCore
         }
     }
 
-    private Draft NewDraft() => new(Replica.State, Time.GetUtcNow().ToUnixTimeMilliseconds(), Options.Quarantine);
+    private Draft NewDraft() => new(Replica.State, Time.GetUtcNow().ToUnixTimeMilliseconds(), Options.Quarantine)
+    {
+        IsRolledBack = Options.IsRolledBack(Replica.State.Snapshot.Incarnation),
+    };
 }

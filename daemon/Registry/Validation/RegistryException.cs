@@ -75,6 +75,10 @@ internal static class Refuse
                 "DNS and service VIPs keep working",
         });
 
+    public static RegistryException Outdated() => Unavailable(
+        "this manager's cluster state lacks changes that a node has; the manager was rolled back, or has missed a restore",
+        "wait a few seconds; if this persists, 'overlaynet status' on the manager names the repair");
+
     private static RegistryException Make(int status, string code, string field, string? value, string problem, string remedy) =>
         new(status, new ErrorBody
         {

@@ -170,6 +170,28 @@ public sealed class RestoreTests
     }
 
     [Fact]
+    public void A_former_manager_s_host_that_joined_again_as_a_new_node_keeps_its_traffic()
+    {
+        using var world = new ManagersCluster(workers: 1, count: 2);
+        var (manager, host, worker, backup) = (world.Nodes[0], world.Nodes[1], world.Nodes[2], $"{world.Cluster.Directory}/backup");
+        Converge(manager, world.Nodes);
+        manager.Cli("backup", "--output", backup);
+        host.Cli("leave", "--force");
+        Converge(manager, [manager, worker]);
+        world.Join(host, "worker");
+        world.Populate(host);
+        using var traffic = Traffic(world.Cluster.Attach("client", worker, App), "web");
+        Reinstall(manager);
+
+        manager.Cli("restore", "--name", "node1", backup);
+
+        UntilStatus(manager, "node node2 lost its membership");
+        Repair(host, "join", manager);
+        Converge(manager, world.Nodes);
+        AssertUninterrupted(traffic);
+    }
+
+    [Fact]
     public void On_a_new_host_a_newer_node_keeps_its_traffic_until_it_is_removed()
     {
         using var world = OneManager(workers: 1);

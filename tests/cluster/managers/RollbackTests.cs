@@ -257,6 +257,42 @@ public sealed class RollbackTests
         AssertUninterrupted(traffic);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_rolled_back_manager_notices_while_its_nodes_follow_a_newer_manager_without_a_majority(bool joinedLater)
+    {
+        using var world = OneManager(workers: joinedLater ? 1 : 2);
+        var (old, worker) = (world.Nodes[0], world.Nodes[1]);
+        old.SaveDisk();
+        var newer = joinedLater ? world.Cluster.AddNode() : world.Nodes[2];
+        if (joinedLater)
+        {
+            newer.Start();
+            world.Join(newer, "manager");
+        }
+        else
+        {
+            old.Cli("node", "promote", newer.Name);
+        }
+        ManagersCluster.UntilVoters(old, 2);
+        using var traffic = Traffic(world.Populate(worker), "web");
+        old.Cli("token", "rotate", "worker");
+        var token = Token(old);
+        Converge(old, world.Nodes);
+
+        RollBack(old);
+
+        UntilStatus(old, "manager node3 has newer data");
+        Assert.Contains("was rolled back", old.TryCli("service", "create", "--network", App, "early").Error, StringComparison.Ordinal);
+        UntilStatus(newer, "run: overlaynet recover");
+        Assert.DoesNotContain("overlaynet join", Status(newer), StringComparison.Ordinal);
+        Repair(newer, "recover");
+        Converge(newer, world.Nodes);
+        Assert.Equal(token, Token(old));
+        AssertUninterrupted(traffic);
+    }
+
     [Fact]
     public void A_member_that_missed_the_rollback_of_the_majority_is_rebuilt()
     {
