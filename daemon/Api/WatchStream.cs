@@ -74,6 +74,8 @@ internal static class WatchStream
             return;
         var history = from >= 0 && headers[Protocol.HistoryHeader] is [{ Length: > 0 } name] ? name : null;
         var (copy, before) = (new RegistryPosition(incarnation, from ?? 0, history), call.Registry.Current.Incarnation);
+        if (call.Registry.History.IsDeadEnd(nodeId, copy))
+            return;
         if (await call.Registry.History.HasLostAsync(copy, call.Aborted))
             manager.Rollback.Notice(before, nodeId, copy, AgentGeneration.ManagersOf(call.Context.Request));
         else if (incarnation <= call.Registry.Current.Incarnation && !call.Registry.History.Contradicts(copy))

@@ -322,6 +322,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             Logger = _loggers.CreateLogger<ClusterRegistry>(),
             Events = _events,
             NodeTimeout = _options.UnmanagedAfter,
+            IsStoreShared = Store.IsExternal,
             IsRolledBack = Rollback.IsPending,
             IsRunningManager = id => id == NodeId || Peers.Reports.Any(report => report.NodeId == id),
         }, _stop.Token);

@@ -33,7 +33,7 @@ internal sealed partial class ManagerStore
                     $"migrating the cluster state to etcd: copied {content.Items.Count} keys; SQLite is read-only from revision {last}");
                 var now = await sqlite.RangeAsync("", cancel: cancel);
                 await import.PutAsync(Puts(now.Items.Where(item => item.ModRevision > content.Revision)), cancel);
-                var conversion = new ConversionRecord(record.Incarnation, HistorySummary.Of(sqlite.Identity, now));
+                var conversion = new ConversionRecord(record.Incarnation, HistorySummary.Of(sqlite.Identity, now), Place.Name);
                 await import.PutAsync([conversion.ToPut()], cancel);
                 await import.DeleteAsync(content.Items.Select(item => item.Key).Except(now.Items.Select(item => item.Key)), cancel);
             }, cancel);

@@ -44,9 +44,21 @@ internal sealed class RegistryHistory(RegistryCore core)
                 return true;
             return copy.Incarnation == state.Snapshot.Incarnation && copy.Revision <= state.Leases.Revision && copy.History is { } history
                 && (state.Timelines.Excludes(copy.Revision, history)
-                    || (Timelines.DigestOf(history) is { } digest && core.Replica.Feed.Excludes(copy.Revision, digest)));
+                    || (Timelines.DigestOf(history) is { } digest
+                        && (core.Replica.Feed.Excludes(copy.Revision, digest) || IsForeign(copy.Revision))));
         }
     }
+
+    /// <summary>Whether a copy is that of the first manager, rolled back to when it was alone. The registry has lost nothing.</summary>
+    public bool IsDeadEnd(string nodeId, RegistryPosition copy) =>
+        core.Replica.State.Converted is { } converted && converted.By == nodeId && converted.HasLost(copy);
+
+    /// <summary>
+    /// Whether a revision was another program's write. A restored external etcd can pass a copy's revision that way, and compaction
+    /// removes the digests that would show it.
+    /// </summary>
+    private bool IsForeign(long revision) =>
+        core.Options.IsStoreShared && revision > core.Replica.Loaded.LastWrite && revision <= core.Replica.Loaded.Revision;
 
     private bool Lacks(RegistryPosition copy) =>
         (core.Replica.Leases is var seen && copy.IsAfter(new RegistryPosition(seen.Incarnation, seen.Revision))) || Contradicts(copy);

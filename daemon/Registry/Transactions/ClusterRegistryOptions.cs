@@ -20,6 +20,9 @@ public sealed record ClusterRegistryOptions
     /// <summary>Revisions kept for watchers that come back; who is further behind gets a snapshot.</summary>
     public int FeedRevisions { get; init; } = 4096;
 
+    /// <summary>Other programs' writes count in the store's revisions.</summary>
+    public bool IsStoreShared { get; init; }
+
     /// <summary>Whether a node has shown that this incarnation has lost changes, and the repair has not begun yet.</summary>
     public Func<long, bool> IsRolledBack { get; init; } = _ => false;
 

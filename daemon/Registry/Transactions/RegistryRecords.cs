@@ -69,7 +69,10 @@ internal sealed record RecoveryRecord
 
 /// <summary>The incarnation that began with the move from SQLite to etcd.</summary>
 /// <param name="From">The history of that content.</param>
-internal sealed record ConversionRecord(long Incarnation, HistorySummary From)
+/// <param name="By">
+/// The id of the manager that moved it. All that it had was taken over, so other changes in its copy were made after its own rollback.
+/// </param>
+internal sealed record ConversionRecord(long Incarnation, HistorySummary From, string? By = null)
 {
     /// <summary>Whether a copy from an earlier incarnation has changes that were not taken over.</summary>
     public bool HasLost(RegistryPosition copy) => copy.Incarnation < Incarnation && From.Lacks(copy);

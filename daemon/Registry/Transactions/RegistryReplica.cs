@@ -37,6 +37,12 @@ internal sealed partial class RegistryReplica
 
     public RegistryState State { get; }
 
+    /// <summary>
+    /// When the store was last read: its revision, and the newest one that had written a key of the registry. Read it with the
+    /// <see cref="Gate"/>.
+    /// </summary>
+    public (long LastWrite, long Revision) Loaded { get; private set; }
+
     public Snapshot Current => Volatile.Read(ref _current);
 
     public LeaseTable Leases => Volatile.Read(ref _leases);
@@ -161,6 +167,7 @@ internal sealed partial class RegistryReplica
             if (identity.Incarnation <= Current.Incarnation)
                 Feed.Disconnect();
             State.Load(identity, all);
+            Loaded = (all.Items.Select(item => item.ModRevision).DefaultIfEmpty().Max(), all.Revision);
             Feed.Start(State.Snapshot, since, recent);
             Publish();
         }

@@ -106,11 +106,59 @@ public sealed class ExternalStoreTests
 
         long Received() => long.Parse(Commands.In(node.Netns, "cat", "/sys/class/net/eth0/statistics/rx_bytes").Text,
             System.Globalization.CultureInfo.InvariantCulture);
-        CommandResult Etcdctl(params string[] arguments) => Commands.AsRootIn(cluster.Outside, "env",
-        [
-            "-i", "etcdctl", "--endpoints", $"https://{Cluster.OutsideAddress}:2379", "--cacert", $"{pki}/ca.pem",
-            "--cert", $"{pki}/client.pem", "--key", $"{pki}/client.key", .. arguments,
-        ]);
+        CommandResult Etcdctl(params string[] arguments) => ExternalStoreTests.Etcdctl(cluster, pki, arguments);
+    }
+
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(false, true)]
+    [InlineData(true, true)]
+    public void A_rollback_is_noticed_after_other_programs_have_passed_its_revision(bool stopsManager, bool compacts)
+    {
+        using var cluster = Cluster.Lay(2);
+        var (manager, worker) = (cluster.Nodes[0], cluster.Nodes[1]);
+        var (pki, data) = (Directory.CreateDirectory($"{cluster.Directory}/pki").FullName, $"{cluster.Directory}/their-etcd");
+        Certificates(pki);
+        Restart(() => { });
+        manager.Configure($"store: etcd://{Cluster.OutsideAddress}:2379", $"etcd.ca: {pki}/ca.pem", $"etcd.cert: {pki}/client.pem",
+            $"etcd.key: {pki}/client.key");
+        Array.ForEach([manager, worker], node => node.Start());
+        manager.Cli("init");
+        worker.Cli("join", "--token", Recovery.Token(manager), manager.Address);
+        manager.Cli("network", "create", "app");
+        manager.Cli("service", "create", "--network", "app", "--port", "80", "web");
+        Restart(() => Commands.Run("cp", "-a", data, $"{data}.saved").Succeeded());
+        Recovery.Converge(manager, cluster.Nodes);
+        Assert.DoesNotContain("rolled back", Recovery.Status(manager), StringComparison.Ordinal);
+        cluster.AddBackend("web1", worker, "app", "web");
+        using var traffic = Recovery.Traffic(cluster.Attach("client", manager, "app"), "web");
+        Recovery.Converge(manager, cluster.Nodes);
+        var passed = (long)manager.CliJson("status")["registryRevision"]! + 5;
+        if (stopsManager)
+            manager.Stop();
+        var reconnect = Recovery.BlockPorts(manager, "2379");
+
+        Restart(() => Commands.Run("sh", "-c", "rm -r $0 && mv $0.saved $0", data).Succeeded());
+        while ((long)JsonNode.Parse(Etcdctl(cluster, pki, "put", "-w", "json", "/other", "x").Output)!["header"]!["revision"]! < passed)
+            continue;
+        if (compacts)
+            Etcdctl(cluster, pki, "compact", $"{passed}").Succeeded();
+        reconnect();
+        if (stopsManager)
+            manager.Start();
+
+        Recovery.UntilStatus(manager, "the cluster state was rolled back");
+        Recovery.Converge(manager, cluster.Nodes);
+        Recovery.AssertUninterrupted(traffic);
+
+        void Restart(Action meanwhile)
+        {
+            if (Directory.Exists(data))
+                Cluster.Script("reap", cluster.Directory, "etcd");
+            meanwhile();
+            StartEtcd(cluster, pki);
+            Wait.Until("etcd answers", () => Etcdctl(cluster, pki, "endpoint", "health").Code == 0);
+        }
     }
 
     [Fact]
@@ -143,6 +191,13 @@ public sealed class ExternalStoreTests
         Recovery.Converge(manager, [manager, demoted]);
         Assert.Equal("worker", (string)demoted.CliJson("status")["role"]!);
     }
+
+    private static CommandResult Etcdctl(Cluster cluster, string pki, params string[] arguments) =>
+        Commands.AsRootIn(cluster.Outside, "env",
+        [
+            "-i", "etcdctl", "--endpoints", $"https://{Cluster.OutsideAddress}:2379", "--cacert", $"{pki}/ca.pem",
+            "--cert", $"{pki}/client.pem", "--key", $"{pki}/client.key", .. arguments,
+        ]);
 
     private static void StartEtcd(Cluster cluster, string pki) =>
         Cluster.Script("spawn", cluster.Directory, "etcd", cluster.Outside, "env", "ETCD_UNSUPPORTED_ARCH=arm64", "etcd",

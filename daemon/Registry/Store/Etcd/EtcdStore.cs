@@ -224,7 +224,8 @@ public sealed partial class EtcdStore : IRegistryStore
             : (ByteString.CopyFromUtf8(_root), ByteString.CopyFromUtf8(KeyRange.End(_root)!));
         if (all)
             Await(now);
-        await foreach (var (revision, events) in new EtcdWatch(_client, _clusterId, key, end).ReadAsync(next, cancel))
+        var watch = new EtcdWatch(_client, _clusterId, key, end, mayResume: !_isShared);
+        await foreach (var (revision, events) in watch.ReadAsync(next, cancel))
         {
             // What follows belongs to the next incarnation. The watch ends when the store is opened again.
             if (events.Exists(BeginsNextIncarnation))

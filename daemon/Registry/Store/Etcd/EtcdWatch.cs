@@ -8,7 +8,8 @@ namespace OverlayNet.Daemon.Registry.Store.Etcd;
 /// A watch that outlives members: when the one it is with fails or is left by the client, it goes on at another from the next
 /// revision, so that nothing is missed, repeated or reordered.
 /// </summary>
-internal sealed class EtcdWatch(EtcdClient client, ulong clusterId, ByteString key, ByteString end)
+/// <param name="mayResume">False: it fails instead, because etcd may have been restored, which its revision need not show.</param>
+internal sealed class EtcdWatch(EtcdClient client, ulong clusterId, ByteString key, ByteString end, bool mayResume)
 {
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(100);
 
@@ -19,8 +20,10 @@ internal sealed class EtcdWatch(EtcdClient client, ulong clusterId, ByteString k
     public async IAsyncEnumerable<(long Revision, List<Event> Events)> ReadAsync(
         long next, [EnumeratorCancellation] CancellationToken cancel)
     {
+        var hasAnswered = false;
         while (true)
         {
+            var isResumed = hasAnswered;
             cancel.ThrowIfCancellationRequested();
             var home = client.Home;
             using var moves = CancellationTokenSource.CreateLinkedTokenSource(cancel, client.HomeChanges);
@@ -29,6 +32,9 @@ internal sealed class EtcdWatch(EtcdClient client, ulong clusterId, ByteString k
             {
                 while (await NextAsync(stream, home, cancel, moves.Token) is { } answer)
                 {
+                    if (isResumed && !mayResume)
+                        throw new RegistryStoreException("the connection to the external etcd was interrupted, so its data is read again");
+                    hasAnswered = true;
                     foreach (var (revision, events) in Batches(answer, next))
                     {
                         next = revision + 1;
