@@ -12,6 +12,9 @@ namespace OverlayNet.Daemon.Api;
 /// <summary>Routes about the managers themselves: their store, their roles, and what nodes say after a recovery.</summary>
 internal static class ManagerDutyRoutes
 {
+    // A part of a report also has its endpoints' services, and one object alone can be larger than other requests may be.
+    private const int MaxReportBytes = 16 << 20;
+
     private const string Get = "GET", Post = "POST";
 
     public static IReadOnlyList<ApiRoute> All { get; } =
@@ -46,7 +49,7 @@ internal static class ManagerDutyRoutes
         new(Post, "/v1/nodes/{id}/assert", Access.OwnNode, "Internal: re-register a node's endpoints after a restore", async call =>
         {
             call.MayActFor(call.Route("id"));
-            var request = await call.BodyAsync(Default.AssertRequest, strict: false);
+            var request = await call.BodyAsync(Default.AssertRequest, strict: false, most: MaxReportBytes);
             if (request.Incarnation != call.Current.Incarnation)
                 throw Refuse.Conflict("other-incarnation", "incarnation",
                     request.Incarnation.ToString(System.Globalization.CultureInfo.InvariantCulture),

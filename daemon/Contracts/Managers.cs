@@ -162,6 +162,9 @@ public sealed record AssertRequest
     /// <summary>The endpoints on this node that live.</summary>
     public IReadOnlyList<Endpoint> Endpoints { get; set; } = [];
 
+    /// <summary>In the first part: the ids of living endpoints that later parts have, because they did not fit into this one.</summary>
+    public IReadOnlyList<string> Following { get; set; } = [];
+
     /// <summary>The registry that the node had before; null from an earlier release.</summary>
     public RegistryPosition? Known { get; init; }
 
@@ -174,13 +177,13 @@ public sealed record AssertRequest
     /// <summary>Nodes that the new registry lacks, or has with another address, WireGuard key or role.</summary>
     public IReadOnlyList<Node> Nodes { get; set; } = [];
 
-    /// <summary>Networks of the reported endpoints that the new registry lacks, and networks whose encryption it lacks.</summary>
+    /// <summary>Networks of the reported endpoints that the new registry lacks, and any with another name or encryption there.</summary>
     public IReadOnlyList<Network> Networks { get; set; } = [];
 
     /// <summary>Services of the reported endpoints that the new registry lacks.</summary>
     public IReadOnlyList<Service> Services { get; set; } = [];
 
-    /// <summary>Counts the requests of one report from 0. The first has all of the node's own endpoints.</summary>
+    /// <summary>Counts the requests of one report from 0.</summary>
     public int Part { get; init; }
 
     /// <summary>Another request of this report follows.</summary>

@@ -34,7 +34,7 @@ internal sealed class RecoveryFindings(
         // Joining again comes first, and usually repairs the store as well.
         var joinsAgain = (lockout is not null && (HasOtherManager || manager?.Store.HasData == true))
             || agent.Heartbeat.IsNodeRemoved || agent.Registry.Session is { IsCopy: true };
-        return [.. new[] { lockout ?? Expiry(), manager is null ? null : Store(manager, joinsAgain) }.OfType<Finding>(),
+        return [.. new[] { lockout ?? Expiry(), manager is null ? null : Store(manager, joinsAgain), Report() }.OfType<Finding>(),
             .. manager is null || joinsAgain ? [] : OfCluster(manager), .. Conflicts().Distinct()];
     }
 
@@ -88,6 +88,10 @@ internal sealed class RecoveryFindings(
             : Warning("certificate.expiring", Name,
                 $"this node's certificate expires at {identity.Certificate.NotAfter.ToUniversalTime():u} and has not been renewed",
                 "restore the connection to a majority of the managers; the node then renews it by itself");
+
+    private Finding? Report() => agent.Follower.ReportRejection is not { } reason ? null : Error("recovery.waiting", Name,
+        $"this node gets no updates, because the managers reject the report of its containers: {reason}",
+        "upgrade the managers to this node's release; if they run it, stop the containers with the largest labels on this node");
 
     private Finding? Store(ManagerPart own, bool joinsAgain)
     {

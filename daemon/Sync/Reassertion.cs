@@ -1,3 +1,4 @@
+using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
@@ -11,6 +12,9 @@ namespace OverlayNet.Daemon.Sync;
 internal sealed class Reassertion(string nodeId, RegistryClient client, EventLog events)
 {
     private const int MaxPerPart = 100;
+
+    // Managers of earlier releases take 1 MiB, and only one part.
+    private const int MaxEndpointBytes = 768 << 10;
 
     /// <summary>The requests of a report. Pure.</summary>
     /// <param name="exists">Whether a namespace's path exists on this host.</param>
@@ -30,25 +34,30 @@ internal sealed class Reassertion(string nodeId, RegistryClient client, EventLog
         // Oldest first: a container that was renamed must have its new name before a newer one claims the old one.
         var living = known.Endpoints.Values.Where(one => one.NodeId == nodeId && (one.Kind == EndpointKind.Node || exists(one.Netns)))
             .Select(one => WithRestoredServices(one, known, next)).OrderBy(one => one.CreatedAtUnixMs).ToList();
+        var own = living.FindAll(one => one.Kind == EndpointKind.Node);
+        var chunks = Chunks(living.Where(one => one.Kind != EndpointKind.Node), int.MaxValue);
+        List<Endpoint> first = [.. own, .. chunks.FirstOrDefault() ?? []];
         List<AssertRequest> parts =
         [
-            About(living) with
+            About(first) with
             {
-                Endpoints = living,
+                Endpoints = first,
+                Following = [.. chunks.Skip(1).SelectMany(chunk => chunk).Select(one => one.Id)],
                 Networks =
                 [
-                    .. About(living).Networks,
+                    .. About(first).Networks,
                     .. known.Networks.Values.Where(one => next.Networks.TryGetValue(one.Id, out var stored)
                         && (one.Encrypted, one.Name) != (stored.Encrypted, stored.Name)),
                 ],
                 Ended = [.. next.ContainersOn(nodeId).Where(one => !exists(one.Netns)).Select(one => one.Id)],
             },
+            .. chunks.Skip(1).Select(chunk => About(chunk) with { Endpoints = [.. own, .. chunk] }),
             .. known.Nodes.Values.Where(one => next.Nodes.GetValueOrDefault(one.Id) is not { } stored || one.WasDemotedSince(stored)
                     || !one.Address.Equals(stored.Address) || one.Tunnel?.Active != stored.Tunnel?.Active)
                 .Chunk(MaxPerPart).Select(nodes => About([]) with { Nodes = nodes }),
-            .. known.Endpoints.Values.Where(one => one.NodeId != nodeId && one.Kind == EndpointKind.Container
+            .. Chunks(known.Endpoints.Values.Where(one => one.NodeId != nodeId && one.Kind == EndpointKind.Container
                     && IsNewer(one, next.Endpoints.GetValueOrDefault(one.Id)))
-                .OrderBy(one => one.CreatedAtUnixMs).Chunk(MaxPerPart).Select(others => About(others) with
+                .OrderBy(one => one.CreatedAtUnixMs), MaxPerPart).Select(others => About(others) with
                 {
                     Others = [.. others,
                         .. Missing(Kinds.Endpoint, others.Select(one => Snapshot.NodeEndpointId(one.NodeId, one.NetworkId)))],
@@ -65,17 +74,42 @@ internal sealed class Reassertion(string nodeId, RegistryClient client, EventLog
         if (answer.LostInRollback && known.Nodes.GetValueOrDefault(nodeId)?.Role == NodeRole.Manager)
             new LostCopy(events.StateDirectory).Remember(known.Position);
         foreach (var part in parts.Skip(1))
-            answer = answer with { Revision = (await client.AssertAsync(nodeId, part, cancellation)).Revision };
+        {
+            var more = await client.AssertAsync(nodeId, part, cancellation);
+            answer = answer with
+            {
+                Revision = more.Revision,
+                Restored = [.. answer.Restored, .. more.Restored],
+                Refused = [.. answer.Refused, .. more.Refused],
+            };
+        }
         // Every node that joins starts without a snapshot, and nothing was replaced for it.
         if (known.Incarnation == 0)
             return answer;
         events.Append("registry", "reassert", nodeId,
-            $"reported {parts[0].Endpoints.Count} running endpoints to the managers after the cluster state was replaced " +
-                $"(generation {next.Incarnation}); " +
+            $"reported {parts[0].Endpoints.Count + parts[0].Following.Count} running endpoints to the managers " +
+                $"after the cluster state was replaced (generation {next.Incarnation}); " +
                 $"{answer.Restored.Count} of them were registered " +
                 $"again{(answer.Refused.Count > 0 ? $", refused: {string.Join("; ", answer.Refused)}" : "")}",
             next.Revision);
         return answer;
+    }
+
+    private static List<List<Endpoint>> Chunks(IEnumerable<Endpoint> endpoints, int maxCount)
+    {
+        var (chunks, bytes) = (new List<List<Endpoint>>(), 0);
+        foreach (var endpoint in endpoints)
+        {
+            var size = JsonSerializer.SerializeToUtf8Bytes(endpoint, Kinds.Endpoint.Json).Length;
+            if (chunks is not [.., var last] || last.Count == maxCount || bytes + size > MaxEndpointBytes)
+            {
+                chunks.Add([]);
+                bytes = 0;
+            }
+            chunks[^1].Add(endpoint);
+            bytes += size;
+        }
+        return chunks;
     }
 
     private static bool IsNewer(Endpoint known, Endpoint? stored) => stored is null || stored.CreatedAtUnixMs < known.CreatedAtUnixMs

@@ -117,6 +117,9 @@ public sealed partial class SnapshotFollower(
     /// <summary>The manager that is followed, or was last, has no majority: what is known may be behind.</summary>
     public bool Stale { get; private set; }
 
+    /// <summary>Why the managers rejected this node's last report after a restore; null: they did not.</summary>
+    public string? ReportRejection { get; private set; }
+
     /// <summary>Completes once <see cref="Current"/> is at least that new, or of another incarnation.</summary>
     public async Task WaitForAsync(long revision, CancellationToken cancellation)
     {
@@ -228,7 +231,7 @@ public sealed partial class SnapshotFollower(
                 && message.Incarnation != known.Incarnation && message.Incarnation != _asserted.Incarnation)
             {
                 // Until the new registry knows what is here, the old one is gone by: it may have come from an older backup.
-                _asserted = (message.Incarnation, await reassert(_local().ApplyTo(known), known.Apply(message), cancellation));
+                _asserted = (message.Incarnation, await ReportAsync(_local().ApplyTo(known), known.Apply(message), cancellation));
                 return;
             }
             // The time that this node needs for a large snapshot is not the manager's silence.
@@ -269,8 +272,23 @@ public sealed partial class SnapshotFollower(
     {
         if (!_mustReport || Stale || reassert is null)
             return;
-        await reassert(Snapshot.Empty, Committed, cancellation);
+        await ReportAsync(Snapshot.Empty, Committed, cancellation);
         _mustReport = false;
+    }
+
+    private async Task<AssertResponse> ReportAsync(Snapshot known, Snapshot next, CancellationToken cancellation)
+    {
+        try
+        {
+            var answer = await reassert!(known, next, cancellation);
+            ReportRejection = null;
+            return answer;
+        }
+        catch (RegistryException e) when (e.Status is StatusCodes.Status400BadRequest or StatusCodes.Status413PayloadTooLarge)
+        {
+            ReportRejection = e.Message;
+            throw;
+        }
     }
 
     private void Publish(Snapshot registry, ImmutableDictionary<string, Endpoint> held)

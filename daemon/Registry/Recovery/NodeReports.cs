@@ -15,9 +15,19 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
             throw Refuse.Invalid("invalid-field", "endpoints", foreign.Id, $"the endpoint belongs to another node, {foreign.NodeId}",
                 "report only the endpoints of the calling node");
         var (restored, refused) = (new List<string>(), new List<string>());
+        var isDeadEnd = report.Known is not null && new RegistryHistory(core).IsDeadEnd(nodeId, report.Known);
+        // It may have started containers before it noticed the other managers.
+        if (isDeadEnd && report.Part == 0)
+            await core.WriteAsync(
+                draft =>
+                {
+                    draft.WaitFor(nodeId);
+                    return true;
+                }, cancel);
         var recovery = core.Replica.State.Recovery;
-        var knowsMore = report.Known is { } known && (recovery.IsBehind(known) || core.Replica.State.Converted?.HasLost(known) == true);
-        var living = report.Endpoints.Select(endpoint => endpoint.Id).ToHashSet();
+        var knowsMore = !isDeadEnd && report.Known is { } known
+            && (recovery.IsBehind(known) || core.Replica.State.Converted?.HasLost(known) == true);
+        var living = report.Endpoints.Select(endpoint => endpoint.Id).Concat(report.Following).ToHashSet();
         if (report.Part == 0)
             await RepeatAsync(nodeId, draft => RemoveOne(draft, nodeId, endpoint => !living.Contains(endpoint.Id)
                 && (report.Ended.Contains(endpoint.Id) || (knowsMore && endpoint.Netns.Length > 0))), cancel);
@@ -106,7 +116,11 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
     private async Task<ErrorBody?> KeepAsync(string nodeId, Endpoint endpoint, AssertRequest report,
         Func<Draft, Endpoint, AssertRequest, RestoreConflict?> plan, CancellationToken cancel)
     {
-        if (await RepeatAsync(nodeId, draft => plan(draft, endpoint, report), cancel) is not { } reason)
+        var reason = await RepeatAsync(nodeId, draft => plan(draft, endpoint, report), cancel);
+        while (reason?.Code == Draft.SubnetFull
+            && (await core.WriteAsync(draft => ReportedEndpoints.MakeRoom(draft, endpoint), cancel)).Value)
+            reason = await RepeatAsync(nodeId, draft => plan(draft, endpoint, report), cancel);
+        if (reason is null)
             return null;
         if (await RepeatAsync(nodeId, draft => plan(draft, endpoint, report with { Services = [] }), cancel) is { } error)
             return error;

@@ -79,6 +79,21 @@ internal static class ReportedEndpoints
             : Plan(draft, endpoint, report);
     }
 
+    /// <summary>
+    /// Frees an address in a full subnet by removing the oldest container that its node has not confirmed. One that still runs returns
+    /// with that node's report.
+    /// </summary>
+    /// <returns>Whether there was one.</returns>
+    public static bool MakeRoom(Draft draft, Endpoint endpoint)
+    {
+        if (!draft.Snapshot.Networks.TryGetValue(endpoint.NetworkId, out var network)
+            || draft.Snapshot.EndpointsOf(network).Where(one => one.Kind == EndpointKind.Container && one.NodeId != endpoint.NodeId
+                && IsSuperseded(draft, one, endpoint)).MinBy(one => (one.Unconfirmed, one.CreatedAtUnixMs)) is not { } oldest)
+            return false;
+        EndpointPlans.RemoveContainer(draft, oldest);
+        return true;
+    }
+
     public static RestoreConflict Disconnected(Snapshot registry, Endpoint endpoint, string reason)
     {
         var network = registry.Networks.GetValueOrDefault(endpoint.NetworkId);
@@ -86,6 +101,7 @@ internal static class ReportedEndpoints
         [
             "--network", network?.Name ?? "NETWORK", "--netns", endpoint.Netns, "--name", endpoint.Name, "--interface", endpoint.Interface,
             .. Each("--service", endpoint.Served().Where(registry.Services.ContainsKey).Select(id => registry.Services[id].Name)),
+            .. Each("--mac", HasOwnMac(endpoint) && MacHolder(registry, network, endpoint) is null ? [endpoint.Mac] : []),
             .. Each("--weight", endpoint.Weight == 1 ? [] : [Names.Text(endpoint.Weight)]),
             .. Each("--alias", endpoint.Aliases),
             .. Each("--label", endpoint.Labels.Select(label => $"{label.Key}={label.Value}")),
@@ -117,6 +133,12 @@ internal static class ReportedEndpoints
     /// <summary>A later container has got the rival's name or address, and the rival's node has not said that it still runs.</summary>
     private static bool IsSuperseded(Draft draft, Endpoint rival, Endpoint endpoint) =>
         rival.CreatedAtUnixMs < endpoint.CreatedAtUnixMs && HasNotReported(draft, rival.NodeId);
+
+    private static bool HasOwnMac(Endpoint endpoint) =>
+        (endpoint.Address4 ?? endpoint.Address6) is { } address && endpoint.Mac != MacAddresses.Derive(endpoint.NetworkId, address);
+
+    private static Endpoint? MacHolder(Snapshot registry, Network? network, Endpoint endpoint) =>
+        network is null ? null : registry.EndpointsOf(network).FirstOrDefault(one => one.Mac == endpoint.Mac && one.Id != endpoint.Id);
 
     private static string OwnerOf(Draft draft, Network network, IPAddress address) =>
         draft.State.Addresses(network.Id).Entries.GetValueOrDefault(address).Owner?.Split('/')[^1] ?? "";
@@ -161,6 +183,12 @@ internal static class ReportedEndpoints
             return null;
         }
 
+        if (EndedRival(draft, network, endpoint, report) is { } ended)
+        {
+            EndpointPlans.RemoveContainer(draft, ended);
+            return null;
+        }
+
         RestoreConflict? conflict = null;
         if (draft.Snapshot.EndpointsNamed(endpoint.Name, network).FirstOrDefault(one => one.Kind == EndpointKind.Container) is { } namesake)
         {
@@ -178,6 +206,19 @@ internal static class ReportedEndpoints
         EndpointPlans.Insert(draft, network, endpoint);
         EnsureNodeEndpoint(draft, network, draft.Snapshot.Nodes[endpoint.NodeId], report);
         return conflict;
+    }
+
+    /// <summary>An earlier container that has the endpoint's MAC, or an address that its node has in the network by now.</summary>
+    private static Endpoint? EndedRival(Draft draft, Network network, Endpoint endpoint, AssertRequest report)
+    {
+        if (draft.State.Key(Keys.Mac(network.Id, endpoint.Mac)).Mod != 0
+            && MacHolder(draft.Snapshot, network, endpoint) is { Kind: EndpointKind.Container } twin && IsSuperseded(draft, twin, endpoint))
+            return twin;
+        var id = Snapshot.NodeEndpointId(endpoint.NodeId, network.Id);
+        return draft.Snapshot.Endpoints.ContainsKey(id)
+            || report.Endpoints.Concat(report.Others).FirstOrDefault(one => one.Id == id) is not { } own ? null
+            : Reserves.AddressesOf(own).Select(address => draft.Snapshot.Endpoints.GetValueOrDefault(OwnerOf(draft, network, address)))
+                .FirstOrDefault(rival => rival is { Kind: EndpointKind.Container } && IsSuperseded(draft, rival, own));
     }
 
     /// <summary>With the reported addresses where they are free, because connections from the host use them.</summary>

@@ -10,6 +10,8 @@ namespace OverlayNet.Daemon.Registry;
 /// <summary>A transaction being put together from what is in memory; the guards make sure that it still was so.</summary>
 internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quarantine)
 {
+    public const string SubnetFull = "subnet-full";
+
     private readonly Dictionary<string, Guard> _guards = new(StringComparer.Ordinal);
     private readonly Dictionary<string, Put> _puts = new(StringComparer.Ordinal);
     private readonly Dictionary<string, object> _objects = new(StringComparer.Ordinal);
@@ -373,6 +375,6 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
             problem += $"; {reserved.Count} are reserved for stopped containers on {nodes}";
             remedy = $"start the daemon on those nodes or remove them ('overlaynet node rm'), {remedy}";
         }
-        return Recallable(reserved, Refuse.Conflict("subnet-full", "network", network.Name, problem, remedy));
+        return Recallable(reserved, Refuse.Conflict(SubnetFull, "network", network.Name, problem, remedy));
     }
 }

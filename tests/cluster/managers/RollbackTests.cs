@@ -227,6 +227,7 @@ public sealed class RollbackTests
         if (rotates)
         {
             UntilStatus(nodes[0], "has another CA");
+            world.Cluster.Attach("meanwhile", nodes[0], App);
             nodes[0].Cli("join", "--token", Token(nodes[1], "manager"), nodes[1].Address);
         }
 
@@ -234,6 +235,7 @@ public sealed class RollbackTests
         ManagersCluster.UntilVoters(nodes[0], 3);
         Assert.Equal(before, Generation(nodes[0]));
         nodes[0].Cli("network", "inspect", "unused");
+        Assert.Equal(rotates, nodes[1].TryCli("endpoint", "inspect", "meanwhile").Code == 0);
         Assert.Single(Directory.GetFiles($"{nodes[0].State}/previous-stores", "registry.db", SearchOption.AllDirectories));
     }
 

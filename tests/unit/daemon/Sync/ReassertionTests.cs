@@ -158,6 +158,69 @@ public sealed class ReassertionTests : IAsyncLifetime
         Assert.Equal(hasContainer ? "new" : "net", Now.Networks.Values.Single().Name);
     }
 
+    [Theory]
+    [InlineData(2, 3)]
+    [InlineData(3, 2)]
+    public async Task A_fixed_MAC_that_has_moved_to_another_node_stays_there(int first, int second)
+    {
+        var (endpoints, mac) = (_live.Registry.Endpoints, "0a:11:22:33:44:55");
+        await endpoints.CreateAsync(RegistryFixture.Endpoint("old", node: 2) with { Mac = mac });
+        await RestoreAsync();
+        await endpoints.RemoveAsync("id-old-net", null);
+        await endpoints.CreateAsync(RegistryFixture.Endpoint("new", node: 3) with { Mac = mac });
+
+        await ReportAsync(first);
+        await ReportAsync(second);
+
+        Assert.Equal(mac, Now.Endpoints["id-new-net"].Mac);
+        Assert.Empty(Conflicts);
+    }
+
+    [Theory]
+    [InlineData(8)]
+    [InlineData(16)]
+    [InlineData(26)]
+    public async Task Ended_containers_of_a_silent_node_leave_room_for_the_running_ones(int ended)
+    {
+        for (var i = 0; i < ended; i++)
+            await _live.EndpointAsync($"ended{i}", node: 3);
+        await RestoreAsync();
+        for (var i = 0; i < ended; i++)
+            await _live.Registry.Endpoints.RemoveAsync($"id-ended{i}-net", null);
+        for (var i = 0; i < 24; i++)
+            await _live.EndpointAsync($"new{i}", node: i < 27 - ended ? 2 : 1);
+
+        await ReportAsync(2);
+        await ReportAsync(1);
+
+        Assert.Superset(Containers(_live.Registry.Current), Containers(Now));
+        Assert.Empty(Conflicts);
+    }
+
+    [Fact]
+    public async Task A_report_that_is_too_large_for_one_request_is_split_and_loses_nothing()
+    {
+        var labels = Enumerable.Range(0, 30).ToDictionary(i => $"key{i}", _ => new string('x', 4000));
+        for (var i = 0; i < 20; i++)
+        {
+            if (i == 14)
+                await RestoreAsync();
+            await _live.Registry.Endpoints.CreateAsync(RegistryFixture.Endpoint($"c{i}", node: 2) with { Labels = labels });
+            _live.Time.Advance(TimeSpan.FromMilliseconds(1));
+        }
+        var (id, running) = (RegistryFixture.Node(2).Id, Containers(_live.Registry.Current));
+        var kept = Containers(Now);
+
+        foreach (var part in Reassertion.Report(id, _live.Registry.Current, Now, _ => true))
+        {
+            Assert.InRange(JsonSerializer.SerializeToUtf8Bytes(part, ManagersJson.Default.AssertRequest).Length, 1, 1 << 20);
+            await _restored.Reports.TakeAsync(id, part, "test", default);
+            Assert.Superset(kept, Containers(Now));
+        }
+
+        Assert.Equal(running, Containers(Now));
+    }
+
     [Fact]
     public async Task A_network_on_the_subnet_of_a_node_that_has_left_keeps_its_containers()
     {
