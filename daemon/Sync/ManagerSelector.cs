@@ -13,6 +13,7 @@ public sealed class ManagerSelector(Func<IReadOnlyList<Uri>> managers, string cl
 {
     private static readonly TimeSpan FirstRest = TimeSpan.FromSeconds(1), LastRest = TimeSpan.FromSeconds(30);
     private readonly Dictionary<Uri, (long Until, TimeSpan Length)> _resting = [];
+    private readonly HashSet<Uri> _outdated = [];
     private readonly Lock _gate = new();
 
     public string ClientId => clientId;
@@ -32,10 +33,27 @@ public sealed class ManagerSelector(Func<IReadOnlyList<Uri>> managers, string cl
         }
     }
 
-    public void Failed(Uri manager)
+    /// <summary>
+    /// Like <see cref="Order"/>, but a manager that was outdated comes first once. Only a watch shows a manager what it has lost, and one
+    /// without a majority would otherwise take every watch.
+    /// </summary>
+    public IReadOnlyList<Uri> OrderForWatch()
+    {
+        var order = Order();
+        lock (_gate)
+        {
+            var outdated = order.Where(_outdated.Remove).ToList();
+            return [.. outdated.Union(order)];
+        }
+    }
+
+    /// <param name="isOutdated">It refused a request, and its generation is older than this node's.</param>
+    public void Failed(Uri manager, bool isOutdated = false)
     {
         lock (_gate)
         {
+            if (isOutdated)
+                _outdated.Add(manager);
             var rest = _resting.TryGetValue(manager, out var known) ? known.Length * 2 : FirstRest;
             rest = rest > LastRest ? LastRest : rest;
             // Jitter: agents must not all come back in the same moment.

@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Globalization;
 using System.Net;
 using System.Runtime.CompilerServices;
@@ -27,9 +26,6 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
     private const int MostStarts = 10;
     private long _lastAnswer;
     private volatile HeartbeatChannel? _heartbeats;
-
-    // Managers that have refused a request because their generation is older than this node's.
-    private readonly ConcurrentDictionary<Uri, bool> _outdated = new();
 
     /// <summary>Timestamp of the last answer of a manager that was no refusal; 0: none yet.</summary>
     public long LastAnswer => Volatile.Read(ref _lastAnswer);
@@ -395,8 +391,7 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
     {
         Exception? last = null;
         HttpResponseMessage? refusal = null;
-        // Only a watch shows a manager what it has lost, and one without a majority would otherwise take every watch.
-        var managers = isWatch ? [.. selector.Order().OrderByDescending(manager => _outdated.TryRemove(manager, out _))] : selector.Order();
+        var managers = isWatch ? selector.OrderForWatch() : selector.Order();
         foreach (var manager in managers)
         {
             using var request = make();
@@ -426,12 +421,11 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
                         refusal = response;
                     continue;
                 }
+                // A node without a snapshot cannot tell which of the managers has the generation that it joined.
                 if (response.StatusCode == HttpStatusCode.ServiceUnavailable
-                    || (response.StatusCode == HttpStatusCode.Gone && IsBehind(response)))
+                    || (response.StatusCode == HttpStatusCode.Gone && (IsBehind(response) || Known().Nodes.IsEmpty)))
                 {
-                    if (IsBehind(response))
-                        _outdated[manager] = true;
-                    selector.Failed(manager);
+                    selector.Failed(manager, IsBehind(response));
                     DaemonInstruments.RegistryRetries.Add(1);
                     refusal = response;
                     continue;
