@@ -1,10 +1,11 @@
 using System.Collections.Concurrent;
+using System.Text.RegularExpressions;
 using OverlayNet.ClusterTests.Harness;
 
 namespace OverlayNet.ClusterTests.MainJob;
 
 /// <summary>Every example of every help text is typed as it stands, in a cluster that has what most of them name.</summary>
-public sealed class ExampleTests
+public sealed partial class ExampleTests
 {
     private const string Heading = "Examples:", Commands = "Commands:";
 
@@ -29,8 +30,12 @@ public sealed class ExampleTests
         File.WriteAllText($"{directory}/server", "#!/bin/sh\n");
         File.SetUnixFileMode($"{directory}/server", UnixFileMode.UserRead | UnixFileMode.UserExecute);
 
-        var examples = Examples(node, []).Distinct().Select(
-            OneCommand).ToLookup(example => Array.FindIndex(Last, word => example.Split(' ').Contains(word)));
+        // An example's process id may belong to any process of this machine.
+        using var process = BackgroundProcess.In(cluster.AddContainer("process", node).Netns, "sh", "-c", "echo inside; exec sleep 600")
+            .Says("inside");
+        var examples = Examples(node, []).Distinct()
+            .Select(example => ProcessPath().Replace(OneCommand(example), $"/proc/{Cluster.Number(process.Pid)}/"))
+            .ToLookup(example => Array.FindIndex(Last, word => example.Split(' ').Contains(word)));
         var wrong = new ConcurrentQueue<string>();
         Parallel.ForEach(examples[-1], new ParallelOptions { MaxDegreeOfParallelism = 6 }, Type);
         for (var last = 0; last < Last.Length; last++)
@@ -74,4 +79,7 @@ public sealed class ExampleTests
 
     /// <summary>Without what an example does with the output: nothing is written into the machine that tests.</summary>
     private static string OneCommand(string example) => example.Split(" > ")[0].Split(" | ")[0];
+
+    [GeneratedRegex(@"/proc/\d+/")]
+    private static partial Regex ProcessPath();
 }
