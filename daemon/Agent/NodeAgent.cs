@@ -320,7 +320,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
             NameServers = _host.NameServers,
             VrrpSources = FloatingVips.Sources,
             VipReports = OwnVipReports.Of(FloatingVips, Follower.Current) is [_, ..] reports ? reports : null,
-            EndedNamespaces = ConflictUpkeep.Ended(Follower.Current.Nodes.GetValueOrDefault(Membership.NodeId), File.Exists),
+            EndedNamespaces = ConflictUpkeep.Ended(Follower.Committed.Nodes.GetValueOrDefault(Membership.NodeId), File.Exists),
             Store = StoreState?.Invoke(),
             UnderlayMtu = _host.Mtu,
             Features = [.. Features.Where(feature => feature.Present).Select(feature => feature.Name)],

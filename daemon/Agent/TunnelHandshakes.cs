@@ -28,7 +28,7 @@ internal sealed class TunnelHandshakes(Func<IEnumerable<WireGuardPeer>> peers, T
             && snapshot.NodeEndpoint(node.Id, endpoint.NetworkId) is not null && NodeTunnel.Of(node) is not null
             && !behind.Contains(node.Name)).ToList();
         var begun = time.GetTimestamp();
-        for (var pause = FirstPause; ; pause = pause < MaxPause / 2 ? pause * 2 : MaxPause)
+        for (var pause = FirstPause; waiting.Count > 0; pause = pause < MaxPause / 2 ? pause * 2 : MaxPause)
         {
             var answered = peers().Where(peer => peer.HandshakeUnixSeconds > 0).Select(peer => peer.PublicKey).ToHashSet();
             foreach (var node in waiting.FindAll(node => node.Tunnel!.Keys().Any(key => answered.Contains(key.PublicKey))))

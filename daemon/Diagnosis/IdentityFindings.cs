@@ -1,7 +1,6 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Machine;
-using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Daemon.Diagnosis;
 
@@ -67,8 +66,7 @@ internal static class IdentityFindings
                 Remedy = "set node.name and node.address to values that no other node uses, and restart the daemon",
             };
         }
-        using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
-        if (!HostFacts.Has(socket, membership.Address))
+        if (!HostFacts.Has(membership.Address))
         {
             yield return new Finding
             {

@@ -7,7 +7,6 @@ using OverlayNet.Daemon.Security;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
-using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Daemon.Diagnosis;
 
@@ -102,7 +101,7 @@ internal sealed class RecoveryFindings(
         return Error("store.unavailable", Name, $"this manager has no working store: {disk ?? problem}",
             disk is not null ? StateDisk.Remedy(state)
             : joinsAgain ? "repair this node's certificate or membership first"
-            : !own.Store.IsExternal && !HasOwnAddress() ? "etcd listens on this node's address, so repair that first"
+            : !own.Store.IsExternal && !HostFacts.Has(identity.Membership.Address) ? "etcd listens on this node's address, so repair that first"
             : own.Store.IsExternal ? "check that etcd and the settings store and etcd.*; if it lost data, restore it from its snapshot, " +
                 $"or use 'overlaynet restore' with a file from {state}/backups on a host without the store setting"
             : own.OthersServe ? "the other managers work, and lost or outdated data is rebuilt from them automatically; if this " +
@@ -110,12 +109,6 @@ internal sealed class RecoveryFindings(
             : !own.IsStuck && (own.Store.Record is not null || Known.Managers.Count() != 1 || own.Store.Trouble.Length == 0)
                 ? "start any manager that is off; if the managers do not recover within a minute, this line names the repair"
             : WithoutMajority(own));
-    }
-
-    private bool HasOwnAddress()
-    {
-        using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
-        return HostFacts.Has(socket, identity.Membership.Address);
     }
 
     private string WithoutMajority(ManagerPart own)

@@ -73,7 +73,7 @@ internal sealed partial class Member
         return !HasAddress() && await ClusterTls.MemberAtAsync(address, identity, _stop.Token) == identity.Membership.NodeId;
     }
 
-    private bool HasAddress() => HostAddresses().Any(link => link.Address.Equals(_identity.Current.Membership.Address));
+    private bool HasAddress() => HostFacts.Has(_identity.Current.Membership.Address);
 
     private static IReadOnlyList<LinkAddress> HostAddresses()
     {

@@ -21,8 +21,20 @@ internal static class AgentGeneration
             throw Refuse.Outdated();
     }
 
-    /// <summary>Tells an unknown node that was never removed how it gets back in.</summary>
-    public static ErrorBody Explain(HttpContext context, ApiServices services, RegistryException refusal)
+    /// <summary>Takes note of a caller that lost its membership without being removed.</summary>
+    /// <returns>The refusal to send, which tells such a caller how it gets back in.</returns>
+    public static RegistryException HandleUnknownNode(HttpContext context, ApiServices services, RegistryException refusal)
+    {
+        var error = Explain(context, services, refusal);
+        if (refusal.Status != StatusCodes.Status410Gone || error.Code != ErrorCodes.NodeUnadmitted)
+            return refusal;
+        if (LostNode.Of(context, services.Registry!.Dc) is { } lost)
+            services.NoticeLostNode?.Invoke(lost);
+        // Joining a registry that may yet give way to a newer one would repair nothing.
+        return services.Registry.IsRolledBack ? Refuse.Outdated() : new RegistryException(refusal.Status, error);
+    }
+
+    private static ErrorBody Explain(HttpContext context, ApiServices services, RegistryException refusal)
     {
         if (refusal.Status != StatusCodes.Status410Gone || Of(context) is null or 0
             || context.Connection is not { ClientCertificate: { } certificate, LocalIpAddress: { } address }

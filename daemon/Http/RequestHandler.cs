@@ -63,12 +63,7 @@ internal static partial class RequestHandler
         {
             span?.SetStatus(System.Diagnostics.ActivityStatusCode.Error, e.Message);
             Audit(context, route, services, e.Status, e.Error.Code);
-            var error = AgentGeneration.Explain(context, services, e);
-            var isUnadmitted = e.Status == StatusCodes.Status410Gone && error.Code == ErrorCodes.NodeUnadmitted;
-            if (isUnadmitted && LostNode.Of(context, services.Registry!.Dc) is { } lost)
-                services.NoticeLostNode?.Invoke(lost);
-            // Joining a registry that may yet give way to a newer one would repair nothing.
-            var refusal = isUnadmitted && services.Registry!.IsRolledBack ? Refuse.Outdated() : new RegistryException(e.Status, error);
+            var refusal = AgentGeneration.HandleUnknownNode(context, services, e);
             await RefuseAsync(context, refusal.Status, refusal.Error);
         }
         catch (BadHttpRequestException e)

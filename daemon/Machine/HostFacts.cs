@@ -48,8 +48,11 @@ public static class HostFacts
     public static IReadOnlyList<LinkAddress> Addresses(NetlinkSocket socket) => [.. new RouteAddresses(socket).Dump()];
 
     /// <summary>True when an interface of this host has the address.</summary>
-    public static bool Has(NetlinkSocket socket, IPAddress address) =>
-        new RouteAddresses(socket).Dump().Any(entry => entry.Address.Equals(address));
+    public static bool Has(IPAddress address)
+    {
+        using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
+        return new RouteAddresses(socket).Dump().Any(entry => entry.Address.Equals(address));
+    }
 
     /// <summary>Prefixes of the host's main table: defaults, link-local and multicast ones, and those our own links made, left
     /// out.</summary>

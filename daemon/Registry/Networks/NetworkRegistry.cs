@@ -206,10 +206,16 @@ public sealed class NetworkRegistry(RegistryCore core)
         if (draft.Snapshot.EndpointsOf(network).Any())
             throw Refuse.Conflict("network-in-use", "network", network.Name, "the network cannot be renamed while containers are attached",
                 "detach the containers first");
-        var renamed = network with { Name = name };
-        draft.Put(renamed);
         // Whatever comes into the network meanwhile puts this key.
         draft.GuardUnchanged(Keys.Allocation(network.Id));
+        return Rename(draft, network, name);
+    }
+
+    /// <summary>Gives a network a name that the caller knows to be free.</summary>
+    internal static Network Rename(Draft draft, Network network, string name)
+    {
+        var renamed = network with { Name = name };
+        draft.Put(renamed);
         draft.Release(Keys.NetworkName(network.Name));
         draft.Claim(Keys.NetworkName(name), network.Id);
         return renamed;

@@ -120,8 +120,8 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
         while (reason?.Code == Draft.SubnetFull
             && (await core.WriteAsync(draft => ReportedEndpoints.MakeRoom(draft, endpoint), cancel)).Value)
             reason = await RepeatAsync(nodeId, draft => plan(draft, endpoint, report), cancel);
-        if (reason is null)
-            return null;
+        if (reason is null || report.Services.Count == 0)
+            return reason;
         if (await RepeatAsync(nodeId, draft => plan(draft, endpoint, report with { Services = [] }), cancel) is { } error)
             return error;
         if (report.Services.FirstOrDefault(one => endpoint.Serves(one.Id) && !core.Current.Services.ContainsKey(one.Id)) is { } lost)

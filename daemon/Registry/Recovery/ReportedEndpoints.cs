@@ -101,7 +101,7 @@ internal static class ReportedEndpoints
         [
             "--network", network?.Name ?? "NETWORK", "--netns", endpoint.Netns, "--name", endpoint.Name, "--interface", endpoint.Interface,
             .. Each("--service", endpoint.Served().Where(registry.Services.ContainsKey).Select(id => registry.Services[id].Name)),
-            .. Each("--mac", HasOwnMac(endpoint) && MacHolder(registry, network, endpoint) is null ? [endpoint.Mac] : []),
+            .. Each("--mac", EndpointPlans.HasOwnMac(endpoint) && MacHolder(registry, network, endpoint) is null ? [endpoint.Mac] : []),
             .. Each("--weight", endpoint.Weight == 1 ? [] : [Names.Text(endpoint.Weight)]),
             .. Each("--alias", endpoint.Aliases),
             .. Each("--label", endpoint.Labels.Select(label => $"{label.Key}={label.Value}")),
@@ -133,9 +133,6 @@ internal static class ReportedEndpoints
     /// <summary>A later container has got the rival's name or address, and the rival's node has not said that it still runs.</summary>
     private static bool IsSuperseded(Draft draft, Endpoint rival, Endpoint endpoint) =>
         rival.CreatedAtUnixMs < endpoint.CreatedAtUnixMs && HasNotReported(draft, rival.NodeId);
-
-    private static bool HasOwnMac(Endpoint endpoint) =>
-        (endpoint.Address4 ?? endpoint.Address6) is { } address && endpoint.Mac != MacAddresses.Derive(endpoint.NetworkId, address);
 
     private static Endpoint? MacHolder(Snapshot registry, Network? network, Endpoint endpoint) =>
         network is null ? null : registry.EndpointsOf(network).FirstOrDefault(one => one.Mac == endpoint.Mac && one.Id != endpoint.Id);
@@ -214,20 +211,21 @@ internal static class ReportedEndpoints
         if (draft.State.Key(Keys.Mac(network.Id, endpoint.Mac)).Mod != 0
             && MacHolder(draft.Snapshot, network, endpoint) is { Kind: EndpointKind.Container } twin && IsSuperseded(draft, twin, endpoint))
             return twin;
-        var id = Snapshot.NodeEndpointId(endpoint.NodeId, network.Id);
-        return draft.Snapshot.Endpoints.ContainsKey(id)
-            || report.Endpoints.Concat(report.Others).FirstOrDefault(one => one.Id == id) is not { } own ? null
+        return MissingNodeEndpoint(draft, network, endpoint.NodeId, report) is not { } own ? null
             : Reserves.AddressesOf(own).Select(address => draft.Snapshot.Endpoints.GetValueOrDefault(OwnerOf(draft, network, address)))
                 .FirstOrDefault(rival => rival is { Kind: EndpointKind.Container } && IsSuperseded(draft, rival, own));
     }
 
+    /// <summary>A node's own endpoint in a network, if the report has it and the registry does not.</summary>
+    private static Endpoint? MissingNodeEndpoint(Draft draft, Network network, string nodeId, AssertRequest report) =>
+        Snapshot.NodeEndpointId(nodeId, network.Id) is var id && draft.Snapshot.Endpoints.ContainsKey(id) ? null
+            : report.Endpoints.Concat(report.Others).FirstOrDefault(one => one.Id == id);
+
     /// <summary>With the reported addresses where they are free, because connections from the host use them.</summary>
     private static void EnsureNodeEndpoint(Draft draft, Network network, Node node, AssertRequest report)
     {
-        var id = Snapshot.NodeEndpointId(node.Id, network.Id);
-        if (!draft.Snapshot.Endpoints.ContainsKey(id)
-            && report.Endpoints.Concat(report.Others).FirstOrDefault(one => one.Id == id) is { } own
-            && draft.Reclaim(network, Kinds.Endpoint.Key(id), own.Address4, own.Address6) is null)
+        if (MissingNodeEndpoint(draft, network, node.Id, report) is { } own
+            && draft.Reclaim(network, Kinds.Endpoint.Key(own.Id), own.Address4, own.Address6) is null)
         {
             ReportedObjects.CheckAddresses(network, own.Address4, own.Address6);
             EndpointPlans.Insert(draft, network,

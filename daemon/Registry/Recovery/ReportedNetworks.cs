@@ -23,7 +23,7 @@ internal static class ReportedNetworks
     {
         if (draft.Snapshot.Networks.GetValueOrDefault(reported.Id) is { } stored
             && draft.Snapshot.Networks.Values.All(other => other.Name != reported.Name))
-            Rename(draft, stored, Names.Label("name", reported.Name));
+            NetworkRegistry.Rename(draft, stored, Names.Label("name", reported.Name));
         return null;
     }
 
@@ -37,7 +37,7 @@ internal static class ReportedNetworks
         var (name, others) = (network.Name, draft.Snapshot.Networks.Values);
         var namesake = others.FirstOrDefault(other => other.Name == name);
         if (namesake?.CreatedAtUnixMs < network.CreatedAtUnixMs)
-            return Renamed(Rename(draft, namesake, ReportedObjects.OtherName(name)));
+            return Renamed(NetworkRegistry.Rename(draft, namesake, ReportedObjects.OtherName(name)));
         var holder = others.FirstOrDefault(other => other.Vni == network.Vni);
         if (holder is not null && GivesUpVni(draft.Snapshot, holder, network))
         {
@@ -85,15 +85,6 @@ internal static class ReportedNetworks
     private static bool GivesUpVni(Snapshot registry, Network holder, Network reported) =>
         holder.CreatedAtUnixMs < reported.CreatedAtUnixMs || !registry.EndpointsOf(holder).Any()
         || registry.Nodes.Values.Any(node => node.Unadmitted);
-
-    private static Network Rename(Draft draft, Network network, string name)
-    {
-        var renamed = network with { Name = name };
-        draft.Put(renamed);
-        draft.Release(Keys.NetworkName(network.Name));
-        draft.Claim(Keys.NetworkName(name), network.Id);
-        return renamed;
-    }
 
     /// <summary>The hosts' routes are not compared: one may be newer than the network, or of a node that has left.</summary>
     private static void Validate(Network network)

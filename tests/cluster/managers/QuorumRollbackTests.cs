@@ -1,0 +1,226 @@
+using OverlayNet.ClusterTests.Harness;
+using static OverlayNet.ClusterTests.Managers.Recovery;
+
+namespace OverlayNet.ClusterTests.Managers;
+
+/// <summary>Rollbacks in a cluster with several managers, where the majority decides which history continues.</summary>
+public sealed class QuorumRollbackTests
+{
+    [Fact]
+    public void Three_managers_that_are_all_rolled_back_keep_a_workers_containers()
+    {
+        using var world = new ManagersCluster(workers: 1);
+        ClusterNode[] managers = [.. world.Nodes.Take(3)];
+        Converge(managers[0], world.Nodes);
+        var before = Generation(managers[0]);
+        Array.ForEach(managers, node => node.SaveDisk());
+        using var traffic = Traffic(world.Populate(world.Nodes[3]), "web");
+
+        RollBack(managers);
+
+        Converge(managers[1], world.Nodes);
+        AssertUninterrupted(traffic);
+        Assert.True(Generation(managers[0]) > before);
+        ManagersCluster.UntilVoters(managers[0], 3);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void The_first_manager_rolled_back_to_when_it_was_alone_yields_to_the_majority(bool rotates)
+    {
+        using var world = new ManagersCluster(workers: 1, managers: false);
+        var nodes = world.Nodes;
+        nodes[0].SaveDisk();
+        world.Join(nodes[1], "manager");
+        world.Join(nodes[2], "manager");
+        nodes[1].Cli("network", "create", "unused");
+        Converge(nodes[1], nodes);
+        var before = Generation(nodes[1]);
+        if (rotates)
+            RotateAuthority(nodes[1], nodes);
+
+        RollBack(nodes[0]);
+        if (rotates)
+        {
+            UntilStatus(nodes[0], "has another CA");
+            world.Cluster.Attach("meanwhile", nodes[0], App);
+            nodes[0].Cli("join", "--token", Token(nodes[1], "manager"), nodes[1].Address);
+        }
+
+        Converge(nodes[1], nodes);
+        ManagersCluster.UntilVoters(nodes[0], 3);
+        Assert.Equal(before, Generation(nodes[0]));
+        nodes[0].Cli("network", "inspect", "unused");
+        Assert.Equal(rotates, nodes[1].TryCli("endpoint", "inspect", "meanwhile").Code == 0);
+        Assert.Single(Directory.GetFiles($"{nodes[0].State}/previous-stores", "registry.db", SearchOption.AllDirectories));
+    }
+
+    [Fact]
+    public void A_rolled_back_manager_waits_for_newer_managers_until_they_are_declared_lost()
+    {
+        using var world = OneManager(workers: 2);
+        var nodes = world.Nodes;
+        nodes[0].SaveDisk();
+        nodes[0].Cli("node", "promote", "node2");
+        ManagersCluster.UntilVoters(nodes[0], 2);
+        Converge(nodes[0], nodes);
+        using var traffic = Traffic(world.Populate(nodes[2]), "web");
+        nodes[1].PowerOff();
+
+        RollBack(nodes[0]);
+
+        Repair(nodes[0], "recover --destroyed node2");
+        Repair(nodes[0], "node rm --force node2");
+        Converge(nodes[0], [nodes[0], nodes[2]]);
+        AssertUninterrupted(traffic);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_rolled_back_manager_notices_while_its_nodes_follow_a_newer_manager_without_a_majority(bool joinedLater)
+    {
+        using var world = OneManager(workers: joinedLater ? 1 : 2);
+        var (old, worker) = (world.Nodes[0], world.Nodes[1]);
+        old.SaveDisk();
+        var newer = joinedLater ? world.Cluster.AddNode() : world.Nodes[2];
+        if (joinedLater)
+        {
+            newer.Start();
+            world.Join(newer, "manager");
+        }
+        else
+        {
+            old.Cli("node", "promote", newer.Name);
+        }
+        ManagersCluster.UntilVoters(old, 2);
+        using var traffic = Traffic(world.Populate(worker), "web");
+        old.Cli("token", "rotate", "worker");
+        var token = Token(old);
+        Converge(old, world.Nodes);
+
+        RollBack(old);
+
+        UntilStatus(old, "manager node3 has newer data");
+        Assert.Contains("was rolled back", old.TryCli("service", "create", "--network", App, "early").Error, StringComparison.Ordinal);
+        UntilStatus(newer, "run: overlaynet recover");
+        Assert.DoesNotContain("overlaynet join", Status(newer), StringComparison.Ordinal);
+        Repair(newer, "recover");
+        Converge(newer, world.Nodes);
+        Assert.Equal(token, Token(old));
+        AssertUninterrupted(traffic);
+    }
+
+    [Fact]
+    public void A_member_that_missed_the_rollback_of_the_majority_is_rebuilt()
+    {
+        using var world = new ManagersCluster(workers: 1);
+        var nodes = world.Nodes;
+        Converge(nodes[0], nodes);
+        var before = Generation(nodes[0]);
+        Array.ForEach([nodes[0], nodes[1]], node => node.SaveDisk());
+        var client = world.Populate(nodes[3]);
+        world.Populate(nodes[2]);
+        var reconnect = ManagersCluster.CutOff(nodes[2]);
+        RollBack(nodes[0], nodes[1]);
+        Wait.Until("the majority has begun a generation", () => Generation(nodes[0]) > before, Limit);
+
+        reconnect();
+
+        Converge(nodes[0], nodes);
+        Converge(nodes[2], nodes);
+        UntilAnswered(client, "web3");
+    }
+
+    [Fact]
+    public void A_demoted_manager_stays_a_worker_when_the_others_are_rolled_back()
+    {
+        using var world = new ManagersCluster(workers: 0);
+        var nodes = world.Nodes;
+        Converge(nodes[0], nodes);
+        Array.ForEach([nodes[0], nodes[1]], node => node.SaveDisk());
+        nodes[0].Cli("node", "demote", "node3");
+        Wait.Until("it is a worker", () => nodes[2].Log.Contains("is now a Worker", StringComparison.Ordinal), Limit);
+        Converge(nodes[0], nodes);
+
+        RollBack(nodes[0], nodes[1]);
+
+        Converge(nodes[0], nodes);
+        ManagersCluster.UntilVoters(nodes[0], 2);
+        Assert.DoesNotContain("is now a Manager", nodes[2].Log, StringComparison.Ordinal);
+        Assert.Empty(Directory.GetDirectories(nodes[2].State, "etcd-*"));
+    }
+
+    [Fact]
+    public void A_newer_backup_repeats_a_demotion_that_a_rollback_of_all_managers_lost()
+    {
+        using var world = new ManagersCluster(workers: 1);
+        var (nodes, backup) = (world.Nodes, $"{world.Cluster.Directory}/backup");
+        ClusterNode[] managers = [.. nodes.Take(3)];
+        Converge(nodes[0], nodes);
+        Array.ForEach(managers, node => node.SaveDisk());
+        nodes[0].Cli("node", "demote", "node3");
+        Converge(nodes[0], nodes);
+        nodes[0].Cli("backup", "--output", backup);
+        RollBack(managers);
+        Converge(nodes[0], nodes);
+
+        Assert.Contains("node3 is demoted again", nodes[0].Cli("restore", "--force", backup).Output, StringComparison.Ordinal);
+
+        Converge(nodes[0], nodes);
+        Wait.Until("it has no store", () => Directory.GetDirectories(nodes[2].State, "etcd-*").Length == 0, Limit, () => nodes[2].Log);
+        ManagersCluster.UntilVoters(nodes[0], 2);
+    }
+
+    [Fact]
+    public void A_member_that_began_a_generation_by_itself_is_rebuilt_from_the_majority()
+    {
+        using var world = new ManagersCluster(workers: 0);
+        var node = world.Nodes[2];
+        using var traffic = Traffic(world.Populate(node), "web");
+        Converge(node, world.Nodes);
+        var (before, cached) = (Generation(node), $"{node.State}/snapshot.json");
+        ManagersCluster.KillManager(node);
+        Directory.Delete(Directory.GetDirectories(node.State, "etcd-*").Single(), recursive: true);
+        File.WriteAllText(cached, File.ReadAllText(cached).Replace($":{before},", $":{before + 5},", StringComparison.Ordinal));
+        Assert.Equal(before + 5, Generation(node));
+
+        node.Start();
+
+        Converge(node, world.Nodes);
+        Assert.True(Generation(world.Nodes[0]) > before + 5);
+        AssertUninterrupted(traffic);
+    }
+
+    [Fact]
+    public void An_intact_manager_that_is_outvoted_names_the_restore_that_brings_its_changes_back()
+    {
+        using var world = new ManagersCluster(workers: 1);
+        var (stale, reverted, intact, worker) = (world.Nodes[0], world.Nodes[1], world.Nodes[2], world.Nodes[3]);
+        Converge(intact, world.Nodes);
+        var (revoked, before) = (Token(intact), Generation(intact));
+        reverted.SaveDisk();
+        stale.PowerOff();
+        Wait.Until("the others have a leader", () => intact.TryCli("token", "rotate", "worker").Code == 0);
+        intact.Cli("network", "create", "later");
+        Converge(intact, world.Nodes.Skip(1));
+        intact.PowerOff();
+        RollBack(reverted);
+        stale.Boot();
+        Wait.Until("the majority has begun a generation", () => Generation(worker) > before, Limit);
+
+        intact.Boot();
+        UntilStatus(stale, "manager node3 had changes");
+        intact.Kill();
+        intact.Start();
+        Converge(intact, world.Nodes);
+        Assert.Single(Directory.GetFiles($"{intact.State}/backups", "before-rebuild-*"));
+        intact.Cli(Status(stale).Split("revocations included, use 'overlaynet ")[1].Split('\'')[0].Split(' '));
+
+        Converge(intact, world.Nodes);
+        stale.Cli("network", "inspect", "later");
+        Assert.Contains("rotated or revoked", worker.TryCli("join", "--token", revoked, stale.Address).Error, StringComparison.Ordinal);
+        Assert.DoesNotContain("had changes", Status(stale), StringComparison.Ordinal);
+    }
+}
