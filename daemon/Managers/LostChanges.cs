@@ -53,7 +53,7 @@ internal sealed partial class LostChanges(
             _saved = (data, await SaveAsync(data, lost, stop));
         if (isRolledBack && _saved.Backup is { } path)
         {
-            await registry.Reports.NoteAsync(self.NodeId, ReportedObjects.Conflict(self.NodeName,
+            await registry.Reports.NoteAfterRollbackAsync(self.NodeId, ReportedObjects.Conflict(self.NodeName,
                 $"manager {self.NodeName} had changes that the other managers lost in the rollback, and has saved them",
                 $"to get them back, revocations included, use 'overlaynet restore --force {path}' on {self.NodeName}"), stop);
         }

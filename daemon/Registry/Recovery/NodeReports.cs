@@ -82,6 +82,15 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
         core.Record("registry", "conflict", conflict.Object, "restore", written.Revision, conflict.Message);
     }
 
+    /// <summary>The same, unless a restore has followed the rollback: the conflict is then about what that discarded on purpose.</summary>
+    public async Task NoteAfterRollbackAsync(string nodeId, RestoreConflict conflict, CancellationToken cancel)
+    {
+        var written = await core.WriteAsync(
+            draft => draft.State.Key(Keys.RolledBack).Mod == 0 ? null : Note(draft, nodeId, conflict), cancel);
+        if (written.Value is not null)
+            core.Record("registry", "conflict", conflict.Object, "restore", written.Revision, conflict.Message);
+    }
+
     /// <inheritdoc cref="ConflictUpkeep.Plan"/>
     public Task UpdateConflictsAsync(CancellationToken cancel)
     {

@@ -113,7 +113,7 @@ internal static class ReportedEndpoints
         {
             Object = endpoint.Name,
             Message = $"container '{endpoint.Name}' was disconnected by a conflict after a restore or rollback: {reason}",
-            Remedy = RuntimeLabels.IsFollowed(endpoint) ? "restart the container, which gives it a new address"
+            Remedy = Reserves.BelongsToRuntime(endpoint) ? "restart the container, which gives it a new address"
                 : isComplete ? $"to give it a new address, run: overlaynet attach {string.Join(' ', words)}"
                 : "restart the container, or repeat its 'overlaynet attach' command without --ip",
             Netns = endpoint.Netns,

@@ -369,6 +369,30 @@ public sealed class ReassertionTests : IAsyncLifetime
         Assert.Equal(vip, $"{Now.Find(Kinds.Service, "web").Value!.Vip4}");
     }
 
+    [Theory]
+    [InlineData(RuntimeLabels.DockerEndpoint)]
+    [InlineData(RuntimeLabels.CniContainer)]
+    [InlineData(RuntimeLabels.NetavarkContainer)]
+    public async Task A_disconnected_container_of_a_runtime_is_to_be_restarted_and_a_bare_one_attached_with_its_mac(string label)
+    {
+        await RestoreAsync();
+        var bare = await _live.EndpointAsync("c", node: 2) with { Mac = "02:11:22:33:44:55" };
+        var started = bare with { Labels = new Dictionary<string, string> { [label] = "id" } };
+
+        Assert.Matches("run: overlaynet attach .* --mac 02:11:22:33:44:55", ReportedEndpoints.Disconnected(Now, bare, "reason").Remedy);
+        Assert.Matches("^restart the container, which", ReportedEndpoints.Disconnected(Now, started, "reason").Remedy);
+    }
+
+    [Fact]
+    public async Task What_a_restore_has_discarded_is_not_offered_as_lost_in_a_rollback()
+    {
+        await RestoreAsync();
+
+        await _restored.Reports.NoteAfterRollbackAsync(RegistryFixture.Node(1).Id, ReportedObjects.Conflict("n1", "lost", "none"), default);
+
+        Assert.Empty(Conflicts);
+    }
+
     [Fact]
     public async Task A_notice_is_dropped_after_a_day_and_a_disconnected_container_when_it_has_ended()
     {
