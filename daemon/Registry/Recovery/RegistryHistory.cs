@@ -28,6 +28,8 @@ internal sealed class RegistryHistory(RegistryCore core)
             var history = core.Replica.State.Timelines.UpTo(core.Replica.State.Leases.Revision);
             return RecoveryRecord.Of(current, new RegistryPosition(current.Incarnation, fork - 1), history) with
             {
+                // A witness has no containers to wait for, but may have the only copy of what was lost.
+                Destroyed = [.. current.Nodes.Values.Where(node => node.Witness).Select(node => node.Id).Order(StringComparer.Ordinal)],
                 SurvivingTimeline = Timelines.TimelineOf(copy.History ?? "") == timeline ? null : timeline,
             };
         }

@@ -35,7 +35,7 @@ internal sealed record RecoveryRecord
     /// <summary>Ids of the nodes that are waited for.</summary>
     public IReadOnlyList<string> Waiting { get; set; } = [];
 
-    /// <summary>Ids of managers that were declared destroyed. Nothing waits for them, but they report if they return.</summary>
+    /// <summary>Ids of witnesses, and of managers declared destroyed. Nothing waits for them, but they report if they return.</summary>
     public IReadOnlyList<string> Destroyed { get; set; } = [];
 
     /// <summary>The point that the registry went back to; null: it did not, and only waits for readmitted nodes.</summary>

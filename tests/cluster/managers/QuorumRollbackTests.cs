@@ -194,6 +194,55 @@ public sealed class QuorumRollbackTests
     }
 
     [Fact]
+    public void An_intact_manager_that_runs_while_lease_renewals_pass_its_revision_saves_its_changes()
+    {
+        using var world = new ManagersCluster(workers: 0);
+        var (first, second, intact) = (world.Nodes[0], world.Nodes[1], world.Nodes[2]);
+        first.Cli("vip", "create", "--address", "192.0.2.101/24", "--vrid", "52", "--interface", "eth0", "front");
+        Converge(intact, world.Nodes);
+        Array.ForEach([first, second], node => node.SaveDisk());
+        intact.Cli("network", "create", "later");
+        Converge(intact, world.Nodes);
+        var unblock = BlockPorts(intact, "7373, 7379, 7380");
+        RollBack(first, second);
+        Wait.Until("the two are a majority", () => first.TryCli("node", "update", "--label-add", "back=1", first.Name).Code == 0, Limit);
+
+        unblock();
+
+        UntilStatus(first, "manager node3 had changes");
+        Converge(intact, world.Nodes);
+        intact.Cli(Status(first).Split("revocations included, use 'overlaynet ")[1].Split('\'')[0].Split(' '));
+        Converge(intact, world.Nodes);
+        first.Cli("network", "inspect", "later");
+    }
+
+    [Fact]
+    public void A_witness_with_the_only_copy_of_the_lost_changes_saves_them()
+    {
+        using var world = new ManagersCluster(workers: 1, count: 2);
+        var (first, second, witness) = (world.Nodes[0], world.Nodes[1], world.Cluster.AddNode());
+        witness.Start();
+        witness.Cli("join", "--witness", "--token", Token(first, "manager"), first.Address);
+        ManagersCluster.UntilVoters(first, 3);
+        ClusterNode[] all = [first, second, world.Nodes[2], witness];
+        Array.ForEach([first, second], node => node.SaveDisk());
+        first.Cli("network", "create", "later");
+        Converge(first, all);
+        witness.PowerOff();
+        RollBack(first, second);
+        UntilStatus(first, "was rolled back, for example");
+        Converge(first, all[..3]);
+
+        witness.Boot();
+
+        UntilStatus(first, $"manager {witness.Name} had changes");
+        Converge(witness, all);
+        witness.Cli(Status(first).Split("revocations included, use 'overlaynet ")[1].Split('\'')[0].Split(' '));
+        Converge(witness, all);
+        first.Cli("network", "inspect", "later");
+    }
+
+    [Fact]
     public void An_intact_manager_that_is_outvoted_names_the_restore_that_brings_its_changes_back()
     {
         using var world = new ManagersCluster(workers: 1);

@@ -15,15 +15,16 @@ internal sealed class EtcdWatch(EtcdClient client, ulong clusterId, ByteString k
 
     /// <summary>The events of each revision from <paramref name="next"/> on, without end.</summary>
     /// <exception cref="CompactedException">The first of them are gone.</exception>
-    /// <exception cref="RegistryStoreException">The member belongs to another cluster: another history; or it refuses, with its
+    /// <exception cref="RegistryStoreException">The member belongs to another cluster or has another history; or it refuses, with its
     /// reason.</exception>
     public async IAsyncEnumerable<(long Revision, List<Event> Events)> ReadAsync(
         long next, [EnumeratorCancellation] CancellationToken cancel)
     {
         var hasAnswered = false;
+        List<Event>? last = null;
         while (true)
         {
-            var isResumed = hasAnswered;
+            var (isResumed, isFirst) = (hasAnswered, true);
             cancel.ThrowIfCancellationRequested();
             var home = client.Home;
             using var moves = CancellationTokenSource.CreateLinkedTokenSource(cancel, client.HomeChanges);
@@ -35,9 +36,11 @@ internal sealed class EtcdWatch(EtcdClient client, ulong clusterId, ByteString k
                     if (isResumed && !mayResume)
                         throw new RegistryStoreException("the connection to the external etcd was interrupted, so its data is read again");
                     hasAnswered = true;
+                    if (isFirst && answer.Events.Count > 0)
+                        (last, isFirst) = (Overlap(answer, next - 1, last), false);
                     foreach (var (revision, events) in Batches(answer, next))
                     {
-                        next = revision + 1;
+                        (next, last) = (revision + 1, events);
                         yield return (revision, events);
                     }
                 }
@@ -85,6 +88,15 @@ internal sealed class EtcdWatch(EtcdClient client, ulong clusterId, ByteString k
         if (answer.Canceled && answer.CancelReason.Length > 0)
             throw new RegistryStoreException($"etcd at {home.Authority} cancelled the watch: {answer.CancelReason}");
         return answer.Canceled ? null : answer;
+    }
+
+    /// <summary>Every stream repeats the revision before the next. Members whose disks were rolled back have other events there.</summary>
+    /// <param name="known">Null: no stream has sent that revision yet.</param>
+    private static List<Event> Overlap(WatchResponse first, long revision, List<Event>? known)
+    {
+        var repeated = first.Events.Where(change => change.Kv.ModRevision == revision).ToList();
+        return known?.SequenceEqual(repeated) != false ? repeated
+            : throw new RegistryStoreException($"an etcd member has other changes at revision {revision}, so its data is read again");
     }
 
     private static IEnumerable<(long Revision, List<Event> Events)> Batches(WatchResponse answer, long next)
