@@ -101,7 +101,7 @@ internal sealed class RecoveryFindings(
         return Error("store.unavailable", Name, $"this manager has no working store: {disk ?? problem}",
             disk is not null ? StateDisk.Remedy(state)
             : joinsAgain ? "repair this node's certificate or membership first"
-            : !own.Store.IsExternal && !HostFacts.Has(identity.Membership.Address) ? "etcd listens on this node's address, so repair that first"
+            : !own.Store.IsExternal && !HostFacts.Has(identity.Membership.Address) ? WithoutAddress(own)
             : own.Store.IsExternal ? "check that etcd and the settings store and etcd.*; if it lost data, restore it from its snapshot, " +
                 $"or use 'overlaynet restore' with a file from {state}/backups on a host without the store setting"
             : own.OthersServe ? "the other managers work, and lost or outdated data is rebuilt from them automatically; if this " +
@@ -109,6 +109,15 @@ internal sealed class RecoveryFindings(
             : !own.IsStuck && (own.Store.Record is not null || Known.Managers.Count() != 1 || own.Store.Trouble.Length == 0)
                 ? "start any manager that is off; if the managers do not recover within a minute, this line names the repair"
             : WithoutMajority(own));
+    }
+
+    private string WithoutAddress(ManagerPart own)
+    {
+        const string first = "etcd listens on this node's address, so repair that first";
+        var others = string.Join(' ', Known.Managers.Select(node => node.Name).Except([Name]));
+        return own.OthersServe || own.Store.Record is null ? first
+            : $"{first}; to continue at a new address" + (others.Length == 0 ? "" : " if the other managers are lost for good") +
+                $", run: overlaynet recover{(others.Length == 0 ? "" : $" --destroyed {others}")}";
     }
 
     private string WithoutMajority(ManagerPart own)

@@ -40,7 +40,7 @@ internal static class KernelClearing
                 await agent.RemoveAsync();
             // A manager's etcd outlives the daemon, but not the package.
             var membership = identity.Membership;
-            await new EtcdProcess(new EtcdPlace(options.State, membership.NodeId, membership.Address, options.EtcdClientPort,
+            await new EtcdProcess(() => new(options.State, membership.NodeId, membership.Address, options.EtcdClientPort,
                 options.EtcdPeerPort)).StopAsync();
         }
     }

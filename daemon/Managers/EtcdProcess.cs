@@ -38,7 +38,8 @@ public sealed record EtcdPlace(string State, string Name, IPAddress Address, int
 /// This manager's etcd: a child that outlives the daemon. A killed daemon leaves it running, and the next one finds it by its pid and
 /// start time: a second process on the same data would hang without a word.
 /// </summary>
-public sealed class EtcdProcess(EtcdPlace place)
+/// <param name="currentPlace">Its address changes when the only manager moves.</param>
+public sealed class EtcdProcess(Func<EtcdPlace> currentPlace)
 {
     private const string PidFile = "etcd.pid", LogFile = "etcd.log", TrustFile = "etcd.trust";
     private const string DataFlag = "--data-dir";
@@ -54,7 +55,7 @@ public sealed class EtcdProcess(EtcdPlace place)
     private int _starts;
     private long _startedAt;
 
-    public EtcdLog Log { get; } = new(Path.Combine(place.State, LogFile));
+    public EtcdLog Log { get; } = new(Path.Combine(currentPlace().State, LogFile));
 
     /// <summary>It has exited by itself after each of its last few starts.</summary>
     public bool KeepsCrashing => _starts >= MaxCrashes && Running is null;
@@ -77,7 +78,7 @@ public sealed class EtcdProcess(EtcdPlace place)
         {
             try
             {
-                var parts = File.ReadAllText(Path.Combine(place.State, PidFile)).Split(' ', StringSplitOptions.TrimEntries);
+                var parts = File.ReadAllText(Path.Combine(currentPlace().State, PidFile)).Split(' ', StringSplitOptions.TrimEntries);
                 var pid = int.Parse(parts[0], CultureInfo.InvariantCulture);
                 return RunningProcess.StartTime(pid) == parts[1] ? pid : null;
             }
@@ -88,7 +89,7 @@ public sealed class EtcdProcess(EtcdPlace place)
         }
     }
 
-    public string DataPath(StoreRecord record) => Path.Combine(place.State, record.DataDirectory);
+    public string DataPath(StoreRecord record) => Path.Combine(currentPlace().State, record.DataDirectory);
 
     /// <summary>Starts it unless it runs. What a daemon that was killed has left running on other data of this manager's ends first: it has
     /// the ports.</summary>
@@ -107,11 +108,11 @@ public sealed class EtcdProcess(EtcdPlace place)
             return;
         }
         RequireInstalled();
-        var log = Path.Combine(place.State, LogFile);
+        var log = Path.Combine(currentPlace().State, LogFile);
         (_starts, _startedAt) = (_starts + 1, Stopwatch.GetTimestamp());
         FileOps.CreateDirectory(data, FileOps.PrivateDirectory);
-        FileOps.Write(Path.Combine(place.State, TrustFile), TrustBundle.Hash(TrustBundle.Parse(File.ReadAllText(place.AuthorityFile))),
-            FileOps.Private);
+        FileOps.Write(Path.Combine(currentPlace().State, TrustFile),
+            TrustBundle.Hash(TrustBundle.Parse(File.ReadAllText(currentPlace().AuthorityFile))), FileOps.Private);
         Remember(Launcher.StartDetached(Tool.Etcd, Flags(record), log, Variables));
     }
 
@@ -130,7 +131,7 @@ public sealed class EtcdProcess(EtcdPlace place)
         {
             try
             {
-                return File.ReadAllText(Path.Combine(place.State, TrustFile));
+                return File.ReadAllText(Path.Combine(currentPlace().State, TrustFile));
             }
             catch (IOException)
             {
@@ -145,24 +146,26 @@ public sealed class EtcdProcess(EtcdPlace place)
         foreach (var pid in All().Select(process => process.Pid).Union(Running is { } known ? [known] : []).ToList())
             await RunningProcess.StopAsync(pid, StopGrace);
         _starts = 0;
-        File.Delete(Path.Combine(place.State, PidFile));
+        File.Delete(Path.Combine(currentPlace().State, PidFile));
     }
 
     private IEnumerable<string> Flags(StoreRecord record) =>
     [
-        "--name", place.Name,
+        "--name", currentPlace().Name,
         DataFlag, DataPath(record),
-        "--listen-client-urls", place.ClientUrl, "--advertise-client-urls", place.ClientUrl,
-        "--listen-peer-urls", place.PeerUrl, "--initial-advertise-peer-urls", place.PeerUrl,
+        "--listen-client-urls", currentPlace().ClientUrl, "--advertise-client-urls", currentPlace().ClientUrl,
+        "--listen-peer-urls", currentPlace().PeerUrl, "--initial-advertise-peer-urls", currentPlace().PeerUrl,
         "--initial-cluster", record.InitialCluster, "--initial-cluster-state", record.InitialState, "--initial-cluster-token", record.Token,
-        .. place.TlsFlags, "--pre-vote", "--heartbeat-interval", "100", "--election-timeout", "1000",
+        .. currentPlace().TlsFlags, "--pre-vote", "--heartbeat-interval", "100", "--election-timeout", "1000",
         "--auto-compaction-mode", "periodic", "--auto-compaction-retention", "1h", "--quota-backend-bytes",
-        place.Quota.ToString(CultureInfo.InvariantCulture),
+        currentPlace().Quota.ToString(CultureInfo.InvariantCulture),
         "--max-txn-ops", EtcdStore.MaxOperations.ToString(CultureInfo.InvariantCulture),
+        // Lets a learner join while a voter is down, which then need not be removed first. ManagerStore checks every removal itself.
+        "--strict-reconfig-check=false",
         "--logger", "zap", "--log-outputs", "stderr", "--log-level", "warn",
     ];
 
-    private void Remember(int pid) => FileOps.Write(Path.Combine(place.State, PidFile),
+    private void Remember(int pid) => FileOps.Write(Path.Combine(currentPlace().State, PidFile),
         $"{pid.ToString(CultureInfo.InvariantCulture)} {RunningProcess.StartTime(pid)}\n", FileOps.Private);
 
     /// <summary>Every etcd on data of this manager's, by its command line: a daemon may be killed between a start and its record.</summary>
@@ -172,7 +175,7 @@ public sealed class EtcdProcess(EtcdPlace place)
         {
             var words = commandLine.Split('\0');
             var flag = Array.IndexOf(words, DataFlag);
-            if (flag > 0 && words[flag + 1].StartsWith(Path.Combine(place.State, "etcd-"), StringComparison.Ordinal))
+            if (flag > 0 && words[flag + 1].StartsWith(Path.Combine(currentPlace().State, "etcd-"), StringComparison.Ordinal))
                 yield return (pid, words[flag + 1]);
         }
     }

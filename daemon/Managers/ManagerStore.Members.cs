@@ -29,6 +29,10 @@ internal sealed partial class ManagerStore
     private static readonly TimeSpan DutyCall = TimeSpan.FromSeconds(30);
     private readonly Dictionary<ulong, long> _suspectSince = [];
 
+    // Voters that were dead when a member was added. They are removed as soon as enough others vote.
+    private readonly HashSet<ulong> _replaced = [];
+    private HashSet<ulong> _lastMembers = [];
+
     // The local member did not answer the last question, or knew no leader.
     private bool _isSilent;
 
@@ -78,17 +82,18 @@ internal sealed partial class ManagerStore
             // A large registry takes longer than the other's patience, who asks again.
             await ConvertAsync(_stop.Token);
             var store = Etcd ?? throw new RegistryStoreException("this manager has not opened the cluster database yet");
-            var started = _time.GetTimestamp();
+            var (started, isStrict) = (_time.GetTimestamp(), false);
             while (true)
             {
                 try
                 {
-                    return await AddLearnerAsync(store, request, cancel);
+                    return await AddLearnerAsync(store, request, isStrict, cancel);
                 }
                 catch (GrpcException e) when (_time.GetElapsedTime(started) < AddPatience
                     && (e.IsTransient || e.Code == GrpcCode.FailedPrecondition))
                 {
                     // One learner at a time, and for some seconds after a promotion "unhealthy cluster".
+                    isStrict |= e.Message.Contains("unhealthy cluster", StringComparison.Ordinal);
                     await Task.Delay(Pause * 2, _time, cancel);
                 }
             }
@@ -110,7 +115,9 @@ internal sealed partial class ManagerStore
             throw Refuse.Unavailable("this manager cannot add an etcd member now, because it has to join the etcd cluster itself first");
     }
 
-    private async Task<StoreJoinResponse> AddLearnerAsync(EtcdStore store, StoreJoinRequest request, CancellationToken cancel)
+    /// <param name="isStrict">An etcd that an earlier release started adds no learner while a voter is dead.</param>
+    private async Task<StoreJoinResponse> AddLearnerAsync(EtcdStore store, StoreJoinRequest request, bool isStrict,
+        CancellationToken cancel)
     {
         var members = await MembersAsync(store, cancel);
         foreach (var member in members)
@@ -118,6 +125,9 @@ internal sealed partial class ManagerStore
             // Who asks for a place has no data: a member at its address is what it was before its disk was lost.
             var isItself = member.Peer == request.PeerUrl;
             if (!isItself && (member.Status is not null || member.Member.Name == Place.Name || !IsSuspectFor(member, StabilisationTime)))
+                continue;
+            // The learner may never start, so the leader removes a dead voter later.
+            if (!isItself && member.Votes && !isStrict)
                 continue;
             if (!IsSafeWithout(members, member.Member.ID))
                 throw Refuse.Conflict("no-quorum", "member", member.Peer,
@@ -230,10 +240,14 @@ internal sealed partial class ManagerStore
         }
         foreach (var gone in _suspectSince.Keys.Except(members.Select(m => m.Member.ID)).ToList())
             _suspectSince.Remove(gone);
+        if (members.Any(member => !_lastMembers.Contains(member.Member.ID)))
+            _replaced.UnionWith(members.Where(member => IsSuspectFor(member, StabilisationTime)).Select(member => member.Member.ID));
+        _replaced.IntersectWith(_suspectSince.Keys);
+        _lastMembers = [.. members.Select(member => member.Member.ID)];
         foreach (var member in members)
         {
             var isNobodys = !managers.Contains(member.Peer);
-            var isDead = !member.Reachable && IsSuspectFor(member, _options.ManagerDeadAfter)
+            var isDead = !member.Reachable && (IsSuspectFor(member, _options.ManagerDeadAfter) || _replaced.Contains(member.Member.ID))
                 && (!member.Votes || members.Count(other => other.Votes) > MinVoters);
             if (!(isNobodys && IsSuspectFor(member, isNobodys && member.Status is null ? TimeSpan.FromSeconds(2) : TimeSpan.FromSeconds(1)))
                 && !isDead)
@@ -254,6 +268,7 @@ internal sealed partial class ManagerStore
             await RemoveMemberAsync(store, member,
                 isNobodys
                     ? "the member does not belong to any manager"
+                    : _replaced.Contains(member.Member.ID) ? "the member is unreachable and another manager has joined"
                     : $"the member has been unreachable for {_options.ManagerDeadAfter.TotalMinutes:0} minutes",
                     cancel);
             return;

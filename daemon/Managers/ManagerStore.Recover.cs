@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
@@ -62,7 +63,8 @@ internal sealed partial class ManagerStore
             ThrowIfTooLarge(content);
         await WithGateAsync(async () =>
         {
-            if (Record is { } record)
+            // etcd cannot listen on an address that is gone. SQLite needs none, and lets the manager move.
+            if (Record is { } record && HostFacts.Has(Place.Address))
                 await ReplaceClusterAsync(record, identity, content, step, cancel);
             else
                 await ReplaceDatabaseAsync(identity, content, step, cancel);
@@ -134,7 +136,7 @@ internal sealed partial class ManagerStore
     private async Task ReplaceDatabaseAsync(StoreIdentity identity, IReadOnlyList<Put> content, Action<string> step,
         CancellationToken cancel)
     {
-        if (Switch is null)
+        if (Switch is null && Record is null)
         {
             Previous.Keep(File.Exists(DatabasePath) ? DatabaseFile + "*" : "etcd-*");
             StoreRecord.Delete(_options.State);
@@ -159,6 +161,12 @@ internal sealed partial class ManagerStore
             }
             await old.DisposeAsync();
         }
+        if (Record is not null)
+        {
+            await LeaveEtcdAsync(next);
+            step("switched from etcd to SQLite, because this host no longer has the manager's address");
+            return;
+        }
         SqliteStore store;
         try
         {
@@ -179,6 +187,24 @@ internal sealed partial class ManagerStore
                 Switch.Replace(store);
         }
         step("switched to the new database; all nodes reload the cluster state");
+    }
+
+    /// <summary>The database counts from the moment that the record is gone.</summary>
+    private async Task LeaveEtcdAsync(string database)
+    {
+        await Process.StopAsync();
+        SqliteStore.Remove(DatabasePath);
+        FileOps.Rename(database, DatabasePath);
+        SqliteStore.Remove(database);
+        var store = SqliteStore.Open(SqliteOptions(DatabasePath));
+        await store.SealAsync(false, CancellationToken.None);
+        StoreRecord.Delete(_options.State);
+        Record = null;
+        if (Switch is null)
+            Switch = new StoreSwitch(store);
+        else
+            await Switch.Replace(store).DisposeAsync();
+        Previous.Keep("etcd-*");
     }
 
     private async Task WithGateAsync(Func<Task> action, CancellationToken cancel)

@@ -47,10 +47,7 @@ internal sealed partial class ManagerStore : IAsyncDisposable
         _time = time;
         _loggers = loggers;
         _logger = loggers.CreateLogger<ManagerStore>();
-        var membership = identity.Current.Membership;
-        Place = new EtcdPlace(options.State, membership.NodeId, membership.Address, options.EtcdClientPort, options.EtcdPeerPort,
-            options.StoreQuota);
-        Process = new EtcdProcess(Place);
+        Process = new EtcdProcess(() => Place);
         Previous = new PreviousStores(options.State, time);
         try
         {
@@ -62,7 +59,8 @@ internal sealed partial class ManagerStore : IAsyncDisposable
         }
     }
 
-    public EtcdPlace Place { get; }
+    public EtcdPlace Place => new(_options.State, _identity.Current.Membership.NodeId, _identity.Current.Membership.Address,
+        _options.EtcdClientPort, _options.EtcdPeerPort, _options.StoreQuota);
 
     public EtcdProcess Process { get; }
 

@@ -57,6 +57,26 @@ public sealed class RebuildTests
     }
 
     [Fact]
+    public void A_dead_member_of_three_keeps_its_vote_until_a_joining_manager_has_one()
+    {
+        using var world = new ManagersCluster(workers: 1);
+        var (first, dead, joining) = (world.Nodes[0], world.Nodes[2], world.Nodes[3]);
+        ManagersCluster.UntilVoters(first, 3);
+        dead.PowerOff();
+        // Longer than the time after which a joining manager may take its place.
+        Thread.Sleep(TimeSpan.FromSeconds(15));
+        var unblock = BlockPorts(joining, "7379, 7380");
+        string Listed() => first.TryCli("node", "ls", "--managers").Output;
+
+        first.Cli("node", "promote", joining.Name);
+
+        Wait.Until("its etcd has failed to join", () => Listed().Contains("discovery failed", StringComparison.Ordinal), Limit, Listed);
+        Assert.Contains("2 of 3 managers", Listed(), StringComparison.Ordinal);
+        unblock();
+        Wait.Until("it has replaced the dead one", () => Listed().Contains("3 of 3 managers", StringComparison.Ordinal), Limit, Listed);
+    }
+
+    [Fact]
     public void When_two_of_three_have_lost_their_data_status_names_the_recovery()
     {
         using var world = new ManagersCluster(workers: 0);

@@ -79,6 +79,31 @@ public sealed class RejoinTests
     }
 
     [Fact]
+    public void The_only_manager_on_etcd_recovers_at_a_new_address_and_takes_another_manager_there()
+    {
+        using var world = new ManagersCluster(workers: 0, count: 2);
+        var (moved, other) = (world.Nodes[0], world.Nodes[1]);
+        moved.Cli("node", "demote", other.Name);
+        ManagersCluster.UntilVoters(moved, 1, Limit);
+        var (near, far) = (world.Populate(moved), world.Populate(other));
+        Converge(moved, world.Nodes);
+        ManagersCluster.KillManager(moved);
+        Commands.In(moved.Netns, "sh", "-c",
+            $"ip address del {moved.Address}/24 dev eth0 && ip address add 192.0.2.11/24 dev eth0").Succeeded();
+        Commands.Run("sed", "-i", $"s/{moved.Address}$/192.0.2.11/", $"{moved.Directory}/config.yaml").Succeeded();
+        moved.Start();
+
+        Repair(moved, "recover");
+
+        UntilStatus(moved, "overlaynet join --token TOKEN 192.0.2.11");
+        other.Cli("join", "--token", Token(moved), "192.0.2.11");
+        Converge(moved, world.Nodes);
+        far.Exec("ping", "-c1", "-W5", near.Address!).Succeeded();
+        moved.Cli("node", "promote", other.Name);
+        ManagersCluster.UntilVoters(moved, 2, Limit);
+    }
+
+    [Fact]
     public void The_only_manager_with_an_expired_certificate_and_no_database_names_an_intact_backup()
     {
         using var world = OneManager(workers: 0, settings: "manager.certificateLife: 20s\n");
