@@ -52,6 +52,7 @@ internal sealed partial class HealthDesk
                 reports?.Standings.Clear();
             else if (reports is not { Standings.Count: > 0 } && !suspects.Contains(node.Id))
                 continue;
+            var knowsUntil = silent ? KnowsUntil(snapshot, node) : long.MaxValue;
             // On a node that is heard, nothing follows for what is healthy or starting unless a check or a client says something.
             var reported = reports?.Standings.Keys.Select(snapshot.FindBackend).OfType<Backend>().Where(one => one.Node?.Id == node.Id);
             foreach (var backend in silent ? snapshot.BackendsOn(node.Id) : suspects[node.Id].Concat(reported ?? []))
@@ -85,6 +86,7 @@ internal sealed partial class HealthDesk
                     Own = silent ? null : heard?.Standing,
                     Silent = silent,
                     Silence = silence,
+                    KnowsUntilUnixMs = knowsUntil,
                     HearsMost = hearsMost,
                     Outlier = outlier,
                     OwnTrusted = !silent && reports?.Distrusted != true,
@@ -114,6 +116,11 @@ internal sealed partial class HealthDesk
             _nodes.GetValueOrDefault(node)?.Standings.GetValueOrDefault(server) is { } heard
                 && _time.GetElapsedTime(heard.At, now) <= _options.ReportsGoodFor ? heard.Standing : null;
     }
+
+    /// <summary>When a silent node stopped getting updates. Of an unadmitted one, only its own containers tell that.</summary>
+    private long KnowsUntil(Snapshot snapshot, Node node) => node.Unadmitted
+        ? snapshot.EndpointsOf(node).Where(one => one.Kind == EndpointKind.Container).Max(one => (long?)one.CreatedAtUnixMs) ?? 0
+        : (_time.GetUtcNow() - _registry.Heartbeats.Silence(node.Id)).ToUnixTimeMilliseconds();
 
     /// <summary>Asked for with each look, and another only when nodes change.</summary>
     private IReadOnlyList<Node> ProbersOf(Snapshot snapshot, Backend external)
@@ -164,7 +171,7 @@ internal sealed partial class HealthDesk
     [
         .. snapshot.Nodes.Values
             .Where(node => node.Id != c.Backend.Endpoint.NodeId && node.State == NodeState.Ready
-                && snapshot.NodeEndpoint(node.Id, c.Backend.Endpoint.NetworkId) is not null
+                && snapshot.NodeEndpoint(node.Id, c.Backend.Endpoint.NetworkId)?.CreatedAtUnixMs <= c.KnowsUntilUnixMs
                 && (_registry.Heartbeats.SinceHeard(node.Id) ?? TimeSpan.MaxValue) < _options.SilentAfter
                 && _nodes.GetValueOrDefault(node.Id) is { Distrusted: false } reports
                 && _time.GetElapsedTime(reports.At, now) < _options.ReportsGoodFor)
@@ -382,6 +389,9 @@ internal sealed partial class HealthDesk
         public bool OwnTrusted { get; init; }
         public bool Silent { get; init; }
         public TimeSpan Silence { get; init; }
+
+        /// <summary>Its node cannot answer nodes that came into the network later, so their probes would say nothing.</summary>
+        public long KnowsUntilUnixMs { get; init; } = long.MaxValue;
 
         /// <summary>The manager hears at least half of all nodes: that it does not hear this one is not its own fault.</summary>
         public bool HearsMost { get; init; }

@@ -184,6 +184,37 @@ public sealed class HealthDeskTests : IAsyncLifetime
         EndpointState Now() => _fixture.Registry.Current.Endpoints["id-lonely1-alone"].State;
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_node_that_the_silent_one_cannot_know_is_not_asked_to_probe_it(bool isUnadmitted)
+    {
+        await _fixture.NetworkAsync("other", "10.2.0.0/16");
+        await _fixture.EndpointAsync("early", "other", node: 1);
+        await _fixture.EndpointAsync("frozen", "other", node: 2);
+        await _fixture.Registry.Endpoints.UpdateAsync("frozen", null, new EndpointUpdateRequest { State = EndpointState.Healthy });
+        _fixture.Time.Advance(TimeSpan.FromMilliseconds(100));
+        if (!isUnadmitted)
+            await Round();
+        _fixture.Time.Advance(TimeSpan.FromMilliseconds(100));
+        await _fixture.EndpointAsync("late", "other", node: 3);
+        if (isUnadmitted)
+        {
+            // As far as heartbeats tell, it could know the late node.
+            await Round();
+            var node = _fixture.Registry.Current.Nodes[RegistryFixture.Node(2).Id] with { Unadmitted = true };
+            await _fixture.Store.CommitAsync(
+                new Transaction { Puts = [new Put(Kinds.Node.Key(node.Id), JsonSerializer.SerializeToUtf8Bytes(node, Kinds.Node.Json))] });
+            await Eventually.True(() => _fixture.Registry.Current.Nodes[node.Id].Unadmitted);
+        }
+
+        _fixture.Time.Advance(new HealthDeskOptions().SilentAfter);
+        await Round(except: 2);
+
+        Assert.Contains(Asked(1), id => id.StartsWith("frozen", StringComparison.Ordinal));
+        Assert.DoesNotContain(Asked(3), id => id.StartsWith("frozen", StringComparison.Ordinal));
+    }
+
     [Fact]
     public async Task Where_nobody_else_can_be_asked_the_nodes_lease_decides()
     {
