@@ -91,6 +91,9 @@ internal static class ExternalStore
         try
         {
             var authorities = TrustBundle.Parse(File.ReadAllText(ca));
+            var own = options.StoreCertificate is { } file ? X509Certificate2.CreateFromPemFile(file, options.StoreKey ?? file) : null;
+            if (own?.NotAfter < DateTime.Now)
+                throw new RegistryStoreException($"the certificate in etcd.cert expired at {own.NotAfter.ToUniversalTime():u}; renew it");
             return new SslClientAuthenticationOptions
             {
                 TargetHost = host.Trim('[', ']'),
@@ -100,9 +103,8 @@ internal static class ExternalStore
                     && certificate is X509Certificate2 server
                     && TrustBundle.Issuer(server, authorities, [.. chain?.ChainPolicy.ExtraStore ?? [], .. authorities]) is not null,
                 // Intermediate CAs in the file are sent too: etcd may know only the root.
-                ClientCertificateContext = options.StoreCertificate is not { } file ? null : SslStreamCertificateContext.Create(
-                    X509Certificate2.CreateFromPemFile(file, options.StoreKey ?? file),
-                    [.. TrustBundle.Parse(File.ReadAllText(file)).Skip(1)], offline: true),
+                ClientCertificateContext = own is null ? null : SslStreamCertificateContext.Create(
+                    own, [.. TrustBundle.Parse(File.ReadAllText(options.StoreCertificate!)).Skip(1)], offline: true),
             };
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)

@@ -34,6 +34,17 @@ internal static class RestoreChanges
             yield return $"token {token.Id} was revoked or has expired since the backup, and stays revoked";
     }
 
+    /// <summary>Revocations that the backup has, and that a rollback took from the present registry.</summary>
+    public static IEnumerable<string> OfLostRevocations(TokensRecord restored, TokensRecord present)
+    {
+        if (restored.Worker.Generation != present.Worker.Generation)
+            yield return "the backup has a newer worker token; the present one is revoked";
+        if (restored.Manager.Generation != present.Manager.Generation)
+            yield return "the backup has a newer manager token; the present one is revoked";
+        foreach (var token in (present.Further ?? []).ExceptBy((restored.Further ?? []).Select(one => one.Id), one => one.Id))
+            yield return $"token {token.Id} is revoked in the backup, and stops working";
+    }
+
     /// <param name="fate">What happens to an object that the backup lacks.</param>
     private static IEnumerable<string> Of<T>(ObjectKind<T> kind, string noun, Snapshot present, Snapshot backup, Func<T, string> fate)
         where T : class

@@ -21,6 +21,9 @@ internal sealed class RestorePlan
     {
         _restore = new RestoreDraft(backup, present, stored, now);
         var (saved, changes) = (_restore.Backup, _restore.Changes);
+        if (!present.Nodes.IsEmpty && _restore.State.WasRemoved(self.Id))
+            throw Refuse.Conflict("node-removed", "node", self.Name, "this node was removed from the cluster",
+                "restore the backup on a manager; if none is left, run 'overlaynet leave --force' here, and then restore");
         if (present.Nodes.IsEmpty)
         {
             var names = saved.Nodes.Values.Select(node => node.Name).Order(StringComparer.Ordinal);
@@ -70,6 +73,7 @@ internal sealed class RestorePlan
         if (isRotated)
             _restore.Changes.Add("the CA was rotated after the backup; the new CA stays");
         _restore.Changes.AddRange(RestoreChanges.OfTokens(tokens, backup.Tokens));
+        _restore.Changes.AddRange(RestoreChanges.OfLostRevocations(tokens, stored.Tokens));
     }
 
     /// <summary>That happens when a backup repairs a manager that was rolled back further.</summary>

@@ -82,6 +82,8 @@ public sealed class ExternalStoreTests
         Cluster.Script("reap", cluster.Directory, "etcd");
         Recovery.UntilStatus(node, "the external etcd does not answer");
         Commands.Run("cp", "-a", data, $"{data}.saved").Succeeded();
+        Certificates(pki, days: "-1");
+        Recovery.UntilStatus(node, "the certificate in etcd.cert expired");
         Certificates(pki);
         StartEtcd(cluster, pki);
         Recovery.Converge(node, [node]);
@@ -210,7 +212,7 @@ public sealed class ExternalStoreTests
             "--client-cert-auth", "--trusted-ca-file", $"{pki}/ca.pem", "--cert-file", $"{pki}/server.pem", "--key-file",
             $"{pki}/server.key");
 
-    private static void Certificates(string pki)
+    private static void Certificates(string pki, string days = "2")
     {
         Commands.Run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2",
             "-subj", "/CN=their CA", "-keyout", $"{pki}/ca.key", "-out", $"{pki}/ca.pem").Succeeded();
@@ -220,7 +222,7 @@ public sealed class ExternalStoreTests
             Commands.Run("openssl", "req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-subj", $"/CN={name}",
                 "-keyout", $"{pki}/{name}.key", "-out", $"{pki}/{name}.csr").Succeeded();
             File.WriteAllText($"{pki}/{name}.ext", extensions + "\n");
-            Commands.Run("openssl", "x509", "-req", "-days", "2", "-in", $"{pki}/{name}.csr", "-CA", $"{pki}/ca.pem", "-CAkey",
+            Commands.Run("openssl", "x509", "-req", "-days", days, "-in", $"{pki}/{name}.csr", "-CA", $"{pki}/ca.pem", "-CAkey",
                 $"{pki}/ca.key", "-CAcreateserial", "-extfile", $"{pki}/{name}.ext", "-out", $"{pki}/{name}.pem").Succeeded();
         }
     }

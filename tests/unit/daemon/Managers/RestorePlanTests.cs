@@ -53,6 +53,23 @@ public sealed class RestorePlanTests
     }
 
     [Fact]
+    public async Task A_manager_that_was_removed_cannot_restore()
+    {
+        await using var f = await ApiFixture.StartAsync();
+        using var member = await f.JoinAsync("removed", 11);
+        var (backup, self) = (await ExportAsync(), f.Registry.Current.Nodes[member.Membership.NodeId]);
+        await f.Registry.Nodes.RemoveAsync(self.Id, force: true);
+        var stored = await ExportAsync();
+
+        var refusal = Assert.Throws<RegistryException>(() => new RestorePlan(backup, stored.Try(), stored, self, DateTimeOffset.UtcNow));
+
+        Assert.Equal("node-removed", refusal.Error.Code);
+
+        async Task<BackupFile> ExportAsync() =>
+            BackupFile.Of(f.Store.Identity, await f.Store.RangeAsync(""), "n1", true, DateTimeOffset.UtcNow);
+    }
+
+    [Fact]
     public async Task After_a_rollback_the_revocations_of_both_the_backup_and_the_registry_hold()
     {
         await using var f = await ApiFixture.StartAsync();
@@ -74,6 +91,8 @@ public sealed class RestorePlanTests
         Assert.Equal(backup.Tokens.Manager.Generation, tokens.Manager.Generation);
         Assert.Equal(stored.Tokens.Worker.Generation, tokens.Worker.Generation);
         Assert.Equal(created.Id, Assert.Single(tokens.Further!).Id);
+        Assert.Contains("the backup has a newer manager token; the present one is revoked", plan.Changes);
+        Assert.Contains($"token {revoked.Id} is revoked in the backup, and stops working", plan.Changes);
 
         async Task<BackupFile> ExportAsync()
         {
