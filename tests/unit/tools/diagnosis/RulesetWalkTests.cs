@@ -19,6 +19,7 @@ public sealed class RulesetWalkTests
         "udp dport != 22 drop")]
     [InlineData("""{"match":{"op":"==","left":{"meta":{"key":"l4proto"}},"right":"udp"}},{"match":{"op":"==","left":{"meta":{"key":"iifname"}},"right":"eth*"}},{"drop":null}""", "meta l4proto udp meta iifname eth* drop")]
     [InlineData("""{"match":{"op":"in","left":{"ct":{"key":"state"}},"right":["new","untracked"]}},{"xt":{"type":"target","name":"REJECT"}}""", "ct state new,untracked target REJECT")]
+    [InlineData("""{"counter":null},"update @sticky { ip saddr : ct mark }",{"drop":null}""", "counter text drop")]
     public void A_rule_that_surely_matches_is_named(string expressions, string text)
     {
         var refusal = RulesetWalk.Stops(Rules("accept", expressions), Vxlan, "prerouting", "input");

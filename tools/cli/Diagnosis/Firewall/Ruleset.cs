@@ -49,7 +49,7 @@ internal sealed class Ruleset
             else if (item.TryGetProperty("rule", out var rule))
             {
                 rules.Add(new Rule(Text(rule, "family"), Text(rule, "table"), Text(rule, "chain"), rule.GetProperty("handle").GetInt64(),
-                    rule.GetProperty("expr").Clone())
+                    Statements(rule.GetProperty("expr")))
                 { Comment = rule.TryGetProperty("comment", out var comment) ? comment.GetString() : null });
                 // Some versions of nft leave out the flag of a set that rules fill.
                 foreach (var expression in rule.GetProperty("expr").EnumerateArray())
@@ -63,6 +63,17 @@ internal sealed class Ruleset
             ruleset._chains.FirstOrDefault(
                 chain => chain.Family == rule.Family && chain.Table == rule.Table && chain.Name == rule.Chain)?.Rules.Add(rule);
         return ruleset;
+    }
+
+    /// <summary>nft lists a statement that has no JSON form, such as a map's update, as text. This makes it an object too.</summary>
+    private static JsonElement Statements(JsonElement listed)
+    {
+        if (listed.EnumerateArray().All(statement => statement.ValueKind == JsonValueKind.Object))
+            return listed.Clone();
+        var statements = listed.EnumerateArray()
+            .Select(one => one.ValueKind == JsonValueKind.Object ? one.GetRawText() : $"{{\"text\":{one.GetRawText()}}}");
+        using var document = JsonDocument.Parse($"[{string.Join(',', statements)}]");
+        return document.RootElement.Clone();
     }
 
     /// <summary>Whether parsing or evaluating failed because the JSON does not have nft's structure.</summary>
