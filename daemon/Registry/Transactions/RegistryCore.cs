@@ -113,7 +113,10 @@ public sealed class RegistryCore
                 {
                     value = plan(draft);
                     if (PeerRequestScope.Peer is { } peer)
+                    {
                         PeerProgramPolicy.Check(draft, peer);
+                        PeerPathPolicy.Check(draft, peer);
+                    }
                 }
                 catch (RegistryException e) when (perhaps is { } removed && e.Status == StatusCodes.Status404NotFound)
                 {

@@ -97,6 +97,44 @@ public sealed class PeerProgramTests : IAsyncLifetime
         Assert.Null((await ApiFixture.TryAsync(_peer, method, path, body)).Error);
 
     [Theory]
+    [InlineData("PATCH", "/v1/endpoints/web1", """{"netns":"/etc/shadow"}""")]
+    [InlineData("PATCH", "/v1/endpoints/web1", """{"interface":"eth7"}""")]
+    [InlineData("PATCH", "/v1/endpoints/web1", """{"labels":{"overlaynet.docker.container":"other"}}""")]
+    [InlineData("PATCH", "/v1/endpoints/web1", """{"labels":{"overlaynet.podman.container":"other"}}""")]
+    [InlineData("PATCH", "/v1/networks/net", """{"labels":{"overlaynet.docker.swarm":"other"}}""")]
+    [InlineData("POST", "/v1/networks", """{"name":"new","labels":{"overlaynet.docker.name":"other"}}""")]
+    public async Task A_request_that_names_a_path_or_a_runtimes_object_is_refused_to_a_peer_only(string method, string path, string body)
+    {
+        var revision = Registry.Current.Revision;
+
+        var (status, error) = await ApiFixture.TryAsync(_peer, method, path, body);
+
+        Assert.Equal((HttpStatusCode.Forbidden, revision), (status, Registry.Current.Revision));
+        Assert.Contains("files that nodes open", error!.Message, StringComparison.Ordinal);
+        Assert.Null((await ApiFixture.TryAsync(_api.Local, method, path, body)).Error);
+    }
+
+    /// <summary>Before adding a field here, check whether it lets a peer name a program, a path or a container.</summary>
+    [Fact]
+    public void Every_field_that_a_peer_can_set_has_been_reviewed()
+    {
+        const string reviewed = """
+            addBackends affinitySeconds aliases allAddresses allPorts allowFrom allowOverlap availability backends balancer body command
+            drainSeconds ejectPercent encrypted endpointMode expect export failover failures further gateway gateway6 grpcService
+            headers health holdMs host import interface internal intervalMs ipRange kind labels leave lostAfter method mtu name netns
+            network onReturn panicPercent path peers port ports preferLocal publishMode publishNotReady publishPolicy rampMs
+            removeBackends scheduler send service shrinkPercent slowStartSeconds state status stopOnClientAfter subnet subnet6 successes
+            timeoutMs unlessLast verify vip vip6 vni weight
+            """;
+
+        var fields = OverlayNet.Daemon.Api.ManagerRoutes.All.Where(route => route.CrossesDataCentres)
+            .SelectMany(route => route.Request?.Properties ?? []).Select(field => field.Name)
+            .Concat(OverlayNetJson.Default.HealthCheck.Properties.Where(field => !field.IsExtensionData).Select(field => field.Name));
+
+        Assert.Empty(fields.Except(reviewed.Split([' ', '\n'])));
+    }
+
+    [Theory]
     [InlineData("POST", "/v1/apply")]
     [InlineData("POST", "/v1/vips")]
     [InlineData("PATCH", "/v1/vips/plain")]
