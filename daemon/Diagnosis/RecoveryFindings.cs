@@ -115,7 +115,7 @@ internal sealed class RecoveryFindings(
     {
         const string first = "etcd listens on this node's address, so repair that first";
         var others = string.Join(' ', Known.Managers.Select(node => node.Name).Except([Name]));
-        return own.OthersServe || own.Store.Record is null ? first
+        return own.OthersServe || !own.IsStuck || own.Store.Record is null ? first
             : $"{first}; to continue at a new address" + (others.Length == 0 ? "" : " if the other managers are lost for good") +
                 $", run: overlaynet recover{(others.Length == 0 ? "" : $" --destroyed {others}")}";
     }
