@@ -24,9 +24,14 @@ internal static class ApplyRoutes
     private static async Task ApplyAsync(ApiCall call)
     {
         var request = await call.BodyAsync(Default.ApplyRequest, strict: true, Most);
-        await call.AnswerAsync(
-            await ClusterFileApplier.RunAsync(call.Registry, request, call.By, (ports, before) => PortCheck.RefuseHeld(call, ports, before),
-                call.Aborted),
-            Default.ApplyReport);
+        var report = await ClusterFileApplier.RunAsync(call.Registry, request, call.By,
+            (ports, before) => PortCheck.RefuseHeld(call, ports, before), call.Aborted);
+        foreach (var change in report.Changes.Where(
+            change => change is { Done: true, Before.Network.Encrypted: not true, After.Network.Encrypted: true }))
+        {
+            var network = Resolve.Network(call.Current, change.Name);
+            report = report with { Stopped = report.Stopped ?? await EncryptionSwitch.ConfirmAsync(call, network) };
+        }
+        await call.AnswerAsync(report, Default.ApplyReport);
     }
 }

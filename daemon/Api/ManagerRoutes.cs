@@ -137,9 +137,10 @@ internal static class ManagerRoutes
     private static async Task UpdateNetworkAsync(ApiCall call)
     {
         var request = await call.BodyAsync(Default.NetworkUpdateRequest, strict: true);
-        await call.AnswerAsync(
-            await call.Registry.Networks.UpdateAsync(call.Route("ref"), request, call.By, call.Aborted),
-            Default.Network);
+        var written = await call.Registry.Networks.UpdateAsync(call.Route("ref"), request, call.By, call.Aborted);
+        if (request.Encrypted is not null && await EncryptionSwitch.ConfirmAsync(call, written.Value) is { } unconfirmed)
+            throw new RegistryException(StatusCodes.Status504GatewayTimeout, unconfirmed);
+        await call.AnswerAsync(written, Default.Network);
     }
 
     private static async Task RemoveNetworkAsync(ApiCall call) => await call.AnswerAsync(

@@ -45,6 +45,9 @@ public sealed record NodeBeat
     public double LatenessMs { get; init; }
     public string Trust { get; set; } = "";
     public string Issuer { get; set; } = "";
+
+    /// <inheritdoc cref="HeartbeatRequest.FailingNetworks"/>
+    public IReadOnlyList<string>? FailingNetworks { get; init; }
 }
 
 /// <summary>From a new manager to one that has the store: make room for me.</summary>

@@ -185,6 +185,9 @@ public sealed record HeartbeatRequest
     /// <summary>The <see cref="RestoreConflict.Netns"/> of this node's disconnected containers that have ended; null: none.</summary>
     public IReadOnlyList<string>? EndedNamespaces { get; init; }
 
+    /// <summary>The ids of the networks that the node could not fully configure at that revision; null: none.</summary>
+    public IReadOnlyList<string>? FailingNetworks { get; init; }
+
     /// <inheritdoc cref="Node.Store"/>
     public string? Store { get; init; }
     public int UnderlayMtu { get; init; }

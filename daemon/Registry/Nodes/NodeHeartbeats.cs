@@ -140,6 +140,16 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
         return current.Nodes.Values.Where(node => current.NodeEndpoint(node.Id, network.Id) is not null).Select(liveness.Progress);
     }
 
+    /// <summary>The names of the nodes that have not applied a network's current settings, or have failed to.</summary>
+    internal List<string> NotConfirming(Network network)
+    {
+        var revision = core.Replica.ChangedAt(Kinds.Network.Key(network.Id));
+        return [.. core.Current.DataNodes
+            .Where(node => liveness.Last(node.Id) is not { } beat || beat.AppliedRevision < revision
+                || beat.FailingNetworks?.Contains(network.Id) == true)
+            .Select(node => node.Name).Order(StringComparer.Ordinal)];
+    }
+
     /// <summary>Every node with its lag, by name.</summary>
     public IReadOnlyList<NodeLag> NodeLags()
     {

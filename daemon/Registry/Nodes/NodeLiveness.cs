@@ -22,7 +22,7 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
     /// <param name="Direct">Sent to this manager, not told by another.</param>
     /// <param name="SkewMs">How far the node's clock is ahead of this manager's; null: not known.</param>
     internal sealed record Beat(long At, long AppliedRevision, double LatenessMs, string Trust, string Issuer, bool Direct = true,
-        double? SkewMs = null);
+        double? SkewMs = null, IReadOnlyList<string>? FailingNetworks = null);
 
     /// <summary>Who else says that they are a node.</summary>
     internal SessionClaims Claims { get; } = new(time);
@@ -33,13 +33,15 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
     public void Heard(HeartbeatRequest heartbeat) =>
         _beats[heartbeat.NodeId] = new Beat(time.GetTimestamp(), heartbeat.AppliedRevision, heartbeat.LatenessMs, heartbeat.Trust,
             heartbeat.Issuer,
-            SkewMs: heartbeat.UnixMs > 0 ? heartbeat.UnixMs - time.GetUtcNow().ToUnixTimeMilliseconds() : null);
+            SkewMs: heartbeat.UnixMs > 0 ? heartbeat.UnixMs - time.GetUtcNow().ToUnixTimeMilliseconds() : null,
+            FailingNetworks: heartbeat.FailingNetworks);
 
     /// <summary>Takes what another manager has heard, unless something newer is known.</summary>
     public void HeardElsewhere(NodeBeat beat)
     {
         var at = time.GetTimestamp() - (long)(beat.AgeMs / 1000 * time.TimestampFrequency);
-        var told = new Beat(at, beat.AppliedRevision, beat.LatenessMs, beat.Trust, beat.Issuer, Direct: false);
+        var told = new Beat(at, beat.AppliedRevision, beat.LatenessMs, beat.Trust, beat.Issuer, Direct: false,
+            FailingNetworks: beat.FailingNetworks);
         _beats.AddOrUpdate(beat.NodeId, told, (_, known) => known.At >= at ? known : told);
     }
 
@@ -59,6 +61,7 @@ public sealed class NodeLiveness(TimeProvider time, TimeSpan timeout)
                     LatenessMs = beat.LatenessMs,
                     Trust = beat.Trust,
                     Issuer = beat.Issuer,
+                    FailingNetworks = beat.FailingNetworks,
                 });
         }
         return beats;

@@ -101,6 +101,31 @@ public sealed class EncryptedNetworkTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public void Encryption_is_not_reported_as_done_before_a_stopped_node_has_confirmed_it()
+    {
+        using var world = new EncryptedCluster(2);
+        var (manager, file) = (world.Manager, $"{world.Cluster.Directory}/app.yaml");
+        File.WriteAllText(file, "networks:\n  app: {encrypted: true}\n");
+        string[][] commands = [["network", "update", "--encrypted", "app"], ["apply", "-f", file]];
+        foreach (var command in commands)
+        {
+            manager.Cli("network", "update", "--encrypted=false", "app");
+            Assert.Equal("false", manager.Cli("network", "ls", "--format", "{{.Encrypted}}").Text);
+            world.Server.Node.Stop();
+
+            var result = manager.TryCli(command);
+
+            Assert.Equal(1, result.Code);
+            Assert.Contains("send its traffic unencrypted: node2", result.Error, StringComparison.Ordinal);
+            world.Server.Node.Start();
+            manager.Cli(commands[0]);
+            using var judge = new Eavesdropper(world.Cluster);
+            world.UntilEcho();
+            Assert.Equal((0, "true"), (judge.Readable, manager.Cli("network", "ls", "--format", "{{.Encrypted}}").Text));
+        }
+    }
+
+    [Fact]
     public void A_node_behind_NAT_is_reached_and_one_that_was_away_replaces_its_key_when_it_returns()
     {
         using var world = new EncryptedCluster(2);

@@ -60,7 +60,7 @@ internal static class NetworkCommands
 
     private static CliCommand List(Shell shell)
     {
-        var options = new ListOptions(shell, "NETWORK ID", "NAME", "VNI", "SUBNETS", "GATEWAYS", "MTU", "INTERNAL", "AGE");
+        var options = new ListOptions(shell, "NETWORK ID", "NAME", "VNI", "SUBNETS", "GATEWAYS", "MTU", "INTERNAL", "AGE", "ENCRYPTED");
         var command = new CliCommand("ls", "List networks.", "network ls", "network ls --json",
             "network ls --format '{{.Name}} {{.Subnets}}'");
         options.AddTo(command);
@@ -75,7 +75,8 @@ internal static class NetworkCommands
                     network.Id, network.Name, Text.Number(network.Vni), Text.Or(Text.Join(network.Subnet4, network.Subnet6)),
                     Text.Or(Text.Join(network.Gateway4, network.Gateway6)),
                     network.Mtu == 0 ? "auto" : Text.Number(network.Mtu), network.Internal.ToString(CultureInfo.InvariantCulture)
-                        .ToLowerInvariant(), Text.Age(network.CreatedAtUnixMs, DateTimeOffset.UtcNow));
+                        .ToLowerInvariant(), Text.Age(network.CreatedAtUnixMs, DateTimeOffset.UtcNow),
+                    network.Encrypted ? "true" : "false");
             }
             options.Write(parsed, list);
         });
