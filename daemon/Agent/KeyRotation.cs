@@ -19,7 +19,7 @@ internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFo
 {
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(500);
 
-    // For packets that are on their way; and for other data centres, which acknowledge nothing and hear of a key within a second.
+    // For packets that are on their way; and for peers of earlier releases, which acknowledge nothing and hear of a key within a second.
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(1), GraceOfPeers = TimeSpan.FromSeconds(5);
     private volatile IReadOnlyList<string>? _onOldKey;
     private long _awaitedAt = time.GetTimestamp();
@@ -49,7 +49,7 @@ internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFo
             return;
         }
         var isOffered = standby.Public.Generation > own.Active.Public.Generation;
-        var awaited = isOffered ? Awaited(snapshot, own.NodeId, own.Active, standby, [], now)
+        var awaited = isOffered ? Awaited(snapshot, own.NodeId, own.Active, standby, null, now)
             : _onOldKey is { } behind ? Awaited(snapshot, own.NodeId, standby, own.Active, behind, now)
             : ["the managers"];
         WaitsFor = awaited.Count > 0 ? string.Join(", ", awaited) : "packets in flight";
@@ -70,21 +70,26 @@ internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFo
         }
     }
 
+    private static bool MayUseOldKey(Peer peer, PeerNode node, string nodeId, OwnKey next) => peer.Site.Usage is { } usage
+        ? usage.Rotations.GetValueOrDefault(nodeId) != next.Public.Generation || usage.Behind.Contains(node.Id)
+        : peer.Silence is not null;
+
     /// <summary>
     /// Names of the nodes that would lose packets: they have a session with the old key, and none with the new one or do not send to it
     /// yet. That includes a node whose daemon is stopped while its kernel goes on, but not one that is down.
     /// </summary>
-    private static List<string> Awaited(Snapshot snapshot, string nodeId, OwnKey old, OwnKey next, IReadOnlyList<string> behind,
+    /// <param name="behind">This cluster's nodes that do not send to the new key yet; null: it is not active yet.</param>
+    private static List<string> Awaited(Snapshot snapshot, string nodeId, OwnKey old, OwnKey next, IReadOnlyList<string>? behind,
         DateTimeOffset now)
     {
         var devices = TunnelDevices.Read(ObjectNames.TunnelNetns(nodeId));
         var (withOld, withNext) = (Sessions(old), Sessions(next));
         return [.. snapshot.Nodes.Values.Where(node => node.State != NodeState.Down)
-            .Select(node => (node.Id, node.Name, Tunnel: NodeTunnel.Of(node)))
-            .Concat(snapshot.Peers.Values.Where(peer => peer.Silence is null).SelectMany(peer => peer.Site.Nodes,
-                (peer, node) => (Id: "", Name: $"{peer.Name}/{node.Name}", Tunnel: (NodeTunnel?)node.Tunnel)))
+            .Select(node => (node.Name, Tunnel: NodeTunnel.Of(node), IsBehind: behind?.Contains(node.Id) == true))
+            .Concat(snapshot.Peers.Values.SelectMany(peer => peer.Site.Nodes, (peer, node) => (Name: $"{peer.Name}/{node.Name}",
+                Tunnel: (NodeTunnel?)node.Tunnel, IsBehind: behind is not null && MayUseOldKey(peer, node, nodeId, next))))
             .Where(node => (node.Tunnel?.Keys() ?? [])
-                .Any(key => withOld.Contains(key.PublicKey) && (!withNext.Contains(key.PublicKey) || behind.Contains(node.Id))))
+                .Any(key => withOld.Contains(key.PublicKey) && (!withNext.Contains(key.PublicKey) || node.IsBehind)))
             .Select(node => node.Name).Order(StringComparer.Ordinal)];
 
         HashSet<string> Sessions(OwnKey key) =>

@@ -90,7 +90,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         _balancers = BalancerFactory.Make(membership, options, time, loggers);
         void Tell(string kind, string action, string name, string message, long revision) =>
             events.Append(kind, action, name, message, revision);
-        PeerProber = new PeerProber(membership.NodeId, Follower, () => Reconciler!.Wake(), Tell, time);
+        PeerProber = new PeerProber(membership.NodeId, Follower, new(options.State), () => Reconciler!.Wake(), Tell, time);
         _dnsRedirects = new DnsRedirects(options, time, loggers.CreateLogger<DnsRedirects>());
         Plane = new DataPlane(
             _overlay,
@@ -151,6 +151,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         _cutOff = new CutOff(
             options.State, Follower, Reconciler, Heartbeat, Tell, time);
         KeyRotation = TunnelKeys is null ? null : new(TunnelKeys, options.TunnelRotation, Follower, Reconciler.Wake, Tell, time);
+        var failovers = new FailoverEvents(membership.NodeId, Tell);
+        Reconciler.Applied += _ => failovers.Update(Follower.Current, PeerProber.Ways);
         Registry = registry;
         _promises = identity is null ? null : new PromisePeers(identity, Follower, loggers);
         FloatingVips = new FloatingVipRunner(membership.NodeId, options.State, Sysctls, registry, Follower, Tell, time, loggers,
@@ -181,6 +183,9 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     public FloatingVipRunner FloatingVips { get; }
     public HealthAgent Health { get; }
     public PeerProber PeerProber { get; }
+
+    /// <summary>The setting <c>node.dc</c>; null: it is not set.</summary>
+    public string? ConfiguredDc => _options.GivenDc;
     public DnsServer Dns { get; }
     public HostSysctls Sysctls { get; }
     public IReadOnlyList<KernelFeature> Features { get; }
@@ -321,6 +326,9 @@ internal sealed partial class NodeAgent : IAsyncDisposable
             VrrpSources = FloatingVips.Sources,
             VipReports = OwnVipReports.Of(FloatingVips, Follower.Current) is [_, ..] reports ? reports : null,
             EndedNamespaces = ConflictUpkeep.Ended(Follower.Committed.Nodes.GetValueOrDefault(Membership.NodeId), File.Exists),
+            FailingNetworks = Reconciler.Last.Errors.Keys.Where(Follower.Committed.Networks.ContainsKey).ToList() is [_, ..] failing
+                ? failing
+                : null,
             Store = StoreState?.Invoke(),
             UnderlayMtu = _host.Mtu,
             Features = [.. Features.Where(feature => feature.Present).Select(feature => feature.Name)],

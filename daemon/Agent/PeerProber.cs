@@ -15,7 +15,8 @@ namespace OverlayNet.Daemon.Agent;
 /// Finds this node's way to each node of other data centres by echoes through the tunnel. Their kernels answer, so a way that works is
 /// used whatever their daemons and managers do. Silence is counted in rounds: a prober that got no processor has missed nothing.
 /// </summary>
-internal sealed class PeerProber(string nodeId, SnapshotFollower follower, Action changed, EventLogger events, TimeProvider time)
+internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerRoutesFile file, Action changed, EventLogger events,
+    TimeProvider time)
 {
     private const int MostMissed = 4, ReceiveBufferBytes = 4 << 20;
     private const byte EchoRequest = 128, EchoReply = 129;
@@ -25,7 +26,7 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, Actio
     private int _changes;
 
     /// <summary>A new object only when something is different.</summary>
-    public PeerWays Ways { get; private set; } = PeerWays.Untried;
+    public PeerWays Ways { get; private set; } = file.Read();
 
     /// <summary>How often <see cref="Ways"/> has changed.</summary>
     public int Changes => Volatile.Read(ref _changes);
@@ -66,12 +67,16 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, Actio
                 from way in PeerWays.ByGateways(snapshot, peer).Select(way => way.Number).Prepend((ushort)0)
                 from node in peer.Site.Nodes
                 let key = (peer.Id, node.Id, way)
-                select (key, (_targets.GetValueOrDefault(key) ?? new Target(peer, node, way)) with { Peer = peer, Node = node }))
+                select (key, (_targets.GetValueOrDefault(key) ?? NewTarget(peer, node, way)) with { Peer = peer, Node = node }))
                 .ToDictionary();
             await RoundAsync(socket, stop);
             Choose(snapshot.Revision);
         }
     }
+
+    /// <summary>Until its first answer, only the route that is in use counts as working.</summary>
+    private Target NewTarget(Peer peer, PeerNode node, ushort way) =>
+        new(peer, node, way) { Missed = Ways.To(peer, node) == way ? MostMissed / 2 : MostMissed };
 
     private async Task RoundAsync(Socket socket, CancellationToken stop)
     {
@@ -129,6 +134,7 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, Actio
         Interlocked.Increment(ref _changes);
         Interlocked.Exchange(ref _nextChange, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
         changed();
+        file.Write(Ways);
         foreach (var (key, target) in different)
             events(Kinds.Peer, "way", target.Peer.Name,
                 $"route to peer node {target.Node.Name} changed; the route type is now {PeerWays.Word(chosen[key])}", revision);
@@ -136,8 +142,8 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, Actio
 
     private sealed record Target(Peer Peer, PeerNode Node, ushort Way)
     {
-        /// <summary>Rounds since the last answer. One that has never answered gets less credit.</summary>
-        public int Missed { get; set; } = MostMissed / 2;
+        /// <summary>Rounds since the last answer.</summary>
+        public int Missed { get; set; }
 
         public bool IsSilent => Missed >= MostMissed;
 

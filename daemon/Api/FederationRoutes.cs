@@ -27,6 +27,11 @@ internal static class FederationRoutes
             Inviting(async (call, invitations) => await call.AnswerAsync(
                 await invitations.AddAsync(await call.BodyAsync(Default.PeerAddRequest, strict: true), call.By, call.Aborted),
                 OverlayNetJson.Default.Peer)), Default.PeerAddRequest, OverlayNetJson.Default.Peer),
+        new("PATCH", "/v1/peering/peers/{name}", Access.Manage, "Change a peer cluster's addresses, access level or secret",
+            Inviting(async (call, invitations) => await call.AnswerAsync(
+                await invitations.UpdateAsync(call.Route("name"), await call.BodyAsync(Default.PeerUpdateRequest, strict: true), call.By,
+                    call.Aborted),
+                OverlayNetJson.Default.Peer)), Default.PeerUpdateRequest, OverlayNetJson.Default.Peer),
         new(Delete, "/v1/peering/peers/{name}", Access.Manage, "Remove a peer cluster", async call => await call.AnswerAsync(
             await call.Registry.Peers.RemoveAsync(call.Route("name"), call.By, call.Aborted), OverlayNetJson.Default.Peer),
             null, OverlayNetJson.Default.Peer),
@@ -39,6 +44,16 @@ internal static class FederationRoutes
                 await (call.Manager.Federation ?? throw call.NotManager())
                     .AnswerAsync(call.Caller.Peer!, await call.BodyAsync(Default.PeerExchange, strict: false), call.Aborted),
                 Default.PeerExchange), Default.PeerExchange, Default.PeerExchange, Quiet: true),
+        new(Post, PeerTrust.Path, Access.Anyone, "Internal: prove this cluster's current CAs to a peer cluster",
+            async call => await call.AnswerAsync(
+                await (call.Manager.Federation ?? throw call.NotManager())
+                    .AnswerAsync(await call.BodyAsync(Default.PeerTrustRequest, strict: false), call.From, call.Aborted),
+                Default.PeerTrustResponse), Default.PeerTrustRequest, Default.PeerTrustResponse, Quiet: true),
+        new(Post, "/v1/cluster/rename-dc", Access.Manage, "Rename a data centre of this cluster, and list its nodes",
+            async call => await call.AnswerAsync(
+                await call.Registry.DataCentres.RenameAsync(await call.BodyAsync(Default.DcRenameRequest, strict: true), call.By,
+                    call.Aborted),
+                OverlayNetJson.Default.ListNode), Default.DcRenameRequest, OverlayNetJson.Default.ListNode),
     ];
 
     /// <summary>Before a request that names what a peer exports: that may have been exported a moment ago.</summary>

@@ -71,7 +71,7 @@ internal sealed partial class DataPlane(
     /// </summary>
     public void Resume(Snapshot snapshot)
     {
-        var config = dnsPlanner.Plan(snapshot, synced: true, time.GetUtcNow(), uncommitted: facts().Uncommitted);
+        var config = dnsPlanner.Plan(snapshot, synced: true, time.GetUtcNow(), uncommitted: facts().Uncommitted, ways: facts().Ways);
         dns.Resume(config, AnsweredNetworks(snapshot, config, null, _ => true), dnsPlanner.PlanRedirects(snapshot));
     }
 
@@ -110,7 +110,7 @@ internal sealed partial class DataPlane(
         };
         // Until it is through: a fault on the way leaves what nobody remembers.
         _troubled = true;
-        var pass = new Pass(snapshot, suppressed, node.Uncommitted, whole, scope, mending, errors);
+        var pass = new Pass(snapshot, suppressed, node, whole, scope, mending, errors);
         if (_applied is { } before && !OverlayPlanner.Adds(before.Overlay, overlayNext) && !VipPlanner.Adds(before.Vip, vipNext))
         {
             // Things only go, or nothing changes: names first, paths last.
@@ -291,7 +291,7 @@ internal sealed partial class DataPlane(
     private void ApplyDns(Pass pass, OverlayConfig overlayConfig)
     {
         using var span = Traces.Child("apply dns");
-        var config = dnsPlanner.Plan(pass.Snapshot, synced: true, time.GetUtcNow(), pass.Suppressed, pass.Uncommitted);
+        var config = dnsPlanner.Plan(pass.Snapshot, synced: true, time.GetUtcNow(), pass.Suppressed, pass.Node.Uncommitted, pass.Node.Ways);
         var networks = AnsweredNetworks(pass.Snapshot, config, overlayConfig, name => pass.Whole || pass.Scope.Networks.Contains(name));
         if (dns.Apply(config, networks, dnsPlanner.PlanRedirects(pass.Snapshot, pass.Suppressed), pass.Compares) is not { } failures)
         {
@@ -333,7 +333,7 @@ internal sealed partial class DataPlane(
     private sealed record Applied(PlanBasis Basis, NodeFacts Node, OverlayConfig Overlay, VipConfig Vip);
 
     /// <summary>One application under way.</summary>
-    private sealed record Pass(Snapshot Snapshot, IReadOnlySet<string> Suppressed, UncommittedNetworks Uncommitted, bool Whole,
+    private sealed record Pass(Snapshot Snapshot, IReadOnlySet<string> Suppressed, NodeFacts Node, bool Whole,
         OverlayScope Scope, bool Mending, Dictionary<string, string> Errors)
     {
         /// <summary>Balancers and names have something to look at, whether or not their plans changed.</summary>

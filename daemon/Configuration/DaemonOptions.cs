@@ -30,7 +30,11 @@ public sealed class DaemonOptions
 
     /// <summary>The underlay address; null: the one the default route leaves from.</summary>
     public IPAddress? NodeAddress { get; set; }
-    public string Dc { get; set; } = "dc1";
+    public string Dc { get => GivenDc ?? "dc1"; set => GivenDc = value; }
+
+    /// <summary>Null: <see cref="Dc"/> is not set, so a node that joins gets the cluster's.</summary>
+    internal string? GivenDc { get; private set; }
+
     public string ClusterDomain { get; set; } = "overlay.internal";
 
     /// <summary>TCP port for other nodes.</summary>

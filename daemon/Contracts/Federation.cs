@@ -36,12 +36,25 @@ public sealed record Peer
     /// <summary>The same of the services that are exported to it, and of the networks that export or import.</summary>
     public IReadOnlyDictionary<string, int> Numbers { get; set; } = new Dictionary<string, int>();
 
+    /// <summary>The entry of <see cref="Numbers"/> that was given out last. The next one follows it.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public int LastNumber { get; init; }
+
+    /// <summary>Numbers of exports that it has ended, and that a node of this cluster may still send to; null: none.</summary>
+    public IReadOnlyList<int>? EndedExports { get; init; }
+
+    /// <summary>HOST:PORT of its managers as an operator gave them, tried before those in <see cref="Site"/>; null: none.</summary>
+    public IReadOnlyList<string>? Addresses { get; init; }
+
     /// <summary>Null while its managers are heard.</summary>
     public PeerSilence? Silence { get; init; }
 
     /// <summary>Fields of a later release.</summary>
     [JsonExtensionData]
     public UnreadFields? Unread { get; set; }
+
+    /// <summary>Where its managers are asked, in this order.</summary>
+    public List<string> ManagerAddresses() => [.. (Addresses ?? []).Union(Site.Managers)];
 }
 
 public sealed record PeerSilence(long SinceUnixMs, string Reason)
@@ -55,7 +68,17 @@ public sealed record PeerSilence(long SinceUnixMs, string Reason)
 /// <param name="Authorities">Its CAs, in PEM.</param>
 /// <param name="Managers">HOST:PORT.</param>
 public sealed record PeerSite(string Authorities, IReadOnlyList<string> Managers, IReadOnlyList<PeerNode> Nodes,
-    IReadOnlyList<PeerExport> Exports);
+    IReadOnlyList<PeerExport> Exports)
+{
+    /// <summary>Null: its release does not report this.</summary>
+    public PeerUsage? Usage { get; init; }
+}
+
+/// <summary>What a cluster's nodes may still use of the other cluster's offers, current or earlier.</summary>
+/// <param name="Exports">Numbers of exports, which must not be given to another service.</param>
+/// <param name="Rotations">By id, the other cluster's nodes that have two keys, each with the generation known as active.</param>
+/// <param name="Behind">During a rotation, the ids of the sender's nodes that have not applied the latest offer.</param>
+public sealed record PeerUsage(IReadOnlyList<int> Exports, IReadOnlyDictionary<string, int> Rotations, IReadOnlyList<string> Behind);
 
 /// <param name="Networks">Those on it that export or import.</param>
 public sealed record PeerNode(string Id, string Name, int Number, IPAddress Address, NodeTunnel Tunnel, bool Gateway,
@@ -65,7 +88,18 @@ public sealed record PeerNetwork(int Number, int Vni);
 
 /// <param name="Name">NETWORK/SERVICE.</param>
 /// <param name="Ports">As <c>--port</c> takes them.</param>
-public sealed record PeerExport(string Name, int Number, int Vni, bool Ip4, bool Ip6, IReadOnlyList<string> Ports);
+public sealed record PeerExport(string Name, int Number, int Vni, bool Ip4, bool Ip6, IReadOnlyList<string> Ports)
+{
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public int AffinitySeconds { get; init; }
+
+    /// <summary>The service's scheduler if it hashes the client's address; null: it does not.</summary>
+    public string? Scheduler { get; init; }
+}
+
+/// <summary>The settings that an import has last taken from its export.</summary>
+/// <inheritdoc cref="PeerExport"/>
+public sealed record InheritedSettings(IReadOnlyList<string> Ports, int AffinitySeconds, string Scheduler);
 
 /// <summary>One node's endpoints of an exported service, as one real server.</summary>
 /// <param name="Node">Its number.</param>
@@ -94,6 +128,9 @@ public sealed record ServicePeering
     /// <summary>Each node orders the remotes by round-trip time.</summary>
     public bool Nearest { get; init; }
 
+    /// <summary>Null: it is no import, or has not followed its export yet.</summary>
+    public InheritedSettings? Inherited { get; init; }
+
     /// <summary>Fields of a later release.</summary>
     [JsonExtensionData]
     public UnreadFields? Unread { get; set; }
@@ -111,23 +148,44 @@ public sealed record OfferedService(string Export, IReadOnlyList<PeerServer> Ser
 /// <param name="Offer">Left out when the receiver has it.</param>
 public sealed record PeerExchange(string Digest, string Has, PeerOffer? Offer = null);
 
-public sealed record PeerTokenRequest(string Name, string Allow = "read");
+/// <summary>Asks a peer whose certificate is not trusted for its current CAs.</summary>
+public sealed record PeerTrustRequest(string ClusterId, string Nonce);
+
+/// <param name="Proof">Shows that the sender knows the peering's secret.</param>
+public sealed record PeerTrustResponse(string Authorities, string Proof);
+
+/// <param name="Allow">Null: read.</param>
+/// <param name="Renew">The token replaces the secret of the existing peer with this name.</param>
+public sealed record PeerTokenRequest(string Name, string? Allow = null,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool Renew = false);
 
 /// <param name="Host">A manager that takes it.</param>
-public sealed record PeerToken(string Token, string Host);
+/// <param name="Dc">The name of the data centre that made it.</param>
+public sealed record PeerToken(string Token, string Host, string? Dc = null);
+
+/// <summary>Null leaves a setting as it is.</summary>
+/// <param name="Addresses">An empty list leaves only the addresses that the peer reports.</param>
+/// <param name="Token">A new token from the peer, which replaces the secret in both clusters.</param>
+public sealed record PeerUpdateRequest(IReadOnlyList<string>? Addresses = null, string? Allow = null, string? Token = null);
+
+/// <param name="From">Null: the name that the cluster gives to joining nodes.</param>
+public sealed record DcRenameRequest(string Name, string? From = null);
 
 public sealed record PeerAddRequest(string Name, string Token, string Host, string Allow = "read");
 
 /// <summary>From the cluster that was given a token to the one that made it.</summary>
 /// <param name="Secret">What both will show each other from now on.</param>
-public sealed record PeerAcceptRequest(string TokenSecret, string Secret, string ClusterId, IReadOnlyList<int> UsedSlots, PeerSite Site);
+/// <param name="Renews">The id of the cluster that the sender has as a peer already; null: it adds a new peer.</param>
+public sealed record PeerAcceptRequest(string TokenSecret, string Secret, string ClusterId, IReadOnlyList<int> UsedSlots, PeerSite Site,
+    string? Renews = null);
 
-public sealed record PeerAcceptResponse(string ClusterId, int Slot, PeerSite Site);
+/// <param name="Invited">The <see cref="Peer.Invited"/> of the side that answers.</param>
+public sealed record PeerAcceptResponse(string ClusterId, int Slot, PeerSite Site, bool Invited = true);
 
 /// <summary>A peer as one node sees it.</summary>
 /// <param name="Ways">For each of its nodes: direct, gateway or none. Empty where this node takes no part.</param>
 public sealed record PeerReport(string Name, string Allow, IReadOnlyList<string> Offers, IReadOnlyDictionary<string, string> Ways,
-    PeerSilence? Silence = null);
+    PeerSilence? Silence = null, IReadOnlyList<string>? Addresses = null);
 
 /// <summary>Stricter than <see cref="OverlayNetJson"/>, as it reads what strangers send: nothing that is needed may be missing.</summary>
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
@@ -137,6 +195,10 @@ public sealed record PeerReport(string Name, string Allow, IReadOnlyList<string>
 [JsonSerializable(typeof(PeerTokenRequest))]
 [JsonSerializable(typeof(PeerToken))]
 [JsonSerializable(typeof(PeerAddRequest))]
+[JsonSerializable(typeof(PeerUpdateRequest))]
+[JsonSerializable(typeof(PeerTrustRequest))]
+[JsonSerializable(typeof(PeerTrustResponse))]
+[JsonSerializable(typeof(DcRenameRequest))]
 [JsonSerializable(typeof(PeerAcceptRequest))]
 [JsonSerializable(typeof(PeerAcceptResponse))]
 [JsonSerializable(typeof(List<PeerReport>))]

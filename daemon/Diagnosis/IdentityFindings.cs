@@ -66,6 +66,17 @@ internal static class IdentityFindings
                 Remedy = "set node.name and node.address to values that no other node uses, and restart the daemon",
             };
         }
+        if (agent.Follower.Current.Nodes.GetValueOrDefault(membership.NodeId)?.Dc is { } dc && (agent.ConfiguredDc ?? dc) != dc)
+        {
+            yield return new Finding
+            {
+                Severity = "warning",
+                Check = "identity.dc",
+                Object = membership.NodeName,
+                Message = $"the setting node.dc is {agent.ConfiguredDc}, but applies only at init and join; this node is in {dc}",
+                Remedy = $"remove the setting, or run 'overlaynet cluster rename-dc --from {dc} {agent.ConfiguredDc}' on a manager",
+            };
+        }
         if (!HostFacts.Has(membership.Address))
         {
             yield return new Finding
@@ -74,7 +85,7 @@ internal static class IdentityFindings
                 Check = "host.underlay",
                 Object = membership.Address.ToString(),
                 Message = "no interface of this host has the node's underlay address, so VXLAN traffic from other nodes cannot arrive",
-                Remedy = membership.Role == NodeRole.Worker
+                Remedy = membership.Role == NodeRole.Worker || agent.Follower.Current.Managers.Count() == 1
                     ? "add the address to an interface again, or set node.address to an address of this host and restart the daemon"
                     : "add the address to an interface again; to move this manager to another, use 'overlaynet node demote " +
                         $"{membership.NodeName}' on another manager, and 'node promote' once 'node ls' shows the new address",

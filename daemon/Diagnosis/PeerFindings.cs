@@ -14,7 +14,7 @@ internal static class PeerFindings
             peer.Name, peer.Allow, [.. peer.Site.Exports.Select(export => export.Name)],
             peer.Site.Nodes.Where(_ => peer.NodeNumbers.ContainsKey(agent.Membership.NodeId)).DistinctBy(node => node.Name)
                 .ToDictionary(node => node.Name, node => PeerWays.Word(agent.PeerProber.Ways.To(peer, node))),
-            peer.Silence)),
+            peer.Silence, peer.ManagerAddresses())),
     ];
 
     public static IEnumerable<PartStatus> Parts(NodeAgent agent, long revision) =>
@@ -30,7 +30,8 @@ internal static class PeerFindings
         };
 
     public static IEnumerable<Finding> Of(NodeAgent agent) =>
-        OfServices(agent.Follower.Current, agent.PeerProber.Ways).Concat(Reports(agent).SelectMany(Of));
+        OfPorts(agent.Follower.Current).Concat(OfServices(agent.Follower.Current, agent.PeerProber.Ways))
+            .Concat(Reports(agent).SelectMany(Of));
 
     /// <summary>Imported and failover services without a healthy backend in a peer cluster.</summary>
     internal static IEnumerable<Finding> OfServices(Snapshot snapshot, IPeerRoutes routes) =>
@@ -40,6 +41,9 @@ internal static class PeerFindings
         from remote in service.Peering!.Remotes
         let backends = all.Where(backend => backend.Remote == remote && backend.IsCandidate).ToList()
         where !backends.Exists(backend => backend.IsHealthy)
+        // 'nearest' also lists the peers that the service is exported to, which need not export it.
+        where !service.Peering!.Nearest || PeeringRules.ExportOf(snapshot, remote) is not null
+            || service.Peering.Remotes.All(other => PeeringRules.ExportOf(snapshot, other) is null)
         let isImport = service.Peering!.Imported
         select new Finding
         {
@@ -48,9 +52,27 @@ internal static class PeerFindings
             Object = service.Name,
             Message = $"service {service.Name} {(isImport ? "is down" : "cannot fail over")}: " +
                 $"service {remote.Export} of peer cluster {remote.Peer} " +
-                (PeeringRules.ExportOf(snapshot, remote) is null ? "is no longer exported"
+                (PeeringRules.ExportOf(snapshot, remote) is null ? (isImport ? "is no longer exported" : "is not exported to this cluster")
                     : backends.Count > 0 ? "has too few healthy backends (panic mode)" : "has no reachable backend"),
             Remedy = $"check 'overlaynet peer ls', and run 'overlaynet doctor' in cluster {remote.Peer}",
+        };
+
+    /// <summary>Ports of imported and failover services that the peer's export does not have.</summary>
+    internal static IEnumerable<Finding> OfPorts(Snapshot snapshot) =>
+        from service in snapshot.Services.Values
+        from remote in service.Peering?.Remotes ?? []
+        let export = PeeringRules.ExportOf(snapshot, remote)
+        where export is not null
+        let missing = ImportSettings.MissingPorts(service, export)
+        where missing.Count > 0
+        select new Finding
+        {
+            Severity = "warning",
+            Check = "peer.ports",
+            Object = service.Name,
+            Message = $"service {service.Name} cannot reach peer cluster {remote.Peer} on port " +
+                $"{string.Join(", ", missing.Select(ImportSettings.SpecOf))}: {remote.Export} exports {string.Join(", ", export.Ports)}",
+            Remedy = "use the same target ports in both clusters, with 'overlaynet service update --port'",
         };
 
     private static IEnumerable<Finding> Of(PeerReport peer)
@@ -62,11 +84,11 @@ internal static class PeerFindings
                 Check = "peer.silent",
                 Object = peer.Name,
                 Message = "the peer cluster's managers answer, but the clusters do not trust each other: the peering was removed there, " +
-                    "or one of them was restored or rolled back to before the peering, or to before CA rotations",
+                    "or one of them was restored or rolled back to before its current secret",
                 Evidence = refusal.Reason,
-                Remedy = "use 'overlaynet peer rm' on a manager of each cluster that lists the other; to peer them again, then use " +
-                    "'overlaynet peer token create' in one and 'overlaynet peer add' in the other; after a restore or rollback, " +
-                    "you can instead restore a backup that has the current peering",
+                Remedy = "to end the peering, use 'overlaynet peer rm'; to keep it, use 'overlaynet peer token create' in the peer " +
+                    $"cluster (with --renew if it lists this one) and 'overlaynet peer update --token TOKEN {peer.Name}' here, " +
+                    "or restore a backup that has the current peering",
             };
         else if (peer.Silence is { } silence)
             yield return new Finding
@@ -77,7 +99,8 @@ internal static class PeerFindings
                 Message = "the peer cluster's managers have been unreachable since " +
                     $"{DateTimeOffset.FromUnixTimeMilliseconds(silence.SinceUnixMs):u}; imported services keep their last known backends",
                 Evidence = silence.Reason,
-                Remedy = "allow TCP to the API port between the managers of both clusters; if the peer cluster no longer exists: " +
+                Remedy = "allow TCP to the API port between the managers of both clusters; if they have moved, use 'overlaynet peer " +
+                    $"update --address HOST {peer.Name}'; if the peer cluster no longer exists: " +
                     $"overlaynet peer rm {peer.Name}",
             };
         if (Lost(peer) is [_, ..] nodes)

@@ -15,9 +15,12 @@ internal static class TunnelFindings
         var (generation, now) = (keys.Active.Public.Generation, agent.Time.GetUtcNow());
         var device = TunnelDevices.Read(ObjectNames.TunnelNetns(keys.NodeId))
             .GetValueOrDefault(ObjectNames.TunnelDevice(keys.NodeId, generation));
+        var snapshot = agent.Follower.Current;
+        var nodes = snapshot.Nodes.Values.Select(node => (node.Name, node.Tunnel)).Concat(snapshot.Peers.Values
+            .SelectMany(peer => peer.Site.Nodes, (peer, node) => (Name: $"{peer.Name}/{node.Name}", Tunnel: (NodeTunnel?)node.Tunnel)));
         var peers =
             from peer in device?.Peers ?? []
-            join node in agent.Follower.Current.Nodes.Values on peer.PublicKey equals node.Tunnel?.Active.PublicKey
+            join node in nodes.DistinctBy(node => node.Name) on peer.PublicKey equals node.Tunnel?.Active.PublicKey
             select new TunnelPeerReport(node.Name, peer.PublicKey, $"{peer.Endpoint}", peer.HasSession(now),
                 peer.HandshakeUnixSeconds == 0 ? null : now.ToUnixTimeSeconds() - peer.HandshakeUnixSeconds,
                 peer.ReceivedBytes, peer.SentBytes);
@@ -62,9 +65,12 @@ internal static class TunnelFindings
                 $"allow UDP to {peer.Endpoint}, and from {peer.Node} to port {agent.TunnelKeys!.Current.Active.Public.Port} on this node");
     }
 
-    /// <summary>A node that is away is a finding by itself, or switched off on purpose.</summary>
+    /// <summary>This cluster's ready nodes. Another is a finding by itself, and a peer's node may be behind a gateway.</summary>
+    public static IEnumerable<TunnelPeerReport> Expected(NodeAgent agent, TunnelReport report) =>
+        report.Peers.Where(peer => agent.Follower.Current.Find(Kinds.Node, peer.Node).Value?.State == NodeState.Ready);
+
     private static IEnumerable<TunnelPeerReport> Silent(NodeAgent agent, TunnelReport report) =>
-        report.Peers.Where(peer => !peer.Connected && agent.Follower.Current.Find(Kinds.Node, peer.Node).Value?.State == NodeState.Ready);
+        Expected(agent, report).Where(peer => !peer.Connected);
 
     private static Finding Found(string severity, string check, string @object, string message, string remedy) =>
         new() { Severity = severity, Check = check, Object = @object, Message = message, Remedy = remedy };

@@ -10,22 +10,7 @@ namespace OverlayNet.Daemon.Federation;
 /// <summary>What this cluster tells a peer, and what it takes from one. Pure.</summary>
 internal static class Offers
 {
-    private const int MostManagers = 32, MostAuthorityCharacters = 16384;
-
-    /// <summary>The peer with numbers for exactly what takes part now. What has one keeps it: connections depend on it.</summary>
-    public static Peer Numbered(Snapshot snapshot, Peer peer)
-    {
-        var services = snapshot.Services.Values.Where(service => PeeringRules.Concerns(service, peer.Name)).ToList();
-        var networks = services.Select(service => service.NetworkId).Distinct().ToList();
-        var nodes = snapshot.Nodes.Values.Where(node => NodeTunnel.Of(node) is not null
-            && (PeerWays.IsGateway(node) || networks.Any(id => LocalNetworks.IsOn(snapshot, node.Id, snapshot.Networks[id]))));
-        var exported = services.Where(service => service.Peering!.ExportedTo.Contains(peer.Name)).Select(service => service.Id);
-        return peer with
-        {
-            NodeNumbers = Number(peer.NodeNumbers, [.. nodes.Select(node => node.Id)], PeeringRules.MostNodes),
-            Numbers = Number(peer.Numbers, [.. networks, .. exported], PeeringRules.MostNumbers),
-        };
-    }
+    private const int MostAuthorityCharacters = 16384, MaxAffinitySeconds = 86400;
 
     /// <summary>Before anything is exported or imported.</summary>
     public static PeerSite Site(Snapshot snapshot, string authorities) => new(authorities,
@@ -38,7 +23,7 @@ internal static class Offers
     {
         var networks = Of(peer.Numbers, snapshot.Networks);
         var nodes = Of(peer.NodeNumbers, snapshot.Nodes).FindAll(node => NodeTunnel.Of(node) is not null);
-        var services = Of(peer.Numbers, snapshot.Services).FindAll(service => service.Peering?.ExportedTo.Contains(peer.Name) == true);
+        var services = Of(peer.Numbers, snapshot.Services).FindAll(service => PeeringRules.Exports(service, peer.Name));
         var site = Site(snapshot, authorities) with
         {
             Nodes = nodes.ConvertAll(node => new PeerNode(node.Id, node.Name, peer.NodeNumbers[node.Id], node.Address, node.Tunnel!,
@@ -48,7 +33,11 @@ internal static class Offers
             Exports = services.ConvertAll(service => new PeerExport(NameOf(service), peer.Numbers[service.Id],
                 snapshot.Networks[service.NetworkId].Vni, snapshot.Networks[service.NetworkId].Subnet4 is not null,
                 snapshot.Networks[service.NetworkId].Subnet6 is not null,
-                [.. service.Ports.DistinctBy(port => (port.Protocol, port.Target)).Select(Spec)])),
+                [.. service.Ports.DistinctBy(port => (port.Protocol, port.Target)).Select(ImportSettings.SpecOf)])
+            {
+                AffinitySeconds = service.AffinitySeconds,
+                Scheduler = ImportSettings.IsHash(service.Scheduler) ? service.Scheduler : null,
+            }),
         };
         var touched = last is null ? null : snapshot.EndpointChangesSince(last.Value.Snapshot)
             ?.SelectMany(change => change.Versions).SelectMany(endpoint => endpoint.Served()).ToHashSet();
@@ -80,8 +69,8 @@ internal static class Offers
     public static void Check(PeerOffer offer)
     {
         var site = offer.Site;
-        Require("authorities", site.Authorities.Length <= MostAuthorityCharacters && AreCertificates(site.Authorities));
-        Require("managers", site.Managers.Count is > 0 and <= MostManagers && site.Managers.All(manager =>
+        CheckAuthorities(site.Authorities);
+        Require("managers", site.Managers.Count is > 0 and <= PeeringRules.MaxAddresses && site.Managers.All(manager =>
             IPEndPoint.TryParse(manager ?? "", out var at) && at.Port > 0 && IsOfAnotherHost(at.Address)));
         Require("nodes", site.Nodes.All(node => node is { Number: > 0 and <= PeeringRules.MostNodes }
             && IsOfAnotherHost(node.Tunnel.Address ?? node.Address)
@@ -101,29 +90,25 @@ internal static class Offers
         {
             Names.Labels("exports", export.Name.Split('/'));
             // An import takes these ports over: none may be one that this cluster's nodes would publish.
-            Require("ports", PortSpecs.Parse(export.Ports, PublishMode.Ingress).All(port => port.Published == 0));
+            Require("ports", PortSpecs.Parse(export.Ports, PublishMode.Ingress).All(port => port is { Published: 0, Further: 0 }));
+            Require("affinity", export.AffinitySeconds is >= 0 and <= MaxAffinitySeconds
+                && (export.Scheduler is null || ImportSettings.IsHash(export.Scheduler)));
         }
+        Require("usage", site.Usage is not { } usage || (usage.Exports.Count <= PeeringRules.MostNumbers
+            && usage.Rotations.Count <= PeeringRules.MostNodes && usage.Behind.Count <= PeeringRules.MostNodes));
+        foreach (var id in site.Usage?.Behind.Concat(site.Usage.Rotations.Keys) ?? [])
+            Names.Id("usage", id);
         Require("services", offer.Services.All(service => service is not null
             && service.Servers.All(server => server is { Node: > 0 and <= PeeringRules.MostNodes, Weight: >= 0 and <= Names.MaxWeight })
             && AreDistinct(service.Servers, server => server.Node)) && AreDistinct(offer.Services, service => service.Export));
     }
 
-    private static IReadOnlyDictionary<string, int> Number(IReadOnlyDictionary<string, int> before, HashSet<string> ids, int most)
-    {
-        if (ids.SetEquals(before.Keys))
-            return before;
-        // On from the highest: a peer that has not heard of a removal yet must not reach something else by the old number.
-        var last = before.Values.DefaultIfEmpty().Max();
-        var free = Enumerable.Range(last, most).Select(number => (number % most) + 1).Except(before.Values);
-        return before.Where(entry => ids.Contains(entry.Key))
-            .Concat(ids.Except(before.Keys).Order(StringComparer.Ordinal).Zip(free, KeyValuePair.Create)).ToDictionary();
-    }
+    /// <inheritdoc cref="Check"/>
+    public static void CheckAuthorities(string pem) =>
+        Require("authorities", pem.Length <= MostAuthorityCharacters && AreCertificates(pem));
 
     private static List<T> Of<T>(IReadOnlyDictionary<string, int> numbers, IReadOnlyDictionary<string, T> objects) =>
         [.. numbers.OrderBy(entry => entry.Value).Select(entry => objects.GetValueOrDefault(entry.Key)).OfType<T>()];
-
-    private static string Spec(ServicePort port) =>
-        $"{(port.Name is null ? "" : $"{port.Name}=")}{port.Target}/{(port.Protocol == PortProtocol.Tcp ? "tcp" : "udp")}";
 
     private static bool IsPlace(int number, int vni) =>
         number is > 0 and <= PeeringRules.MostNumbers && vni is > 0 and <= NetworkSettings.MaxVni;

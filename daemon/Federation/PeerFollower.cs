@@ -25,6 +25,7 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
 
     // By the hash of the secret: a cluster that is removed and added again begins anew.
     private readonly ConcurrentDictionary<string, Contact> _contacts = [];
+    private readonly RelayUpkeep _relays = new(registry);
 
     public async Task RunAsync(CancellationToken stop)
     {
@@ -40,6 +41,10 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
             // Each by itself: a dead peer delays no other.
             foreach (var peer in peers.Where(peer => ContactOf(peer).Asking.IsCompleted && IsThisManagersTurn()))
                 ContactOf(peer).Asking = Supervisor.GuardAsync(Name, peer.Name, () => AskAsync(peer, stop), stop);
+            if (IsThisManagersTurn())
+                await Supervisor.GuardAsync(Name, "relays", () => _relays.RunOnceAsync(stop), stop);
+            else
+                _relays.Pause();
         }
     }
 
@@ -50,6 +55,15 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
             throw Refuse.Unavailable("this manager cannot reach a majority of the managers");
         await TakeAsync(peer, question, cancel);
         return await SayAsync(peer, question.Has, cancel);
+    }
+
+    /// <inheritdoc cref="PeerTrust"/>
+    public async Task<PeerTrustResponse> AnswerAsync(PeerTrustRequest request, string from, CancellationToken cancel)
+    {
+        if (!PeerSecrets.IsOne(request.Nonce) || registry.Current.Peers.GetValueOrDefault(request.ClusterId) is not { } peer)
+            throw Refuse.Forbidden(from, "the caller is not a peer of this cluster", "peer the clusters again");
+        return PeerTrust.Answer(await SecretOfAsync(peer, cancel), registry.Current.ClusterId, request.Nonce,
+            (await secrets.TrustAsync(cancel)).Pem);
     }
 
     /// <summary>Passes a request with <see cref="Protocol.DcHeader"/> on, and its answer back.</summary>
@@ -68,9 +82,12 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
         await response.Body.WriteAsync(body, call.Aborted);
     }
 
-    /// <summary>Exchanges at once, so that a command that follows an export in another cluster finds it.</summary>
-    public Task RefreshAsync(CancellationToken cancel) =>
-        Task.WhenAll(registry.Current.Peers.Values.Where(peer => peer.Silence is null).Select(peer => ExchangeAsync(peer, cancel)));
+    /// <summary>
+    /// Exchanges at once, so that a command that follows an export in another cluster finds it. Twice, because the manager that answers
+    /// numbers a new export only when it has this cluster's offer.
+    /// </summary>
+    public Task RefreshAsync(CancellationToken cancel) => Task.WhenAll(registry.Current.Peers.Values.Where(peer => peer.Silence is null)
+        .Select(async peer => await ExchangeAsync(peer, cancel) ?? await ExchangeAsync(peer, cancel)));
 
     private Contact ContactOf(Peer peer) => _contacts.GetOrAdd(peer.SecretHash, _ => new Contact());
 
@@ -84,6 +101,14 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
         var (contact, began) = (ContactOf(peer), time.GetUtcNow());
         if (await ExchangeAsync(peer, stop) is not { } failure)
             return;
+        if (PeerClient.IsRefusal(failure) && !registry.IsStale
+            && await PeerTrust.FetchAsync(peer, await SecretOfAsync(peer, stop), registry.Current.ClusterId, stop) is { } authorities
+            && authorities != peer.Site.Authorities)
+        {
+            await registry.Peers.ChangeAsync(peer.Id,
+                (_, known) => known with { Site = known.Site with { Authorities = authorities } }, stop);
+            return;
+        }
         var since = contact.FailingSince ??= began;
         var silence = new PeerSilence(peer.Silence?.SinceUnixMs ?? since.ToUnixTimeMilliseconds(), failure.Message)
         {
@@ -119,17 +144,31 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
             return new PeerExchange("", contact.Theirs?.Digest ?? "");
         // Now and then without a change, too: weights of endpoints that start slowly grow with the time.
         if (contact.Ours is not { } ours || ours.Revision != registry.Current.Revision || ours.Offer.Site.Authorities != authorities
-            || time.GetElapsedTime(ours.At) > Silent)
+            || time.GetElapsedTime(ours.At) > Silent || contact.IsWaiting)
         {
-            if (Offers.Numbered(registry.Current, peer) != peer)
-                await registry.Peers.ChangeAsync(peer.Id, Offers.Numbered, cancel);
+            peer = PeeringRules.Named(registry.Current, peer.Name);
+            if (Numbered(registry.Current, peer, contact) != peer)
+                await registry.Peers.ChangeAsync(peer.Id, (draft, known) => Numbered(draft.Snapshot, known, contact), cancel);
             var snapshot = registry.Current;
-            var offer = Offers.For(snapshot, PeeringRules.Named(snapshot, peer.Name), authorities, time.GetUtcNow(),
+            peer = PeeringRules.Named(snapshot, peer.Name);
+            var usage = PeerNumbers.Usage(peer, registry.Peers.NodesBehind(peer));
+            contact.IsWaiting = usage.Behind.Count > 0 || peer.EndedExports is not null
+                || PeerNumbers.Assign(snapshot, peer, true, _ => true) != peer;
+            var offer = Offers.For(snapshot, peer, authorities, time.GetUtcNow(),
                 contact.Ours is { Source: { } source } last ? (source, last.Offer) : null);
+            offer = offer with { Site = offer.Site with { Usage = usage } };
             var digest = SHA256.HashData(JsonSerializer.SerializeToUtf8Bytes(offer, FederationJson.Default.PeerOffer));
             contact.Ours = ours = new KnownOffer(offer, Convert.ToHexString(digest), snapshot.Revision, time.GetTimestamp(), snapshot);
         }
         return new PeerExchange(ours.Digest, contact.Theirs?.Digest ?? "", ours.Digest == theyHave ? null : ours.Offer);
+    }
+
+    private Peer Numbered(Snapshot snapshot, Peer peer, Contact contact)
+    {
+        if (peer.EndedExports is not null && registry.Peers.NodesBehind(peer).Count == 0)
+            peer = peer with { EndedExports = null };
+        var isHeard = contact.Taken is var (incarnation, at) && incarnation == snapshot.Incarnation && time.GetElapsedTime(at) < Silent;
+        return PeerNumbers.Assign(snapshot, peer, isHeard, node => registry.Peers.KnowsPeering(node, peer));
     }
 
     private async Task TakeAsync(Peer peer, PeerExchange said, CancellationToken cancel)
@@ -142,25 +181,35 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
         }
         contact.FailingSince = null;
         // Again after each change here: a new import needs its servers, although the offer is the same.
-        var revision = registry.Current.Revision;
-        if (contact.Theirs is not { } theirs || theirs.Digest != said.Digest || theirs.Revision == revision)
+        var snapshot = registry.Current;
+        if (contact.Theirs is not { } theirs || theirs.Digest != said.Digest)
             return;
-        await registry.Peers.ChangeAsync(peer.Id, (_, known) => known with { Site = theirs.Offer.Site, Silence = null }, cancel);
-        await registry.Peers.FollowOfferAsync(peer.Name, theirs.Offer.Services, cancel);
-        contact.Theirs = theirs with { Revision = revision };
+        if (theirs.Revision != snapshot.Revision)
+        {
+            await registry.Peers.TakeSiteAsync(peer.Id, theirs.Offer.Site, cancel);
+            await registry.Peers.FollowOfferAsync(peer.Name, theirs.Offer, cancel);
+            contact.Theirs = theirs with { Revision = snapshot.Revision };
+        }
+        contact.Taken = (snapshot.Incarnation, time.GetTimestamp());
+    }
+
+    private async Task<string> SecretOfAsync(Peer peer, CancellationToken cancel)
+    {
+        var key = Keys.PeerSecret(peer.Id);
+        var stored = (await registry.Store.RangeAsync(key, cancel: cancel)).Items.FirstOrDefault(item => item.Key == key)
+            ?? throw Refuse.NotFound(Kinds.Peer, peer.Name);
+        return Encoding.ASCII.GetString(stored.Value.Span);
     }
 
     private async Task<PeerClient> ClientOfAsync(Peer peer, CancellationToken cancel)
     {
-        var (contact, key) = (ContactOf(peer), Keys.PeerSecret(peer.Id));
-        var place = peer.Site.Authorities + string.Join(' ', peer.Site.Managers);
+        var (contact, addresses) = (ContactOf(peer), peer.ManagerAddresses());
+        var place = peer.Site.Authorities + string.Join(' ', addresses);
         if (contact.Client is { } known && contact.Place == place)
             return known;
-        var stored = (await registry.Store.RangeAsync(key, cancel: cancel)).Items.FirstOrDefault(item => item.Key == key)
-            ?? throw Refuse.NotFound(Kinds.Peer, peer.Name);
+        var secret = await SecretOfAsync(peer, cancel);
         // The client before may be in use. Its connections are closed when they have been idle for a minute.
-        var client = new PeerClient(peer.Name, ClusterTls.CreateHandler(TrustBundle.Parse(peer.Site.Authorities)), peer.Site.Managers,
-            Encoding.ASCII.GetString(stored.Value.Span));
+        var client = new PeerClient(peer.Name, ClusterTls.CreateHandler(TrustBundle.Parse(peer.Site.Authorities)), addresses, secret);
         (contact.Client, contact.Place) = (client, place);
         return client;
     }
@@ -179,6 +228,12 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
         public string Place { get; set; } = "";
         public KnownOffer? Ours { get; set; }
         public KnownOffer? Theirs { get; set; }
+
+        /// <summary>When <see cref="Theirs"/> was last confirmed and in the registry, and in which of the registry's generations.</summary>
+        public (long Incarnation, long At)? Taken { get; set; }
+
+        /// <summary><see cref="Ours"/> will change without a new revision: when nodes catch up, or the peer answers.</summary>
+        public bool IsWaiting { get; set; }
         public string TheyHave { get; set; } = "";
         public DateTimeOffset? FailingSince { get; set; }
     }

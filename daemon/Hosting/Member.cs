@@ -174,7 +174,7 @@ internal sealed partial class Member : IAsyncDisposable
                 NodeName = membership.NodeName,
                 Address = membership.Address,
                 ApiPort = _options.ApiPort,
-                Dc = membership.Dc,
+                Dc = Agent.Follower.Committed.Nodes.GetValueOrDefault(membership.NodeId)?.Dc ?? membership.Dc,
                 Witness = Agent.IsWitness,
                 Previous = Identity,
             }, cancel));

@@ -178,7 +178,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
                 NodeName = request.NodeName ?? options.NodeName,
                 Address = request.Address ?? options.NodeAddress,
                 ApiPort = options.ApiPort,
-                Dc = options.Dc,
+                Dc = options.GivenDc,
                 Witness = request.Witness,
             }, cancellation);
             await StartMemberAsync(identity, null);

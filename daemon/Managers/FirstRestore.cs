@@ -39,7 +39,7 @@ internal static class FirstRestore
         {
             Id = RandomNumberGenerator.GetHexString(12, lowercase: true),
             Name = name,
-            Dc = options.Dc,
+            Dc = options.GivenDc ?? before.Managers.FirstOrDefault()?.Dc ?? options.Dc,
             Address = address
         }) with
         {

@@ -43,7 +43,7 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
         OfDns(page, agent);
         OfHealth(page, agent);
         OfFloatingVips(page, agent);
-        OfTunnel(page, TunnelFindings.Report(agent));
+        TunnelMetrics.Write(page, agent);
         OfManager(page, manager?.Registry);
         RecoveryMetrics.Write(page, identity, manager);
         return page.ToString();
@@ -255,22 +255,6 @@ internal sealed class MetricsPage(TimeProvider time) : IDisposable
         page.Gauge("overlaynet_vip_standing_alarms",
             "Number of active alarms and configuration warnings for a floating VIP; 'overlaynet vip explain' lists them",
             vips.Select(vip => new Sample(vip.Alarms.Count, ("vip", vip.Name))));
-    }
-
-    private static void OfTunnel(Exposition page, TunnelReport tunnel)
-    {
-        page.Gauge("overlaynet_tunnel_key_generation", "Generation number of this node's WireGuard key; 0 if the node cannot encrypt",
-            tunnel.Generation);
-        page.Gauge("overlaynet_tunnel_handshake_age_seconds",
-            "Seconds since the last WireGuard handshake with a node; absent before the first handshake",
-            ByNode(peer => peer.HandshakeAgeSeconds));
-        page.Counter("overlaynet_tunnel_received_bytes_total", "Bytes received from a node over WireGuard with the current keys",
-            ByNode(peer => peer.ReceivedBytes));
-        page.Counter("overlaynet_tunnel_sent_bytes_total", "Bytes sent to a node over WireGuard with the current keys",
-            ByNode(peer => peer.SentBytes));
-
-        IEnumerable<Sample> ByNode(Func<TunnelPeerReport, long?> value) =>
-            tunnel.Peers.Where(peer => value(peer) is not null).Select(peer => new Sample(value(peer)!.Value, ("node", peer.Node)));
     }
 
     private static void OfManager(Exposition page, ClusterRegistry? registry)

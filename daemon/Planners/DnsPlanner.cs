@@ -17,17 +17,18 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
     private const int WeightUnit = 8;
     private Dictionary<string, PlannedNetwork> _networks = [];
     private UncommittedNetworks _uncommitted = UncommittedNetworks.None;
+    private PeerWays? _ways;
     private PlanBasis _basis = new(Snapshot.Empty, new HashSet<string>());
     private (IReadOnlyDictionary<string, Node>? Source, List<DnsNode> Planned) _nodes = (null, []);
 
     /// <param name="now">Weights of endpoints that start slowly depend on it.</param>
     /// <param name="suppressed">This node's endpoints that are known to be gone although the registry still has them; null: none.</param>
     public DnsConfig Plan(Snapshot snapshot, bool synced, DateTimeOffset now, IReadOnlySet<string>? suppressed = null,
-        UncommittedNetworks? uncommitted = null)
+        UncommittedNetworks? uncommitted = null, PeerWays? ways = null)
     {
         uncommitted ??= UncommittedNetworks.None;
-        if (uncommitted != _uncommitted)
-            (_uncommitted, _networks) = (uncommitted, []);
+        if (uncommitted != _uncommitted || !ReferenceEquals(ways, _ways))
+            (_uncommitted, _ways, _networks) = (uncommitted, ways, []);
         var basis = new PlanBasis(snapshot, suppressed ?? new HashSet<string>());
         _networks = LocalNetworks.Of(snapshot, nodeId).ToDictionary(network => network.Id, network => PlanNetwork(basis, network, now));
         _basis = basis;
@@ -122,9 +123,11 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
         if (before is not null && basis.IsSame(_basis, service))
             return before;
         // Backends in peer clusters are reachable only through the service VIP.
-        var backends = _uncommitted.Restrict(basis.Snapshot.BackendsOf(service, suppressed: basis.Suppressed).Own);
+        var all = basis.Snapshot.BackendsOf(service, _ways, basis.Suppressed);
+        var (backends, isRemote) = (_uncommitted.Restrict(all.Own), all.ActiveRemote is not null);
         var members = PlanEndpoints(backends.All, backends, before?.Members, now);
-        if (ReferenceEquals(before?.Source, service) && before.Members.SequenceEqual(members, ReferenceEqualityComparer.Instance))
+        if (ReferenceEquals(before?.Source, service) && before.Planned.IsRemote == isRemote
+            && before.Members.SequenceEqual(members, ReferenceEqualityComparer.Instance))
             return before;
         return new PlannedService(service, members, new DnsService
         {
@@ -139,6 +142,7 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
                 : null,
             VipV4 = service.Vip4,
             VipV6 = service.Vip6,
+            IsRemote = isRemote,
             OnlyFamily = backends.ServedFamilies is [var only] ? only : null,
             Ports =
             [

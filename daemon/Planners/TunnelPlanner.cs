@@ -51,7 +51,7 @@ public static class TunnelPlanner
             let first = same.First()
             select new WireGuardPeer(same.Key)
             {
-                Endpoint = new IPEndPoint(first.Node.Tunnel.Address ?? first.Node.Address, first.Key.Port),
+                Endpoint = new IPEndPoint(AddressOf(first.Node), first.Key.Port),
                 AllowedIps = [.. same.Where(reach => reach.Node == first.Node).Select(reach => reach.Allowed).Distinct()],
                 KeepaliveSeconds = KeepaliveSeconds,
             };
@@ -65,6 +65,13 @@ public static class TunnelPlanner
             Strangers = clusters.ConvertAll(cluster => (TunnelAddresses.Prefix(cluster.Peer.Id), PeerPlanner.PortOf(cluster.Peer))),
             Forwards = clusters.Any(cluster => cluster.Ways.Any(way => way.Ours?.Id == node.NodeId)),
         };
+
+        // Two nodes of this cluster that both have a public address may share a NAT that cannot hairpin. One tries the other's own
+        // address, and the other the public one: WireGuard answers wherever a handshake came from, so either is enough.
+        IPAddress AddressOf(Far other) => other.Cluster == snapshot.ClusterId && string.CompareOrdinal(node.NodeId, other.Id) < 0
+            && snapshot.Nodes.GetValueOrDefault(node.NodeId)?.Tunnel?.Address is not null
+                ? other.Address
+                : other.Tunnel.Address ?? other.Address;
 
         TunnelDevice Device(OwnKey key)
         {

@@ -11,13 +11,14 @@ namespace OverlayNet.Daemon.Registry;
 public sealed class ClusterRegistry : IAsyncDisposable
 {
     private readonly RegistryCore _core;
+    private readonly NodeLiveness _liveness;
     private readonly CancellationTokenSource _stop = new();
     private Task _loops = Task.CompletedTask;
 
     private ClusterRegistry(RegistryReplica replica, ClusterRegistryOptions options)
     {
         _core = new RegistryCore(replica, options);
-        var liveness = new NodeLiveness(options.Time, options.NodeTimeout);
+        var liveness = _liveness = new NodeLiveness(options.Time, options.NodeTimeout);
         Nodes = new(_core, liveness);
         Heartbeats = new(_core, liveness);
         Vips = new(_core, liveness.IsSilent);
@@ -48,13 +49,15 @@ public sealed class ClusterRegistry : IAsyncDisposable
 
     public VipLeaseRegistry VipLeases => new(_core);
 
-    public PeerRegistry Peers => new(_core, Services);
+    public PeerRegistry Peers => new(_core, Services, _liveness);
+    public DataCentreNames DataCentres => new(_core);
+    internal ExportRelays Relays => new(_core);
 
     /// <summary>The newest registry this manager knows.</summary>
     public Snapshot Current => Replica.Current;
 
     /// <summary>The data centre of nodes that do not say otherwise.</summary>
-    public string Dc => Replica.State.Dc;
+    public string Dc => Replica.State.Cluster.Dc;
 
     public IRegistryStore Store => Replica.Store;
 

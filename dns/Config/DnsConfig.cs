@@ -102,6 +102,9 @@ public sealed record DnsService
     /// <summary>The ids of the endpoints that a round-robin name is limited to; null: all. <c>tasks.NAME</c> has the others too.</summary>
     public IReadOnlySet<string>? Preferred { get; init; }
 
+    /// <summary>Its traffic goes to a peer cluster, which only the VIP leads to. SRV records then name the service itself.</summary>
+    public bool IsRemote { get; init; }
+
     /// <summary>The only family in which backends listen. The name leaves out the other VIP, for clients that try one address.</summary>
     public System.Net.Sockets.AddressFamily? OnlyFamily { get; init; }
 

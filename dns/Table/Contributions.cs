@@ -34,6 +34,7 @@ internal interface IContributionSink
 /// </summary>
 internal sealed class Contributions(byte[] suffix, bool reverse)
 {
+    private const int DefaultSrvWeight = 2048;
     private static readonly byte[] TasksLabel = [5, .. "tasks"u8];
 
     /// <summary>Names of the service itself: the name, aliases, <c>tasks.</c>, SRV names, reverse names of its VIPs.</summary>
@@ -188,6 +189,13 @@ internal sealed class Contributions(byte[] suffix, bool reverse)
 
     private void CollectPort(DnsService service, DnsPort port, RecordSet records)
     {
+        if (service.IsRemote)
+        {
+            records.AddSrv(new(DefaultSrvWeight, port.Published != 0 ? port.Published : port.Target, FullName(service.Name, null),
+                [.. new[] { service.VipV4, service.VipV6 }.OfType<IPAddress>()]));
+            return;
+        }
+
         foreach (var (endpoint, weight) in Weighted(service))
         {
             records.AddSrv(

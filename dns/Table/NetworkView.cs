@@ -327,7 +327,7 @@ internal sealed class NetworkView
 
     private static bool SameService(DnsService a, DnsService b) =>
         a.Name == b.Name && a.Mode == b.Mode && a.AllAddresses == b.AllAddresses && a.PublishNotReady == b.PublishNotReady
-        && Equals(a.VipV4, b.VipV4) && Equals(a.VipV6, b.VipV6) && a.OnlyFamily == b.OnlyFamily
+        && Equals(a.VipV4, b.VipV4) && Equals(a.VipV6, b.VipV6) && a.OnlyFamily == b.OnlyFamily && a.IsRemote == b.IsRemote
         && (a.Preferred is null ? b.Preferred is null : b.Preferred?.SetEquals(a.Preferred) == true)
         && ListDiff.SameItems(a.Aliases, b.Aliases, string.Equals)
         && ListDiff.SameItems(a.Ports, b.Ports, Equals)

@@ -170,3 +170,31 @@ groups:
         annotations:
           summary: 'Manager {{ $labels.instance }} has missed two scheduled backups.'
           runbook_url: docs/runbooks/backup-old.md
+      - alert: OverlayNetTunnelDown
+        expr: 'overlaynet_tunnel_up == 0'
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} has no WireGuard session with {{ $labels.node }}, so encrypted networks cannot reach it.'
+          runbook_url: docs/runbooks/tunnel-down.md
+      - alert: OverlayNetPeerDown
+        expr: 'overlaynet_peer_up == 0'
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The cluster of {{ $labels.instance }} gets no updates from peer cluster {{ $labels.peer }}.'
+          runbook_url: docs/runbooks/peer-down.md
+      - alert: OverlayNetPeerNodesUnreachable
+        expr: 'overlaynet_peer_nodes{route="none"} > 0'
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} cannot reach {{ $value }} nodes of peer cluster {{ $labels.peer }}.'
+          runbook_url: docs/runbooks/peer-nodes-unreachable.md
+      - alert: OverlayNetServiceFailedOver
+        expr: 'overlaynet_service_failover == 1'
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Service {{ $labels.service }} has failed over to peer cluster {{ $labels.peer }} on {{ $labels.instance }}.'
+          runbook_url: docs/runbooks/service-failed-over.md

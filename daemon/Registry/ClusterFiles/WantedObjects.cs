@@ -28,7 +28,7 @@ internal static class WantedObjects
         };
 
     public static ServiceCreateRequest Of(Snapshot snapshot, Service service) =>
-        Export(ServiceOptions.Set, service, new ServiceCreateRequest
+        Export(ServiceOptions.Set, ImportSettings.Own(service), new ServiceCreateRequest
         {
             Name = service.Name,
             Network = snapshot.Networks[service.NetworkId].Name,

@@ -295,7 +295,8 @@ internal static class EndpointPlans
     {
         if (draft.Snapshot.NodeEndpoint(nodeId, network.Id) is not { } own
             || !draft.Snapshot.Nodes.TryGetValue(nodeId, out var node)
-            || draft.Snapshot.EndpointsOf(node).Any(e => e.NetworkId == network.Id && e.Id != own.Id && e.Id != leaving?.Id))
+            || draft.Snapshot.EndpointsOf(node).Any(e => e.NetworkId == network.Id && e.Id != own.Id && e.Id != leaving?.Id)
+            || PeeringRules.IsRelay(draft.Snapshot, network, node))
             return false;
         draft.GuardUnchanged(Keys.NodeMembers(nodeId));
         Remove(draft, network, own,

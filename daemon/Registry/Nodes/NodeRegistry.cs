@@ -12,6 +12,9 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
         Names.Label("name", node.Name);
         Names.Label("dc", node.Dc);
         NodeIdentityClaims.CheckReachable(node.Address);
+        if (core.Current.PeerNamed(node.Dc) is not null)
+            throw Refuse.Conflict("dc-taken", "node.dc", node.Dc, "a peer cluster has this name",
+                $"set node.dc to {core.Replica.State.Cluster.Dc} on the joining host, and restart its daemon");
         var written = await core.WriteAsync(draft => PlanNode(draft, node), cancel);
         core.Record(Kinds.Node, "create", node.Name, by, written.Revision, $"{written.Value.Role} at {node.Address}".ToLowerInvariant());
         return written;
@@ -198,7 +201,7 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
         if (!force && node.State == NodeState.Ready)
             throw Refuse.Conflict("node-ready", "node", node.Name, "the node's state is still 'ready', so its daemon may be running",
                 "run 'overlaynet leave' on that node first, or use --force");
-        if (!force && endpoints.Count > 0)
+        if (!force && endpoints.Exists(endpoint => endpoint.Kind == EndpointKind.Container))
             throw Refuse.Conflict("node-in-use", "node", node.Name,
                 $"the node still has endpoints: {Names.Some([.. endpoints.Select(e => $"'{e.Name}'")])}",
                 "detach the endpoints first, or use --force to remove them with the node");

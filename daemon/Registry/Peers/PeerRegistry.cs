@@ -4,7 +4,7 @@ using OverlayNet.Contracts;
 namespace OverlayNet.Daemon.Registry;
 
 /// <summary>Adds and removes peer clusters, and follows what they export.</summary>
-public sealed class PeerRegistry(RegistryCore core, ServiceRegistry serviceRegistry)
+public sealed class PeerRegistry(RegistryCore core, ServiceRegistry serviceRegistry, NodeLiveness liveness)
 {
     /// <param name="tokenKey">Of the token that is used up by it; null: this side was given one.</param>
     internal async Task<Written<Peer>> AddAsync(Peer peer, string secret, string? tokenKey, string by, CancellationToken cancel)
@@ -23,20 +23,36 @@ public sealed class PeerRegistry(RegistryCore core, ServiceRegistry serviceRegis
                     throw Refuse.Conflict("already-peers", "cluster", peer.Id,
                         "the other cluster is this cluster itself, or is already a peer",
                         "run 'overlaynet peer rm' in both clusters first");
-                if (draft.Snapshot.Peers.Values.Any(other => other.Slot == peer.Slot)
-                    || (tokenKey is not null && draft.State.Key(tokenKey).Mod == 0))
-                    throw Refuse.Conflict("peer-race", "name", peer.Name, "another peer was added at the same time",
-                        "retry with a new peering token");
-                if (tokenKey is not null)
-                    draft.Release(tokenKey);
-                draft.GuardUnchanged(Keys.Peers);
-                draft.Mark(Keys.Peers, peer.Id);
-                draft.Mark(Keys.PeerSecret(peer.Id), secret);
-                draft.Put(peer);
-                return peer;
+                return PutWithSecret(draft, peer, secret, tokenKey);
             }, cancel);
         core.Record(Kinds.Peer, "create", peer.Name, by, written.Revision,
             $"added cluster {peer.Id} as a peer with access level '{peer.Allow}'");
+        return written;
+    }
+
+    /// <summary>Changes a peer, and keeps its imports and exports.</summary>
+    /// <param name="secret">Its new secret; null: it keeps the one it has.</param>
+    /// <param name="tokenKey">Of the token that is used up by it; null: none is.</param>
+    internal async Task<Written<Peer>> UpdateAsync(string name, Func<Peer, Peer> change, string? secret, string? tokenKey, string by,
+        CancellationToken cancel)
+    {
+        var written = await core.WriteAsync(
+            draft =>
+            {
+                var before = PeeringRules.Named(draft.Snapshot, name);
+                var after = change(before);
+                if (after.SecretHash == before.SecretHash)
+                {
+                    draft.Put(after);
+                    return after;
+                }
+                // No restore may bring the old secret back.
+                draft.Mark(Keys.RemovedPeer(before), before.Name);
+                return PutWithSecret(draft, after, secret!, tokenKey);
+            }, cancel);
+        core.Record(Kinds.Peer, "update", name, by, written.Revision,
+            $"access level '{written.Value.Allow}', managers at {string.Join(", ", written.Value.ManagerAddresses())}" +
+            (secret is null ? "" : ", new secret"));
         return written;
     }
 
@@ -49,6 +65,7 @@ public sealed class PeerRegistry(RegistryCore core, ServiceRegistry serviceRegis
                 var peer = PeeringRules.Named(draft.Snapshot, name);
                 draft.Delete(Kinds.Peer.Key(peer.Id));
                 draft.Release(Keys.PeerSecret(peer.Id));
+                draft.Release(Keys.PeerSiteChange(peer.Id));
                 draft.Mark(Keys.RemovedPeer(peer), peer.Name);
                 return peer;
             }, cancel);
@@ -58,14 +75,14 @@ public sealed class PeerRegistry(RegistryCore core, ServiceRegistry serviceRegis
     }
 
     /// <summary>Writes nothing if the peer is gone, or stays as it is.</summary>
-    internal async Task ChangeAsync(string id, Func<Snapshot, Peer, Peer> change, CancellationToken cancel)
+    internal async Task ChangeAsync(string id, Func<Draft, Peer, Peer> change, CancellationToken cancel)
     {
         var written = await core.WriteAsync(
             draft =>
             {
                 if (!draft.Snapshot.Peers.TryGetValue(id, out var before))
                     return null;
-                var after = change(draft.Snapshot, before);
+                var after = change(draft, before);
                 if (after != before && Text(after) != Text(before))
                     draft.Put(after);
                 return (after.Silence is null) == (before.Silence is null) ? null : after;
@@ -73,49 +90,89 @@ public sealed class PeerRegistry(RegistryCore core, ServiceRegistry serviceRegis
         if (written.Value is { } peer)
             core.Record(Kinds.Peer, peer.Silence is null ? "heard" : "silent", peer.Name, "registry", written.Revision,
                 peer.Silence?.Reason ?? "the peer's managers are reachable again");
-
-        static string Text(Peer peer) => JsonSerializer.Serialize(peer, OverlayNetJson.Default.Peer);
     }
 
-    /// <summary>Gives imports and fail-overs the servers that a peer offers now.</summary>
-    internal Task FollowOfferAsync(string peer, IEnumerable<OfferedService> services, CancellationToken cancel)
+    /// <summary>Stores what a peer says of itself, and remembers the exports that it has ended.</summary>
+    internal Task TakeSiteAsync(string id, PeerSite site, CancellationToken cancel) => ChangeAsync(id, (draft, peer) =>
     {
-        var offered = services.ToDictionary(service => service.Export);
-        return ChangePeeringsAsync(peering => peering.Remotes.All(remote => ReferenceEquals(Followed(remote), remote))
-            ? peering
-            : peering with { Remotes = [.. peering.Remotes.Select(Followed)] }, cancel);
+        if (Text(peer with { Site = site with { Usage = peer.Site.Usage } }) != Text(peer))
+            draft.Mark(Keys.PeerSiteChange(id), peer.Name);
+        var ended = peer.Site.Exports.Select(export => export.Number).Union(peer.EndedExports ?? [])
+            .Except(site.Exports.Select(export => export.Number)).Order().ToList();
+        return peer with { Site = site, Silence = null, EndedExports = ended.Count > 0 ? ended : null };
+    }, cancel);
 
-        RemoteService Followed(RemoteService remote)
+    /// <summary>Gives imports and failovers the servers that a peer offers now, and imports the settings of their exports.</summary>
+    internal Task FollowOfferAsync(string peer, PeerOffer offer, CancellationToken cancel)
+    {
+        var offered = offer.Services.ToDictionary(service => service.Export);
+        var exports = offer.Site.Exports.ToDictionary(export => export.Name);
+        return ChangeServicesAsync((service, peering) =>
         {
-            var (_, servers, panic) = offered.GetValueOrDefault(remote.Export) ?? new(remote.Export, [], false);
-            return remote.Peer != peer || (remote.Panic == panic && remote.Servers.SequenceEqual(servers))
-                ? remote
-                : remote with { Servers = servers, Panic = panic };
-        }
+            if (peering.Remotes.FirstOrDefault(remote => remote.Peer == peer) is not { } remote)
+                return service;
+            var export = exports.GetValueOrDefault(remote.Export);
+            service = ImportSettings.Follow(service, export);
+            // An export that has none of the service's ports would refuse every connection.
+            var isUseless = export is not null && ImportSettings.MissingPorts(service, export).Count is > 0 and var missing
+                && missing == service.Ports.DistinctBy(port => (port.Protocol, port.Target)).Count();
+            var (_, servers, panic) = (isUseless ? null : offered.GetValueOrDefault(remote.Export)) ?? new(remote.Export, [], false);
+            if (remote.Panic == panic && remote.Servers.SequenceEqual(servers))
+                return service;
+            var remotes = peering.Remotes.Select(one => one.Peer == peer ? one with { Servers = servers, Panic = panic } : one);
+            return service with { Peering = service.Peering! with { Remotes = [.. remotes] } };
+        }, cancel);
     }
+
+    /// <summary>The ids of the nodes that take part in a peering, and have not applied the peer's latest nodes and exports.</summary>
+    internal List<string> NodesBehind(Peer peer) =>
+        [.. peer.NodeNumbers.Keys.Where(id => !HasApplied(id, Keys.PeerSiteChange(peer.Id))).Order(StringComparer.Ordinal)];
+
+    /// <summary>Whether a node has applied the revision that added a peer, or that last replaced its secret.</summary>
+    internal bool KnowsPeering(string nodeId, Peer peer) => HasApplied(nodeId, Keys.PeerSecret(peer.Id));
+
+    private static string Text(Peer peer) => JsonSerializer.Serialize(peer, OverlayNetJson.Default.Peer);
+
+    private static Peer PutWithSecret(Draft draft, Peer peer, string secret, string? tokenKey)
+    {
+        if (draft.Snapshot.Peers.Values.Any(other => other.Slot == peer.Slot && other.Id != peer.Id)
+            || (tokenKey is not null && draft.State.Key(tokenKey).Mod == 0))
+            throw Refuse.Conflict("peer-race", "name", peer.Name, "another peer was added at the same time",
+                "retry with a new peering token");
+        if (tokenKey is not null)
+            draft.Release(tokenKey);
+        draft.GuardUnchanged(Keys.Peers);
+        draft.Mark(Keys.Peers, peer.Id);
+        draft.Mark(Keys.PeerSecret(peer.Id), secret);
+        draft.Put(peer);
+        return peer;
+    }
+
+    private bool HasApplied(string nodeId, string key) => (liveness.Last(nodeId)?.AppliedRevision ?? 0) >= core.Replica.ChangedAt(key);
 
     private async Task ForgetPeerAsync(string name, string by, CancellationToken cancel)
     {
         foreach (var import in core.Current.Services.Values.Where(service => service.Peering is { Imported: true }
             && PeeringRules.Concerns(service, name) && core.Current.BackendsOf(service).Own.All.Count == 0))
             await serviceRegistry.RemoveAsync(import.Id, null, force: false, by, cancel);
-        await ChangePeeringsAsync(peering =>
+        await ChangeServicesAsync((service, peering) =>
         {
+            if (!PeeringRules.Concerns(service, name))
+                return service;
             var remotes = peering.Remotes.Where(remote => remote.Peer != name).ToList();
-            if (remotes.Count == peering.Remotes.Count && !peering.ExportedTo.Contains(name))
-                return peering;
-            return PeeringRules.NullIfEmpty((remotes.Count == 0 ? new ServicePeering() : peering) with
+            var left = (remotes.Count == 0 ? new ServicePeering() : peering) with
             {
                 Remotes = remotes,
                 ExportedTo = [.. peering.ExportedTo.Except([name])],
-            });
+            };
+            return service with { Peering = PeeringRules.NullIfEmpty(left) };
         }, cancel);
     }
 
     /// <param name="change">Gives the same object for what stays as it is.</param>
-    private async Task ChangePeeringsAsync(Func<ServicePeering, ServicePeering?> change, CancellationToken cancel)
+    private async Task ChangeServicesAsync(Func<Service, ServicePeering, Service> change, CancellationToken cancel)
     {
-        var changing = core.Current.Services.Values.Where(service => service.Peering is { } was && !ReferenceEquals(change(was), was));
+        var changing = core.Current.Services.Values.Where(one => one.Peering is { } peering && !ReferenceEquals(change(one, peering), one));
         foreach (var some in changing.Chunk(RegistryCore.MaxChunk))
         {
             await core.WriteAsync(
@@ -124,7 +181,7 @@ public sealed class PeerRegistry(RegistryCore core, ServiceRegistry serviceRegis
                     foreach (var seen in some)
                     {
                         if (draft.Snapshot.Services.GetValueOrDefault(seen.Id) is { Peering: { } peering } service)
-                            ExportPlans.Put(draft, service with { Peering = change(peering) });
+                            ExportPlans.Put(draft, change(service, peering));
                     }
                     return true;
                 }, cancel);

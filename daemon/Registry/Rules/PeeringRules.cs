@@ -7,24 +7,36 @@ internal static class PeeringRules
 {
     /// <summary>What the addresses between two clusters have room for. Exported services and networks share the numbers.</summary>
     public const int Slots = 31, MostNodes = 1023, MostNumbers = 2047, MostExports = 1000;
+    public const int MaxAddresses = 32;
     private const string Nearest = "nearest";
 
     /// <exception cref="RegistryException">It could not be added under this name.</exception>
     public static void CheckNew(Snapshot snapshot, string name, string allow)
     {
         Names.Label("name", name);
-        if (allow is not ("none" or "read" or "manage"))
-            throw Refuse.Invalid("invalid-allow", "allow", allow, "unknown access level for a peer cluster", "use none, read or manage");
-        if (name is "all" or Nearest || snapshot.Nodes.Values.Any(node => node.Dc == name))
-            throw Refuse.Invalid("invalid-name", "name", name, "the name is reserved, or is the name of this cluster's own data centre",
-                "choose another --name; it is only the local name for the peer cluster");
+        CheckAllow(allow);
+        if (IsReserved(name))
+            throw Refuse.Invalid("invalid-name", "name", name, "the name is reserved", "choose another --name");
+        if (snapshot.Nodes.Values.Any(node => node.Dc == name))
+            throw Refuse.Invalid("invalid-name", "name", name,
+                "this cluster's own data centre has this name; choose another, or rename the data centre first",
+                $"give the peer another --name, or run 'overlaynet cluster rename-dc --from {name} NEW-NAME'");
         if (snapshot.PeerNamed(name) is not null)
             throw Refuse.Conflict("name-taken", "name", name, "a peer with this name already exists",
-                $"choose another name, or run 'overlaynet peer rm {name}' first");
+                "choose another name; to replace the existing peer's secret, see 'overlaynet peer update --help'");
         Limits.Check("peers", snapshot.Peers.Count + 1, Slots, "peers");
         Limits.Check("nodes", snapshot.Nodes.Count, MostNodes, "nodes in a cluster with peers");
         EncryptionRules.RequireTunnels(snapshot.DataNodes, "peer", name, withIp6: true);
     }
+
+    public static void CheckAllow(string allow)
+    {
+        if (allow is not ("none" or "read" or "manage"))
+            throw Refuse.Invalid("invalid-allow", "allow", allow, "unknown access level for a peer cluster", "use none, read or manage");
+    }
+
+    /// <summary>Words that <c>--dc</c> and <c>--failover</c> take in place of a data centre's name.</summary>
+    public static bool IsReserved(string name) => name is "all" or Nearest;
 
     public static Peer Named(Snapshot snapshot, string name) => snapshot.PeerNamed(name) ?? throw Refuse.NotFound(Kinds.Peer, name);
 
@@ -54,13 +66,9 @@ internal static class PeeringRules
         if (peering is { Imported: true, ExportedTo.Count: > 0 })
             throw Refuse.Invalid("export-of-import", "service", service.Name, "an imported service cannot be exported again",
                 "export the service from the cluster where it runs");
-        return service with
-        {
-            Peering = peering,
-            Ports = peering is { Imported: true, Remotes: [var remote] } && service.Ports.Count == 0
-                ? PortSpecs.Parse(ExportOf(snapshot, remote)?.Ports, service.PublishMode)
-                : service.Ports,
-        };
+        service = ImportSettings.Follow(service with { Peering = peering }, peering.Remotes is [var one] ? ExportOf(snapshot, one) : null);
+        CheckFailoverPorts(snapshot, service);
+        return service;
     }
 
     /// <summary>As a request says it; null: it is no import.</summary>
@@ -84,8 +92,34 @@ internal static class PeeringRules
 
     public static bool Exports(Service? service, string peer) => service?.Peering?.ExportedTo.Contains(peer) == true;
 
+    /// <summary>Peers reach its external backends through nodes, whether or not those have containers in the network.</summary>
+    public static bool NeedsRelays(Service service) => service is { Peering.ExportedTo.Count: > 0, Backends.Count: > 0 };
+
+    /// <summary>Whether the node keeps its own endpoint in the network without containers.</summary>
+    public static bool IsRelay(Snapshot snapshot, Network network, Node node) => !snapshot.Peers.IsEmpty
+        && node.Availability == NodeAvailability.Active && NodeTunnel.Of(node) is not null && snapshot.ServicesOf(network).Any(NeedsRelays);
+
     public static bool Concerns(Service service, string peer) =>
         service.Peering is { } peering && (peering.ExportedTo.Contains(peer) || peering.Remotes.Any(remote => remote.Peer == peer));
+
+    /// <summary>A failover does not translate ports. A difference that the peer has caused since does not block other changes.</summary>
+    private static void CheckFailoverPorts(Snapshot snapshot, Service service)
+    {
+        var before = snapshot.Services.GetValueOrDefault(service.Id);
+        foreach (var remote in service.Peering!.Imported ? [] : service.Peering.Remotes)
+        {
+            if (ExportOf(snapshot, remote) is not { } export)
+                continue;
+            var known = before?.Peering?.Remotes.Any(old => old.Peer == remote.Peer) == true
+                ? ImportSettings.MissingPorts(before, export).ConvertAll(port => (port.Protocol, port.Target))
+                : [];
+            if (ImportSettings.MissingPorts(service, export).Find(port => !known.Contains((port.Protocol, port.Target))) is { } missing)
+                throw Refuse.Conflict("failover-ports", "failover", remote.Peer,
+                    $"the peer's service {remote.Export} has no port {ImportSettings.SpecOf(missing with { Name = null })}; " +
+                        $"it exports {string.Join(", ", export.Ports)}",
+                    "use the same target ports in both clusters; to change them in both, turn failover off with --failover '' meanwhile");
+        }
+    }
 
     private static ServicePeering WithRemotes(Snapshot snapshot, Network network, Service service, ServicePeering peering, string import,
         string failover)
@@ -98,7 +132,8 @@ internal static class PeeringRules
         List<RemoteService> wanted = import.Split(':') switch
         {
             [""] when failover == Nearest => [.. snapshot.Peers.Values.Select(peer => new RemoteService(peer.Name, own, []))
-                .Where(remote => ExportOf(snapshot, remote) is not null).OrderBy(remote => remote.Peer, StringComparer.Ordinal)],
+                .Where(remote => ExportOf(snapshot, remote) is not null || IsMutual(remote))
+                .OrderBy(remote => remote.Peer, StringComparer.Ordinal)],
             [""] => [.. List(failover).Select(peer => new RemoteService(peer, own, []))],
             [var peer, var export] when export.Contains('/') => [new RemoteService(peer, export, [])],
             _ => throw Refuse.Invalid("invalid-import", "import", import, "expected the form PEER:NETWORK/SERVICE",
@@ -109,7 +144,16 @@ internal static class PeeringRules
         if (snapshot.ServicesOf(network).FirstOrDefault(other => other.Id != service.Id && ImportOf(other) == import) is { } twin)
             throw Refuse.Conflict("imported", "import", import, $"service '{twin.Name}' on this network already imports this service",
                 "use the existing service");
-        return peering with { Imported = import.Length > 0, Nearest = failover == Nearest, Remotes = wanted.ConvertAll(Checked) };
+        return peering with
+        {
+            Imported = import.Length > 0,
+            Nearest = failover == Nearest,
+            Remotes = wanted.ConvertAll(Checked),
+            Inherited = import.Length > 0 ? peering.Inherited : null,
+        };
+
+        // Of two clusters that fail over to each other, one has to be configured first.
+        bool IsMutual(RemoteService remote) => import.Length == 0 && peering.ExportedTo.Contains(remote.Peer);
 
         RemoteService Checked(RemoteService remote)
         {
@@ -117,7 +161,8 @@ internal static class PeeringRules
                 return kept;
             var field = import.Length > 0 ? "import" : "failover";
             Named(snapshot, remote.Peer);
-            var export = ExportOf(snapshot, remote) ?? throw NotExported(field, remote.Peer, "the peer does not export", remote.Export);
+            if (ExportOf(snapshot, remote) is not { } export)
+                return IsMutual(remote) ? remote : throw NotExported(field, remote.Peer, "the peer does not export", remote.Export);
             return (export.Ip4 && network.Subnet4 is not null) || (export.Ip6 && network.Subnet6 is not null)
                 ? remote
                 : throw Refuse.Invalid("no-common-family", field, remote.Peer,

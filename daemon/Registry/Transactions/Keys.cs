@@ -130,6 +130,9 @@ internal static class Keys
 
     private static string Hex(IPAddress address) => Convert.ToHexStringLower(address.GetAddressBytes());
 
+    /// <summary>Put whenever a peer's nodes or exports change. A node that has applied this revision uses nothing older.</summary>
+    public static string PeerSiteChange(string id) => $"meta/peer-site/{id}";
+
     public static string RemovedPeer(Peer peer) => $"{RemovedPeerPrefix}{peer.Id}/{peer.SecretHash}";
 
     public static string RemovedExport(string serviceId, string peer) => $"{RemovedExportPrefix}{serviceId}/{peer}";

@@ -24,7 +24,7 @@ internal sealed class RegistryState
 
     public long Revision => Snapshot.Revision;
 
-    public string Dc { get; private set; } = ClusterRecord.DefaultDc;
+    public ClusterRecord Cluster { get; private set; } = new();
 
     /// <summary>Nodes that have not yet said what they have since a restore or recovery; no address is given out before.</summary>
     public IReadOnlyList<string> Waiting => Recovery.Waiting;
@@ -80,7 +80,7 @@ internal sealed class RegistryState
     /// <summary>All of it once more, to be changed without a trace here.</summary>
     public RegistryState Copy()
     {
-        var copy = new RegistryState { Snapshot = Snapshot, Dc = Dc, Recovery = Recovery, LastVni = LastVni, Leases = Leases };
+        var copy = new RegistryState { Snapshot = Snapshot, Cluster = Cluster, Recovery = Recovery, LastVni = LastVni, Leases = Leases };
         foreach (var (key, revisions) in _keys)
             copy._keys.Add(key, revisions);
         foreach (var (key, when) in _gone)
@@ -103,22 +103,19 @@ internal sealed class RegistryState
         (Recovery, Timelines, Converted) = (new(), new(identity.Incarnation, []), null);
         var objects = new List<RegistryChange>();
         Leases = LeaseTable.Empty with { Incarnation = identity.Incarnation, Revision = all.Revision };
-        var cluster = new ClusterRecord();
+        Cluster = new();
         foreach (var item in all.Items)
         {
-            if (item.Key == Keys.Cluster)
-                cluster = JsonSerializer.Deserialize(item.Value.Span, RegistryJson.Default.ClusterRecord)!;
             if (Index(new KeyChange(item.Key, item)) is { } change)
                 objects.Add(change);
         }
-        if (cluster.Format > ClusterRecord.KnownFormat)
-            throw new RegistryStoreException($"the cluster state has format {cluster.Format}, but this release supports only up to " +
+        if (Cluster.Format > ClusterRecord.KnownFormat)
+            throw new RegistryStoreException($"the cluster state has format {Cluster.Format}, but this release supports only up to " +
                 $"{ClusterRecord.KnownFormat}: upgrade this manager to the release of the other managers");
-        Dc = cluster.Dc;
         Snapshot = Snapshot.From(new RegistrySnapshot
         {
             ClusterId = identity.ClusterId,
-            ClusterDomain = cluster.ClusterDomain,
+            ClusterDomain = Cluster.ClusterDomain,
             Incarnation = identity.Incarnation,
             Revision = all.Revision,
             History = Timelines.Name(new WatchBatch(all.Revision, [])),
@@ -198,6 +195,8 @@ internal sealed class RegistryState
         }
         if (change.Key == Keys.LastVni && change.Value is not null)
             LastVni = int.Parse(change.Value.Value.Span, CultureInfo.InvariantCulture);
+        if (change.Key == Keys.Cluster && change.Value is not null)
+            Cluster = JsonSerializer.Deserialize(change.Value.Value.Span, RegistryJson.Default.ClusterRecord)!;
         if (change.Key == Keys.Recovery)
             Recovery = change.Value is null ? new()
                 : JsonSerializer.Deserialize(change.Value.Value.Span, RegistryJson.Default.RecoveryRecord)!;

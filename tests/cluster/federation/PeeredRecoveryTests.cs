@@ -1,3 +1,4 @@
+using OverlayNet.ClusterTests.Harness;
 using static OverlayNet.ClusterTests.Managers.Recovery;
 
 namespace OverlayNet.ClusterTests.Federation;
@@ -29,7 +30,7 @@ public sealed class PeeredRecoveryTests
     }
 
     [Fact]
-    public void A_rollback_across_both_clusters_CA_rotations_names_the_commands_that_peer_them_again()
+    public void A_peering_outlives_a_rollback_across_both_clusters_CA_rotations()
     {
         using var sites = new Sites(1, 1);
         var (other, manager) = (sites[1].Manager, sites[2].Manager);
@@ -39,10 +40,8 @@ public sealed class PeeredRecoveryTests
 
         RollBack(manager);
 
-        Array.ForEach([manager, other], node => UntilStatus(node, "use 'overlaynet peer rm'"));
-        manager.Cli("peer", "rm", "dc1");
-        other.Cli("peer", "rm", "dc2");
-        other.Cli("peer", "add", "--name", "dc2", manager.Cli("peer", "token", "create", "--name", "dc1", "--quiet").Text, manager.Address);
+        foreach (var (node, peer) in new[] { (manager, "dc1"), (other, "dc2") })
+            Wait.Until($"{peer} answers", () => node.TryCli("node", "ls", "--dc", peer).Code == 0, Limit, () => Status(node));
         Array.ForEach([manager, other], node => Converge(node, [node]));
     }
 
@@ -65,6 +64,20 @@ public sealed class PeeredRecoveryTests
 
         Converge(manager, sites[2].Nodes);
         Converge(other, [other]);
+    }
+
+    [Fact]
+    public void A_peering_that_one_side_removed_is_renewed_with_the_other_sides_imports()
+    {
+        using var sites = new Sites(1, 1);
+        var (home, other) = (sites[1].Manager, sites[2].Manager);
+        other.Cli("peer", "rm", "dc1");
+        UntilStatus(home, "'overlaynet peer update --token TOKEN dc2'");
+
+        home.Cli("peer", "update", "--token", other.Cli("peer", "token", "create", "--name", "dc1", "--quiet").Text, "dc2");
+        other.Cli("service", "export", "--to", "dc1", "web");
+
+        sites[1].UntilAnswered("web-dc2", sites[2]);
     }
 
     [Theory]

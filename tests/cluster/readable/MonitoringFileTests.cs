@@ -61,22 +61,25 @@ public sealed partial class MonitoringFileTests(ReadableCluster readable)
     }
 
     [Fact]
-    public void Expiring_certificates_missed_backups_and_a_failed_store_raise_alerts()
+    public void Expiring_certificates_missed_backups_and_a_failed_store_raise_alerts() => AssertAlerts(3,
+        ("certificate_expiry_timestamp_seconds", 40_000, 20_000), ("certificate_lifetime_seconds", 100_000, 100_000),
+        ("backup_last_success_timestamp_seconds", 0, 0), ("backup_interval_seconds", 0, 600), ("manager_store_up", 1, 0));
+
+    [Fact]
+    public void A_lost_peer_a_failover_and_a_dead_tunnel_raise_alerts() =>
+        AssertAlerts(4, ("peer_up", 1, 0), ("peer_nodes", 0, 1), ("service_failover", 0, 1), ("tunnel_up", 1, 0));
+
+    private void AssertAlerts(int count, params (string Metric, int Healthy, int Failing)[] series)
     {
-        (string Metric, int Healthy, int Failing)[] series =
-        [
-            ("certificate_expiry_timestamp_seconds", 40_000, 20_000), ("certificate_lifetime_seconds", 100_000, 100_000),
-            ("backup_last_success_timestamp_seconds", 0, 0), ("backup_interval_seconds", 0, 600), ("manager_store_up", 1, 0),
-        ];
         var inputs = series.Select(one => $$"""
-            {series: 'overlaynet_{{one.Metric}}{instance="healthy"}', values: '{{one.Healthy}}+0x60'},
-            {series: 'overlaynet_{{one.Metric}}{instance="failing"}', values: '{{one.Failing}}+0x60'}
+            {series: 'overlaynet_{{one.Metric}}{instance="healthy",route="none"}', values: '{{one.Healthy}}+0x60'},
+            {series: 'overlaynet_{{one.Metric}}{instance="failing",route="none"}', values: '{{one.Failing}}+0x60'}
             """);
         var file = $"{readable.Manager.Directory}/alerts.yaml";
         File.WriteAllText(file, $$"""
             {rule_files: ['{{Monitoring}}/overlaynet.rules.yaml'], tests: [{interval: 1m, input_series: [{{string.Join(',', inputs)}}],
              promql_expr_test: [{expr: 'count by (instance) (ALERTS{alertstate="firing"})', eval_time: 1h,
-                                 exp_samples: [{labels: '{instance="failing"}', value: 3}]}]}]}
+                                 exp_samples: [{labels: '{instance="failing"}', value: {{count}} }]}]}]}
             """);
 
         var result = Commands.Run("promtool", "test", "rules", file);

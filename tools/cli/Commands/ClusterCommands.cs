@@ -9,10 +9,27 @@ namespace OverlayNet.Tools.Commands;
 /// <summary><c>overlaynet cluster</c>: what concerns the cluster as a whole.</summary>
 internal static class ClusterCommands
 {
-    public static Command Create(Shell shell) => new CliCommand("cluster", "Run cluster-wide checks.", "cluster downgrade --check")
+    public static Command Create(Shell shell) => new CliCommand("cluster", "Manage the cluster as a whole.", "cluster downgrade --check")
     {
         Downgrade(shell),
+        RenameDc(shell),
     };
+
+    private static CliCommand RenameDc(Shell shell)
+    {
+        var from = Inputs.Text("--from", "Data centre to rename, if the nodes are in several. Default: the one given at init.", "NAME");
+        var name = new Argument<string>("NAME") { Description = "New name of the data centre, one DNS label." };
+        var command = new CliCommand("rename-dc",
+            "Rename this cluster's data centre. DNS names and Consul queries with the old name stop working.", "cluster rename-dc dc2")
+        {
+            from, name,
+        };
+        shell.Action(command, async (parsed, api, cancellation) => shell.WriteId(parsed,
+            await api.PostAsync("/v1/cluster/rename-dc", new DcRenameRequest(parsed.GetValue(name)!, parsed.GetValue(from)),
+                FederationJson.Default.DcRenameRequest, cancellation),
+            OverlayNetJson.Default.ListNode, _ => parsed.GetValue(name)!));
+        return command;
+    }
 
     private static CliCommand Downgrade(Shell shell)
     {

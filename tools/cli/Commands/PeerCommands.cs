@@ -18,6 +18,7 @@ internal static class PeerCommands
             "peer token create --name east") { CreateToken(shell), RevokeToken(shell) },
         Add(shell),
         List(shell),
+        Update(shell),
         Remove(shell),
     };
 
@@ -84,17 +85,54 @@ internal static class PeerCommands
     private static CliCommand CreateToken(Shell shell)
     {
         var (name, allow, quiet) = (Name(), Allow(), new Option<bool>("--quiet", "-q") { Description = "Print only the token." });
+        var renew = new Option<bool>("--renew")
+        {
+            Description = "Create a token that replaces the secret of the existing peer --name, through 'overlaynet peer update' there.",
+        };
         var command =
             new CliCommand("create",
                 "Create a peering token that one cluster can use once, within ten minutes.",
-                "peer token create --name east") { name, allow, quiet };
+                "peer token create --name east") { name, allow, renew, quiet };
         shell.Action(command, async (parsed, api, cancellation) => shell.WriteId(parsed,
-            await api.PostAsync($"{Path}/tokens", new PeerTokenRequest(parsed.GetValue(name)!, Allowed(parsed, allow)),
+            await api.PostAsync($"{Path}/tokens",
+                new PeerTokenRequest(parsed.GetValue(name)!, parsed.GetValue(allow)?.ToLowerInvariant(), parsed.GetValue(renew)),
                 FederationJson.Default.PeerTokenRequest, cancellation),
             FederationJson.Default.PeerToken, token => parsed.GetValue(quiet) ? token.Token
-                : "Run this on a manager of the other cluster within ten minutes. " +
-                    "--name is the name that the other cluster will use for this cluster:\n\n" +
-                    $"    overlaynet peer add --name {(parsed.GetValue(name) == "dc2" ? "main" : "dc2")} {token.Token} {token.Host}"));
+                : "Run this on a manager of the other cluster within ten minutes. " + (parsed.GetValue(renew)
+                    ? "The last word is the name that the other cluster uses for this cluster:\n\n" +
+                        $"    overlaynet peer update --token {token.Token} {Suggested(token, parsed.GetValue(name))}"
+                    : "--name is the name that the other cluster will use for this cluster:\n\n" +
+                        $"    overlaynet peer add --name {Suggested(token, parsed.GetValue(name))} {token.Token} {token.Host}")));
+        return command;
+    }
+
+    /// <summary>A name for this cluster in the other one, which may also have the default name.</summary>
+    private static string Suggested(PeerToken token, string? other) =>
+        token.Dc is not (null or "dc1") ? token.Dc : other == "dc2" ? "main" : "dc2";
+
+    private static CliCommand Update(Shell shell)
+    {
+        var name = new Argument<string>("NAME") { Description = "Name of the peer cluster." };
+        var addresses = Inputs.Texts("--address",
+            "Address of a manager of the peer cluster, tried before those that it reports. Replaces earlier ones; '' means none.",
+            "HOST[:PORT]");
+        var allow = Inputs.Word("--allow",
+            "Access that the peer cluster gets to this cluster through --dc commands. Default: unchanged.", "none", "read", "manage");
+        var token = Inputs.Text("--token",
+            "Token from 'overlaynet peer token create --renew' in the peer cluster. Replaces the secret in both clusters.", "TOKEN");
+        var command = new CliCommand("update", "Change a peer cluster's address, secret or access level. Imports and exports are kept.",
+            "peer update --allow none west") { addresses, allow, token, name };
+        command.Validators.Add(result =>
+        {
+            if (!command.Options.Any(option => result.GetResult(option) is { Implicit: false }))
+                result.AddError(Inputs.Complaint("no setting to change is given", "give --address, --allow or --token"));
+        });
+        shell.Action(command, async (parsed, api, cancellation) => shell.WriteId(parsed,
+            await api.PatchAsync($"{Path}/peers/{Text.Escape(parsed.GetValue(name)!)}",
+                new PeerUpdateRequest(parsed.GetValue(addresses) switch { null or [] => null, [""] => [], var given => given },
+                    parsed.GetValue(allow)?.ToLowerInvariant(), parsed.GetValue(token)),
+                FederationJson.Default.PeerUpdateRequest, cancellation),
+            OverlayNetJson.Default.Peer, peer => peer.Name));
         return command;
     }
 

@@ -18,7 +18,8 @@ public sealed class OfferTests
             services: ids.Select(id => Service() with { Id = id, Name = id, Peering = new() { ExportedTo = ["west"] } })).ToContract();
         var snapshot = Snapshot.From(
             start with { Nodes = [.. start.Nodes.Select(node => node with { Features = [NodeTunnel.Feature], Tunnel = tunnel })] });
-        var peer = Offers.Numbered(snapshot, new Peer { Id = "p", Name = "west", Allow = "", SecretHash = "", Site = new("", [], [], []) });
+        var peer = PeerNumbers.Assign(snapshot,
+            new Peer { Id = "p", Name = "west", Allow = "", SecretHash = "", Site = new("", [], [], []) }, true, _ => true);
         var (random, reused) = (new Random(1), 0);
         var offer = Offers.For(snapshot, peer, "", default, null);
         for (var step = 0; step < 300; step++)

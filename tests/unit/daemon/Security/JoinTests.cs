@@ -109,7 +109,7 @@ public sealed class JoinTests
             var (status, _, error) = await ApiFixture.SendAsync(http, new HttpMethod(route.Method), path, null, Default.Network);
             Assert.Equal((HttpStatusCode.Forbidden, "forbidden"), (status, error!.Code));
         }
-        Assert.Equal(["/v1/ca", "/v1/join", PeerInvitations.AcceptPath], OverlayNet.Daemon.Api.ManagerRoutes.All
+        Assert.Equal(["/v1/ca", "/v1/join", PeerInvitations.AcceptPath, PeerTrust.Path], OverlayNet.Daemon.Api.ManagerRoutes.All
             .Where(r => r.Access == OverlayNet.Daemon.Http.Access.Anyone).Select(r => r.Path).Order(StringComparer.Ordinal));
     }
 

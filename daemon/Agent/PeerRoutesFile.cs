@@ -1,0 +1,52 @@
+using System.Collections.Immutable;
+using System.Text.Json.Serialization;
+using OverlayNet.Daemon.Planners;
+using OverlayNet.Daemon.StateFiles;
+
+namespace OverlayNet.Daemon.Agent;
+
+/// <param name="Route">As in <see cref="PeerWays.Chosen"/>.</param>
+internal sealed record StoredRoute(string Peer, string Node, ushort? Route);
+
+internal sealed record StoredRoutes(int Format, List<StoredRoute> Routes, List<string> ByDistance);
+
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, RespectNullableAnnotations = true,
+    RespectRequiredConstructorParameters = true)]
+[JsonSerializable(typeof(StoredRoutes))]
+internal sealed partial class PeerRoutesJson : JsonSerializerContext;
+
+/// <summary>Keeps the routes to peers' nodes across a restart. It is only a cache: without it, probes find them within seconds.</summary>
+internal sealed class PeerRoutesFile(string stateDirectory)
+{
+    public const string FileName = "peer-routes.json";
+    private const int Format = 1;
+    private readonly string _path = Path.Combine(stateDirectory, FileName);
+
+    public PeerWays Read()
+    {
+        try
+        {
+            return StateFile.Read(_path, PeerRoutesJson.Default.StoredRoutes, Format, routes => routes.Format) is not { } stored
+                ? PeerWays.Untried
+                : new(stored.Routes.OfType<StoredRoute>().DistinctBy(one => (one.Peer, one.Node))
+                    .ToImmutableDictionary(one => (one.Peer, one.Node), one => one.Route), [.. stored.ByDistance]);
+        }
+        catch (InvalidDataException)
+        {
+            return PeerWays.Untried;
+        }
+    }
+
+    public void Write(PeerWays ways)
+    {
+        var routes = ways.Chosen.Select(entry => new StoredRoute(entry.Key.Peer, entry.Key.Node, entry.Value));
+        try
+        {
+            StateFile.Replace(_path, new StoredRoutes(Format, [.. routes], [.. ways.ByDistance]), PeerRoutesJson.Default.StoredRoutes);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // Status reports the disk.
+        }
+    }
+}
