@@ -8,12 +8,16 @@ namespace OverlayNet.Daemon.Registry.Store;
 /// </summary>
 public sealed class StoreSwitch(IRegistryStore first) : IRegistryStore
 {
+    public const string ReplacedReason = "the cluster database was replaced by a restore, a recovery or a migration to etcd";
     private IRegistryStore _current = first;
     private CancellationTokenSource _replaced = new();
 
     public IRegistryStore Current => Volatile.Read(ref _current);
 
     public StoreIdentity Identity => Current.Identity;
+
+    /// <summary>Cancelled by the next <see cref="Replace"/>.</summary>
+    public CancellationToken Replaced => Volatile.Read(ref _replaced).Token;
 
     /// <returns>The store that was in use, for the caller to close.</returns>
     public IRegistryStore Replace(IRegistryStore next)
@@ -48,7 +52,7 @@ public sealed class StoreSwitch(IRegistryStore first) : IRegistryStore
                 }
                 catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
                 {
-                    throw new RegistryStoreException("the cluster database was replaced by a restore, a recovery or a migration to etcd");
+                    throw new RegistryStoreException(ReplacedReason);
                 }
                 yield return batches.Current;
             }

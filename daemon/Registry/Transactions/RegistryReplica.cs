@@ -22,6 +22,9 @@ internal sealed partial class RegistryReplica
     private LeaseTable _leases = LeaseTable.Empty;
     private long _nextRevision;
 
+    // Cancelled when the store that memory was read from is replaced, which may happen before the watch has begun.
+    private CancellationToken _replaced;
+
     private RegistryReplica(IRegistryStore store, ClusterRegistryOptions options, RegistryState state)
     {
         (Store, _options, State) = (store, options, state);
@@ -155,6 +158,7 @@ internal sealed partial class RegistryReplica
     /// <param name="stale">Take what a store without its majority still has.</param>
     private async Task<long> ReadStoreAsync(bool stale, CancellationToken cancel)
     {
+        _replaced = (Store as StoreSwitch)?.Replaced ?? CancellationToken.None;
         var identity = Store.Identity;
         var all = await Store.RangeAsync("", stale: stale, cancel: cancel);
         // Where nothing has ever been written there is nothing to wait for; and who followed the registry before this one needs the whole.
@@ -222,7 +226,9 @@ internal sealed partial class RegistryReplica
         {
             try
             {
-                await foreach (var batch in Store.WatchAsync("", next, stop))
+                using var either = CancellationTokenSource.CreateLinkedTokenSource(stop, _replaced);
+                either.Token.ThrowIfCancellationRequested();
+                await foreach (var batch in Store.WatchAsync("", next, either.Token))
                 {
                     lock (Gate)
                     {
@@ -238,6 +244,11 @@ internal sealed partial class RegistryReplica
             catch (OperationCanceledException) when (stop.IsCancellationRequested)
             {
                 return;
+            }
+            catch (OperationCanceledException) when (_replaced.IsCancellationRequested)
+            {
+                Log.WatchBroken(_options.Logger, next, StoreSwitch.ReplacedReason);
+                next = await ReloadAsync(next, stop);
             }
             catch (Exception e) when (e is RegistryStoreException or JsonException or FormatException)
             {
