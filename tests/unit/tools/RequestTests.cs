@@ -226,7 +226,7 @@ public sealed class RequestTests
     [InlineData("network ls --format {{json.Name}}", null)]
     [InlineData("network ls --format {{.Nmae}}", null)]
     [InlineData("network ls --format " +
-        "json", "{\"ID\":\"n1\",\"Name\":\"app\",\"VNI\":\"4096\",\"Subnets\":\"-\",\"Gateways\":\"-\",\"MTU\":\"auto\",\"Internal\":\"false\",\"Age\":\"-\"}\n")]
+        "json", "{\"ID\":\"n1\",\"Name\":\"app\",\"VNI\":\"4096\",\"Subnets\":\"-\",\"Gateways\":\"-\",\"MTU\":\"auto\",\"Internal\":\"false\",\"Age\":\"-\",\"Encrypted\":\"false\"}\n")]
     public async Task Lists_have_dockers_forms(string command, string? output)
     {
         await using var daemon = await FakeDaemon.Start();

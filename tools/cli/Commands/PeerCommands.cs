@@ -114,12 +114,14 @@ internal static class PeerCommands
     {
         var name = new Argument<string>("NAME") { Description = "Name of the peer cluster." };
         var addresses = Inputs.Texts("--address",
-            "Address of a manager of the peer cluster, tried before those that it reports. Replaces earlier ones; '' means none.",
+            "Address of a manager of the peer cluster, tried before those that it reports. Replaces earlier ones; '' means none. " +
+                "Unchanged if omitted.",
             "HOST[:PORT]");
         var allow = Inputs.Word("--allow",
-            "Access that the peer cluster gets to this cluster through --dc commands. Default: unchanged.", "none", "read", "manage");
+            "Access that the peer cluster gets to this cluster through --dc commands. Unchanged if omitted.", "none", "read", "manage");
         var token = Inputs.Text("--token",
-            "Token from 'overlaynet peer token create --renew' in the peer cluster. Replaces the secret in both clusters.", "TOKEN");
+            "Token from 'overlaynet peer token create --renew' in the peer cluster. Replaces the secret in both clusters. " +
+                "Unchanged if omitted.", "TOKEN");
         var command = new CliCommand("update", "Change a peer cluster's address, secret or access level. Imports and exports are kept.",
             "peer update --allow none west") { addresses, allow, token, name };
         command.Validators.Add(result =>
