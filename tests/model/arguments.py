@@ -19,7 +19,7 @@ DESCRIPTION = 'Runs random operations on a small cluster, and checks it against 
 EXIT_CODES = 'exit codes: 0 no violation, 1 violation (with --reduce: reduced), 2 bad arguments, 3 the test itself could not run'
 
 
-def _number(convert, minimum):
+def number(convert, minimum):
     def parse(text):
         try:
             if minimum <= convert(text) < math.inf:
@@ -40,29 +40,35 @@ def _parser():
     parser = argparse.ArgumentParser(prog='tests/model/run', description=DESCRIPTION, epilog=_epilog(), allow_abbrev=False,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     source = parser.add_mutually_exclusive_group().add_argument
-    source('--seed', type=_number(int, 0), action='append', help='generate steps from this seed (repeatable; default: a new seed)')
+    source('--seed', type=number(int, 0), action='append', help='generate steps from this seed (repeatable; default: a new seed)')
     source('--replay', type=Path, metavar='FILE', help='run the steps that a failing run wrote')
     source('--reduce', type=Path, metavar='FILE', help='shorten those steps while they violate the same check')
     length = parser.add_mutually_exclusive_group().add_argument
-    length('--steps', type=_number(int, 1), help=f'steps for each seed, before the final cleanup (default: {DEFAULT_STEPS})')
-    length('--duration', type=_number(float, 1), metavar='SECONDS', help='generate steps for this long, and print the count of each')
+    length('--steps', type=number(int, 1), help=f'steps for each seed, before the final cleanup (default: {DEFAULT_STEPS})')
+    length('--duration', type=number(float, 1), metavar='SECONDS', help='generate steps for this long, and print the count of each')
     add = parser.add_argument
-    add('--min-count', type=_number(int, 1), metavar='N', help='fail unless every enabled operation ran N times, over all seeds')
+    add('--min-count', type=number(int, 1), metavar='N', help='fail unless every enabled operation ran N times, over all seeds')
     add('--enable', action='append', default=[], metavar='NAME', help='switch an operation or check on (repeatable)')
     add('--disable', action='append', default=[], metavar='NAME', help='switch an operation or check off (repeatable)')
     add('--floating-vips', action='store_true', help='switch the operations on floating VIPs on')
     add('--lifecycle', type=int, choices=MANAGER_COUNTS, metavar='MANAGERS',
         help='add outages, rollbacks, restores and CA rotations, with 1 or 3 managers; --min-count then applies only to these')
     add('--profile', action='append', default=[], choices=OFF_BY_PROFILE, help='host profile of tools/lib/cluster.sh (repeatable)')
+    add('--settle', type=number(float, 1), default=15, metavar='SECONDS', help='how long a check may keep failing (default: 15)')
+    add('--time-limit', type=number(float, 1), default=900, metavar='SECONDS', help='--reduce starts no run after this (default: 900)')
+    add_environment(parser)
+    return parser
+
+
+def add_environment(parser):
+    """Adds the options that `validate_environment` checks."""
+    add = parser.add_argument
     add('--programs', type=Path, default=os.environ.get('OVERLAYNET_OUT') or TREE / 'out', metavar='DIR',
         help='where overlaynet and overlaynetd are (default: OVERLAYNET_OUT, else out/)')
-    add('--settle', type=_number(float, 1), default=15, metavar='SECONDS', help='how long a check may keep failing (default: 15)')
-    add('--time-limit', type=_number(float, 1), default=900, metavar='SECONDS', help='--reduce starts no run after this (default: 900)')
     add('--output', type=Path, default=Path(tempfile.gettempdir()), metavar='DIR',
         help='where a failing run creates a directory for its steps and logs (default: the temporary directory)')
     add('--prefix', default='model', help='start of the names of namespaces (default: model)')
     add('--quiet', action='store_true', help='do not print each step')
-    return parser
 
 
 def parse(words):
@@ -72,7 +78,7 @@ def parse(words):
     try:
         options.recording = _load(options)
         _select(options)
-        _validate_environment(options)
+        validate_environment(options)
     except ValueError as error:
         parser.error(str(error))
     options.seeds = options.seed or [random.randrange(1_000_000_000)]
@@ -139,7 +145,7 @@ def _select_lifecycle(options):
     return off
 
 
-def _validate_environment(options):
+def validate_environment(options):
     if not re.fullmatch(r'[a-z][a-z0-9-]{0,19}', options.prefix):
         raise ValueError('--prefix must be a lower-case letter and up to 19 more letters, digits or hyphens')
     if not options.output.is_dir():

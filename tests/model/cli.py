@@ -26,12 +26,17 @@ REPRODUCE_ATTEMPTS = 3
 def main(words):
     options = arguments.parse(words)
     settings = Settings(options.programs, options.prefix, options.profiles, options.checks, options.settle, options.lifecycle)
+    return guarded(lambda: (_reduce if options.reduce else _replay if options.replay else _run_seeds)(options, settings))
+
+
+def guarded(command):
+    """Runs a command, and returns the exit code."""
     sys.stdout.reconfigure(line_buffering=True)
     # Leave by an exception, so that the cluster is taken down.
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, lambda received, _: sys.exit(128 + received))
     try:
-        return (_reduce if options.reduce else _replay if options.replay else _run_seeds)(options, settings)
+        return command()
     except HarnessError as error:
         print(f'The test could not run: {error}', file=sys.stderr)
         return HARNESS_FAILED

@@ -35,13 +35,16 @@ class Cluster:
         self.repairs = []
 
     def up(self, nodes, short_timeouts):
+        self.start_nodes(nodes, SHORT_TIMEOUTS if short_timeouts else '')
+        require(self._script('form'))
+
+    def start_nodes(self, nodes, settings):
+        """Starts daemons that are not members of a cluster yet."""
         CLUSTERS.mkdir(exist_ok=True)
         profiles = [word for profile in self.profiles for word in ('--profile', profile)]
         require(self._script('up', self.prefix, len(nodes), '--owner', os.getpid(), *profiles))
         self._start_outside_host()
-        settings = NODE_SETTINGS + (SHORT_TIMEOUTS if short_timeouts else '')
-        concurrently(lambda node: self._start_node(node, settings), nodes)
-        require(self._script('form'))
+        concurrently(lambda node: self._start_node(node, NODE_SETTINGS + settings), nodes)
 
     def _start_node(self, node, settings):
         with open(self.node_file(node, 'config.yaml'), 'a', encoding='utf-8') as config:

@@ -77,8 +77,12 @@ def _draw(rng, model, names):
 
 
 def _first_allowed(rng, model, names):
-    for name in names:
-        operation = OPERATIONS[name].operation
+    return first_allowed(rng, model, ((name, OPERATIONS[name].operation) for name in names))
+
+
+def first_allowed(rng, model, operations):
+    """A step with the first of the (name, operation) pairs for which allowed arguments are drawn, or None."""
+    for name, operation in operations:
         for _ in range(DRAWS_PER_OPERATION):
             arguments = operation.draw(model, rng)
             if operation.allowed(model, **arguments):

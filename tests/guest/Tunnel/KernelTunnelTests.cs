@@ -1,5 +1,6 @@
 using OverlayNet.ClusterTests.Federation;
 using OverlayNet.ClusterTests.Harness;
+using OverlayNet.ClusterTests.Model;
 using OverlayNet.ClusterTests.Tunnel;
 using OverlayNet.GuestTests.Framework;
 using Xunit.Abstractions;
@@ -24,6 +25,11 @@ public sealed class KernelTunnelTests(ITestOutputHelper output)
             Commands.In(EncryptedCluster.TunnelOf(world.Manager), "wg", "show", "all", "endpoints").Text, StringComparison.Ordinal);
         Assert.Equal("[2001:db8:2::2]:7374", (string?)report["peers"]![0]!["endpoint"]);
     }
+
+    [Fact]
+    [Trait("Category", "Soak")]
+    public void Two_peered_clusters_agree_with_the_model_on_a_new_seed() =>
+        output.WriteLine(PeeredModelTests.Run(TimeSpan.FromMinutes(40), "--steps", "60", "--settle", "120").Succeeded().Output);
 
     [Fact]
     [Trait("Category", "Soak")]

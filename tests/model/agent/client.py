@@ -7,6 +7,7 @@ import struct
 from collections import Counter
 
 from . import dnswire
+from .probes import Probes
 from .senders import Senders
 from .server import open_socket
 
@@ -18,9 +19,9 @@ def _failure(error):
     return '!timeout' if isinstance(error, TimeoutError) else f'!{errno.errorcode.get(error.errno, error)}'
 
 
-def _exchange(connection, size=1):
+def _exchange(connection, size=1, text=''):
     try:
-        connection.sendall(b'\n'.rjust(size))
+        connection.sendall(f'{text}\n'.encode().rjust(size))
         return connection.recv(256).decode() or '!closed'
     except OSError as error:
         return _failure(error)
@@ -30,6 +31,7 @@ class Client:
     def __init__(self):
         self._connections = {}
         self._senders = Senders()
+        self._probes = Probes()
         self._counter = itertools.count(os.getpid() * 997)
 
     def _connect(self, address, port, protocol, timeout):
@@ -48,13 +50,13 @@ class Client:
             raise
         return connection
 
-    def sample(self, address, port, protocol, timeout, count=1, servers=0, limit=0, size=1):
+    def sample(self, address, port, protocol, timeout, count=1, servers=0, limit=0, size=1, text=''):
         """Counts the outcomes of `count` new connections, or up to `limit` until `servers` have answered. Stops at a failure."""
         outcomes = Counter()
         while outcomes.total() < count or (outcomes.total() < limit and len({o.split()[0] for o in outcomes}) < servers):
             try:
                 with self._connect(address, port, protocol, timeout) as connection:
-                    outcome = _exchange(connection, size)
+                    outcome = _exchange(connection, size, text)
             except OSError as error:
                 outcome = _failure(error)
             outcomes[outcome] += 1
@@ -102,3 +104,7 @@ class Client:
 
     def stop_sender(self, handle):
         self._senders.stop(handle)
+
+    def probe(self, targets):
+        """Replaces the targets of the probes, and counts the answers since the last call."""
+        return self._probes.replace(targets)

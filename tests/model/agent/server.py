@@ -1,4 +1,4 @@
-"""TCP and UDP servers that answer each line with 'NAME PORT CLIENT-ADDRESS', and the upstream name server."""
+"""TCP and UDP servers that answer each line with 'NAME PORT CLIENT-ADDRESS' and the line's text, and the upstream name server."""
 import contextlib
 import selectors
 import socket
@@ -66,7 +66,7 @@ class Server:
         with contextlib.suppress(OSError):
             if data := connection.recv(65536):
                 if data.endswith(b'\n'):
-                    connection.send(answer)
+                    connection.send(_with_text(answer, data))
                 return
         self._selector.unregister(connection)
         connection.close()
@@ -74,12 +74,16 @@ class Server:
     def _answer_datagram(self, identity, listener):
         # Ends with BlockingIOError when the queue is empty.
         for _ in range(100):
-            peer = listener.recvfrom(65536)[1]
-            listener.sendto(_answer(identity, peer), peer)
+            data, peer = listener.recvfrom(65536)
+            listener.sendto(_with_text(_answer(identity, peer), data), peer)
 
     def _answer_query(self, listener):
         query, peer = listener.recvfrom(4096)
         listener.sendto(dnswire.encode_response(query, outside_address), peer)
+
+
+def _with_text(answer, line):
+    return b' '.join([answer, *line.split()])
 
 
 def _answer(identity, peer):
