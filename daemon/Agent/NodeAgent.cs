@@ -56,8 +56,10 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         Membership = membership;
         Events = events;
         _host = ReadHost();
+        var removedPeers = new RemovedPeers(options.State);
         Follower = new SnapshotFollower(registry, new SnapshotFile(options.State, time, SnapshotFile.SpillPathOf(options.Socket)), time,
-            loggers.CreateLogger<SnapshotFollower>(), new Reassertion(membership.NodeId, registry, events).AssertAsync);
+            loggers.CreateLogger<SnapshotFollower>(), new Reassertion(membership.NodeId, registry, removedPeers, events).AssertAsync);
+        Follower.Advancing += removedPeers.Observe;
         var traces = new AppliedTraces();
         Follower.Traced += message => traces.Heard(message, membership.NodeId);
         Follower.Load();

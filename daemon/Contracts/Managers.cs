@@ -186,6 +186,9 @@ public sealed record AssertRequest
     /// <summary>Services of the reported endpoints that the new registry lacks.</summary>
     public IReadOnlyList<Service> Services { get; set; } = [];
 
+    /// <summary>In the first part: the <see cref="Peer.SecretHash"/> of each peer in the new registry whose removal the node saw.</summary>
+    public IReadOnlyList<string> RemovedPeers { get; set; } = [];
+
     /// <summary>Counts the requests of one report from 0.</summary>
     public int Part { get; init; }
 

@@ -17,6 +17,17 @@ internal sealed class OfferHold(ClusterRegistry registry, Func<bool> isRolledBac
     private readonly Lock _gate = new();
     private (long Number, long SeenAt) _generation;
 
+    /// <summary>Delays a peer's change until the nodes have had time to report that the peer was removed.</summary>
+    /// <exception cref="RegistryException">It was removed, or that is still unknown.</exception>
+    public async Task AdmitChangeAsync(Peer peer, CancellationToken cancel)
+    {
+        var began = time.GetTimestamp();
+        while (Holds(peer) && time.GetElapsedTime(began) < 2 * ReportTime)
+            await Task.Delay(ReportTime / 50, time, cancel);
+        if (Holds(peer) || registry.Current.Peers.GetValueOrDefault(peer.Id)?.SecretHash != peer.SecretHash)
+            throw Refuse.Unavailable("the remote data centre is recovering from a restore or rollback");
+    }
+
     public bool Holds(Peer peer)
     {
         lock (_gate)

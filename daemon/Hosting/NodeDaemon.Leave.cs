@@ -39,6 +39,7 @@ internal sealed partial class NodeDaemon
             FileOps.Delete(Sync.SnapshotFile.SpillPathOf(options.Socket));
             FileOps.Delete(Path.Combine(options.State, TunnelKeys.FileName));
             FileOps.Delete(Path.Combine(options.State, PeerRoutesFile.FileName));
+            FileOps.Delete(Path.Combine(options.State, Sync.RemovedPeers.FileName));
             FileOps.Delete(Path.Combine(options.State, AddressReserve.FileName));
             new JournalFiles(options.State, time).DeleteAll();
             Log.Left(_logger, self.NodeId);

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
 
@@ -30,4 +31,7 @@ public record ApiServices(ClusterRegistry? Registry)
 
     /// <summary>Has a peer answer a request; null where there is no registry.</summary>
     internal Func<ApiCall, string, Task>? PassToPeer { get; init; }
+
+    /// <summary>Completes when a peer may make a change, or throws; null where there is no registry.</summary>
+    internal Func<Peer, CancellationToken, Task>? AdmitPeerChange { get; init; }
 }

@@ -117,6 +117,8 @@ internal static partial class RequestHandler
             await (services.PassToPeer?.Invoke(call, dc) ?? (services.Starting is null ? route.Handle(call) : throw call.NotManager()));
             return;
         }
+        if (caller.Peer is not null && route is { Method: not "GET", Access: not Access.Peer } && services.AdmitPeerChange is { } admit)
+            await admit(caller.Peer, call.Aborted);
         await MarkReadAsync(context, route, services);
         await (caller.Peer is { } asking ? PeerRequestScope.RunAsync(asking.Name, () => route.Handle(call)) : route.Handle(call));
     }

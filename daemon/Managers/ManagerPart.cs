@@ -346,6 +346,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
                 Desk = desk,
                 Federation = federation,
                 PassToPeer = federation.PassOnAsync,
+                AdmitPeerChange = hold.AdmitChangeAsync,
                 HealthViews = desk,
                 PeerRoutes = () => _agent.PeerProber.Ways,
                 Flows = _agent.Plane.ReadFlows,

@@ -33,7 +33,7 @@ public sealed class ClusterRegistry : IAsyncDisposable
 
     public ReserveRegistry Reserves => new(_core);
 
-    public NodeReports Reports => new(_core, Heartbeats);
+    public NodeReports Reports => new(_core, Heartbeats, Peers);
 
     internal RegistryHistory History => new(_core);
 

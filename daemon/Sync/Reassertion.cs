@@ -9,7 +9,7 @@ namespace OverlayNet.Daemon.Sync;
 /// What a node does when the registry it knew has been replaced (restored, recovered, converted): it says which of its endpoints live,
 /// so that one that came after the backup gets its addresses back before anybody else can have them.
 /// </summary>
-internal sealed class Reassertion(string nodeId, RegistryClient client, EventLog events)
+internal sealed class Reassertion(string nodeId, RegistryClient client, RemovedPeers removedPeers, EventLog events)
 {
     private const int MaxPerPart = 100;
 
@@ -70,7 +70,7 @@ internal sealed class Reassertion(string nodeId, RegistryClient client, EventLog
     public async Task<AssertResponse> AssertAsync(Snapshot known, Snapshot next, CancellationToken cancellation)
     {
         var parts = Report(nodeId, known, next, File.Exists);
-        var answer = await client.AssertAsync(nodeId, parts[0], cancellation);
+        var answer = await client.AssertAsync(nodeId, parts[0] with { RemovedPeers = removedPeers.BackIn(known, next) }, cancellation);
         if (answer.LostInRollback && known.Nodes.GetValueOrDefault(nodeId)?.Role == NodeRole.Manager)
             new LostCopy(events.StateDirectory).Remember(known.Position);
         foreach (var part in parts.Skip(1))

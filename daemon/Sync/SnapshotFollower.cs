@@ -86,6 +86,9 @@ public sealed partial class SnapshotFollower(
     /// <summary>Called for revisions that are traced, before they can be seen in <see cref="Current"/>.</summary>
     public event Action<WatchMessage>? Traced;
 
+    /// <summary>Called with the registry before and after each change from a manager, before it is published.</summary>
+    public event Action<Snapshot, Snapshot>? Advancing;
+
     /// <summary>Completes with the first word of a manager in this run: until then what was read from the file may lack the
     /// newest.</summary>
     public Task Confirmed => _confirmed.Task;
@@ -258,6 +261,7 @@ public sealed partial class SnapshotFollower(
                 held = held.SetItems(lost.Where(entry => Confirmed.IsCompleted || entry.Value.NodeId == client.NodeId));
                 Log.Holding(logger, held.Count, next.Incarnation, next.Revision);
             }
+            Advancing?.Invoke(known, next);
             Publish(next, held);
             watchdog.CancelAfter(Silence);
             _wantsWhole = false;

@@ -3,7 +3,7 @@ using OverlayNet.Contracts;
 namespace OverlayNet.Daemon.Registry;
 
 /// <summary>Takes in what nodes report after a restore, recovery or rollback, so that running containers keep their network.</summary>
-public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
+public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats, PeerRegistry peers)
 {
     private const int MaxConflicts = 100;
     private static readonly TimeSpan MaxSilence = TimeSpan.FromSeconds(5);
@@ -27,6 +27,8 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
         var recovery = core.Replica.State.Recovery;
         var knowsMore = !isDeadEnd && report.Known is { } known
             && (recovery.IsBehind(known) || core.Replica.State.Converted?.HasLost(known) == true);
+        if (recovery.Expects(nodeId))
+            await RemovePeersAsync(nodeId, report.RemovedPeers, by, cancel);
         var living = report.Endpoints.Select(endpoint => endpoint.Id).Concat(report.Following).ToHashSet();
         if (report.Part == 0)
             await RepeatAsync(nodeId, draft => RemoveOne(draft, nodeId, endpoint => !living.Contains(endpoint.Id)
@@ -115,6 +117,25 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats)
         catch (RegistryException e) when (e.Status is StatusCodes.Status400BadRequest or StatusCodes.Status409Conflict)
         {
             // A member has its name or address, which 'join' on that node says.
+        }
+    }
+
+    /// <summary>Only an operator readmits a removed peer, never a restore or rollback.</summary>
+    private async Task RemovePeersAsync(string nodeId, IReadOnlyList<string> secretHashes, string by, CancellationToken cancel)
+    {
+        foreach (var peer in core.Current.Peers.Values.Where(peer => secretHashes.Contains(peer.SecretHash)))
+        {
+            await NoteAsync(nodeId, ReportedObjects.Conflict(peer.Name,
+                $"peer {peer.Name} was removed before the restore or rollback, and stays removed",
+                "to peer the clusters again, start with 'overlaynet peer token create'"), cancel);
+            try
+            {
+                await peers.RemoveAsync(peer.Name, by, cancel);
+            }
+            catch (RegistryException e) when (e.Status == StatusCodes.Status404NotFound)
+            {
+                // Another node's report was first.
+            }
         }
     }
 

@@ -29,6 +29,62 @@ public sealed class PeeredRecoveryTests
         Assert.Null(manager.CliJson("service", "inspect", "web")[0]!["peering"]);
     }
 
+    [Theory]
+    [InlineData("rollback")]
+    [InlineData("restore on a new host")]
+    public void A_removed_peer_is_not_readmitted(string loss)
+    {
+        using var sites = new Sites(1, 2);
+        var (other, manager, worker) = (sites[1].Manager, sites[2].Manager, sites[2].Nodes[1]);
+        var backup = $"{sites.Cluster.Directory}/backup";
+        manager.Cli("detach", sites[2].Client.Name);
+        manager.Cli("backup", "--output", backup);
+        manager.SaveDisk();
+        manager.Cli("peer", "rm", "dc1");
+        Converge(manager, sites[2].Nodes);
+        worker.Kill();
+        worker.Start();
+
+        if (loss == "rollback")
+        {
+            RollBack(manager);
+        }
+        else
+        {
+            Reinstall(manager);
+            manager.Cli("restore", "--name", manager.Name, backup);
+        }
+
+        UntilStatus(manager, "peer dc1 was removed before the restore or rollback, and stays removed");
+        Converge(manager, sites[2].Nodes);
+        Assert.Empty(manager.CliJson("peer", "ls").AsArray());
+        Assert.Null(manager.CliJson("service", "inspect", "web")[0]!["peering"]);
+        Assert.Equal("", sites[1].Ask("web-dc2"));
+        Assert.NotEqual(0, other.TryCli("node", "ls", "--dc", "dc2").Code);
+    }
+
+    [Fact]
+    public void A_removed_peer_changes_nothing_before_the_rollback_is_noticed()
+    {
+        using var sites = new Sites(2, 1);
+        var (manager, other) = (sites[1].Manager, sites[2].Manager);
+        manager.Cli("detach", sites[1].Client.Name);
+        manager.SaveDisk();
+        // Its manager misses the removal, and so does not give up on the peering.
+        other.Stop();
+        manager.Cli("peer", "rm", "dc2");
+        Converge(manager, sites[1].Nodes);
+        manager.PowerOff();
+        manager.RevertDisk();
+        other.Start();
+
+        manager.Boot();
+
+        Assert.NotEqual(0, other.TryCli("network", "create", "--dc", "dc1", "intruder").Code);
+        UntilStatus(manager, "stays removed");
+        Assert.DoesNotContain("intruder", manager.Cli("network", "ls").Output, StringComparison.Ordinal);
+    }
+
     [Fact]
     public void A_peering_outlives_a_rollback_across_both_clusters_CA_rotations()
     {
