@@ -22,15 +22,18 @@ public static class NetworkPrefix
         return new IPNetwork(new IPAddress(octets[..count]), length);
     }
 
-    /// <summary>The fewest prefixes that cover a network except for some addresses.</summary>
-    public static IEnumerable<IPNetwork> Without(IPNetwork network, IReadOnlyList<IPAddress> addresses)
+    /// <summary>The fewest prefixes that cover a network except for some prefixes.</summary>
+    public static IEnumerable<IPNetwork> Without(IPNetwork network, IEnumerable<IPNetwork> holes)
     {
-        if (!addresses.Any(network.Contains))
-            return [network];
         var (upper, length) = (network.BaseAddress.GetAddressBytes(), network.PrefixLength);
-        if (length == upper.Length * 8)
+        var overlapping = holes.Where(hole => hole.BaseAddress.AddressFamily == network.BaseAddress.AddressFamily
+            && (network.Contains(hole.BaseAddress) || hole.Contains(network.BaseAddress))).ToList();
+        if (overlapping.Count == 0)
+            return [network];
+        if (overlapping.Exists(hole => hole.PrefixLength <= length))
             return [];
         upper[length / 8] |= (byte)(0x80 >> length % 8);
-        return new[] { network.BaseAddress, new IPAddress(upper) }.SelectMany(half => Without(new IPNetwork(half, length + 1), addresses));
+        return new[] { network.BaseAddress, new IPAddress(upper) }
+            .SelectMany(half => Without(new IPNetwork(half, length + 1), overlapping));
     }
 }

@@ -9,7 +9,8 @@ namespace OverlayNet.Overlay;
 /// Policy routing that makes a container's networks independent of its one default route. Each link of a network that is not internal
 /// has a table with a default route, and rules that lead there:
 /// <code>
-/// 32699: from ADDRESS to SUBNET lookup TABLE             for each subnet of another network, where a published port's client may be
+/// 32699: from ADDRESS to SUBNET lookup TABLE             for each subnet of another network, where a published port's client may be,
+///                                                        and for the peers' range if several links lead there
 /// 32700: from all lookup main suppress_prefixlength 0    specific routes come first
 /// 32701: from ADDRESS lookup TABLE                       a connection stays on the network whose address it uses
 /// 32766: from all lookup main                            (the kernel's rule)
@@ -106,7 +107,8 @@ internal sealed class ContainerEgress(IReadOnlyList<Route> routes, Lazy<List<Lin
         [
             .. from rule in kept
                where rule.Source is not null
-               from subnet in OtherSubnets((int)(rule.Table - TableBase), rule.Source!.Value.BaseAddress)
+               let own = (Link: (int)(rule.Table - TableBase), Address: rule.Source!.Value.BaseAddress)
+               from subnet in OtherSubnets(own.Link, own.Address).Concat(SharedPeerRanges(own.Link, own.Address))
                select rule with { Priority = SubnetPriority, Destination = subnet },
         ];
         foreach (var rule in subnets.Except(ours))
@@ -178,6 +180,15 @@ internal sealed class ContainerEgress(IReadOnlyList<Route> routes, Lazy<List<Lin
             && subnet.AddressFamily == address.AddressFamily && !route.Destination.Contains(address)
             && links.Value.Exists(other => other.Index == route.Interface && other.Kind is "veth" or "macvlan" or "ipvlan"))
         .Select(route => route.Destination);
+
+    /// <summary>Two networks may import one service. A connection to a VIP has its network's address, and must use that link.</summary>
+    private IEnumerable<IPNetwork> SharedPeerRanges(int link, IPAddress address) =>
+        from range in PeerLink.Ranges
+        where range.BaseAddress.AddressFamily == address.AddressFamily
+        let users = routes.Where(route => route.Table == RouteTable.Main && range.Contains(route.Destination.BaseAddress))
+            .Select(route => route.Interface).ToHashSet()
+        where users.Count > 1 && users.Contains(link)
+        select range;
 
     private IEnumerable<Route> Defaults(AddressFamily family, uint table) => routes.Where(route =>
         route.Table == table && route.Destination.PrefixLength == 0 && route.Destination.BaseAddress.AddressFamily == family);

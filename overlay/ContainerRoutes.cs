@@ -24,7 +24,7 @@ internal static class ContainerRoutes
         var wanted =
             from gateway in gateways
             from destination in config.ResolverAddresses.Concat(network.Bypassed.Except([gateway])).Select(RuleParts.Only)
-                .Concat(network.PeerLinks.SelectMany(peer => peer.Theirs))
+                .Concat(network.PeerLinks.SelectMany(peer => peer.ContainerRoutes))
             where destination.BaseAddress.AddressFamily == gateway.AddressFamily
             select new Route { Destination = destination, Gateway = gateway, Interface = link, Metric = metric };
         return RouteTable.Difference([.. wanted], [.. present.Where(route => route.Metric == metric)], [link]);

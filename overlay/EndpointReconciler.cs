@@ -138,9 +138,10 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
             .. ContainerRoutes.Difference(config, network, link, families.Select(family => family.Gateway).OfType<IPAddress>(), present),
             .. egress.Missing(link, uplinks),
             .. isSettled ? egress.DefaultRoutes(link, uplinks) : [],
-            .. egress.FollowOtherLinks(link, uplinks),
         ];
         foreach (var request in requests)
+            request.TrySend(inside);
+        foreach (var request in (requests.Count == 0 ? egress : ContainerEgress.Read(inside)).FollowOtherLinks(link, uplinks))
             request.TrySend(inside);
     }
 

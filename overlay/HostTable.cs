@@ -36,8 +36,13 @@ internal sealed class HostTable(OverlayConfig config, HostLinks links, HostForwa
     internal static NfTable Name(string nodeShortId) => new(NfFamily.Inet, $"overlaynet-{nodeShortId}");
 
     // A nat chain turns connection tracking on, which a node without egress does not need.
-    internal OwnedTable Build() =>
-        _egress ? Filter().With(NfChain.Base("postrouting", "nat", NfHook.PostRouting, NfPriority.SourceNat), SourceNat()) : Filter();
+    internal OwnedTable Build() => WithTunnelOnly(
+        _egress ? Filter().With(NfChain.Base("postrouting", "nat", NfHook.PostRouting, NfPriority.SourceNat), SourceNat()) : Filter());
+
+    private OwnedTable WithTunnelOnly(OwnedTable table) => config.TunnelOnly.Ranges.Count == 0 ? table : config.TunnelOnly.AddTo(
+        table.With(NfChain.Base("tracked_output", "filter", NfHook.Output, NfPriority.Filter), config.TunnelOnly.Jumps()),
+        Rule("to a network of this host", e => e.MatchOutputPrefix(TransitReconciler.OutsidePrefix).Verdict(NfVerdict.Return)),
+        Rule("to this host or one of its bridges", e => e.OutputIn(DnsClients).Verdict(NfVerdict.Return)));
 
     private OwnedTable Filter() => new OwnedTable(Name(config.NodeShortId), Comment)
     {
@@ -138,9 +143,8 @@ internal sealed class HostTable(OverlayConfig config, HostLinks links, HostForwa
             .Meta(NfMeta.InputInterfaceName, 0).Payload(NfPayloadBase.LinkLayer, 0, 6, NameRegisters).Lookup(BridgeMacs, 0, inverted: true)
             .Accept()),
         Rule("VXLAN to a member", e => ToMember(e.UdpPort(config.VxlanPort)).Verdict(NfVerdict.Jump(VxlanForward))),
-        // From a container that also is on one of Docker's bridges.
-        .. PeerLink.Ranges.Where(_ => config.Cluster?.HasPeers == true)
-            .Select(range => Rule("peers are reached only through the tunnel", e => e.To(range).Drop())),
+        // From a container on one of Docker's bridges, for example.
+        .. config.TunnelOnly.Jumps(),
         .. links.Owners.Where(owner => owner != config.NodeShortId).Select(owner => TransitReconciler.OutsidePrefix + owner)
             .SelectMany(prefix => When(true,
                 Rule("from another daemon's networks", e => e.MatchInputPrefix(prefix).Accept()),
@@ -160,6 +164,7 @@ internal sealed class HostTable(OverlayConfig config, HostLinks links, HostForwa
         Rule("VXLAN would be masqueraded to a member's address", e => ToMember(e.UdpPort(config.VxlanPort)).Counter().Drop()),
         Rule("published ports, ours and Docker's", e => e.Translated().Accept()),
         Rule("networks reach each other only by published ports", e => e.MatchOutputPrefix(_transit).Drop()),
+        .. config.TunnelOnly.Jumps(),
         Rule("replies", e => e.IsEstablished().Accept()),
         Rule("Docker's bridges stay closed", e => e.OutputIn(RuntimeBridges).Counter().Drop()),
         Rule("not a runtime's bridge", e => e.OutputIn(Lookalikes).Accept()),

@@ -51,8 +51,8 @@ internal sealed class NetworkChange
     internal static NetworkChange? Between(OverlayNetwork before, OverlayNetwork after)
     {
         // Containers have routes to each peer.
-        if (!IsOfEndpoints(before, after)
-            || !before.PeerLinks.SelectMany(link => link.Theirs).SequenceEqual(after.PeerLinks.SelectMany(link => link.Theirs)))
+        if (!IsOfEndpoints(before, after) || !before.PeerLinks.SelectMany(link => link.ContainerRoutes)
+            .SequenceEqual(after.PeerLinks.SelectMany(link => link.ContainerRoutes)))
             return null;
         var change = new NetworkChange();
         var endpoints = before.Endpoints.ToDictionary(endpoint => endpoint.Id);

@@ -11,7 +11,7 @@ internal static class NetworkFirewall
     private const string Uplink = TransitReconciler.InsideName;
     private static readonly NfTable Table = new(NfFamily.Inet, "overlaynet-egress");
 
-    internal static void Apply(Reconciliation account, OverlayNetwork network, NetworkNamespace netns)
+    internal static void Apply(Reconciliation account, OverlayConfig config, OverlayNetwork network, NetworkNamespace netns)
     {
         using var kernel = NfTables.Open(netns);
         if (!network.HasTransit && network.Ingress is null)
@@ -19,7 +19,7 @@ internal static class NetworkFirewall
             account.Remove(network.Name, kernel, Table);
             return;
         }
-        account.Ensure(network.Name, kernel, new OwnedTable(Table)
+        account.Ensure(network.Name, kernel, Guard(config, network)
             .With(NfChain.Base("forward", "filter", NfHook.Forward, NfPriority.Filter),
             [
                 .. network.Internal
@@ -43,6 +43,23 @@ internal static class NetworkFirewall
                 // The route to the subnet uses the node's own link, so this is the node's own address: replies find this node.
                 Rule("from the host", e => e.From(TransitAddresses.Range4).MatchOutputPrefix(Uplink, inverted: true).Masquerade()),
                 Rule("from the host", e => e.From(TransitAddresses.Range6).MatchOutputPrefix(Uplink, inverted: true).Masquerade())));
+    }
+
+    /// <summary>In postrouting, because the namespace's own ICMP errors quote private packets too.</summary>
+    private static OwnedTable Guard(OverlayConfig config, OverlayNetwork network)
+    {
+        if (config.TunnelOnly.Ranges.Count == 0 && !network.Encrypted)
+            return new OwnedTable(Table);
+        // Their routes go before the default route does: with the network's links, or with its last published port.
+        var own = new[] { network.Subnet4, network.Subnet6 }.OfType<IPNetwork>()
+            .SelectMany(subnet => NetworkPrefix.Without(subnet, network.Bypassed.Select(Only)))
+            .Concat(network.Encrypted ? [IngressRoutes.Nodes4, IngressRoutes.Nodes6] : []);
+        return config.TunnelOnly.AddTo(new OwnedTable(Table)).With(NfChain.Base("leaving", "filter", NfHook.PostRouting, NfPriority.Filter),
+        [
+            Rule("stays in the network", e => e.MatchOutputInterface(Uplink, inverted: true).Accept()),
+            .. own.Select(range => Rule("the network's own addresses are not outside", e => e.To(range).Counter().Drop())),
+            .. config.TunnelOnly.Jumps(),
+        ]);
     }
 
     private static NfExpressions FromNodes(NfExpressions e, IPNetwork nodes) =>

@@ -75,6 +75,9 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
             account.Try(network.Name, "set the anti-spoofing address filter", () => nft.Use(netns,
                 kernel => AddressFilter.Apply(account, config, network, links.Dump().Select(link => link.Name).ToHashSet(), kernel)));
         }
+        // Before the link to the host, so that nothing leaves unfiltered.
+        if (!linksOnly)
+            account.Try(network.Name, "set the packet filter", () => NetworkFirewall.Apply(account, config, network, netns));
         new EndpointReconciler(account, config, network, _mark, _mtu, socket, FilterPort).Run(bridge, tables, linksOnly);
         var transit = new TransitReconciler(account, config, network, _mark, host, netns, _mtu).Run(socket, links);
         string?[] addressed =
@@ -84,8 +87,7 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
         if (linksOnly)
             return;
         EnsureTables(socket, bridge.Index, tables);
-        account.Try(network.Name, "set the packet filter", () => NetworkFirewall.Apply(account, network, netns));
-        new PeerLinkReconciler(account, config, network, netns, tunnel).Run();
+        new PeerLinkReconciler(account, network, netns, tunnel).Run();
         // Not before: connection tracking comes with the first rule that uses it.
         MendSysctls(NamespaceSysctls.HalfClosed);
     }

@@ -47,7 +47,8 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
     {
         ApplyReport? report = null;
         NetworkNamespace.RunOnThread(() => report =
-            before with { Networks = after.Networks, Tunnel = after.Tunnel, Cluster = after.Cluster } == after
+            before with { Networks = after.Networks, Tunnel = after.Tunnel, Cluster = after.Cluster, TunnelOnly = after.TunnelOnly }
+                == after
             ? Change(before, after, compare ?? OverlayScope.Nothing)
             : Pass(after, dryRun: false));
         return report!;
@@ -144,6 +145,7 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
         var desired = Accepted(after, account);
         // All of a network but its endpoints may concern the host, too.
         if (compare.Host || old.Count != desired.Count || before.Tunnel?.Netns != after.Tunnel?.Netns || before.Cluster != after.Cluster
+            || before.TunnelOnly != after.TunnelOnly
             || !desired.All(network => old.TryGetValue(network.Netns, out var was) && NetworkChange.IsOfEndpoints(was, network)))
         {
             RemoveStale(after, desired, account);
@@ -157,6 +159,8 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
                 if (compare.Networks.Contains(network.Name) || !old.TryGetValue(network.Netns, out var was)
                     || !TryChange(account, after, was, network, host, compare.Links.Contains(network.Name)))
                     Compare(account, after, network, host);
+                else if (before.TunnelOnly != after.TunnelOnly)
+                    NetworkFirewall.Apply(account, after, network, _held[network.Netns]);
             });
         }
         ReleaseContainers(desired);
@@ -201,7 +205,7 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
             if (config.FiltersAddresses && change.Left.Count > 0)
                 NftOf(network).Use(netns, kernel => AddressFilter.RemovePorts(change.Left, kernel));
             if (!was.PeerLinks.SequenceEqual(network.PeerLinks))
-                new PeerLinkReconciler(account, config, network, netns, _tunnelNetns).Run();
+                new PeerLinkReconciler(account, network, netns, _tunnelNetns).Run();
             if (change.Left.Count > 0 && network.HostAccess)
                 TransitReconciler.ForgetContainers(account, config, network, host, change.Left);
             if (change.Arrived.Count > 0

@@ -36,6 +36,8 @@ public sealed record OverlayConfig
     /// <summary>Null: this node is not a member of one, and VXLAN is not filtered.</summary>
     public ClusterMembers? Cluster { get; init; }
 
+    public TunnelOnlyRanges TunnelOnly { get; init; } = TunnelOnlyRanges.None;
+
     /// <summary>Forwarding that was on when an earlier release ran here is limited to our traffic.</summary>
     public bool RestrictsInheritedForwarding { get; init; }
 
@@ -45,11 +47,10 @@ public sealed record OverlayConfig
 
 /// <summary>What the host's firewall needs to know about the cluster.</summary>
 /// <param name="OtherNodes">The cluster addresses of all other members, in any state.</param>
-/// <param name="HasPeers">It is peered with another cluster.</param>
-public sealed record ClusterMembers(IReadOnlySet<IPAddress> OtherNodes, bool HasPeers)
+public sealed record ClusterMembers(IReadOnlySet<IPAddress> OtherNodes)
 {
     public bool Equals(ClusterMembers? other) =>
-        ReferenceEquals(this, other) || (HasPeers == other?.HasPeers && OtherNodes.SetEquals(other.OtherNodes));
+        ReferenceEquals(this, other) || (other is not null && OtherNodes.SetEquals(other.OtherNodes));
 
     public override int GetHashCode() => OtherNodes.Count;
 }

@@ -6,6 +6,9 @@ namespace OverlayNet.Overlay;
 /// <summary>What encapsulation leaves of the underlay's MTU.</summary>
 public static class OverlayMtu
 {
+    /// <summary>What IPv6 needs of every link (RFC 8200 section 5).</summary>
+    public const int MinIPv6 = 1280;
+
     // Outer IPv4 20 (IPv6 40) + UDP 8 + VXLAN 8 + the inner Ethernet header 14 (RFC 7348 section 5).
     private const int Overhead4 = 50, Overhead6 = 70;
 
@@ -14,8 +17,11 @@ public static class OverlayMtu
 
     /// <summary>Bytes that fit a frame's payload inside the overlay. Inside the tunnel VXLAN is always over IPv6.</summary>
     public static int Of(IPAddress underlayAddress, int underlayMtu, bool encrypted = false) => encrypted
-        ? OfTunnel(underlayAddress, underlayMtu) - Overhead6
+        ? InTunnel(OfTunnel(underlayAddress, underlayMtu))
         : underlayMtu - (underlayAddress.AddressFamily == AddressFamily.InterNetworkV6 ? Overhead6 : Overhead4);
+
+    /// <summary>Bytes that fit a frame's payload, if the tunnel carries packets of this size.</summary>
+    public static int InTunnel(int tunnelMtu) => tunnelMtu - Overhead6;
 
     /// <summary>Bytes of a packet that fits the tunnel.</summary>
     public static int OfTunnel(IPAddress underlayAddress, int underlayMtu) =>

@@ -7,6 +7,9 @@ namespace OverlayNet.Overlay;
 /// <summary>What other clusters may reach: the services that are exported to them, and nothing else.</summary>
 internal static class PeerFirewall
 {
+    private const string Mss = "mss";
+    private const byte Tcp = 6, Syn = 2;
+    private const int TcpFlagsOffset = 13, TcpHeaders4 = 40, TcpHeaders6 = 60;
     private static readonly NfTable Table = new(NfFamily.Inet, "overlaynet-peers");
 
     /// <summary>In the tunnel's namespace. WireGuard has checked the source addresses.</summary>
@@ -37,9 +40,19 @@ internal static class PeerFirewall
             .With(NfChain.Base("input", "filter", NfHook.Input, NfPriority.Filter),
                 Rule("only replies reach the node", e => e.MatchInputPrefix(PeerLink.Prefix).NotEstablished().Drop()))
             .With(NfChain.Base("forward", "filter", NfHook.Forward, NfPriority.Filter),
-                Rule("only exported services", e => e.MatchInputPrefix(PeerLink.Prefix).NotEstablished().Translated(false).Drop()))
+                Rule("only exported services", e => e.MatchInputPrefix(PeerLink.Prefix).NotEstablished().Translated(false).Drop()),
+                Rule("TCP handshakes", e => e.MatchL4Protocol(Tcp).Payload(NfPayloadBase.Transport, TcpFlagsOffset, 1, 0)
+                    .Bitwise(0, 0, [Syn], [0]).Compare(NfCompare.NotEqual, 0, [0]).Verdict(NfVerdict.Jump(Mss))))
+            .With(new NfChain(Mss), network.PeerLinks.SelectMany(ClampMss))
             .With(NfChain.Base("postrouting", "nat", NfHook.PostRouting, NfPriority.SourceNat - 10),
                 Rule("to other clusters as this node", e => e.MatchOutputPrefix(PeerLink.Prefix).Masquerade())));
+
+    /// <summary>In both directions, so that TCP needs no ICMP, and no help from a peer that runs an earlier release.</summary>
+    private static IEnumerable<(string, NfExpressions)> ClampMss(PeerLink link) =>
+        from isIPv6 in link.Addresses.Select(address => address.IsIPv6())
+        from isInbound in new[] { true, false }
+        select Rule($"segments fit {link.Name}", e => (isInbound ? e.MatchInputInterface(link.Name) : e.MatchOutputInterface(link.Name))
+            .Family(isIPv6).LowerTcpMss((ushort)(link.Mtu - (isIPv6 ? TcpHeaders6 : TcpHeaders4))));
 
     private static bool Apply(Reconciliation account, string scope, NetworkNamespace netns, OwnedTable? table)
     {

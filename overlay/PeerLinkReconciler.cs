@@ -6,8 +6,7 @@ namespace OverlayNet.Overlay;
 
 /// <summary>Makes a network's links to other clusters as desired.</summary>
 /// <param name="tunnel">The tunnel's namespace; null: there is none, and so no link.</param>
-internal sealed class PeerLinkReconciler(Reconciliation account, OverlayConfig config, OverlayNetwork network, NetworkNamespace netns,
-    NetworkNamespace? tunnel)
+internal sealed class PeerLinkReconciler(Reconciliation account, OverlayNetwork network, NetworkNamespace netns, NetworkNamespace? tunnel)
 {
     internal void Run()
     {
@@ -48,7 +47,8 @@ internal sealed class PeerLinkReconciler(Reconciliation account, OverlayConfig c
 
     private void Mend(NetlinkSocket socket, Link link, PeerLink wanted)
     {
-        var mtu = OverlayMtu.Of(config.UnderlayAddress, config.UnderlayMtu, encrypted: true);
+        // A smaller link would lose its IPv6 addresses. The route's MTU and the MSS of TCP can go lower.
+        var mtu = Math.Max(wanted.Mtu, OverlayMtu.MinIPv6);
         account.Send(network.Name, socket, [.. LinkDifference.Requests(link, new LinkChange { Up = true, Mac = wanted.Mac, Mtu = mtu })]);
         foreach (var (name, value) in netns.Run(() => NamespaceSysctls.Different(NamespaceSysctls.AddressedLink(link.Name))))
             account.Mend(network.Name, $"set {name} = {value}", () => netns.SetSysctl(name, value));
@@ -57,7 +57,7 @@ internal sealed class PeerLinkReconciler(Reconciliation account, OverlayConfig c
         {
             var theirs = wanted.Theirs.First(range => range.BaseAddress.AddressFamily == own.AddressFamily);
             addresses.Want(link.Index, own, theirs.PrefixLength);
-            routes.Add(new Route { Destination = theirs, Interface = link.Index, Source = own });
+            routes.Add(new Route { Destination = theirs, Interface = link.Index, Source = own, Mtu = own.IsIPv6() ? null : wanted.Mtu });
         }
         account.Send(network.Name, socket, addresses.Difference(new RouteAddresses(socket).Dump(link.Index), [link.Index]));
         account.Send(network.Name, socket, RouteTable.Difference(routes, new RouteRoutes(socket).Dump(link.Index), [link.Index]));

@@ -8,18 +8,26 @@ using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Loops;
+using OverlayNet.Overlay;
 
 namespace OverlayNet.Daemon.Agent;
 
 /// <summary>
-/// Finds this node's way to each node of other data centres by echoes through the tunnel. Their kernels answer, so a way that works is
-/// used whatever their daemons and managers do. Silence is counted in rounds: a prober that got no processor has missed nothing.
+/// Finds this node's route to each node of other data centres, and its MTU, by echoes through the tunnel. Their kernels answer, so a route
+/// that works is used whatever their daemons and managers do. Silence is counted in rounds: a prober without a processor misses nothing.
 /// </summary>
 internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerRoutesFile file, Action changed, EventLogger events,
     TimeProvider time)
 {
     private const int MostMissed = 4, ReceiveBufferBytes = 4 << 20;
     private const byte EchoRequest = 128, EchoReply = 129;
+
+    // An echo is the IPv6 header, ICMPv6's header, the time, and padding.
+    private const int IPv6Header = 40, TimeOffset = 8, SmallEcho = IPv6Header + TimeOffset + sizeof(long);
+
+    // IPPROTO_IPV6, IPV6_MTU_DISCOVER and IPV6_PMTUDISC_PROBE: never fragment, and ignore a cached path MTU.
+    private const int IPv6Level = 41, MtuDiscover = 23, Probe = 3;
+    private readonly byte[] _request = new byte[ushort.MaxValue], _reply = new byte[ushort.MaxValue];
     private static readonly TimeSpan Round = TimeSpan.FromMilliseconds(500);
     private Dictionary<(string Peer, string Node, ushort Way), Target> _targets = [];
     private TaskCompletionSource _nextChange = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -58,6 +66,8 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
         using var netns = NamedNamespaces.OpenPinned(ObjectNames.TunnelNetns(nodeId));
         using var socket = netns.Run(() => new Socket(AddressFamily.InterNetworkV6, SocketType.Raw, ProtocolType.IcmpV6));
         (socket.Blocking, socket.ReceiveBufferSize) = (false, ReceiveBufferBytes);
+        socket.SendBufferSize = ReceiveBufferBytes;
+        socket.SetRawSocketOption(IPv6Level, MtuDiscover, BitConverter.GetBytes(Probe));
         // .NET refuses to receive on an unbound socket that has sent nothing, as when a peer has no nodes yet.
         socket.Bind(new IPEndPoint(IPAddress.IPv6Any, 0));
         while (TunnelIdentity() == tunnel && follower.Current is var snapshot && PeerWays.PeersOf(snapshot, nodeId) is [_, ..] peers)
@@ -69,7 +79,16 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
                 let key = (peer.Id, node.Id, way)
                 select (key, (_targets.GetValueOrDefault(key) ?? NewTarget(peer, node, way)) with { Peer = peer, Node = node }))
                 .ToDictionary();
+            var self = snapshot.Nodes.GetValueOrDefault(nodeId);
+            foreach (var target in _targets.Values)
+            {
+                target.Search = self is null || Ways.To(target.Peer, target.Node) != target.Way ? null
+                    : OverlayMtu.OfTunnel(self.Address, self.UnderlayMtu) is var max && target.Search?.Max == max ? target.Search
+                    : new PathMtuSearch(max);
+            }
             await RoundAsync(socket, stop);
+            foreach (var target in _targets.Values)
+                target.Search?.EndRound(isReachable: target.Missed == 0);
             Choose(snapshot.Revision);
         }
     }
@@ -84,29 +103,28 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
             target => TunnelAddresses.Of(target.Peer.Id, target.Node.Id, target.Node.Tunnel.Active.Generation, target.Way));
         foreach (var target in _targets.Values)
             target.Missed = Math.Min(target.Missed + 1, MostMissed);
-        foreach (var address in byAddress.Select(group => group.Key))
+        // The small ones first: if the socket's buffer fills, they are not the ones that are lost.
+        foreach (var targets in byAddress)
+            Send(socket, targets.Key, SmallEcho);
+        foreach (var targets in byAddress)
         {
-            try
-            {
-                // The kernel fills in the checksum. The payload is the time, which comes back.
-                socket.SendTo([EchoRequest, 0, 0, 0, 0, 0, 0, 0, .. BitConverter.GetBytes(time.GetTimestamp())],
-                    new IPEndPoint(address, 0));
-            }
-            catch (SocketException)
-            {
-                // No device, route or key for it at the moment: an echo that is missed.
-            }
+            foreach (var size in targets.SelectMany(target => target.Search?.Probes() ?? []))
+                Send(socket, targets.Key, size);
         }
-        var (reply, anybody) = (new byte[64], new IPEndPoint(IPAddress.IPv6Any, 0));
+        var anybody = new IPEndPoint(IPAddress.IPv6Any, 0);
         using var over = CancellationTokenSource.CreateLinkedTokenSource(stop);
         over.CancelAfter(Round);
         try
         {
             while (true)
             {
-                var from = (IPEndPoint)(await socket.ReceiveFromAsync(reply, anybody, over.Token)).RemoteEndPoint;
-                foreach (var target in reply[0] == EchoReply ? byAddress[from.Address] : [])
-                    target.Answered(time.GetElapsedTime(BitConverter.ToInt64(reply, 8)).TotalMilliseconds);
+                var received = await socket.ReceiveFromAsync(_reply, anybody, over.Token);
+                var (from, size) = (((IPEndPoint)received.RemoteEndPoint).Address, IPv6Header + received.ReceivedBytes);
+                foreach (var target in _reply[0] == EchoReply && size >= SmallEcho ? byAddress[from] : [])
+                {
+                    target.Answered(time.GetElapsedTime(BitConverter.ToInt64(_reply, TimeOffset)).TotalMilliseconds);
+                    target.Search?.Answered(size);
+                }
             }
         }
         catch (OperationCanceledException) when (!stop.IsCancellationRequested)
@@ -114,6 +132,31 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
             // The round is over.
         }
     }
+
+    private void Send(Socket socket, IPAddress to, int size)
+    {
+        // The kernel fills in the checksum. The time comes back.
+        _request[0] = EchoRequest;
+        BitConverter.TryWriteBytes(_request.AsSpan(TimeOffset), time.GetTimestamp());
+        try
+        {
+            socket.SendTo(_request.AsSpan(0, size - IPv6Header), new IPEndPoint(to, 0));
+        }
+        catch (SocketException)
+        {
+            // No device, route or key for it at the moment: an echo that is missed.
+        }
+    }
+
+    /// <summary>A peer keeps its last MTU while none of its nodes answers, and it does not rise before all of them are measured.</summary>
+    private ImmutableDictionary<string, int> TunnelMtus(IEnumerable<Target> chosen) => (
+        from peer in chosen.GroupBy(target => target.Peer.Id)
+        let before = Ways.TunnelMtus.GetValueOrDefault(peer.Key, int.MaxValue)
+        let mtu = peer.Where(target => !target.IsSilent)
+            .Select(target => target.Search?.Mtu is not { } found ? before : found < target.Search.Max ? found : int.MaxValue)
+            .DefaultIfEmpty(before).Min()
+        where mtu < int.MaxValue
+        select KeyValuePair.Create(peer.Key, mtu)).ToImmutableDictionary();
 
     private void Choose(long revision)
     {
@@ -128,9 +171,12 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
                 * Math.Pow(1.2, Ways.ByDistance.TakeWhile(n => n != peer.Key).Count()))
             .Select(peer => peer.Key).ToImmutableList();
         var different = best.Where(entry => chosen[entry.Key] != Ways.To(entry.Value.Peer, entry.Value.Node)).ToList();
-        if (different.Count == 0 && nearest.SequenceEqual(Ways.ByDistance))
+        var mtus = TunnelMtus(best.Values);
+        var resized = best.Values.Select(target => target.Peer).DistinctBy(peer => peer.Id)
+            .Where(peer => mtus.GetValueOrDefault(peer.Id) != Ways.TunnelMtus.GetValueOrDefault(peer.Id)).ToList();
+        if (different.Count + resized.Count == 0 && nearest.SequenceEqual(Ways.ByDistance))
             return;
-        Ways = new PeerWays(chosen, nearest);
+        Ways = new PeerWays(chosen, nearest) { TunnelMtus = mtus };
         Interlocked.Increment(ref _changes);
         Interlocked.Exchange(ref _nextChange, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
         changed();
@@ -138,12 +184,19 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
         foreach (var (key, target) in different)
             events(Kinds.Peer, "way", target.Peer.Name,
                 $"route to peer node {target.Node.Name} changed; the route type is now {PeerWays.Word(chosen[key])}", revision);
+        foreach (var peer in resized)
+            events(Kinds.Peer, "mtu", peer.Name, mtus.TryGetValue(peer.Id, out var mtu)
+                ? $"the path to the peer limits containers' packets to {OverlayMtu.InTunnel(mtu)} bytes"
+                : "the path to the peer no longer limits the size of packets", revision);
     }
 
     private sealed record Target(Peer Peer, PeerNode Node, ushort Way)
     {
         /// <summary>Rounds since the last answer.</summary>
         public int Missed { get; set; }
+
+        /// <summary>Null: the route is not in use.</summary>
+        public PathMtuSearch? Search { get; set; }
 
         public bool IsSilent => Missed >= MostMissed;
 

@@ -8,14 +8,15 @@ namespace OverlayNet.Daemon.Agent;
 /// <param name="Route">As in <see cref="PeerWays.Chosen"/>.</param>
 internal sealed record StoredRoute(string Peer, string Node, ushort? Route);
 
-internal sealed record StoredRoutes(int Format, List<StoredRoute> Routes, List<string> ByDistance);
+internal sealed record StoredRoutes(int Format, List<StoredRoute> Routes, List<string> ByDistance,
+    Dictionary<string, int>? TunnelMtus = null);
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, RespectNullableAnnotations = true,
     RespectRequiredConstructorParameters = true)]
 [JsonSerializable(typeof(StoredRoutes))]
 internal sealed partial class PeerRoutesJson : JsonSerializerContext;
 
-/// <summary>Keeps the routes to peers' nodes across a restart. It is only a cache: without it, probes find them within seconds.</summary>
+/// <summary>Keeps the routes to peers' nodes and their MTUs across a restart. Without it, probes find them within seconds.</summary>
 internal sealed class PeerRoutesFile(string stateDirectory)
 {
     public const string FileName = "peer-routes.json";
@@ -29,7 +30,10 @@ internal sealed class PeerRoutesFile(string stateDirectory)
             return StateFile.Read(_path, PeerRoutesJson.Default.StoredRoutes, Format, routes => routes.Format) is not { } stored
                 ? PeerWays.Untried
                 : new(stored.Routes.OfType<StoredRoute>().DistinctBy(one => (one.Peer, one.Node))
-                    .ToImmutableDictionary(one => (one.Peer, one.Node), one => one.Route), [.. stored.ByDistance]);
+                    .ToImmutableDictionary(one => (one.Peer, one.Node), one => one.Route), [.. stored.ByDistance])
+                {
+                    TunnelMtus = (stored.TunnelMtus ?? []).Where(entry => entry.Value >= PathMtuSearch.Min).ToImmutableDictionary(),
+                };
         }
         catch (InvalidDataException)
         {
@@ -42,7 +46,8 @@ internal sealed class PeerRoutesFile(string stateDirectory)
         var routes = ways.Chosen.Select(entry => new StoredRoute(entry.Key.Peer, entry.Key.Node, entry.Value));
         try
         {
-            StateFile.Replace(_path, new StoredRoutes(Format, [.. routes], [.. ways.ByDistance]), PeerRoutesJson.Default.StoredRoutes);
+            StateFile.Replace(_path, new StoredRoutes(Format, [.. routes], [.. ways.ByDistance], ways.TunnelMtus.ToDictionary()),
+                PeerRoutesJson.Default.StoredRoutes);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

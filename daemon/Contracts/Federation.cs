@@ -184,8 +184,9 @@ public sealed record PeerAcceptResponse(string ClusterId, int Slot, PeerSite Sit
 
 /// <summary>A peer as one node sees it.</summary>
 /// <param name="Ways">For each of its nodes: direct, gateway or none. Empty where this node takes no part.</param>
+/// <param name="Mtu">The largest packet of a container that reaches it from this node. Null where this node takes no part.</param>
 public sealed record PeerReport(string Name, string Allow, IReadOnlyList<string> Offers, IReadOnlyDictionary<string, string> Ways,
-    PeerSilence? Silence = null, IReadOnlyList<string>? Addresses = null);
+    PeerSilence? Silence = null, IReadOnlyList<string>? Addresses = null, int? Mtu = null);
 
 /// <summary>Stricter than <see cref="OverlayNetJson"/>, as it reads what strangers send: nothing that is needed may be missing.</summary>
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,

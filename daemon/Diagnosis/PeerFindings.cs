@@ -2,6 +2,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Overlay;
 
 namespace OverlayNet.Daemon.Diagnosis;
 
@@ -14,7 +15,7 @@ internal static class PeerFindings
             peer.Name, peer.Allow, [.. peer.Site.Exports.Select(export => export.Name)],
             peer.Site.Nodes.Where(_ => peer.NodeNumbers.ContainsKey(agent.Membership.NodeId)).DistinctBy(node => node.Name)
                 .ToDictionary(node => node.Name, node => PeerWays.Word(agent.PeerProber.Ways.To(peer, node))),
-            peer.Silence, peer.ManagerAddresses())),
+            peer.Silence, peer.ManagerAddresses(), MtuTo(agent, peer))),
     ];
 
     public static IEnumerable<PartStatus> Parts(NodeAgent agent, long revision) =>
@@ -26,12 +27,13 @@ internal static class PeerFindings
             Revision = revision,
             Ok = trouble is null,
             LastError = peer.Silence is { Refused: true } ? $"{trouble!.Message}; {trouble.Remedy}" : trouble?.Message,
-            Detail = $"exports {peer.Offers.Count} services; {peer.Ways.Count - Lost(peer).Count} of {peer.Ways.Count} nodes reachable",
+            Detail = $"exports {peer.Offers.Count} services; {peer.Ways.Count - Lost(peer).Count} of {peer.Ways.Count} nodes reachable" +
+                (peer.Mtu is { } mtu ? $"; MTU {mtu}" : ""),
         };
 
     public static IEnumerable<Finding> Of(NodeAgent agent) =>
         OfPorts(agent.Follower.Current).Concat(OfServices(agent.Follower.Current, agent.PeerProber.Ways))
-            .Concat(Reports(agent).SelectMany(Of));
+            .Concat(Reports(agent).SelectMany(Of)).Concat(OfMtus(agent));
 
     /// <summary>Imported and failover services without a healthy backend in a peer cluster.</summary>
     internal static IEnumerable<Finding> OfServices(Snapshot snapshot, IPeerRoutes routes) =>
@@ -73,6 +75,29 @@ internal static class PeerFindings
             Message = $"service {service.Name} cannot reach peer cluster {remote.Peer} on port " +
                 $"{string.Join(", ", missing.Select(ImportSettings.SpecOf))}: {remote.Export} exports {string.Join(", ", export.Ports)}",
             Remedy = "use the same target ports in both clusters, with 'overlaynet service update --port'",
+        };
+
+    private static int? MtuTo(NodeAgent agent, Peer peer) =>
+        agent.Follower.Current.Nodes.GetValueOrDefault(agent.Membership.NodeId) is { } self && peer.NodeNumbers.ContainsKey(self.Id)
+            ? agent.PeerProber.Ways.MtuTo(peer, self.Address, self.UnderlayMtu)
+            : null;
+
+    /// <summary>IPv6 senders never go below 1280 bytes, and only TCP can be told to use less.</summary>
+    private static IEnumerable<Finding> OfMtus(NodeAgent agent) =>
+        from snapshot in new[] { agent.Follower.Current }
+        from peer in snapshot.Peers.Values
+        let mtu = MtuTo(agent, peer)
+        where mtu < OverlayMtu.MinIPv6 && snapshot.Services.Values.Any(service => PeeringRules.Concerns(service, peer.Name)
+            && snapshot.Networks[service.NetworkId].Subnet6 is not null
+            && (service.Ports.Count == 0 || service.Ports.Any(port => port.Protocol == PortProtocol.Udp)))
+        select new Finding
+        {
+            Severity = "warning",
+            Check = "peer.mtu",
+            Object = peer.Name,
+            Message = $"the path MTU to peer cluster {peer.Name} leaves {mtu} bytes, less than the {OverlayMtu.MinIPv6} that IPv6 needs: " +
+                "larger UDP datagrams over IPv6 are lost; TCP and IPv4 are not affected",
+            Remedy = "raise the MTU between the clusters to 1420 (1440 if the hosts use IPv6), or let IP fragments pass",
         };
 
     private static IEnumerable<Finding> Of(PeerReport peer)

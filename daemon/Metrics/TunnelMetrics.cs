@@ -20,6 +20,8 @@ internal static class TunnelMetrics
         page.Gauge("overlaynet_peer_nodes", "Nodes of a peer cluster, by this node's route to them",
             peers.SelectMany(_ => Routes, (peer, route) =>
                 new Sample(peer.Ways.Values.Count(way => way == route), ("peer", peer.Name), ("route", route))));
+        page.Gauge("overlaynet_peer_mtu_bytes", "Largest packet of a container that reaches a peer cluster from this node",
+            peers.Where(peer => peer.Mtu is not null).Select(peer => new Sample(peer.Mtu!.Value, ("peer", peer.Name))));
         page.Gauge("overlaynet_service_failover", "1 if a service's new connections from this node go to the peer cluster",
             from service in snapshot.Services.Values
             where PeeringRules.FailoverOf(service) is not null

@@ -19,11 +19,15 @@ internal static class BypassedNameServers
         [
             // An internal network has no route to the outside, so its containers need one through their other networks.
             .. servers.Where(server => Contains(network, server)
-                ? !MayServeDns(snapshot, network).Contains(server)
+                ? !IsServedBy(snapshot, network, server)
                 : snapshot.Networks.Values.Any(other => other.Internal && Contains(other, server))),
         ];
         return before?.SequenceEqual(found) == true ? before : found;
     }
+
+    /// <summary>Whether the name server is one of the network's containers or services.</summary>
+    public static bool IsServedBy(Snapshot snapshot, Network network, IPAddress server) =>
+        Contains(network, server) && MayServeDns(snapshot, network).Contains(server);
 
     private static bool Contains(Network network, IPAddress address) =>
         SubnetAllocation.Subnets(network).Any(subnet => subnet.Contains(address));

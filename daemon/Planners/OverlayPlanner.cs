@@ -54,7 +54,14 @@ public static class OverlayPlanner
                 ? old
                 : PlanNetwork(snapshot, node, network, containers[network.Id], ingress, sameRemotes ? old : null,
                     changes is null ? null : old));
-        return config with { Cluster = changes is null ? MembersOf(snapshot, node) : last!.Value.Plan.Cluster };
+        // Only endpoints have changed, which matters to the ranges only if one of them is a name server.
+        var sameRanges = changes?.SelectMany(change => change.Versions)
+            .Any(endpoint => node.NameServers.Any(server => server.Equals(endpoint.Address4) || server.Equals(endpoint.Address6))) == false;
+        return config with
+        {
+            Cluster = changes is null ? MembersOf(snapshot, node) : last!.Value.Plan.Cluster,
+            TunnelOnly = sameRanges ? last!.Value.Plan.TunnelOnly : TunnelOnlyPlanner.Plan(snapshot, node),
+        };
     }
 
     /// <summary>Most changes are of an endpoint's state or weight, which do not alter the way to it.</summary>
@@ -63,8 +70,7 @@ public static class OverlayPlanner
         && Equals(was.Address4, now.Address4) && Equals(was.Address6, now.Address6) && was.Served().SequenceEqual(now.Served());
 
     private static ClusterMembers MembersOf(Snapshot snapshot, NodeFacts node) =>
-        new(snapshot.DataNodes.Where(other => other.Id != node.NodeId).Select(other => other.Address).ToHashSet(),
-            !snapshot.Peers.IsEmpty);
+        new(snapshot.DataNodes.Where(other => other.Id != node.NodeId).Select(other => other.Address).ToHashSet());
 
     private static OverlayConfig Plan(Snapshot snapshot, NodeFacts node, TunnelConfig? tunnel, Func<Network, OverlayNetwork> plan) => new()
     {

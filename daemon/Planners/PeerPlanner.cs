@@ -56,7 +56,8 @@ internal static class PeerPlanner
             select (backend.Endpoint.Id, Export: exports[backend.Remote!.Export]))
             .ToLookup(entry => (entry.Id, entry.Export.Vni), entry => entry.Export.Number);
         var own = PeerAddress.Of(peer, true, peer.NodeNumbers[self.NodeId], peer.Numbers[network.Id]);
-        return new PeerLink(peer.Slot, PortOf(peer), MacOf(own), Addresses(network, own), Range(true), Range(false),
+        var mtu = self.Ways.MtuTo(peer, self.UnderlayAddress, self.UnderlayMtu);
+        return new PeerLink(peer.Slot, PortOf(peer), MacOf(own), mtu, Addresses(network, own), Range(true), Range(false),
         [
             .. from node in peer.Site.Nodes
                let vtep = TunnelAddresses.Of(peer.Id, node.Id, node.Tunnel.Active.Generation, self.Ways.To(peer, node) ?? 0)
@@ -64,7 +65,18 @@ internal static class PeerPlanner
                from number in imported[(PeerBackends.IdOf(peer, node), theirs.Vni)].Append(theirs.Number).Distinct().Order()
                from address in Addresses(network, PeerAddress.Of(peer, false, node.Number, number))
                select new PeerNeighbour(address, MacOf(PeerAddress.Of(peer, false, node.Number, theirs.Number)), vtep, theirs.Vni),
-        ]);
+        ])
+        {
+            // One route is enough unless a container can be on two networks that lead to the peer.
+            ContainerRoutes = peer.Numbers.Keys.Count(snapshot.Networks.ContainsKey) == 1 ? Range(false) :
+            [
+                .. from node in peer.Site.Nodes
+                   from theirs in node.Networks
+                   from number in imported[(PeerBackends.IdOf(peer, node), theirs.Vni)].Distinct().Order()
+                   from address in Addresses(network, PeerAddress.Of(peer, false, node.Number, number))
+                   select new IPNetwork(address, Prefixes.Bits(address)),
+            ],
+        };
 
         IPNetwork[] Range(bool ours) =>
             [new(PeerAddress.Of(peer, ours, 0, 0).Ip4, SideLength), new(PeerAddress.Of(peer, ours, 0, 0).Ip6, 96 + SideLength)];

@@ -1,9 +1,11 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
+using System.Net;
 using System.Security.Cryptography;
 using System.Text;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Overlay;
 
 namespace OverlayNet.Daemon.Planners;
 
@@ -20,6 +22,13 @@ public sealed record PeerWays(ImmutableDictionary<(string Peer, string Node), us
     private const int MostGateways = 3;
 
     public static PeerWays Untried { get; } = new(ImmutableDictionary<(string, string), ushort?>.Empty, []);
+
+    /// <summary>By peer id, the largest packet that the tunnel carries to all its nodes. Absent: the path sets no limit.</summary>
+    public ImmutableDictionary<string, int> TunnelMtus { get; init; } = ImmutableDictionary<string, int>.Empty;
+
+    /// <summary>The largest packet of a container that reaches the peer from a node with this underlay.</summary>
+    public int MtuTo(Peer peer, IPAddress underlayAddress, int underlayMtu) => OverlayMtu.InTunnel(
+        Math.Min(OverlayMtu.OfTunnel(underlayAddress, underlayMtu), TunnelMtus.GetValueOrDefault(peer.Id, int.MaxValue)));
 
     /// <returns>Null: there is none.</returns>
     public ushort? To(Peer peer, PeerNode node) => Chosen.GetValueOrDefault((peer.Id, node.Id), (ushort)0);

@@ -48,6 +48,21 @@ public sealed class NfExpressions
         return End(ref w);
     }
 
+    /// <summary>Sets the MSS option of a TCP segment, unless it is lower already. Uses register 0.</summary>
+    public NfExpressions LowerTcpMss(ushort mss)
+    {
+        const byte mssOption = 2;
+        const uint tcpOption = 1;
+        Immediate(0, [(byte)(mss >> 8), (byte)mss]);
+        var w = Begin("exthdr", stackalloc byte[96]);
+        w.Attribute(2, [mssOption]);
+        w.U32BigEndian(3, 2);
+        w.U32BigEndian(4, sizeof(ushort));
+        w.U32BigEndian(6, tcpOption);
+        w.U32BigEndian(7, Register(0));
+        return End(ref w);
+    }
+
     public NfExpressions Meta(NfMeta key, int register)
     {
         var w = Begin("meta", stackalloc byte[64]);

@@ -8,7 +8,7 @@ internal static class EncryptionRules
 {
     public const string WireGuardRemedy =
         "load the kernel module wireguard, or install wireguard-go and wireguard-tools and set 'tunnel.userspace: true'";
-    private const int LeastMtu6 = 1280, KeyBytes = 32;
+    private const int KeyBytes = 32;
 
     /// <exception cref="RegistryException">400, naming the first node that cannot.</exception>
     public static void RequireTunnels(IEnumerable<Node> nodes, string field, string value, bool withIp6 = false)
@@ -25,11 +25,11 @@ internal static class EncryptionRules
                     $"node '{node.Name}' {why}, and OverlayNet never falls back to unencrypted traffic", remedy);
             }
             var left = withIp6 ? OverlayMtu.Of(node.Address, node.UnderlayMtu, true) : OverlayMtu.OfTunnel(node.Address, node.UnderlayMtu);
-            if (left < LeastMtu6)
+            if (left < OverlayMtu.MinIPv6)
                 throw Refuse.Invalid("mtu-too-small", field, value,
                     $"the MTU {node.UnderlayMtu} of node '{node.Name}' leaves {left} bytes inside the WireGuard tunnel, " +
-                        $"but IPv6 needs {LeastMtu6}",
-                    $"raise that node's MTU to {node.UnderlayMtu + LeastMtu6 - left}");
+                        $"but IPv6 needs {OverlayMtu.MinIPv6}",
+                    $"raise that node's MTU to {node.UnderlayMtu + OverlayMtu.MinIPv6 - left}");
         }
     }
 

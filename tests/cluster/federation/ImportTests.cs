@@ -31,6 +31,35 @@ public sealed class ImportTests
         Wait.Until("it has no SRV record", () => Srv() == "");
     }
 
+    [Theory]
+    [InlineData("auto")]
+    [InlineData("nft")]
+    public void A_container_reaches_the_imports_of_all_its_networks_even_if_two_import_one_service(string balancer)
+    {
+        using var sites = new Sites(1, 1);
+        var (home, other, client) = (sites[1].Manager, sites[2].Manager, sites[1].Client);
+        other.Cli("service", "create", "--network", "app", "--port", "80", "--export", "dc1", "db");
+        sites.Cluster.AddBackend("db1", other, "app", "db");
+        home.Cli("service", "update", "--balancer", balancer, "web-dc2");
+        home.Cli("network", "create", "--subnet", "10.11.0.0/24", "--subnet6", "fd00:11::/64", "back");
+        client.Attach("back");
+        foreach (var service in new[] { "web", "db" })
+            home.Cli("service", "create", "--network", "back", "--balancer", balancer, "--import", $"dc2:app/{service}", $"{service}-back");
+
+        foreach (var family in new[] { "-4", "-6" })
+        {
+            foreach (var (name, server) in new[] { ("web-dc2", "server-dc2"), ("web-back", "server-dc2"), ("db-back", "db1") })
+                Wait.Until($"{name} answers {family}", () => sites[1].Ask(name, family) == server, seen: () => Routing(client));
+        }
+
+        var vip = client.Exec("dig", "+short", "web-back").Text;
+        home.Cli("detach", "--network", "app", "--netns", client.Netns);
+        Assert.Equal("server-dc2", sites[1].Ask(vip));
+        Assert.DoesNotContain("to 248.0.0.0/5", Routing(client), StringComparison.Ordinal);
+
+        static string Routing(Container container) => container.Exec("sh", "-c", "ip rule; ip route").Output;
+    }
+
     [Fact]
     public void An_external_backend_is_reached_through_a_network_without_containers()
     {

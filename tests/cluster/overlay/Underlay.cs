@@ -175,7 +175,7 @@ internal static class Cluster
             host.Config = host.Config with
             {
                 Networks = [.. networks.Select(network => network.For(host, underlay.Hosts))],
-                Cluster = networks.Length == 0 ? null : new ClusterMembers(others, HasPeers: false),
+                Cluster = networks.Length == 0 ? null : new ClusterMembers(others),
             };
             host.Apply();
         }

@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using OverlayNet.ClusterTests.Harness;
+using OverlayNet.ClusterTests.Managers;
 using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Tunnel;
@@ -29,9 +30,13 @@ public sealed class EncryptedNetworkTests(ITestOutputHelper output)
         Wait.Until("doctor finds no fault", () => Findings(world.Manager).All(check => check is "tunnel.userspace" or "dns.upstream"),
             seen: () => world.Manager.TryCli("doctor").Output);
         Assert.Contains("inside WireGuard", world.Manager.TryCli("trace", "--json", "client", "web").Output, StringComparison.Ordinal);
-        world.Send();
-        Assert.Matches("wireguard.*VXLAN", Commands.In(world.Manager.Netns, Path.Combine(Tree.Out, "overlaynet"),
-            "--socket", world.Manager.Socket, "capture", "--network", "app", "--count", "200").Succeeded().Output);
+        // Traffic starts when all capture points are open. Under load, the first of them could fill the count alone.
+        using (var capture = new RunningCapture(world.Manager, "--network", "app", "--count", "200"))
+        {
+            world.Send();
+            Wait.Until("200 packets are captured", () => capture.Packets.Count >= 200, seen: () => capture.Output);
+            Assert.Matches("wireguard.*VXLAN", capture.Output);
+        }
         Assert.Equal(0, world.Judge.Readable);
 
         var backup = Path.Combine(world.Cluster.Directory, "backup");
@@ -123,6 +128,25 @@ public sealed class EncryptedNetworkTests(ITestOutputHelper output)
             world.UntilEcho();
             Assert.Equal((0, "true"), (judge.Readable, manager.Cli("network", "ls", "--format", "{{.Encrypted}}").Text));
         }
+    }
+
+    [Fact]
+    public void The_tunnels_metric_shows_whether_a_ready_node_has_a_session()
+    {
+        const string up = "overlaynet_tunnel_up{node=\"node2\"}";
+        using var world = new EncryptedCluster(2);
+        Assert.Equal(1, Recovery.Metric(world.Manager, up));
+
+        Commands.In(world.Manager.Netns, "nft",
+            "table ip cut { chain in { type filter hook input priority 0; udp dport 7374-7375 drop; }; }").Succeeded();
+        // A session would last for three more minutes.
+        EncryptedCluster.DeleteDevices(world.Manager);
+        Wait.Until("the tunnel is down", () => world.Manager.CliJson("tunnel", "ls")["peers"]!.AsArray().Count == 1
+            && Recovery.Metric(world.Manager, up) == 0);
+
+        Commands.In(world.Manager.Netns, "nft", "delete table ip cut").Succeeded();
+        world.UntilEcho();
+        Assert.Equal(1, Recovery.Metric(world.Manager, up));
     }
 
     [Fact]

@@ -1,6 +1,7 @@
 using System.Text.RegularExpressions;
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.ClusterTests.MainJob;
+using OverlayNet.ClusterTests.Tunnel;
 
 namespace OverlayNet.ClusterTests.Ui;
 
@@ -80,6 +81,24 @@ public sealed class PageTests
         browser.Until("main", "Search results: 1.*web1");
         Assert.Empty(browser.Errors);
         Assert.InRange(new DirectoryInfo($"{Tree.Root}/daemon/Ui/page").GetFiles().Sum(file => file.Length), 1, 300_000);
+    }
+
+    [Fact]
+    public void The_list_of_networks_says_which_are_encrypted()
+    {
+        using var cluster = Cluster.Start(1, 4, EncryptedCluster.Userspace);
+        var node = cluster.Nodes[0];
+        EncryptedCluster.UntilKeys(node);
+        node.Cli("network", "create", "app");
+        using var ui = Start(node, out var address);
+        using var browser = new Browser(node.Netns);
+        browser.Open(address);
+        browser.Click("a[href='#networks']");
+        browser.Until("tr", "app.*not encrypted");
+
+        node.Cli("network", "update", "--encrypted", "app");
+
+        browser.Until("tr", "app.*(?<!not )encrypted");
     }
 
     [Fact]

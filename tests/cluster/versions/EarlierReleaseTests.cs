@@ -1,3 +1,4 @@
+using OverlayNet.ClusterTests.Federation;
 using OverlayNet.ClusterTests.FloatingVip;
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.ClusterTests.Managers;
@@ -104,6 +105,29 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
             Assert.NotEqual(before, Key());
         }
         Assert.Equal(0, world.Judge.Readable);
+    }
+
+    [Theory]
+    [Trait("Category", "Soak")]
+    [InlineData(1)]
+    [InlineData(2)]
+    public void A_peering_works_while_the_importer_or_the_exporter_runs_a08996e(int site)
+    {
+        using var sites = new Sites(1, 1);
+        var (home, other, node) = (sites[1].Manager, sites[2].Manager, sites[site].Manager);
+        using var traffic = Recovery.Traffic(sites[1].Client, sites[1].Client.Exec("dig", "+short", "web-dc2").Text);
+        foreach (var (programs, name) in new[] { (Programs(Releases.OfA08996e), "earlier"), (null, "present") })
+        {
+            node.Stop();
+            node.Programs = programs;
+            node.Start();
+            other.Cli("service", "create", "--network", "app", "--port", "80", "--export", "dc1", name);
+            sites.Cluster.AddBackend($"{name}-1", other, "app", name);
+            Wait.Until($"{name} is imported", () => home.TryCli("service", "import", $"dc2:app/{name}").Code == 0);
+            Wait.Until($"{name} answers", () => sites[1].Ask($"{name}-dc2") == $"{name}-1", Recovery.Limit);
+            Array.ForEach([home, other], manager => manager.Cli("tunnel", "rotate"));
+        }
+        Recovery.AssertUninterrupted(traffic);
     }
 
     [Fact]

@@ -1,0 +1,49 @@
+using System.Net;
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Kernel;
+using OverlayNet.Overlay;
+
+namespace OverlayNet.Daemon.Planners;
+
+/// <summary>Finds the destinations that a node must not send to unencrypted, whether or not it has their network. Pure.</summary>
+internal static class TunnelOnlyPlanner
+{
+    public static TunnelOnlyRanges Plan(Snapshot snapshot, NodeFacts node)
+    {
+        List<IPNetwork> ranges =
+        [
+            .. snapshot.Networks.Values.Where(network => network.Encrypted).SelectMany(SubnetAllocation.Subnets),
+            .. snapshot.Peers.IsEmpty ? [] : PeerLink.Ranges.Concat(RemoteVips(snapshot)),
+        ];
+        if (ranges.Count == 0)
+            return TunnelOnlyRanges.None;
+        var outside = Outside(snapshot, node);
+        return new(ranges.SelectMany(range => NetworkPrefix.Without(range, outside)).ToHashSet());
+    }
+
+    private static IEnumerable<IPNetwork> RemoteVips(Snapshot snapshot) =>
+        from service in snapshot.Services.Values
+        where service.Peering is { Remotes.Count: > 0 } && !snapshot.Networks[service.NetworkId].Encrypted
+        from vip in new[] { service.Vip4, service.Vip6 }.OfType<IPAddress>()
+        select Only(vip);
+
+    /// <summary>What is known to exist outside the overlay. A subnet that overlaps it must not cut the host off.</summary>
+    private static List<IPNetwork> Outside(Snapshot snapshot, NodeFacts node) =>
+    [
+        .. (snapshot.Nodes.GetValueOrDefault(node.NodeId)?.HostRoutes ?? [])
+            .Where(route => route.PrefixLength > LocalNetworks.MaxSummaryPrefix),
+        .. node.NameServers.Except(ContainerNameServers(snapshot, node)).Select(Only),
+        .. snapshot.Nodes.Values.SelectMany(other => new[] { other.Address, other.Tunnel?.Address })
+            .Concat(snapshot.Peers.Values.SelectMany(peer => peer.Site.Nodes).Select(other => other.Tunnel.Address ?? other.Address))
+            .OfType<IPAddress>().Select(Only),
+    ];
+
+    private static IEnumerable<IPAddress> ContainerNameServers(Snapshot snapshot, NodeFacts node) =>
+        from network in snapshot.Networks.Values
+        from server in node.NameServers
+        where network.Encrypted && BypassedNameServers.IsServedBy(snapshot, network, server)
+        select server;
+
+    private static IPNetwork Only(IPAddress address) => new(address, Prefixes.Bits(address));
+}
