@@ -69,7 +69,7 @@ class Clusters(Cluster):
                                                     if node not in self.model.stopped and not self.status(node).get('managersReachable')])
 
     def set_wireguard(self, node, available):
-        """On any kernel, a daemon that can neither read nor replace its key file starts without WireGuard. Call it while that is stopped."""
+        """On any kernel, a daemon that can neither read nor replace its key file starts without WireGuard. Stop the daemon first."""
         keys, empty = self.node_file(node, 'state/tunnel.json'), self.node_file(node, 'empty')
         empty.touch()
         require(run('umount', keys) if available else run('mount', '--bind', empty, keys))
