@@ -15,7 +15,11 @@ internal sealed class TunnelReconciler(Reconciliation account, OverlayConfig con
 {
     /// <summary>In the place of a network's name, which cannot have an underscore.</summary>
     internal const string Scope = "_tunnel";
+
+    // wireguard-go reads its device's MTU when the kernel announces a change, and offers no means to ask whether it has.
+    private static readonly TimeSpan UserspaceMtuDelay = TimeSpan.FromMilliseconds(250);
     private readonly TunnelConfig _tunnel = config.Tunnel!;
+    private readonly int _mtu = OverlayMtu.OfTunnel(config.UnderlayAddress, config.UnderlayMtu);
 
     /// <returns>False when the namespace is somebody else's, and must carry nothing.</returns>
     internal bool Run()
@@ -65,8 +69,7 @@ internal sealed class TunnelReconciler(Reconciliation account, OverlayConfig con
         if (actual.PrivateKey != device.PrivateKey || actual.Port != device.Port)
             account.Mend(Scope, $"set the key and UDP port {device.Port} of WireGuard device {device}",
                 () => wireGuard.SetIdentity(device.PrivateKey, device.Port));
-        var mtu = OverlayMtu.OfTunnel(config.UnderlayAddress, config.UnderlayMtu);
-        account.Send(Scope, socket, [.. LinkDifference.Requests(link, new LinkChange { Up = true, Mtu = mtu })]);
+        account.Send(Scope, socket, [.. LinkDifference.Requests(link, new LinkChange { Up = true, Mtu = _mtu })]);
         var (changed, removed) = Difference(actual.Peers);
         if (changed.Count + removed.Count > 0)
             account.Mend(Scope,
@@ -102,6 +105,12 @@ internal sealed class TunnelReconciler(Reconciliation account, OverlayConfig con
                 host.Run(new UserspaceWireGuard(device.Name).Start);
             else
                 links.Add(new PlainLinkSpec(KernelWireGuard.Kind) { Name = device.Name });
+        }
+        // It sees no change after the move. With its default MTU, it would pad full packets beyond the underlay's.
+        if (_tunnel.Userspace)
+        {
+            links.Set(device.Name, new LinkChange { Mtu = _mtu });
+            Thread.Sleep(UserspaceMtuDelay);
         }
         links.Set(device.Name, new LinkChange { NetnsFd = netns.Fd });
     }

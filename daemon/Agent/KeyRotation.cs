@@ -14,8 +14,8 @@ namespace OverlayNet.Daemon.Agent;
 /// </summary>
 /// <param name="schedule">Age at which a key is replaced; zero: only when asked.</param>
 /// <param name="changed">The keys are other ones: apply and publish them.</param>
-internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFollower follower, Action changed, EventLogger events,
-    TimeProvider time)
+internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFollower follower, Func<PeerWays> routes, Action changed,
+    EventLogger events, TimeProvider time)
 {
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(500);
 
@@ -76,10 +76,11 @@ internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFo
 
     /// <summary>
     /// Names of the nodes that would lose packets: they have a session with the old key, and none with the new one or do not send to it
-    /// yet. That includes a node whose daemon is stopped while its kernel goes on, but not one that is down.
+    /// yet. That includes a node whose daemon is stopped while its kernel goes on, but not one that is down. A peer's node that is
+    /// reached through a gateway has no session, but sends to the old key's address in the tunnel.
     /// </summary>
     /// <param name="behind">This cluster's nodes that do not send to the new key yet; null: it is not active yet.</param>
-    private static List<string> Awaited(Snapshot snapshot, string nodeId, OwnKey old, OwnKey next, IReadOnlyList<string>? behind,
+    private List<string> Awaited(Snapshot snapshot, string nodeId, OwnKey old, OwnKey next, IReadOnlyList<string>? behind,
         DateTimeOffset now)
     {
         var devices = TunnelDevices.Read(ObjectNames.TunnelNetns(nodeId));
@@ -90,7 +91,12 @@ internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFo
                 Tunnel: (NodeTunnel?)node.Tunnel, IsBehind: behind is not null && MayUseOldKey(peer, node, nodeId, next))))
             .Where(node => (node.Tunnel?.Keys() ?? [])
                 .Any(key => withOld.Contains(key.PublicKey) && (!withNext.Contains(key.PublicKey) || node.IsBehind)))
-            .Select(node => node.Name).Order(StringComparer.Ordinal)];
+            .Select(node => node.Name)
+            .Union(from peer in PeerWays.PeersOf(snapshot, nodeId)
+                   from node in peer.Site.Nodes
+                   where behind is not null && routes().To(peer, node) > 0 && MayUseOldKey(peer, node, nodeId, next)
+                   select $"{peer.Name}/{node.Name}")
+            .Order(StringComparer.Ordinal)];
 
         HashSet<string> Sessions(OwnKey key) =>
             [.. (devices.GetValueOrDefault(ObjectNames.TunnelDevice(nodeId, key.Public.Generation))?.Peers ?? [])

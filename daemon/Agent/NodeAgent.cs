@@ -152,7 +152,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
             Tell, time, loggers);
         _cutOff = new CutOff(
             options.State, Follower, Reconciler, Heartbeat, Tell, time);
-        KeyRotation = TunnelKeys is null ? null : new(TunnelKeys, options.TunnelRotation, Follower, Reconciler.Wake, Tell, time);
+        KeyRotation = TunnelKeys is null ? null
+            : new(TunnelKeys, options.TunnelRotation, Follower, () => PeerProber.Ways, Reconciler.Wake, Tell, time);
         var failovers = new FailoverEvents(membership.NodeId, Tell);
         Reconciler.Applied += _ => failovers.Update(Follower.Current, PeerProber.Ways);
         Registry = registry;

@@ -48,19 +48,30 @@ public sealed class PeerUpkeepTests
     }
 
     [Theory]
-    [InlineData("manager")]
-    [InlineData("worker")]
-    public void A_key_rotation_waits_for_a_stopped_daemon_of_the_peer_and_loses_no_request(string stopped)
+    [InlineData("manager", false)]
+    [InlineData("worker", false)]
+    [InlineData("manager", true)]
+    [InlineData("worker", true)]
+    public void A_key_rotation_waits_for_a_stopped_daemon_of_the_peer_and_loses_no_request(string stopped, bool byGateway)
     {
-        using var sites = new Sites(2, 1);
-        var (home, other) = (sites[1], sites[2].Manager);
+        using var sites = new Sites(2, byGateway ? 2 : 1);
+        var (home, other) = (sites[1], sites[2].Server.Node);
+        if (byGateway)
+        {
+            sites[2].Manager.Cli("node", "update", "--label-add", "overlaynet.gateway=true", sites[2].Manager.Name);
+            Sites.Cut(home.Nodes, [other], "meta l4proto udp");
+            // Its sessions from before the cut would last for three more minutes.
+            EncryptedCluster.DeleteDevices(other);
+            foreach (var node in home.Nodes)
+                Wait.Until("a gateway is used", () => (string?)node.CliJson("peer", "ls")[0]!["ways"]![other.Name] == "gateway", Limit);
+        }
         var (away, vip) = (home.Nodes[stopped == "manager" ? 0 : 1], home.Client.Exec("dig", "+short", "web-dc2").Text);
         using var traffic = Traffic(home.Server, vip);
         away.Stop();
         if (stopped == "manager")
             Wait.Until("dc1 is silent", () => other.Cli("peer", "ls").Output.Contains("unreachable for", StringComparison.Ordinal));
 
-        other.Cli("tunnel", "rotate", "--detach");
+        sites[2].Manager.Cli("tunnel", "rotate", "--detach", other.Name);
 
         UntilStatus(other, "key rotation is waiting for dc1/");
         // Longer than the grace period after which the old key would go.

@@ -131,6 +131,17 @@ public sealed class EncryptedNetworkTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public void A_packet_of_the_networks_MTU_needs_no_fragments_on_the_underlay()
+    {
+        using var world = new EncryptedCluster(2);
+        foreach (var node in world.Cluster.Nodes)
+            Commands.In(node.Netns, "nft",
+                "table ip wan { chain in { type filter hook prerouting priority -450; ip frag-off & 0x3fff != 0 drop; }; }").Succeeded();
+
+        world.Client.Exec("ping", "-c", "1", "-W", "10", "-M", "do", "-s", "1342", world.Server.Address!).Succeeded();
+    }
+
+    [Fact]
     public void The_tunnels_metric_shows_whether_a_ready_node_has_a_session()
     {
         const string up = "overlaynet_tunnel_up{node=\"node2\"}";
