@@ -124,6 +124,8 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         if (Follower.Synced)
             Plane.Resume(Follower.Current);
         (TunnelKeys, var tunnel) = OpenTunnelKeys();
+        if (TunnelKeys is null)
+            PeerProber.Disable();
         Features = [.. probed, .. inKernel, tunnel];
         SayFeatures();
         Reconciler = new Reconciler(Follower, Plane, options.ResyncInterval, time, loggers.CreateLogger<Reconciler>());

@@ -42,12 +42,15 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
     /// <summary>Completes at the next change of <see cref="Ways"/>.</summary>
     public Task Changed => Volatile.Read(ref _nextChange).Task;
 
+    /// <summary>Before it runs: this node cannot encrypt, and so reaches no peer.</summary>
+    public void Disable() => Ways = PeerWays.WithoutTunnel;
+
     public Task RunAsync(CancellationToken cancellation) => Supervisor.LoopAsync("ways to data centres", async stop =>
     {
         while (true)
         {
             var change = follower.Changed;
-            if (PeerWays.PeersOf(follower.Current, nodeId).Count == 0)
+            if (!Ways.HasTunnel || PeerWays.PeersOf(follower.Current, nodeId).Count == 0)
                 await change.WaitAsync(stop);
             else if (TunnelIdentity() is { } tunnel)
                 await ProbeAsync(tunnel, stop);

@@ -26,12 +26,14 @@ internal static class ApplyRoutes
         var request = await call.BodyAsync(Default.ApplyRequest, strict: true, Most);
         var report = await ClusterFileApplier.RunAsync(call.Registry, request, call.By,
             (ports, before) => PortCheck.RefuseHeld(call, ports, before), call.Aborted);
-        foreach (var change in report.Changes.Where(
-            change => change is { Done: true, Before.Network.Encrypted: not true, After.Network.Encrypted: true }))
-        {
-            var network = Resolve.Network(call.Current, change.Name);
-            report = report with { Stopped = report.Stopped ?? await EncryptionSwitch.ConfirmAsync(call, network) };
-        }
+        var switched = report.Changes
+            .Where(change => change is { Done: true, Before.Network.Encrypted: not true, After.Network.Encrypted: true })
+            .Select(change => change.Name).ToHashSet();
+        var networks = call.Current.Networks.Values.Where(network => switched.Contains(network.Name)
+            || (!request.DryRun && call.Registry.Heartbeats.IsUnconfirmed(network)
+                && request.Objects.Exists(wanted => wanted.Network is { Encrypted: true } named && named.Name == network.Name)));
+        var errors = await Task.WhenAll(networks.Select(network => EncryptionSwitch.ConfirmAsync(call, network)));
+        report = report with { Stopped = report.Stopped ?? errors.FirstOrDefault(error => error is not null) };
         await call.AnswerAsync(report, Default.ApplyReport);
     }
 }

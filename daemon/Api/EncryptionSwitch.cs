@@ -12,13 +12,16 @@ internal static class EncryptionSwitch
     /// <returns>Null: every node has confirmed the network's setting.</returns>
     public static async Task<ErrorBody?> ConfirmAsync(ApiCall call, Network network)
     {
-        var time = call.Services.Time;
-        for (var begun = time.GetTimestamp(); call.Registry.Heartbeats.NotConfirming(network) is [_, ..] nodes;)
+        var (time, heartbeats) = (call.Services.Time, call.Registry.Heartbeats);
+        for (var begun = time.GetTimestamp(); heartbeats.NotConfirming(network) is [_, ..] nodes;)
         {
+            // Before waiting, because the caller may give up and try again.
+            await heartbeats.SetUnconfirmedAsync(network, true, call.Aborted);
             if (time.GetElapsedTime(begun) >= Timeout)
                 return Unconfirmed(network, nodes);
             await Task.Delay(Pause, time, call.Aborted);
         }
+        await heartbeats.SetUnconfirmedAsync(network, false, call.Aborted);
         return null;
     }
 

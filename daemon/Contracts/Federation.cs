@@ -104,7 +104,9 @@ public sealed record InheritedSettings(IReadOnlyList<string> Ports, int Affinity
 /// <summary>One node's endpoints of an exported service, as one real server.</summary>
 /// <param name="Node">Its number.</param>
 /// <param name="Weight">The sum of theirs.</param>
-public sealed record PeerServer(int Node, int Weight);
+/// <param name="MissingIpVersion">4 or 6 if they listen only in the other IP version; otherwise 0.</param>
+public sealed record PeerServer(int Node, int Weight,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] int MissingIpVersion = 0);
 
 /// <summary>A peer's service that one of ours leads to.</summary>
 /// <param name="Peer">By name.</param>

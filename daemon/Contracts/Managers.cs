@@ -189,6 +189,12 @@ public sealed record AssertRequest
     /// <summary>In the first part: the <see cref="Peer.SecretHash"/> of each peer in the new registry whose removal the node saw.</summary>
     public IReadOnlyList<string> RemovedPeers { get; set; } = [];
 
+    /// <summary>In the first part: by peer id, the <see cref="Peer.Allow"/> that the node knew, where that differs.</summary>
+    public IReadOnlyDictionary<string, string> PeerAccess { get; set; } = new Dictionary<string, string>();
+
+    /// <summary>In the first part: by service id, the peers that it is exported to in the new registry, but was not before.</summary>
+    public IReadOnlyDictionary<string, List<string>> WithdrawnExports { get; set; } = new Dictionary<string, List<string>>();
+
     /// <summary>Counts the requests of one report from 0.</summary>
     public int Part { get; init; }
 

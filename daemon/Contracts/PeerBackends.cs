@@ -39,6 +39,8 @@ public static class PeerBackends
             Address6 = node is not null && export.Ip6 ? PeerAddress.Of(peer, ours: false, node.Number, export.Number).Ip6 : null,
             Mac = "",
             Weight = server.Weight,
+            MissingIpVersions = server.MissingIpVersion == 0 ? null
+                : new Dictionary<string, int> { [service.Id] = server.MissingIpVersion },
             // A peer does not say why a node has weight 0.
             State = (node is null ? peers is not null : routes?.Reaches(peer, node) == false) ? EndpointState.Unreachable
                 : server.Weight == 0 ? EndpointState.Draining

@@ -21,12 +21,14 @@ internal static class PeerFindings
     public static IEnumerable<PartStatus> Parts(NodeAgent agent, long revision) =>
         from peer in Reports(agent)
         let trouble = Of(peer).FirstOrDefault()
+        let isCutOff = !agent.PeerProber.Ways.HasTunnel
         select new PartStatus
         {
             Name = $"peer {peer.Name}",
             Revision = revision,
-            Ok = trouble is null,
-            LastError = peer.Silence is { Refused: true } ? $"{trouble!.Message}; {trouble.Remedy}" : trouble?.Message,
+            Ok = trouble is null && !isCutOff,
+            LastError = isCutOff ? $"this node has no WireGuard; {EncryptionRules.WireGuardRemedy}"
+                : peer.Silence is { Refused: true } ? $"{trouble!.Message}; {trouble.Remedy}" : trouble?.Message,
             Detail = $"exports {peer.Offers.Count} services; {peer.Ways.Count - Lost(peer).Count} of {peer.Ways.Count} nodes reachable" +
                 (peer.Mtu is { } mtu ? $"; MTU {mtu}" : ""),
         };

@@ -54,6 +54,10 @@ internal static class TunnelFindings
                 "WireGuard is not available on this node, so it cannot attach containers to this encrypted network or serve the " +
                     "network's published ports",
                 EncryptionRules.WireGuardRemedy);
+        if (agent.TunnelKeys is null && agent.Follower.Current.Peers.Values.MinBy(peer => peer.Name) is { } other)
+            yield return Found("error", "tunnel.missing", other.Name,
+                "WireGuard is not available on this node, so it can neither use nor serve the services shared with this peer cluster",
+                EncryptionRules.WireGuardRemedy);
         if (report is { Userspace: true, Peers.Count: > 0 })
             yield return Found("warning", "tunnel.userspace", agent.Membership.NodeName,
                 "encryption runs in user space (wireguard-go), which uses about 60 times the CPU of an unencrypted network",

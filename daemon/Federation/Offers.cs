@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using System.Security.Cryptography;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Planners;
@@ -55,12 +56,14 @@ internal static class Offers
             var backends = snapshot.BackendsOf(service).Own;
             var weights = backends.All.Where(backends.IsListed)
                 .ToLookup(backend => backend.Endpoint.NodeId, backend => (long)backends.WeightOf(backend, now));
+            var eligible = backends.Eligible.ToLookup(backend => backend.Endpoint.NodeId);
             // External backends have no node id: every node of the network reaches them.
             return new OfferedService(NameOf(service), [.. nodes
                 .Where(node => weights.Contains(node.Id)
                     || (weights.Contains("") && snapshot.NodeEndpoint(node.Id, service.NetworkId) is not null))
                 .Select(node => new PeerServer(peer.NodeNumbers[node.Id],
-                    (int)Math.Min(weights[node.Id].Sum() + weights[""].Sum(), Names.MaxWeight)))], backends.InPanic);
+                    (int)Math.Min(weights[node.Id].Sum() + weights[""].Sum(), Names.MaxWeight),
+                    MissingIpVersion(snapshot.Networks[service.NetworkId], [.. eligible[node.Id], .. eligible[""]])))], backends.InPanic);
         }
     }
 
@@ -99,13 +102,23 @@ internal static class Offers
         foreach (var id in site.Usage?.Behind.Concat(site.Usage.Rotations.Keys) ?? [])
             Names.Id("usage", id);
         Require("services", offer.Services.All(service => service is not null
-            && service.Servers.All(server => server is { Node: > 0 and <= PeeringRules.MostNodes, Weight: >= 0 and <= Names.MaxWeight })
+            && service.Servers.All(server => server is { Node: > 0 and <= PeeringRules.MostNodes, Weight: >= 0 and <= Names.MaxWeight }
+                && server.MissingIpVersion is 0 or 4 or 6)
             && AreDistinct(service.Servers, server => server.Node)) && AreDistinct(offer.Services, service => service.Export));
     }
 
     /// <inheritdoc cref="Check"/>
     public static void CheckAuthorities(string pem) =>
         Require("authorities", pem.Length <= MostAuthorityCharacters && AreCertificates(pem));
+
+    private static int MissingIpVersion(Network network, List<Backend> backends) =>
+        (backends.Exists(one => one.Serves(AddressFamily.InterNetwork)), backends.Exists(one => one.Serves(AddressFamily.InterNetworkV6)))
+        switch
+        {
+            (true, false) when network.Subnet6 is not null => 6,
+            (false, true) when network.Subnet4 is not null => 4,
+            _ => 0,
+        };
 
     private static List<T> Of<T>(IReadOnlyDictionary<string, int> numbers, IReadOnlyDictionary<string, T> objects) =>
         [.. numbers.OrderBy(entry => entry.Value).Select(entry => objects.GetValueOrDefault(entry.Key)).OfType<T>()];

@@ -7,8 +7,8 @@ namespace OverlayNet.Daemon.Planners;
 /// <summary>Which networks a node builds.</summary>
 public static class LocalNetworks
 {
-    /// <summary>Routes this wide, such as a VPN's 10.0.0.0/8, summarise address space and name no subnet that is in use.</summary>
-    internal const int MaxSummaryPrefix = 12;
+    // Routes this wide, such as a VPN's 10.0.0.0/8 or 0.0.0.0/1, summarise address space and name no subnet that is in use.
+    private const int MaxSummaryPrefix = 12;
 
     /// <summary>Those whose names it answers: where it has containers, or its host is a client.</summary>
     public static IEnumerable<Network> Of(Snapshot snapshot, string nodeId) =>

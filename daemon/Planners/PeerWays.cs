@@ -23,6 +23,11 @@ public sealed record PeerWays(ImmutableDictionary<(string Peer, string Node), us
 
     public static PeerWays Untried { get; } = new(ImmutableDictionary<(string, string), ushort?>.Empty, []);
 
+    /// <summary>Of a node that cannot encrypt.</summary>
+    public static PeerWays WithoutTunnel { get; } = Untried with { HasTunnel = false };
+
+    public bool HasTunnel { get; private init; } = true;
+
     /// <summary>By peer id, the largest packet that the tunnel carries to all its nodes. Absent: the path sets no limit.</summary>
     public ImmutableDictionary<string, int> TunnelMtus { get; init; } = ImmutableDictionary<string, int>.Empty;
 
@@ -31,7 +36,7 @@ public sealed record PeerWays(ImmutableDictionary<(string Peer, string Node), us
         Math.Min(OverlayMtu.OfTunnel(underlayAddress, underlayMtu), TunnelMtus.GetValueOrDefault(peer.Id, int.MaxValue)));
 
     /// <returns>Null: there is none.</returns>
-    public ushort? To(Peer peer, PeerNode node) => Chosen.GetValueOrDefault((peer.Id, node.Id), (ushort)0);
+    public ushort? To(Peer peer, PeerNode node) => HasTunnel ? Chosen.GetValueOrDefault((peer.Id, node.Id), (ushort)0) : null;
 
     public bool Reaches(Peer peer, PeerNode node) => To(peer, node) is not null;
 

@@ -28,11 +28,11 @@ internal static class TunnelOnlyPlanner
         from vip in new[] { service.Vip4, service.Vip6 }.OfType<IPAddress>()
         select Only(vip);
 
-    /// <summary>What is known to exist outside the overlay. A subnet that overlaps it must not cut the host off.</summary>
+    /// <summary>What the cluster itself needs outside the overlay, even if a subnet overlaps it.</summary>
     private static List<IPNetwork> Outside(Snapshot snapshot, NodeFacts node) =>
     [
-        .. (snapshot.Nodes.GetValueOrDefault(node.NodeId)?.HostRoutes ?? [])
-            .Where(route => route.PrefixLength > LocalNetworks.MaxSummaryPrefix),
+        .. snapshot.Peers.Values.SelectMany(peer => peer.ManagerAddresses())
+            .Select(text => IPEndPoint.TryParse(text, out var manager) ? manager.Address : null).OfType<IPAddress>().Select(Only),
         .. node.NameServers.Except(ContainerNameServers(snapshot, node)).Select(Only),
         .. snapshot.Nodes.Values.SelectMany(other => new[] { other.Address, other.Tunnel?.Address })
             .Concat(snapshot.Peers.Values.SelectMany(peer => peer.Site.Nodes).Select(other => other.Tunnel.Address ?? other.Address))

@@ -49,6 +49,13 @@ internal sealed class Reassertion(string nodeId, RegistryClient client, RemovedP
                     .. known.Networks.Values.Where(one => next.Networks.TryGetValue(one.Id, out var stored)
                         && (one.Encrypted, one.Name) != (stored.Encrypted, stored.Name)),
                 ],
+                PeerAccess = known.Peers.Values.Where(one => next.Peers.TryGetValue(one.Id, out var stored) && stored.Allow != one.Allow)
+                    .ToDictionary(one => one.Id, one => one.Allow),
+                WithdrawnExports = (
+                    from stored in next.Services.Values
+                    where stored.Peering is not null && known.Services.ContainsKey(stored.Id)
+                    from peer in stored.Peering!.ExportedTo.Except(known.Services[stored.Id].Peering?.ExportedTo ?? [])
+                    group peer by stored.Id).ToDictionary(peers => peers.Key, peers => peers.ToList()),
                 Ended = [.. next.ContainersOn(nodeId).Where(one => !exists(one.Netns)).Select(one => one.Id)],
             },
             .. chunks.Skip(1).Select(chunk => About(chunk) with { Endpoints = [.. own, .. chunk] }),

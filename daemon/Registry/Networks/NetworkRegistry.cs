@@ -145,6 +145,8 @@ public sealed class NetworkRegistry(RegistryCore core)
         draft.Release(Keys.Allocation(id));
         draft.Release(Keys.NetworkName(network.Name));
         draft.Release(Keys.Vni(network.Vni));
+        if (draft.State.Key(Keys.UnconfirmedEncryption(id)).Mod != 0)
+            draft.Release(Keys.UnconfirmedEncryption(id));
         foreach (var endpoint in draft.Snapshot.EndpointsOf(network))
             EndpointPlans.Remove(draft, network, endpoint);
         return network;

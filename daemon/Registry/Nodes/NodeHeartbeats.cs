@@ -150,6 +150,20 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
             .Select(node => node.Name).Order(StringComparer.Ordinal)];
     }
 
+    /// <inheritdoc cref="Keys.UnconfirmedEncryption"/>
+    internal bool IsUnconfirmed(Network network) => core.Replica.ChangedAt(Keys.UnconfirmedEncryption(network.Id)) != 0;
+
+    internal Task SetUnconfirmedAsync(Network network, bool isUnconfirmed, CancellationToken cancel) =>
+        isUnconfirmed == IsUnconfirmed(network) ? Task.CompletedTask : core.WriteAsync(
+            draft =>
+            {
+                if (isUnconfirmed && draft.Snapshot.Networks.ContainsKey(network.Id))
+                    draft.Mark(Keys.UnconfirmedEncryption(network.Id), network.Name);
+                else
+                    draft.Release(Keys.UnconfirmedEncryption(network.Id));
+                return true;
+            }, cancel);
+
     /// <summary>Every node with its lag, by name.</summary>
     public IReadOnlyList<NodeLag> NodeLags()
     {

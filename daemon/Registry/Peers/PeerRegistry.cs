@@ -113,9 +113,7 @@ public sealed class PeerRegistry(RegistryCore core, ServiceRegistry serviceRegis
                 return service;
             var export = exports.GetValueOrDefault(remote.Export);
             service = ImportSettings.Follow(service, export);
-            // An export that has none of the service's ports would refuse every connection.
-            var isUseless = export is not null && ImportSettings.MissingPorts(service, export).Count is > 0 and var missing
-                && missing == service.Ports.DistinctBy(port => (port.Protocol, port.Target)).Count();
+            var isUseless = export is not null && ImportSettings.IsUnusable(service, export);
             var (_, servers, panic) = (isUseless ? null : offered.GetValueOrDefault(remote.Export)) ?? new(remote.Export, [], false);
             if (remote.Panic == panic && remote.Servers.SequenceEqual(servers))
                 return service;

@@ -29,6 +29,10 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats, Pe
             && (recovery.IsBehind(known) || core.Replica.State.Converted?.HasLost(known) == true);
         if (recovery.Expects(nodeId))
             await RemovePeersAsync(nodeId, report.RemovedPeers, by, cancel);
+        // A restore compares peers itself, and may bring back on purpose what an earlier rollback lost.
+        var isLostInRollback = knowsMore && core.Replica.ChangedAt(Keys.RolledBack) != 0;
+        if (isLostInRollback)
+            await RepeatAsync(nodeId, draft => ReportedPeers.Plan(draft, report), cancel);
         var living = report.Endpoints.Select(endpoint => endpoint.Id).Concat(report.Following).ToHashSet();
         if (report.Part == 0)
             await RepeatAsync(nodeId, draft => RemoveOne(draft, nodeId, endpoint => !living.Contains(endpoint.Id)
@@ -73,7 +77,7 @@ public sealed class NodeReports(RegistryCore core, NodeHeartbeats heartbeats, Pe
             Refused = refused,
             Revision = core.Current.Revision,
             Accepted = recovery.Expects(nodeId),
-            LostInRollback = knowsMore && core.Replica.ChangedAt(Keys.RolledBack) != 0,
+            LostInRollback = isLostInRollback,
         };
     }
 

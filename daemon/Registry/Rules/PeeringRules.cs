@@ -115,7 +115,7 @@ internal static class PeeringRules
                 : [];
             if (ImportSettings.MissingPorts(service, export).Find(port => !known.Contains((port.Protocol, port.Target))) is { } missing)
                 throw Refuse.Conflict("failover-ports", "failover", remote.Peer,
-                    $"the peer's service {remote.Export} has no port {ImportSettings.SpecOf(missing with { Name = null })}; " +
+                    $"the peer's service {remote.Export} has no port {ImportSettings.SpecOf(missing)}; " +
                         $"it exports {string.Join(", ", export.Ports)}",
                     "use the same target ports in both clusters; to change them in both, turn failover off with --failover '' meanwhile");
         }

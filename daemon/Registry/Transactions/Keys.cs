@@ -133,6 +133,9 @@ internal static class Keys
     /// <summary>Put whenever a peer's nodes or exports change. A node that has applied this revision uses nothing older.</summary>
     public static string PeerSiteChange(string id) => $"meta/peer-site/{id}";
 
+    /// <summary>Exists after a change of a network's encryption, until a command has seen every node confirm it.</summary>
+    public static string UnconfirmedEncryption(string networkId) => $"meta/unconfirmed-encryption/{networkId}";
+
     public static string RemovedPeer(Peer peer) => $"{RemovedPeerPrefix}{peer.Id}/{peer.SecretHash}";
 
     public static string RemovedExport(string serviceId, string peer) => $"{RemovedExportPrefix}{serviceId}/{peer}";

@@ -61,6 +61,22 @@ public sealed class ImportTests
     }
 
     [Fact]
+    public void An_import_sends_no_IPv6_connection_to_a_node_whose_backends_listen_only_on_IPv4()
+    {
+        using var sites = new Sites(1, 2);
+        var (home, other) = (sites[1], sites[2]);
+        var four = sites.Cluster.Attach("four", other.Manager, "app", "web");
+        four.Start(Tree.Library("echo_server.py"), "four", "80", four.Address!);
+
+        Wait.Until("the import knows", () => home.Manager.Cli("service", "backends", "web-dc2").Output
+            .Contains("does not listen on its IPv6 address", StringComparison.Ordinal), Limit);
+        Converge(home.Manager, home.Nodes);
+
+        Assert.All(Enumerable.Range(0, 12), _ => Assert.Equal(other.Server.Name, home.Ask("web-dc2", "-6")));
+        Wait.Until("it answers over IPv4", () => home.Ask("web-dc2") == "four");
+    }
+
+    [Fact]
     public void An_external_backend_is_reached_through_a_network_without_containers()
     {
         using var sites = new Sites(1, 1);

@@ -64,6 +64,24 @@ public sealed class PeeredRecoveryTests
     }
 
     [Fact]
+    public void A_rollback_gives_a_peer_neither_its_access_level_nor_a_withdrawn_export_back()
+    {
+        using var sites = new Sites(1, 2);
+        var manager = sites[2].Manager;
+        manager.Cli("detach", sites[2].Client.Name);
+        manager.SaveDisk();
+        manager.Cli("peer", "update", "--allow", "none", "dc1");
+        manager.Cli("service", "export", "--to", "", "web");
+        Converge(manager, sites[2].Nodes);
+
+        RollBack(manager);
+
+        Converge(manager, sites[2].Nodes);
+        Assert.Equal("none", (string?)manager.CliJson("peer", "ls")[0]!["allow"]);
+        Assert.Null(manager.CliJson("service", "inspect", "web")[0]!["peering"]);
+    }
+
+    [Fact]
     public void A_removed_peer_changes_nothing_before_the_rollback_is_noticed()
     {
         using var sites = new Sites(2, 1);

@@ -22,11 +22,8 @@ public sealed class TunnelOnlyTests
         string[] senders = [stranger.Netns, both.Netns, node.Netns, OnBridge(cluster, node)];
         Send(senders, targets);
 
-        // A daemon that can neither read nor replace its key has no WireGuard on any kernel, and takes the network down.
-        node.Stop();
-        File.WriteAllText($"{cluster.Directory}/empty", "");
-        Commands.Run("mount", "--bind", $"{cluster.Directory}/empty", $"{node.State}/tunnel.json").Succeeded();
-        node.Start();
+        Hosts.Sh(node.Netns, "ip route add 10.10.0.0/16 via 192.0.2.254");
+        RestartWithoutWireGuard(cluster, node);
         Wait.Until("the network is down", () => both.Exec("ip", "link", "show", "eth1").Code != 0);
         Send(senders, targets);
 
@@ -95,7 +92,21 @@ public sealed class TunnelOnlyTests
         Send([stranger.Netns, node.Netns, OnBridge(cluster, node)], targets);
 
         Eavesdropper.UntilEcho(sites[1].Client, targets[0]);
+        RestartWithoutWireGuard(cluster, node);
+        Wait.Until("the import is unreachable",
+            () => node.Cli("status").Output.Contains("this node has no WireGuard", StringComparison.Ordinal));
+        Assert.Matches("(?s)(?=.*tunnel.missing dc2)(?=.*web-dc2 is down)", node.TryCli("doctor").Output);
+        Send([sites[1].Server.Netns, stranger.Netns, node.Netns], targets);
         Assert.Equal(0, judge.Readable);
+    }
+
+    /// <summary>A daemon that can neither read nor replace its key has no WireGuard, on any kernel.</summary>
+    private static void RestartWithoutWireGuard(Cluster cluster, ClusterNode node)
+    {
+        node.Stop();
+        File.WriteAllText($"{cluster.Directory}/empty", "");
+        Commands.Run("mount", "--bind", $"{cluster.Directory}/empty", $"{node.State}/tunnel.json").Succeeded();
+        node.Start();
     }
 
     private static void Send(string[] namespaces, string[] targets) => Parallel.ForEach(

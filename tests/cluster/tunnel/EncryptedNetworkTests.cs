@@ -1,7 +1,6 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using OverlayNet.ClusterTests.Harness;
-using OverlayNet.ClusterTests.Managers;
 using Xunit.Abstractions;
 
 namespace OverlayNet.ClusterTests.Tunnel;
@@ -122,8 +121,9 @@ public sealed class EncryptedNetworkTests(ITestOutputHelper output)
 
             Assert.Equal(1, result.Code);
             Assert.Contains("send its traffic unencrypted: node2", result.Error, StringComparison.Ordinal);
+            Assert.NotEqual(0, manager.TryCli(command).Code);
             world.Server.Node.Start();
-            manager.Cli(commands[0]);
+            manager.Cli(command);
             using var judge = new Eavesdropper(world.Cluster);
             world.UntilEcho();
             Assert.Equal((0, "true"), (judge.Readable, manager.Cli("network", "ls", "--format", "{{.Encrypted}}").Text));
@@ -144,20 +144,20 @@ public sealed class EncryptedNetworkTests(ITestOutputHelper output)
     [Fact]
     public void The_tunnels_metric_shows_whether_a_ready_node_has_a_session()
     {
-        const string up = "overlaynet_tunnel_up{node=\"node2\"}";
         using var world = new EncryptedCluster(2);
-        Assert.Equal(1, Recovery.Metric(world.Manager, up));
+        bool Shows(int up) => Commands.Run("curl", "-s", "--unix-socket", world.Manager.Socket, "http://localhost/metrics").Lines
+            .Contains($"overlaynet_tunnel_up{{node=\"node2\"}} {up}");
+        Assert.True(Shows(1));
 
         Commands.In(world.Manager.Netns, "nft",
             "table ip cut { chain in { type filter hook input priority 0; udp dport 7374-7375 drop; }; }").Succeeded();
         // A session would last for three more minutes.
         EncryptedCluster.DeleteDevices(world.Manager);
-        Wait.Until("the tunnel is down", () => world.Manager.CliJson("tunnel", "ls")["peers"]!.AsArray().Count == 1
-            && Recovery.Metric(world.Manager, up) == 0);
+        Wait.Until("the tunnel is down", () => Shows(0));
 
         Commands.In(world.Manager.Netns, "nft", "delete table ip cut").Succeeded();
         world.UntilEcho();
-        Assert.Equal(1, Recovery.Metric(world.Manager, up));
+        Assert.True(Shows(1));
     }
 
     [Fact]

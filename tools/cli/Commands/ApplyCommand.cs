@@ -124,7 +124,9 @@ internal static class ApplyCommand
             output.WriteLine($"  {left} is no longer in the applied files; add --prune to remove it");
         if (report.Stopped is { } stopped)
         {
-            var open = report.Changes.Where(change => !change.Done).Select(change => $"{change.Kind} {change.Name}");
+            var open = report.Changes.Where(change => !change.Done).Select(change => $"{change.Kind} {change.Name}").ToList();
+            if (open.Count == 0)
+                throw new CommandFailure(ExitCodes.Failed, stopped.Message, stopped.Remedy);
             throw new CommandFailure(ExitCodes.Failed, $"{stopped.Message}. Not applied: {string.Join(", ", open)}",
                 $"{stopped.Remedy}; then run the same command again to apply the remaining changes");
         }

@@ -93,6 +93,39 @@ public sealed class PeeredRegistryTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_failover_never_leads_a_named_port_to_another_one()
+    {
+        var request = new ServiceCreateRequest { Name = "web", Network = "net", Ports = ["http=80", "admin=81", "82"], Failover = "west" };
+        var swapped = Web with { Ports = ["http=81/tcp", "admin=80/tcp", "82/tcp"] };
+        await OfferAsync(swapped);
+        Assert.Equal("failover-ports", (await Assert.ThrowsAsync<RegistryException>(() => CreateAsync(request))).Error.Code);
+        var alike = Web with { Ports = ["www=80/tcp", "81/tcp", "82/tcp"] };
+        await OfferAsync(alike);
+        await CreateAsync(request);
+        await OfferAsync(alike);
+        Assert.NotEmpty(Find("web").Peering!.Remotes[0].Servers);
+
+        await OfferAsync(swapped);
+
+        Assert.Empty(Find("web").Peering!.Remotes[0].Servers);
+        Assert.Contains("http=80/tcp", Assert.Single(PeerFindings.OfPorts(Now)).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task An_import_keeps_its_own_settings_after_the_export_had_the_same_for_a_while()
+    {
+        await CreateAsync(new() { Name = "far", Network = "net", Import = "west:net/web" });
+        await Registry.Services.UpdateAsync(
+            "far", null, new ServiceUpdateRequest { Ports = ["81"], AffinitySeconds = 60, Scheduler = "sh" });
+
+        await OfferAsync(Web with { Ports = ["81/tcp"], AffinitySeconds = 60, Scheduler = "sh" });
+        await OfferAsync(Web with { Ports = ["81/tcp"], AffinitySeconds = 60, Scheduler = "sh" });
+        await OfferAsync(Web);
+
+        Assert.Equal(("81", 60, "sh"), Settings("far"));
+    }
+
+    [Fact]
     public async Task A_peer_that_changes_its_ports_gets_no_failover_and_blocks_no_other_update()
     {
         await CreateAsync(new() { Name = "web", Network = "net", Ports = ["80"], Failover = "west" });

@@ -30,14 +30,13 @@ public sealed class TunnelOnlyPlannerTests
     }
 
     [Theory]
-    [InlineData("10.96.0.128/25", "10.96.0.0/25")]
-    [InlineData("10.96.0.0/16", null)]
-    [InlineData("10.0.0.0/8", "10.96.0.0/24")]
-    public void The_hosts_own_routes_stay_usable_unless_they_only_summarise(string route, string? guarded)
+    [InlineData("10.96.0.128/25")]
+    [InlineData("10.96.0.0/16")]
+    public void A_route_of_the_host_makes_no_exception(string route)
     {
         var snapshot = Changed(Encrypted, new() { Node = Encrypted.Nodes[NodeA] with { HostRoutes = [IPNetwork.Parse(route)] } });
 
-        Assert.Equal(new[] { guarded, "fd00:96::/64" }.OfType<string>(), Ranges(snapshot, Facts));
+        Assert.Equal(["10.96.0.0/24", "fd00:96::/64"], Ranges(snapshot, Facts));
     }
 
     [Fact]
