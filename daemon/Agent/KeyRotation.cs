@@ -21,6 +21,9 @@ internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFo
 
     // For packets that are on their way; and for peers of earlier releases, which acknowledge nothing and hear of a key within a second.
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(1), GraceOfPeers = TimeSpan.FromSeconds(5);
+
+    // A restart of wireguard-go ends its sessions, which must be back before their absence counts. Handshakes repeat every 5 s.
+    private static readonly TimeSpan ResumeDelay = TimeSpan.FromSeconds(7);
     private volatile IReadOnlyList<string>? _onOldKey;
     private long _awaitedAt = time.GetTimestamp();
 
@@ -31,6 +34,11 @@ internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFo
 
     public Task RunAsync(CancellationToken cancellation) => Supervisor.LoopAsync("key rotation", async stop =>
     {
+        if (keys.Current.Standby is not null)
+        {
+            WaitsFor = "new handshakes";
+            await Task.Delay(ResumeDelay, time, stop);
+        }
         using var timer = new PeriodicTimer(Look, time);
         while (await timer.WaitForNextTickAsync(stop))
             Step(follower.Current, keys.Current, time.GetUtcNow());
@@ -70,14 +78,18 @@ internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFo
         }
     }
 
-    private static bool MayUseOldKey(Peer peer, PeerNode node, string nodeId, OwnKey next) => peer.Site.Usage is { } usage
-        ? usage.Rotations.GetValueOrDefault(nodeId) != next.Public.Generation || usage.Behind.Contains(node.Id)
+    /// <summary>Whether a peer's managers may not know yet that this node has two keys, and which of them is active.</summary>
+    private static bool IsUnaware(Peer peer, string nodeId, OwnKey active) => peer.Site.Usage is { } usage
+        ? usage.Rotations.GetValueOrDefault(nodeId) != active.Public.Generation
         : peer.Silence is not null;
+
+    private static bool IsBehind(Peer peer, PeerNode node, string nodeId, OwnKey active) =>
+        IsUnaware(peer, nodeId, active) || peer.Site.Usage?.Behind.Contains(node.Id) == true;
 
     /// <summary>
     /// Names of the nodes that would lose packets: they have a session with the old key, and none with the new one or do not send to it
-    /// yet. That includes a node whose daemon is stopped while its kernel goes on, but not one that is down. A peer's node that is
-    /// reached through a gateway has no session, but sends to the old key's address in the tunnel.
+    /// yet. That includes a node whose daemon is stopped while its kernel goes on, but not one that is down. A peer's node also
+    /// counts without a session if it is reached through a gateway, or if its managers could not tell it of the keys when it returns.
     /// </summary>
     /// <param name="behind">This cluster's nodes that do not send to the new key yet; null: it is not active yet.</param>
     private List<string> Awaited(Snapshot snapshot, string nodeId, OwnKey old, OwnKey next, IReadOnlyList<string>? behind,
@@ -88,13 +100,14 @@ internal sealed class KeyRotation(TunnelKeys keys, TimeSpan schedule, SnapshotFo
         return [.. snapshot.Nodes.Values.Where(node => node.State != NodeState.Down)
             .Select(node => (node.Name, Tunnel: NodeTunnel.Of(node), IsBehind: behind?.Contains(node.Id) == true))
             .Concat(snapshot.Peers.Values.SelectMany(peer => peer.Site.Nodes, (peer, node) => (Name: $"{peer.Name}/{node.Name}",
-                Tunnel: (NodeTunnel?)node.Tunnel, IsBehind: behind is not null && MayUseOldKey(peer, node, nodeId, next))))
+                Tunnel: (NodeTunnel?)node.Tunnel, IsBehind: behind is not null && IsBehind(peer, node, nodeId, next))))
             .Where(node => (node.Tunnel?.Keys() ?? [])
                 .Any(key => withOld.Contains(key.PublicKey) && (!withNext.Contains(key.PublicKey) || node.IsBehind)))
             .Select(node => node.Name)
             .Union(from peer in PeerWays.PeersOf(snapshot, nodeId)
                    from node in peer.Site.Nodes
-                   where behind is not null && routes().To(peer, node) > 0 && MayUseOldKey(peer, node, nodeId, next)
+                   let active = behind is null ? old : next
+                   where IsUnaware(peer, nodeId, active) || (routes().To(peer, node) > 0 && IsBehind(peer, node, nodeId, active))
                    select $"{peer.Name}/{node.Name}")
             .Order(StringComparer.Ordinal)];
 

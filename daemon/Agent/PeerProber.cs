@@ -102,8 +102,10 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
 
     private async Task RoundAsync(Socket socket, CancellationToken stop)
     {
-        var byAddress = _targets.Values.ToLookup(
-            target => TunnelAddresses.Of(target.Peer.Id, target.Node.Id, target.Node.Tunnel.Active.Generation, target.Way));
+        // A node answers only at its active key's address. It may have switched keys while no offer gets here.
+        var byAddress = _targets.Values.SelectMany(target => target.Node.Tunnel.Keys(),
+                (target, key) => (Target: target, Address: TunnelAddresses.Of(target.Peer.Id, target.Node.Id, key.Generation, target.Way)))
+            .ToLookup(one => one.Address, one => one.Target);
         foreach (var target in _targets.Values)
             target.Missed = Math.Min(target.Missed + 1, MostMissed);
         // The small ones first: if the socket's buffer fills, they are not the ones that are lost.

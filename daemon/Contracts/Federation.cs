@@ -33,7 +33,10 @@ public sealed record Peer
     /// <summary>Numbers of this cluster's nodes that take part, by id. Addresses are made of them.</summary>
     public IReadOnlyDictionary<string, int> NodeNumbers { get; set; } = new Dictionary<string, int>();
 
-    /// <summary>The same of the services that are exported to it, and of the networks that export or import.</summary>
+    /// <summary>Numbers of members that took part earlier, and get them back: the peer may be away meanwhile. Null: none.</summary>
+    public IReadOnlyDictionary<string, int>? IdleNodeNumbers { get; init; }
+
+    /// <summary>Numbers of the services that are exported to it, and of the networks that export or import.</summary>
     public IReadOnlyDictionary<string, int> Numbers { get; set; } = new Dictionary<string, int>();
 
     /// <summary>The entry of <see cref="Numbers"/> that was given out last. The next one follows it.</summary>

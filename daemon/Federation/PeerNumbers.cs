@@ -24,10 +24,7 @@ internal static class PeerNumbers
         var last = peer.LastNumber > 0 ? peer.LastNumber : peer.Numbers.Values.DefaultIfEmpty().Max();
         var free = isUsageCurrent ? After(last, PeeringRules.MostNumbers).Except(peer.Site.Usage?.Exports ?? []) : [];
         var numbers = Assign(peer.Numbers, [.. networks, .. exported], free, ref last);
-        var lastNode = peer.NodeNumbers.Values.DefaultIfEmpty().Max();
-        var nodeNumbers =
-            Assign(peer.NodeNumbers, [.. nodes.Select(node => node.Id)], After(lastNode, PeeringRules.MostNodes), ref lastNode);
-        return peer with { NodeNumbers = nodeNumbers, Numbers = numbers, LastNumber = last };
+        return WithNodes(snapshot, peer, [.. nodes.Select(node => node.Id)]) with { Numbers = numbers, LastNumber = last };
     }
 
     /// <summary>What this cluster's nodes may still use of a peer's offers.</summary>
@@ -38,6 +35,19 @@ internal static class PeerNumbers
             .ToDictionary(node => node.Id, node => node.Tunnel.Active.Generation);
         return new([.. peer.Site.Exports.Select(export => export.Number).Union(peer.EndedExports ?? []).Order()], rotations,
             rotations.Count == 0 ? [] : behind);
+    }
+
+    private static Peer WithNodes(Snapshot snapshot, Peer peer, HashSet<string> ids)
+    {
+        if (ids.SetEquals(peer.NodeNumbers.Keys))
+            return peer;
+        // A manager of an earlier release may have given an idle node's number to another, or that node a new one.
+        var known = peer.NodeNumbers.Concat(peer.IdleNodeNumbers?.AsEnumerable() ?? [])
+            .DistinctBy(entry => entry.Key).DistinctBy(entry => entry.Value).ToDictionary();
+        var last = known.Values.DefaultIfEmpty().Max();
+        var all = Assign(known, [.. ids, .. known.Keys.Where(snapshot.Nodes.ContainsKey)], After(last, PeeringRules.MostNodes), ref last)
+            .ToLookup(entry => ids.Contains(entry.Key));
+        return peer with { NodeNumbers = all[true].ToDictionary(), IdleNodeNumbers = all[false].Any() ? all[false].ToDictionary() : null };
     }
 
     private static IEnumerable<int> After(int last, int max) => Enumerable.Range(last, max).Select(number => (number % max) + 1);

@@ -11,7 +11,11 @@ internal static class RestoredNetworks
         foreach (var network in restore.Present.Networks.Values.OrderBy(network => network.Name, StringComparer.Ordinal))
         {
             if (!restore.Backup.Networks.TryGetValue(network.Id, out var saved))
+            {
+                if (ReportedNetworks.UnencryptedNamesake(restore.Backup, network) is { } predecessor)
+                    MergeEncryption(restore, network, predecessor);
                 continue;
+            }
             if (network.Encrypted != saved.Encrypted)
                 MergeEncryption(restore, network, saved);
             if (network.Name == saved.Name || !restore.Present.EndpointsOf(network).Any())

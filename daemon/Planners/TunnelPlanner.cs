@@ -99,6 +99,8 @@ public static class TunnelPlanner
             reaches.AddRange(next is null
                 ? theirs.SelectMany(node => node.Itself(way.Number))
                 : [new Reach(next, next.Tunnel.Active, TunnelAddresses.Prefix(peer.Id, way.Number))]);
+            // Both keys of a gateway are peers, because its rotation waits for a handshake with the new one.
+            reaches.AddRange(next?.Itself(way: 0) ?? []);
             if (way.Ours?.Id == self)
                 reaches.AddRange(
                     others.Where(other => peer.NodeNumbers.ContainsKey(other.Id)).SelectMany(other => other.Itself(way.Number)));

@@ -8,7 +8,8 @@ internal static class ReportedNetworks
     /// <summary>Only an operator turns encryption off, never a restore or rollback.</summary>
     public static RestoreConflict? PlanEncryption(Draft draft, Network reported)
     {
-        if (draft.Snapshot.Networks.GetValueOrDefault(reported.Id) is not { } stored || stored.Encrypted == reported.Encrypted)
+        if ((draft.Snapshot.Networks.GetValueOrDefault(reported.Id) ?? UnencryptedNamesake(draft.Snapshot, reported)) is not { } stored
+            || stored.Encrypted == reported.Encrypted)
             return null;
         if (stored.Encrypted)
             return ReportedObjects.Conflict(stored.Name,
@@ -17,6 +18,12 @@ internal static class ReportedNetworks
         draft.Put(stored with { Encrypted = true });
         return null;
     }
+
+    /// <summary>The network that an encrypted one has replaced, as when it was removed and created again to encrypt it.</summary>
+    public static Network? UnencryptedNamesake(Snapshot registry, Network network) =>
+        network.Encrypted && registry.Find(Kinds.Network, network.Name).Value is { Encrypted: false } other && other.Name == network.Name
+            ? other
+            : null;
 
     /// <summary>Keeps the newer name of a network with running containers, which would get new interfaces under another.</summary>
     public static RestoreConflict? PlanName(Draft draft, Network reported)

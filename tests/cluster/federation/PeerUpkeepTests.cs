@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.ClusterTests.Tunnel;
 using static OverlayNet.ClusterTests.Managers.Recovery;
@@ -99,6 +100,55 @@ public sealed class PeerUpkeepTests
 
         Wait.Until("dc2 answers", () => home.TryCli("node", "ls", "--dc", "dc2").Code == 0, Limit, () => Status(home));
         AssertUninterrupted(traffic);
+    }
+
+    [Fact]
+    public void A_nodes_last_container_is_restarted_while_the_peers_managers_are_away()
+    {
+        using var sites = new Sites(2, 1);
+        var (home, other) = (sites[1], sites[2]);
+        int Nodes() => JsonNode.Parse(File.ReadAllText($"{home.Manager.State}/snapshot.json"))!
+            ["peers"]![0]!["nodeNumbers"]!.AsObject().Count;
+        other.Manager.Stop();
+
+        home.Manager.Cli("detach", home.Client.Name);
+        Wait.Until("the node takes no part", () => Nodes() == 1);
+        home.Client.Attach("app");
+
+        home.UntilAnswered("web-dc2", other);
+    }
+
+    [Fact]
+    public void A_key_rotation_waits_for_the_peers_managers_even_without_a_session()
+    {
+        using var sites = new Sites(1, 1);
+        var (home, other) = (sites[1].Manager, sites[2].Manager);
+        other.Stop();
+        Sites.Cut([home], [other]);
+        home.Cli("tunnel", "rotate", "--detach");
+        UntilStatus(home, "key rotation is waiting for dc2/");
+        EncryptedCluster.KillWithTunnel(home);
+
+        home.Start();
+
+        UntilStatus(home, "key rotation is waiting for dc2/");
+        sites.Heal();
+        sites[1].UntilAnswered("web-dc2", sites[2]);
+        Assert.Equal(1, (int)home.CliJson("tunnel", "ls")["generation"]!);
+    }
+
+    [Fact]
+    public void A_gateway_finishes_its_key_rotation()
+    {
+        using var sites = new Sites(1, 2);
+        var (home, other) = (sites[1], sites[2]);
+        other.Manager.Cli("node", "update", "--label-add", "overlaynet.gateway=true", other.Manager.Name);
+        Sites.Cut(home.Nodes, [other.Server.Node], "meta l4proto udp");
+        home.UntilWay(other, "gateway");
+
+        Assert.Contains("number 2 is in use", other.Manager.Cli("tunnel", "rotate").Output, StringComparison.Ordinal);
+
+        home.UntilAnswered("web-dc2", other);
     }
 
     [Fact]

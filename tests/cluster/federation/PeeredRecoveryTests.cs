@@ -1,4 +1,5 @@
 using OverlayNet.ClusterTests.Harness;
+using OverlayNet.ClusterTests.Tunnel;
 using static OverlayNet.ClusterTests.Managers.Recovery;
 
 namespace OverlayNet.ClusterTests.Federation;
@@ -79,6 +80,30 @@ public sealed class PeeredRecoveryTests
         Converge(manager, sites[2].Nodes);
         Assert.Equal("none", (string?)manager.CliJson("peer", "ls")[0]!["allow"]);
         Assert.Null(manager.CliJson("service", "inspect", "web")[0]!["peering"]);
+    }
+
+    [Theory]
+    [InlineData("restore")]
+    [InlineData("rollback")]
+    public void A_network_that_was_created_again_to_encrypt_it_stays_encrypted(string loss)
+    {
+        using var cluster = Cluster.Start(2, 4, EncryptedCluster.Userspace);
+        var (manager, backup) = (cluster.Nodes[0], $"{cluster.Directory}/backup");
+        EncryptedCluster.UntilKeys(manager);
+        manager.Cli("network", "create", "secret");
+        manager.Cli("backup", "--output", backup);
+        manager.SaveDisk();
+        manager.Cli("network", "rm", "secret");
+        manager.Cli("network", "create", "--encrypted", "secret");
+        Converge(manager, cluster.Nodes);
+
+        if (loss == "restore")
+            Assert.Contains("stays encrypted", manager.Cli("restore", "--force", backup).Output, StringComparison.Ordinal);
+        else
+            RollBack(manager);
+
+        Converge(manager, cluster.Nodes);
+        Assert.Equal("true", manager.Cli("network", "ls", "--format", "{{.Encrypted}}").Text);
     }
 
     [Fact]

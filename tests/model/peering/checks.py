@@ -69,7 +69,8 @@ def convergence(clusters):
         if (phase := clusters.cli(site.manager, 'ca', 'show')['phase']) != 'stable':
             yield f'the CA rotation of {site.name} is in the phase {phase}'
         yield from (f'{node["name"]} is {node["state"]}, with the keys {node.get("tunnel")}'
-                    for node in clusters.cli(site.manager, 'node', 'ls') if node['state'] != 'ready' or not node.get('tunnel'))
+                    for node in clusters.cli(site.manager, 'node', 'ls')
+                    if node['state'] != 'ready' or not node.get('tunnel') or (model.is_peered and node['tunnel'].get('standby')))
 
 
 def protections(clusters):

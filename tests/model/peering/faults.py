@@ -4,7 +4,7 @@ import time
 from ..kernel import network_namespaces
 from ..operations.base import Operation, pick
 from ..programs import concurrently
-from ..state import node_namespace
+from ..state import node_name, node_namespace
 from . import checks
 from .changes import SiteOperation
 from .state import EXPORTABLE, FAILING_OVER, SWITCHED, Vip
@@ -190,8 +190,9 @@ class Restore(SiteOperation):
         _lose_changes(model, site, site.backup)
 
     def run(self, clusters, site, result):
+        generation = clusters.registry(site.manager)['incarnation']
         clusters.cli(site.manager, 'restore', '--force', clusters.node_file(site.manager, 'backup'))
-        _repeat_changes(clusters, site)
+        _repeat_changes(clusters, site, generation)
 
 
 class RollBack(SiteOperation):
@@ -208,13 +209,17 @@ class RollBack(SiteOperation):
         return [site.containers.pop(name) for name, container in list(site.containers.items()) if container.node == site.manager]
 
     def run(self, clusters, site, result):
+        generation = clusters.registry(site.manager)['incarnation']
+        # Only a node with a change that the snapshot lacks reveals the rollback.
+        clusters.cli(site.manager, 'node', 'update', '--label-add', f'changed={time.monotonic_ns()}', node_name(site.manager))
+        clusters.eventually('convergence', lambda: checks.convergence(clusters))
         clusters.power_off(site.manager)
         for container in result:
             clusters.kill_container(container.name)
         clusters.revert_disk(site.manager)
         clusters.boot(site.manager)
         clusters.set_wan(**clusters.model.wan)
-        _repeat_changes(clusters, site)
+        _repeat_changes(clusters, site, generation)
 
 
 def _lose_changes(model, site, saved):
@@ -225,11 +230,11 @@ def _lose_changes(model, site, saved):
     site.known_private -= {Vip(service, True) for service in site.imports - saved.imports}
 
 
-def _repeat_changes(clusters, site):
+def _repeat_changes(clusters, site, old_generation):
     """Makes the lost changes again, except for those that must hold by themselves."""
     def differing_generations():
         found = {clusters.registry(node).get('incarnation') for node in site.nodes}
-        return [] if len(found) == 1 else [f'the nodes of {site.name} have the generations {found}']
+        return [] if len(found) == 1 and old_generation not in found else [f'the nodes of {site.name} have the generations {found}']
     clusters.await_manager(site)
     clusters.eventually('convergence', differing_generations)
     clusters.eventually('protections', lambda: checks.protections(clusters))

@@ -48,6 +48,19 @@ public sealed class PeerNumberTests
         Assert.Equal([NodeA], PeerNumbers.Assign(Exporting("web"), West, true, node => node == NodeA).NodeNumbers.Keys);
 
     [Fact]
+    public void A_node_that_returns_gets_its_number_back_and_no_other_node_gets_it_meanwhile()
+    {
+        var first = PeerNumbers.Assign(Exporting("web"), West, true, node => node == NodeB);
+        var idle = Assign(first);
+        var other = PeerNumbers.Assign(Exporting("web"), idle, true, node => node == NodeA);
+
+        var both = Assign(other, "web");
+
+        Assert.Empty(idle.NodeNumbers);
+        Assert.Equal((1, 1, 2, null), (first.NodeNumbers[NodeB], both.NodeNumbers[NodeB], both.NodeNumbers[NodeA], both.IdleNodeNumbers));
+    }
+
+    [Fact]
     public void Usage_has_current_and_ended_exports_and_names_lagging_nodes_only_during_a_rotation()
     {
         var node = new PeerNode("n", "n", 1, IPAddress.Loopback, Tunnel, false, []);
