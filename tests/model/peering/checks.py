@@ -69,8 +69,14 @@ def convergence(clusters):
         if (phase := clusters.cli(site.manager, 'ca', 'show')['phase']) != 'stable':
             yield f'the CA rotation of {site.name} is in the phase {phase}'
         yield from (f'{node["name"]} is {node["state"]}, with the keys {node.get("tunnel")}'
-                    for node in clusters.cli(site.manager, 'node', 'ls')
-                    if node['state'] != 'ready' or not node.get('tunnel') or (model.is_peered and node['tunnel'].get('standby')))
+                    for node in clusters.cli(site.manager, 'node', 'ls') if node['state'] != 'ready' or not node.get('tunnel'))
+
+
+def rotations(clusters):
+    for site in clusters.model.sites.values() if clusters.model.is_peered else []:
+        for node in site.nodes:
+            if waits_for := clusters.cli(node, 'tunnel', 'ls').get('rotation'):
+                yield f'the key rotation of node{node} waits for {waits_for}'
 
 
 def protections(clusters):
@@ -106,4 +112,6 @@ def routing(clusters):
                    f'expected {sorted(eligible) or "no answer"}, got "{outcome}"')
 
 
-SETTLED = {'protections': protections, 'convergence': convergence, 'offers': offers, 'routing': routing}
+SETTLED = {'protections': protections, 'convergence': convergence, 'offers': offers, 'routing': routing, 'rotations': rotations}
+# Seconds beyond the settle timeout. If a route is blocked during a rotation, that waits until the old key's session has expired.
+EXTRA_TIME = {'rotations': 180}

@@ -51,8 +51,8 @@ class Clusters(Cluster):
         token = self.cli(inviting.manager, 'peer', 'token', 'create', '--name', joining.name)['token']
         self.cli(joining.manager, 'peer', 'add', '--name', inviting.name, token, node_address(inviting.manager))
 
-    def eventually(self, check, differences):
-        deadline = time.monotonic() + self._settle_timeout
+    def eventually(self, check, differences, extra_time=0):
+        deadline = time.monotonic() + self._settle_timeout + extra_time
         while True:
             # The attempt that decides starts after the deadline, however slow the machine is.
             last = time.monotonic() > deadline

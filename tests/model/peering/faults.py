@@ -39,7 +39,7 @@ class Check(Operation):
         for site in cluster.model.sites.values():
             cluster.await_manager(site)
         for name, differences in checks.SETTLED.items():
-            cluster.eventually(name, lambda differences=differences: differences(cluster))
+            cluster.eventually(name, lambda differences=differences: differences(cluster), checks.EXTRA_TIME.get(name, 0))
 
 
 class Restart(Operation):
