@@ -17,14 +17,16 @@ internal sealed class OfferHold(ClusterRegistry registry, Func<bool> isRolledBac
     private readonly Lock _gate = new();
     private (long Number, long SeenAt) _generation;
 
-    /// <summary>Delays a peer's change until the nodes have had time to report that the peer was removed.</summary>
-    /// <exception cref="RegistryException">It was removed, or that is still unknown.</exception>
+    /// <summary>Delays a peer's change until the nodes have had time to report that the peer was removed or lost access.</summary>
+    /// <param name="peer">As it was when the request was authorized.</param>
+    /// <exception cref="RegistryException">That happened, or is still unknown.</exception>
     public async Task AdmitChangeAsync(Peer peer, CancellationToken cancel)
     {
         var began = time.GetTimestamp();
         while (Holds(peer) && time.GetElapsedTime(began) < 2 * ReportTime)
             await Task.Delay(ReportTime / 50, time, cancel);
-        if (Holds(peer) || registry.Current.Peers.GetValueOrDefault(peer.Id)?.SecretHash != peer.SecretHash)
+        if (Holds(peer) || registry.Current.Peers.GetValueOrDefault(peer.Id) is not { } now
+            || (now.SecretHash, now.Allow) != (peer.SecretHash, peer.Allow))
             throw Refuse.Unavailable("the remote data centre is recovering from a restore or rollback");
     }
 

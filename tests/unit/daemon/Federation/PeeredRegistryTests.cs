@@ -226,6 +226,24 @@ public sealed class PeeredRegistryTests : IAsyncLifetime
         Assert.Empty(Registry.Heartbeats.NotConfirming(network));
     }
 
+    [Fact]
+    public async Task A_peers_change_that_waits_for_reports_is_refused_if_they_lower_its_access()
+    {
+        var isRolledBack = true;
+        var hold = new OfferHold(Registry, () => Volatile.Read(ref isRolledBack), TimeProvider.System);
+        var authorized = (await SetAccessAsync("manage")).Value;
+        var waiting = hold.AdmitChangeAsync(authorized, default);
+
+        var lowered = (await SetAccessAsync("read")).Value;
+        Volatile.Write(ref isRolledBack, false);
+
+        Assert.Equal(503, (await Assert.ThrowsAsync<RegistryException>(() => waiting)).Status);
+        await hold.AdmitChangeAsync(lowered, default);
+
+        Task<Written<Peer>> SetAccessAsync(string allow) =>
+            Registry.Peers.UpdateAsync("west", peer => peer with { Allow = allow }, null, null, "local", default);
+    }
+
     private Service Find(string name) => Now.Find(Kinds.Service, name).Value!;
 
     private (string Ports, int Affinity, string Scheduler) Settings(string name) =>
