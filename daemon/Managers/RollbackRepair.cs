@@ -69,7 +69,7 @@ internal sealed class RollbackRepair(ManagerStore store, ManagerPeers peers, Tim
         await registry.Reports.NoteAsync(store.Place.Name, ReportedObjects.Conflict("registry",
             "the cluster state was rolled back, for example with a disk snapshot; running containers were kept, but other changes " +
             "since the snapshot are lost",
-            "make those changes again, above all removals of nodes, and rotations of tokens, keys and the CA"), cancel);
+            "make those changes again, above all removals of nodes and peers, and rotations of tokens, keys and the CA"), cancel);
         return true;
     }
 
