@@ -39,6 +39,18 @@ public sealed class TunnelOnlyTests
     }
 
     [Fact]
+    public void Doctor_reports_a_host_route_into_an_encrypted_subnet_on_a_node_without_the_network()
+    {
+        using var world = new EncryptedCluster(2);
+        world.Manager.Cli("network", "create", "--encrypted", "--subnet", "10.77.0.0/24", "unused");
+
+        Hosts.Sh(world.Manager.Netns, "ip route add 10.77.0.0/16 via 192.0.2.254");
+
+        Assert.Contains("overlaps the host's route 10.77.0.0/16 on eth0; the network is encrypted", world.Manager.TryCli("doctor").Output,
+            StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void A_network_that_has_lost_its_own_link_sends_nothing_for_its_subnet_to_the_host()
     {
         using var world = new EncryptedCluster(2);

@@ -35,7 +35,7 @@ internal static class HostChecks
             foreach (var finding in Settings(network, values))
                 yield return finding;
         }
-        foreach (var finding in Overlaps(input.Networks, input.Host))
+        foreach (var finding in Overlaps(input))
             yield return finding;
         foreach (var finding in OtherTunnels(input.Networks, input.Host))
             yield return finding;
@@ -86,27 +86,26 @@ internal static class HostChecks
         }
     }
 
-    /// <summary>Prefixes of the host's main table that a network's subnet overlaps: containers then reach the one or the other.</summary>
-    public static IEnumerable<Diagnosed> Overlaps(IEnumerable<NetworkView> networks, NamespaceReading host)
+    /// <summary>Routes of the host that overlap a network on this node, or an encrypted one anywhere: every node guards those.</summary>
+    private static IEnumerable<Diagnosed> Overlaps(CheckupInput input)
     {
-        var ours = host.Links.Where(link => link.Alias?.StartsWith("overlaynet:", StringComparison.Ordinal) == true)
+        var ours = input.Host.Links.Where(link => link.Alias?.StartsWith("overlaynet:", StringComparison.Ordinal) == true)
             .Select(link => link.Index).ToHashSet();
-        foreach (var network in networks)
-        {
-            foreach (var subnet in new[] { network.Network.Subnet4, network.Network.Subnet6 }.OfType<IPNetwork>())
-            {
-                foreach (var route in host.Routes.Where(
-                    route => route.Table == MainTable && route.Type == RouteType.Unicast
-                        && route.Destination.PrefixLength > 0 && !ours.Contains(route.Interface) && Overlap(route.Destination, subnet)))
-                {
-                    var by = host.NameOf(route.Interface);
-                    yield return Diagnosed.Error("host.route-overlap", network.Network.Name,
-                        $"the network's subnet {subnet} overlaps the host's route {route.Destination} on {by}, " +
-                            "so this host can reach only one of the two address ranges",
-                        null, $"ip route del {route.Destination} dev {by}, or re-create the network with another --subnet");
-                }
-            }
-        }
+        var local = input.Networks.Select(view => view.Network).ToList();
+        return
+            from network in local.UnionBy(input.Node.Snapshot.Networks.Where(network => network.Encrypted), network => network.Id)
+            from subnet in new[] { network.Subnet4, network.Subnet6 }.OfType<IPNetwork>()
+            from route in input.Host.Routes
+            where route.Table == MainTable && route.Type == RouteType.Unicast && route.Destination.PrefixLength > 0
+                && !ours.Contains(route.Interface) && Overlap(route.Destination, subnet)
+            let link = input.Host.NameOf(route.Interface)
+            let overlap = $"the network's subnet {subnet} overlaps the host's route {route.Destination} on {link}"
+            let remedy = $"ip route del {route.Destination} dev {link}, or re-create the network with another --subnet"
+            select local.Contains(network)
+                ? Diagnosed.Error("host.route-overlap", network.Name,
+                    $"{overlap}, so this host can reach only one of the two address ranges", null, remedy)
+                : Diagnosed.Warning("host.route-overlap", network.Name,
+                    $"{overlap}; the network is encrypted, so this host cannot reach those addresses outside it", null, remedy);
     }
 
     /// <summary>The kernel gives a VNI and port to one device in an underlay namespace.</summary>
