@@ -19,7 +19,7 @@ namespace OverlayNet.Daemon.Agent;
 internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerRoutesFile file, Action changed, EventLogger events,
     TimeProvider time)
 {
-    private const int MostMissed = 4, ReceiveBufferBytes = 4 << 20;
+    private const int MaxMissed = 4, ReceiveBufferBytes = 4 << 20;
     private const byte EchoRequest = 128, EchoReply = 129;
 
     // An echo is the IPv6 header, ICMPv6's header, the time, and padding.
@@ -27,7 +27,6 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
 
     // IPPROTO_IPV6, IPV6_MTU_DISCOVER and IPV6_PMTUDISC_PROBE: never fragment, and ignore a cached path MTU.
     private const int IPv6Level = 41, MtuDiscover = 23, Probe = 3;
-    private readonly byte[] _request = new byte[ushort.MaxValue], _reply = new byte[ushort.MaxValue];
     private static readonly TimeSpan Round = TimeSpan.FromMilliseconds(500);
     private Dictionary<(string Peer, string Node, ushort Way), Target> _targets = [];
     private TaskCompletionSource _nextChange = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -73,14 +72,17 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
         socket.SetRawSocketOption(IPv6Level, MtuDiscover, BitConverter.GetBytes(Probe));
         // .NET refuses to receive on an unbound socket that has sent nothing, as when a peer has no nodes yet.
         socket.Bind(new IPEndPoint(IPAddress.IPv6Any, 0));
+        var (request, reply) = (new byte[ushort.MaxValue], new byte[ushort.MaxValue]);
         while (TunnelIdentity() == tunnel && follower.Current is var snapshot && PeerWays.PeersOf(snapshot, nodeId) is [_, ..] peers)
         {
             _targets = (
                 from peer in peers
-                from way in PeerWays.ByGateways(snapshot, peer).Select(way => way.Number).Prepend((ushort)0)
+                let routes = GatewayRoute.To(snapshot, peer)
                 from node in peer.Site.Nodes
-                let key = (peer.Id, node.Id, way)
-                select (key, (_targets.GetValueOrDefault(key) ?? NewTarget(peer, node, way)) with { Peer = peer, Node = node }))
+                from route in WorthProbing(peer, node, routes).Prepend(null)
+                let key = (peer.Id, node.Id, Number: route?.Number ?? 0)
+                let target = _targets.GetValueOrDefault(key) ?? NewTarget(peer, node, key.Number)
+                select (key, target with { Peer = peer, Node = node, Gateways = route }))
                 .ToDictionary();
             var self = snapshot.Nodes.GetValueOrDefault(nodeId);
             foreach (var target in _targets.Values)
@@ -89,32 +91,37 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
                     : OverlayMtu.OfTunnel(self.Address, self.UnderlayMtu) is var max && target.Search?.Max == max ? target.Search
                     : new PathMtuSearch(max);
             }
-            await RoundAsync(socket, stop);
+            await RoundAsync(socket, request, reply, stop);
             foreach (var target in _targets.Values)
                 target.Search?.EndRound(isReachable: target.Missed == 0);
             Choose(snapshot.Revision);
         }
     }
 
+    /// <summary>A route that is bound to no key is only for nodes of an earlier release.</summary>
+    private IEnumerable<GatewayRoute?> WorthProbing(Peer peer, PeerNode node, List<GatewayRoute> routes) =>
+        routes.Where(route => route.IsBound || Ways.To(peer, node) == route.Number || !routes.Exists(other => other.IsBound
+            && other.UnboundNumber == route.Number && _targets.GetValueOrDefault((peer.Id, node.Id, other.Number))?.Missed == 0));
+
     /// <summary>Until its first answer, only the route that is in use counts as working.</summary>
     private Target NewTarget(Peer peer, PeerNode node, ushort way) =>
-        new(peer, node, way) { Missed = Ways.To(peer, node) == way ? MostMissed / 2 : MostMissed };
+        new(peer, node, way) { Missed = Ways.To(peer, node) == way ? MaxMissed / 2 : MaxMissed };
 
-    private async Task RoundAsync(Socket socket, CancellationToken stop)
+    private async Task RoundAsync(Socket socket, byte[] request, byte[] reply, CancellationToken stop)
     {
         // A node answers only at its active key's address. It may have switched keys while no offer gets here.
         var byAddress = _targets.Values.SelectMany(target => target.Node.Tunnel.Keys(),
                 (target, key) => (Target: target, Address: TunnelAddresses.Of(target.Peer.Id, target.Node.Id, key.Generation, target.Way)))
             .ToLookup(one => one.Address, one => one.Target);
         foreach (var target in _targets.Values)
-            target.Missed = Math.Min(target.Missed + 1, MostMissed);
+            target.Missed = Math.Min(target.Missed + 1, MaxMissed);
         // The small ones first: if the socket's buffer fills, they are not the ones that are lost.
         foreach (var targets in byAddress)
-            Send(socket, targets.Key, SmallEcho);
+            Send(socket, request, targets.Key, SmallEcho);
         foreach (var targets in byAddress)
         {
             foreach (var size in targets.SelectMany(target => target.Search?.Probes() ?? []))
-                Send(socket, targets.Key, size);
+                Send(socket, request, targets.Key, size);
         }
         var anybody = new IPEndPoint(IPAddress.IPv6Any, 0);
         using var over = CancellationTokenSource.CreateLinkedTokenSource(stop);
@@ -123,11 +130,11 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
         {
             while (true)
             {
-                var received = await socket.ReceiveFromAsync(_reply, anybody, over.Token);
+                var received = await socket.ReceiveFromAsync(reply, anybody, over.Token);
                 var (from, size) = (((IPEndPoint)received.RemoteEndPoint).Address, IPv6Header + received.ReceivedBytes);
-                foreach (var target in _reply[0] == EchoReply && size >= SmallEcho ? byAddress[from] : [])
+                foreach (var target in reply[0] == EchoReply && size >= SmallEcho ? byAddress[from] : [])
                 {
-                    target.Answered(time.GetElapsedTime(BitConverter.ToInt64(_reply, TimeOffset)).TotalMilliseconds);
+                    target.Answered(time.GetElapsedTime(BitConverter.ToInt64(reply, TimeOffset)).TotalMilliseconds);
                     target.Search?.Answered(size);
                 }
             }
@@ -138,14 +145,14 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
         }
     }
 
-    private void Send(Socket socket, IPAddress to, int size)
+    private void Send(Socket socket, byte[] request, IPAddress to, int size)
     {
         // The kernel fills in the checksum. The time comes back.
-        _request[0] = EchoRequest;
-        BitConverter.TryWriteBytes(_request.AsSpan(TimeOffset), time.GetTimestamp());
+        request[0] = EchoRequest;
+        BitConverter.TryWriteBytes(request.AsSpan(TimeOffset), time.GetTimestamp());
         try
         {
-            socket.SendTo(_request.AsSpan(0, size - IPv6Header), new IPEndPoint(to, 0));
+            socket.SendTo(request.AsSpan(0, size - IPv6Header), new IPEndPoint(to, 0));
         }
         catch (SocketException)
         {
@@ -167,7 +174,8 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
     {
         // Direct where that answers. Senders spread over the gateways, each in an order of its own.
         var best = _targets.Values.GroupBy(target => (target.Peer.Id, target.Node.Id)).ToDictionary(node => node.Key, node => node
-            .OrderBy(target => (target.IsSilent, target.RoundTripMs is null, target.Way != 0, HashCode.Combine(node.Key, target.Way)))
+            .OrderBy(target => (target.IsSilent, target.RoundTripMs is null, target.Gateways?.Cost ?? 0,
+                HashCode.Combine(node.Key, target.Gateways?.UnboundNumber)))
             .First());
         var chosen = best.ToImmutableDictionary(entry => entry.Key, entry => entry.Value.IsSilent ? null : (ushort?)entry.Value.Way);
         // A peer overtakes the one before it only by a clear margin, or jitter would move the traffic to and fro.
@@ -197,13 +205,16 @@ internal sealed class PeerProber(string nodeId, SnapshotFollower follower, PeerR
 
     private sealed record Target(Peer Peer, PeerNode Node, ushort Way)
     {
+        /// <summary>Null: the route is direct.</summary>
+        public GatewayRoute? Gateways { get; init; }
+
         /// <summary>Rounds since the last answer.</summary>
         public int Missed { get; set; }
 
         /// <summary>Null: the route is not in use.</summary>
         public PathMtuSearch? Search { get; set; }
 
-        public bool IsSilent => Missed >= MostMissed;
+        public bool IsSilent => Missed >= MaxMissed;
 
         /// <summary>Follows a shorter time at once and a longer one slowly: queues only ever add to the distance.</summary>
         public double? RoundTripMs { get; private set; }

@@ -29,7 +29,7 @@ public static class TunnelPlanner
         var networks = snapshot.Networks.Values.Any(network => network.Encrypted)
             ? LocalNetworks.WithIngress(snapshot, node.NodeId).Where(network => network.Encrypted).ToList()
             : [];
-        var clusters = PeerWays.PeersOf(snapshot, node.NodeId).ConvertAll(peer => (Peer: peer, Ways: PeerWays.ByGateways(snapshot, peer)));
+        var clusters = PeerWays.PeersOf(snapshot, node.NodeId).ConvertAll(peer => (Peer: peer, Routes: GatewayRoute.To(snapshot, peer)));
         if (node.Tunnel is not { } own || networks.Count + clusters.Count == 0)
             return null;
         var withAll = networks.Any(
@@ -39,7 +39,7 @@ public static class TunnelPlanner
             .Select(other => new Far(snapshot.ClusterId, other.Id, other.Address, other.Tunnel!)).ToList();
         var reaches = others.Where(other => withAll || networks.Any(network => snapshot.NodeEndpoint(other.Id, network.Id) is not null))
             .SelectMany(other => other.Itself(way: 0))
-            .Concat(clusters.SelectMany(cluster => Across(cluster.Peer, cluster.Ways, node.NodeId, others)));
+            .Concat(clusters.SelectMany(cluster => Across(cluster.Peer, cluster.Routes, node.NodeId, others)));
         var keys = new[] { own.Active, own.Standby }.OfType<OwnKey>().ToList();
         var ours = others.SelectMany(other => other.Tunnel.Keys()).Select(key => key.PublicKey).ToHashSet();
         // A key is of one node: a peer that names one of this cluster's, or another peer's, gets nothing by it.
@@ -63,7 +63,7 @@ public static class TunnelPlanner
             Peers = own.IsOurs ? [.. peers] : [],
             Prefix = TunnelAddresses.Prefix(snapshot.ClusterId),
             Strangers = clusters.ConvertAll(cluster => (TunnelAddresses.Prefix(cluster.Peer.Id), PeerPlanner.PortOf(cluster.Peer))),
-            Forwards = clusters.Any(cluster => cluster.Ways.Any(way => way.Ours?.Id == node.NodeId)),
+            Forwards = clusters.Any(cluster => cluster.Routes.Any(route => route.Ours?.Id == node.NodeId)),
         };
 
         // Two nodes of this cluster that both have a public address may share a NAT that cannot hairpin. One tries the other's own
@@ -75,35 +75,39 @@ public static class TunnelPlanner
 
         TunnelDevice Device(OwnKey key)
         {
-            IPAddress Own(ushort way) => TunnelAddresses.Of(snapshot.ClusterId, node.NodeId, key.Public.Generation, way);
-            List<(IPNetwork, IPAddress Source)> routes =
-            [
-                (new IPNetwork(IPAddress.IPv6Any, 0), Own(0)),
-                .. from cluster in clusters
-                   from way in cluster.Ways
-                   select (TunnelAddresses.Prefix(cluster.Peer.Id, way.Number), Own(way.Number)),
-            ];
+            IPAddress Own(ushort number) => TunnelAddresses.Of(snapshot.ClusterId, node.NodeId, key.Public.Generation, number);
+            var all = clusters.SelectMany(cluster => cluster.Routes, (cluster, route) => (cluster.Peer, Route: route)).ToList();
+            List<(IPNetwork, IPAddress)> routes = key == own.Active ? [(new IPNetwork(IPAddress.IPv6Any, 0), Own(0))] : [];
+            foreach (var (peer, route) in all)
+            {
+                // A gateway forwards in both directions with the key that the route is bound to.
+                var bound = route.Ours?.Id == node.NodeId ? keys.Find(one => one.Public == route.OurKey) : null;
+                if (key == (bound ?? own.Active))
+                    routes.Add((TunnelAddresses.Prefix(peer.Id, route.Number), Own(route.Number)));
+                if (key == bound)
+                    routes.Add((TunnelAddresses.Prefix(snapshot.ClusterId, route.Number), Own(route.Number)));
+            }
             return new TunnelDevice(ObjectNames.TunnelDevice(node.NodeId, key.Public.Generation), key.PrivateKey, key.Public.Port,
-                [.. routes.Select(route => route.Source).Distinct()], key == own.Active ? routes : []);
+                [.. all.Select(one => one.Route.Number).Prepend((ushort)0).Distinct().Select(Own)], [.. routes.Distinct()]);
         }
     }
 
-    /// <summary>Each of a peer's nodes directly, and for each way by gateways the next hop in both directions.</summary>
-    private static IEnumerable<Reach> Across(Peer peer, List<GatewayWay> ways, string self, List<Far> others)
+    /// <summary>Each of a peer's nodes directly, and for each route through gateways the next hop in both directions.</summary>
+    private static IEnumerable<Reach> Across(Peer peer, List<GatewayRoute> routes, string self, List<Far> others)
     {
         var theirs = peer.Site.Nodes.Select(node => new Far(peer.Id, node.Id, node.Address, node.Tunnel)).ToList();
         var reaches = theirs.SelectMany(node => node.Itself(way: 0)).ToList();
-        foreach (var way in ways)
+        foreach (var route in routes)
         {
-            var next = others.Find(other => other.Id == way.Ours?.Id) ?? theirs.Find(node => node.Id == way.Theirs?.Id);
+            var (next, key) = others.Find(other => other.Id == route.Ours?.Id) is { } ours
+                ? (ours, route.OurKey)
+                : (theirs.Find(node => node.Id == route.Theirs?.Id), route.TheirKey);
             reaches.AddRange(next is null
-                ? theirs.SelectMany(node => node.Itself(way.Number))
-                : [new Reach(next, next.Tunnel.Active, TunnelAddresses.Prefix(peer.Id, way.Number))]);
-            // Both keys of a gateway are peers, because its rotation waits for a handshake with the new one.
-            reaches.AddRange(next?.Itself(way: 0) ?? []);
-            if (way.Ours?.Id == self)
+                ? theirs.SelectMany(node => node.Itself(route.Number))
+                : [new Reach(next, key ?? next.Tunnel.Active, TunnelAddresses.Prefix(peer.Id, route.Number))]);
+            if (route.Ours?.Id == self)
                 reaches.AddRange(
-                    others.Where(other => peer.NodeNumbers.ContainsKey(other.Id)).SelectMany(other => other.Itself(way.Number)));
+                    others.Where(other => peer.NodeNumbers.ContainsKey(other.Id)).SelectMany(other => other.Itself(route.Number)));
         }
         return reaches;
     }

@@ -45,6 +45,7 @@ public sealed class PathMtuTests
         Array.ForEach(vips, vip => home.Client.Exec("python3", "-c", Exchange, vip).Succeeded());
         Eavesdropper.UntilEcho(home.Client, vips[0], 6000);
         Assert.Contains("peer.mtu", home.Manager.TryCli("doctor").Output, StringComparison.Ordinal);
+        Assert.Matches(@"peer dc2 +ok +\d+ .*exports 1 services; 2 of 2 nodes reachable; MTU 1258", Status(home.Manager));
         Assert.Contains("packets to 1258 bytes", home.Manager.Cli("events").Output, StringComparison.Ordinal);
         home.Manager.Kill();
         home.Manager.Start();

@@ -138,40 +138,6 @@ public sealed class PeerUpkeepTests
     }
 
     [Fact]
-    public void A_gateway_finishes_its_key_rotation()
-    {
-        using var sites = new Sites(1, 2);
-        var (home, other) = (sites[1], sites[2]);
-        other.Manager.Cli("node", "update", "--label-add", "overlaynet.gateway=true", other.Manager.Name);
-        Sites.Cut(home.Nodes, [other.Server.Node], "meta l4proto udp");
-        home.UntilWay(other, "gateway");
-
-        Assert.Contains("number 2 is in use", other.Manager.Cli("tunnel", "rotate").Output, StringComparison.Ordinal);
-
-        home.UntilAnswered("web-dc2", other);
-    }
-
-    [Fact]
-    public void A_restart_behind_a_gateway_loses_no_datagram()
-    {
-        using var sites = new Sites(1, 2);
-        var (home, other) = (sites[1], sites[2]);
-        other.Manager.Cli("node", "update", "--label-add", "overlaynet.gateway=true", other.Manager.Name);
-        Sites.Cut(home.Nodes, [other.Server.Node], "meta l4proto udp");
-        home.UntilWay(other, "gateway");
-        var vip = home.Client.Exec("dig", "+short", "web-dc2").Text;
-        Eavesdropper.UntilEcho(home.Client, vip);
-        var sender = home.Client.Start(Eavesdropper.Datagrams, "send", vip).Says("running");
-
-        home.Manager.Kill();
-        home.Manager.Start();
-
-        Converge(home.Manager, home.Nodes);
-        home.UntilWay(other, "gateway");
-        Assert.Matches(@"sent \d\d+ lost 0\b", sender.End());
-    }
-
-    [Fact]
     public void Peer_update_changes_access_secret_and_address_under_traffic()
     {
         using var sites = new Sites(1, 1);

@@ -130,6 +130,24 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
         Recovery.AssertUninterrupted(traffic);
     }
 
+    [Theory]
+    [Trait("Category", "Soak")]
+    [InlineData(1)]
+    [InlineData(2)]
+    public void A_gateway_forwards_while_the_importer_or_the_gateway_runs_a08996e(int site)
+    {
+        using var sites = new Sites(1, 2);
+        var node = sites[site].Manager;
+        node.Stop();
+        node.Programs = Programs(Releases.OfA08996e);
+        node.Start();
+        Wait.Until("the registry answers", () => node.TryCli("token", "ls").Code == 0);
+
+        using var traffic = Recovery.Traffic(sites[1].Client, GatewayTests.UseGateways(sites));
+
+        Recovery.AssertUninterrupted(traffic);
+    }
+
     [Fact]
     [Trait("Category", "Soak")]
     public void What_the_upgrade_page_lists_was_accepted_by_6af670d_and_its_objects_are_kept()

@@ -1,0 +1,63 @@
+using OverlayNet.ClusterTests.Harness;
+using OverlayNet.ClusterTests.Tunnel;
+using static OverlayNet.ClusterTests.Managers.Recovery;
+
+namespace OverlayNet.ClusterTests.Federation;
+
+/// <summary>Routine operations while the traffic between two clusters passes through gateways.</summary>
+public sealed class GatewayTests
+{
+    private const string NoneLost = @"sent \d\d+ lost 0\b";
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Rotating_the_keys_of_gateways_and_of_the_nodes_behind_them_loses_no_datagram(bool onBothSides)
+    {
+        using var sites = new Sites(onBothSides ? 2 : 1, 2);
+        var (home, other) = (sites[1], sites[2]);
+        var vip = UseGateways(sites);
+        var sender = home.Client.Start(Eavesdropper.Datagrams, "send", vip).Says("running");
+
+        foreach (var site in new[] { other, home })
+            site.Manager.Cli("tunnel", "rotate", "--all", "--detach");
+
+        foreach (var node in sites.Cluster.Nodes)
+            Wait.Until($"{node.Name} has finished", () => node.CliJson("tunnel", "ls") is var own && (int)own["generation"]! == 2
+                && own["rotation"] is null, Limit, () => Status(node));
+        Array.ForEach([home, other], site => Converge(site.Manager, site.Nodes));
+        Assert.Matches(NoneLost, sender.End());
+        home.UntilWay(other, "gateway");
+    }
+
+    [Fact]
+    public void A_restart_behind_a_gateway_loses_no_datagram()
+    {
+        using var sites = new Sites(1, 2);
+        var (home, other) = (sites[1], sites[2]);
+        var vip = UseGateways(sites);
+        var sender = home.Client.Start(Eavesdropper.Datagrams, "send", vip).Says("running");
+
+        home.Manager.Kill();
+        home.Manager.Start();
+
+        Converge(home.Manager, home.Nodes);
+        home.UntilWay(other, "gateway");
+        Assert.Matches(NoneLost, sender.End());
+    }
+
+    /// <summary>In each site, the node without the client or server is the gateway. Only neighbours on that path exchange UDP.</summary>
+    /// <returns>The VIP of the import.</returns>
+    internal static string UseGateways(Sites sites)
+    {
+        var (home, other) = (sites[1], sites[2]);
+        foreach (var (site, gateway) in new[] { (home, home.Nodes[^1]), (other, other.Manager) }.Where(one => one.Item1.Nodes.Count > 1))
+            site.Manager.Cli("node", "update", "--label-add", "overlaynet.gateway=true", gateway.Name);
+        Sites.Cut(home.Nodes, [other.Server.Node], "meta l4proto udp");
+        Sites.Cut(home.Nodes.SkipLast(1), [other.Manager], "meta l4proto udp");
+        home.UntilWay(other, "gateway");
+        var vip = home.Client.Exec("dig", "+short", "web-dc2").Text;
+        Eavesdropper.UntilEcho(home.Client, vip);
+        return vip;
+    }
+}
