@@ -22,18 +22,15 @@ public static class NetworkPrefix
         return new IPNetwork(new IPAddress(octets[..count]), length);
     }
 
-    /// <summary>The fewest prefixes that cover a network except for some prefixes.</summary>
-    public static IEnumerable<IPNetwork> Without(IPNetwork network, IEnumerable<IPNetwork> holes)
+    /// <summary>The fewest prefixes that cover a network except for some addresses.</summary>
+    public static IEnumerable<IPNetwork> Without(IPNetwork network, IReadOnlyList<IPAddress> addresses)
     {
-        var (upper, length) = (network.BaseAddress.GetAddressBytes(), network.PrefixLength);
-        var overlapping = holes.Where(hole => hole.BaseAddress.AddressFamily == network.BaseAddress.AddressFamily
-            && (network.Contains(hole.BaseAddress) || hole.Contains(network.BaseAddress))).ToList();
-        if (overlapping.Count == 0)
+        if (!addresses.Any(network.Contains))
             return [network];
-        if (overlapping.Exists(hole => hole.PrefixLength <= length))
+        var (upper, length) = (network.BaseAddress.GetAddressBytes(), network.PrefixLength);
+        if (length == upper.Length * 8)
             return [];
         upper[length / 8] |= (byte)(0x80 >> length % 8);
-        return new[] { network.BaseAddress, new IPAddress(upper) }
-            .SelectMany(half => Without(new IPNetwork(half, length + 1), overlapping));
+        return new[] { network.BaseAddress, new IPAddress(upper) }.SelectMany(half => Without(new IPNetwork(half, length + 1), addresses));
     }
 }

@@ -56,7 +56,15 @@ internal sealed class ContainerEgress(IReadOnlyList<Route> routes, Lazy<List<Lin
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, container);
         var egress = Read(socket);
         // The runtime may be changing the same routes. What fails is tried again when the container's other networks are compared.
-        foreach (var request in egress.DefaultRoutes(0, []).Concat(egress.FollowOtherLinks(0, [])))
+        foreach (var request in egress.DefaultRoutes(0, []).Concat(egress.ForOtherLinks(0, [])))
+            request.TrySend(socket);
+    }
+
+    /// <summary>Sends <see cref="ForOtherLinks"/>. What fails is tried again at the next comparison.</summary>
+    /// <param name="isStale">Routes or rules have changed since they were read.</param>
+    internal void FollowOtherLinks(NetlinkSocket socket, int link, IReadOnlyList<Uplink> uplinks, bool isStale)
+    {
+        foreach (var request in (isStale ? Read(socket) : this).ForOtherLinks(link, uplinks))
             request.TrySend(socket);
     }
 
@@ -98,7 +106,7 @@ internal sealed class ContainerEgress(IReadOnlyList<Route> routes, Lazy<List<Lin
     /// deletes the rules of those that have gone, and our default route where the container has a better one.
     /// </summary>
     /// <inheritdoc cref="Missing"/>
-    internal IEnumerable<RouteRequest> FollowOtherLinks(int link, IReadOnlyList<Uplink> uplinks)
+    private IEnumerable<RouteRequest> ForOtherLinks(int link, IReadOnlyList<Uplink> uplinks)
     {
         var ours = rules.Where(rule => rule.Protocol == Protocol).ToList();
         var kept = ours.Where(rule => rule.Priority is SourcePriority or FallbackPriority && rule.Table != TableOf(link)

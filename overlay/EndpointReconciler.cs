@@ -141,8 +141,7 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
         ];
         foreach (var request in requests)
             request.TrySend(inside);
-        foreach (var request in (requests.Count == 0 ? egress : ContainerEgress.Read(inside)).FollowOtherLinks(link, uplinks))
-            request.TrySend(inside);
+        egress.FollowOtherLinks(inside, link, uplinks, isStale: requests.Count > 0);
     }
 
     private void MakePairForRuntime(LocalEndpoint endpoint, string name, Link bridge)
@@ -247,8 +246,7 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
         requests.AddRange([.. egress.Missing(peer.Index, uplinks), .. egress.DefaultRoutes(peer.Index, uplinks)]);
         if (!account.Send(network.Name, inside, requests))
             return false;
-        foreach (var request in (requests.Count == 0 ? egress : ContainerEgress.Read(inside)).FollowOtherLinks(peer.Index, uplinks))
-            request.TrySend(inside);
+        egress.FollowOtherLinks(inside, peer.Index, uplinks, isStale: requests.Count > 0);
         return true;
     }
 

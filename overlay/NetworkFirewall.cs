@@ -52,7 +52,7 @@ internal static class NetworkFirewall
             return new OwnedTable(Table);
         // Their routes go before the default route does: with the network's links, or with its last published port.
         var own = new[] { network.Subnet4, network.Subnet6 }.OfType<IPNetwork>()
-            .SelectMany(subnet => NetworkPrefix.Without(subnet, network.Bypassed.Select(Only)))
+            .SelectMany(subnet => NetworkPrefix.Without(subnet, network.Bypassed))
             .Concat(network.Encrypted ? [IngressRoutes.Nodes4, IngressRoutes.Nodes6] : []);
         return config.TunnelOnly.AddTo(new OwnedTable(Table)).With(NfChain.Base("leaving", "filter", NfHook.PostRouting, NfPriority.Filter),
         [

@@ -109,7 +109,7 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
         {
             var isIp4 = own.AddressFamily == AddressFamily.InterNetwork;
             if ((isIp4 ? network.Subnet4 : network.Subnet6) is { } subnet)
-                routes.AddRange(NetworkPrefix.Without(subnet, network.Bypassed.Select(RuleParts.Only)).Select(part =>
+                routes.AddRange(NetworkPrefix.Without(subnet, network.Bypassed).Select(part =>
                     new Route
                     {
                         Destination = part,

@@ -23,35 +23,18 @@ internal sealed class PeerRoutesFile(string stateDirectory)
     private const int Format = 1;
     private readonly string _path = Path.Combine(stateDirectory, FileName);
 
-    public PeerWays Read()
-    {
-        try
+    public PeerWays Read() => StateFile.TryRead(_path, PeerRoutesJson.Default.StoredRoutes, Format, one => one.Format) is not { } stored
+        ? PeerWays.Untried
+        : new(stored.Routes.OfType<StoredRoute>().DistinctBy(one => (one.Peer, one.Node))
+            .ToImmutableDictionary(one => (one.Peer, one.Node), one => one.Route), [.. stored.ByDistance])
         {
-            return StateFile.Read(_path, PeerRoutesJson.Default.StoredRoutes, Format, routes => routes.Format) is not { } stored
-                ? PeerWays.Untried
-                : new(stored.Routes.OfType<StoredRoute>().DistinctBy(one => (one.Peer, one.Node))
-                    .ToImmutableDictionary(one => (one.Peer, one.Node), one => one.Route), [.. stored.ByDistance])
-                {
-                    TunnelMtus = (stored.TunnelMtus ?? []).Where(entry => entry.Value >= PathMtuSearch.Min).ToImmutableDictionary(),
-                };
-        }
-        catch (InvalidDataException)
-        {
-            return PeerWays.Untried;
-        }
-    }
+            TunnelMtus = (stored.TunnelMtus ?? []).Where(entry => entry.Value >= PathMtuSearch.Min).ToImmutableDictionary(),
+        };
 
     public void Write(PeerWays ways)
     {
         var routes = ways.Chosen.Select(entry => new StoredRoute(entry.Key.Peer, entry.Key.Node, entry.Value));
-        try
-        {
-            StateFile.Replace(_path, new StoredRoutes(Format, [.. routes], [.. ways.ByDistance], ways.TunnelMtus.ToDictionary()),
-                PeerRoutesJson.Default.StoredRoutes);
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            // Status reports the disk.
-        }
+        StateFile.TryReplace(_path, new StoredRoutes(Format, [.. routes], [.. ways.ByDistance], ways.TunnelMtus.ToDictionary()),
+            PeerRoutesJson.Default.StoredRoutes);
     }
 }

@@ -33,9 +33,12 @@ internal static class PeerFindings
                 (peer.Mtu is { } mtu ? $"; MTU {mtu}" : ""),
         };
 
-    public static IEnumerable<Finding> Of(NodeAgent agent) =>
-        OfPorts(agent.Follower.Current).Concat(OfServices(agent.Follower.Current, agent.PeerProber.Ways))
-            .Concat(Reports(agent).SelectMany(Of)).Concat(OfMtus(agent));
+    public static IEnumerable<Finding> Of(NodeAgent agent)
+    {
+        var (snapshot, reports) = (agent.Follower.Current, Reports(agent));
+        return OfPorts(snapshot).Concat(OfServices(snapshot, agent.PeerProber.Ways)).Concat(reports.SelectMany(Of))
+            .Concat(OfMtus(snapshot, reports));
+    }
 
     /// <summary>Imported and failover services without a healthy backend in a peer cluster.</summary>
     internal static IEnumerable<Finding> OfServices(Snapshot snapshot, IPeerRoutes routes) =>
@@ -85,10 +88,9 @@ internal static class PeerFindings
             : null;
 
     /// <summary>IPv6 senders never go below 1280 bytes, and only TCP can be told to use less.</summary>
-    private static IEnumerable<Finding> OfMtus(NodeAgent agent) =>
-        from snapshot in new[] { agent.Follower.Current }
-        from peer in snapshot.Peers.Values
-        let mtu = MtuTo(agent, peer)
+    private static IEnumerable<Finding> OfMtus(Snapshot snapshot, List<PeerReport> reports) =>
+        from peer in reports
+        let mtu = peer.Mtu
         where mtu < OverlayMtu.MinIPv6 && snapshot.Services.Values.Any(service => PeeringRules.Concerns(service, peer.Name)
             && snapshot.Networks[service.NetworkId].Subnet6 is not null
             && (service.Ports.Count == 0 || service.Ports.Any(port => port.Protocol == PortProtocol.Udp)))

@@ -26,17 +26,17 @@ internal static class TunnelOnlyPlanner
         from service in snapshot.Services.Values
         where service.Peering is { Remotes.Count: > 0 } && !snapshot.Networks[service.NetworkId].Encrypted
         from vip in new[] { service.Vip4, service.Vip6 }.OfType<IPAddress>()
-        select Only(vip);
+        select new IPNetwork(vip, Prefixes.Bits(vip));
 
     /// <summary>What the cluster itself needs outside the overlay, even if a subnet overlaps it.</summary>
-    private static List<IPNetwork> Outside(Snapshot snapshot, NodeFacts node) =>
+    private static List<IPAddress> Outside(Snapshot snapshot, NodeFacts node) =>
     [
         .. snapshot.Peers.Values.SelectMany(peer => peer.ManagerAddresses())
-            .Select(text => IPEndPoint.TryParse(text, out var manager) ? manager.Address : null).OfType<IPAddress>().Select(Only),
-        .. node.NameServers.Except(ContainerNameServers(snapshot, node)).Select(Only),
+            .Select(text => IPEndPoint.TryParse(text, out var manager) ? manager.Address : null).OfType<IPAddress>(),
+        .. node.NameServers.Except(ContainerNameServers(snapshot, node)),
         .. snapshot.Nodes.Values.SelectMany(other => new[] { other.Address, other.Tunnel?.Address })
             .Concat(snapshot.Peers.Values.SelectMany(peer => peer.Site.Nodes).Select(other => other.Tunnel.Address ?? other.Address))
-            .OfType<IPAddress>().Select(Only),
+            .OfType<IPAddress>(),
     ];
 
     private static IEnumerable<IPAddress> ContainerNameServers(Snapshot snapshot, NodeFacts node) =>
@@ -44,6 +44,4 @@ internal static class TunnelOnlyPlanner
         from server in node.NameServers
         where network.Encrypted && BypassedNameServers.IsServedBy(snapshot, network, server)
         select server;
-
-    private static IPNetwork Only(IPAddress address) => new(address, Prefixes.Bits(address));
 }

@@ -44,6 +44,33 @@ internal static class StateFile
     public static void Replace<T>(string path, T content, JsonTypeInfo<T> type) =>
         WholeFile.Replace(path, file => JsonSerializer.Serialize(file, content, type));
 
+    /// <summary>For a file that the daemon can do without.</summary>
+    /// <returns>Null: it is missing or cannot be read.</returns>
+    public static T? TryRead<T>(string path, JsonTypeInfo<T> type, int known, Func<T, int> format) where T : class
+    {
+        try
+        {
+            return Read(path, type, known, format);
+        }
+        catch (InvalidDataException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>For a file that must not hold up the daemon when the disk is full or read-only.</summary>
+    public static void TryReplace<T>(string path, T content, JsonTypeInfo<T> type)
+    {
+        try
+        {
+            Replace(path, content, type);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // Status reports the disk.
+        }
+    }
+
     /// <summary>Keeps a damaged file beside its place, which is free then.</summary>
     /// <returns>The name it has now, or where it still is if the disk refuses.</returns>
     public static string SetAside(string path, DateTimeOffset now)

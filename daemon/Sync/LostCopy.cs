@@ -13,30 +13,14 @@ internal sealed class LostCopy(string stateDirectory)
     private readonly string _path = Path.Combine(stateDirectory, "identity", "lost-copy.json");
 
     /// <returns>The copy's position; null: none is remembered.</returns>
-    public RegistryPosition? Load()
-    {
-        try
-        {
-            return File.Exists(_path) ? StateFile.Read(_path, ManagersJson.Default.RegistryPosition, known: 1, _ => 1) : null;
-        }
-        catch (InvalidDataException)
-        {
-            return null;
-        }
-    }
+    public RegistryPosition? Load() =>
+        File.Exists(_path) ? StateFile.TryRead(_path, ManagersJson.Default.RegistryPosition, known: 1, _ => 1) : null;
 
     /// <summary>The first position stays: a repair can take several generations, and the member's data is from before them.</summary>
     public void Remember(RegistryPosition position)
     {
-        try
-        {
-            if (Load() is null)
-                StateFile.Replace(_path, position, ManagersJson.Default.RegistryPosition);
-        }
-        catch (IOException)
-        {
-            // A full disk must not keep the node from following the registry. The member's data stays in previous-stores.
-        }
+        if (Load() is null)
+            StateFile.TryReplace(_path, position, ManagersJson.Default.RegistryPosition);
     }
 
     public void Forget() => FileOps.Delete(_path);

@@ -23,7 +23,8 @@ internal sealed class RemovedPeers(string stateDirectory)
     private readonly string _path = Path.Combine(stateDirectory, FileName);
     private List<string>? _hashes;
 
-    private List<string> Hashes => _hashes ??= Read();
+    private List<string> Hashes =>
+        _hashes ??= StateFile.TryRead(_path, RemovedPeersJson.Default.StoredRemovals, Format, stored => stored.Format)?.SecretHashes ?? [];
 
     /// <summary>Call it before <paramref name="next"/> is saved, so that a crash in between loses no removal.</summary>
     public void Observe(Snapshot known, Snapshot next)
@@ -34,29 +35,10 @@ internal sealed class RemovedPeers(string stateDirectory)
         if (ended.Count == 0)
             return;
         _hashes = [.. Hashes.Union(ended).TakeLast(MaxRemembered)];
-        try
-        {
-            StateFile.Replace(_path, new StoredRemovals(Format, _hashes), RemovedPeersJson.Default.StoredRemovals);
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            // A full disk must not delay the removal. Status reports the disk.
-        }
+        StateFile.TryReplace(_path, new StoredRemovals(Format, _hashes), RemovedPeersJson.Default.StoredRemovals);
     }
 
     /// <summary>The removed peerings that a replaced registry has again, unless their cluster has become a peer again since.</summary>
     public List<string> BackIn(Snapshot known, Snapshot next) =>
         [.. next.Peers.Values.Where(peer => !known.Peers.ContainsKey(peer.Id)).Select(peer => peer.SecretHash).Intersect(Hashes)];
-
-    private List<string> Read()
-    {
-        try
-        {
-            return StateFile.Read(_path, RemovedPeersJson.Default.StoredRemovals, Format, stored => stored.Format)?.SecretHashes ?? [];
-        }
-        catch (InvalidDataException)
-        {
-            return [];
-        }
-    }
 }

@@ -9,6 +9,7 @@ internal static class PeeringRules
     public const int Slots = 31, MostNodes = 1023, MostNumbers = 2047, MostExports = 1000;
     public const int MaxAddresses = 32;
     private const string Nearest = "nearest";
+    private static readonly List<string> AccessLevels = ["none", "read", "manage"];
 
     /// <exception cref="RegistryException">It could not be added under this name.</exception>
     public static void CheckNew(Snapshot snapshot, string name, string allow)
@@ -29,9 +30,12 @@ internal static class PeeringRules
         EncryptionRules.RequireTunnels(snapshot.DataNodes, "peer", name, withIp6: true);
     }
 
+    public static bool AllowsLess(string allow, string than) =>
+        AccessLevels.IndexOf(allow) is >= 0 and var level && level < AccessLevels.IndexOf(than);
+
     public static void CheckAllow(string allow)
     {
-        if (allow is not ("none" or "read" or "manage"))
+        if (!AccessLevels.Contains(allow))
             throw Refuse.Invalid("invalid-allow", "allow", allow, "unknown access level for a peer cluster", "use none, read or manage");
     }
 
