@@ -16,7 +16,7 @@ namespace OverlayNet.Daemon.Federation;
 internal sealed class PeerClient(string name, HttpMessageHandler handler, IReadOnlyList<string> managers, string? secret) : IDisposable
 {
     private const int MostAnswerBytes = 64 << 20;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(3), PatienceWithCommands = TimeSpan.FromSeconds(40);
+    private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(3), CommandTimeout = TimeSpan.FromSeconds(40);
     private readonly HttpClient _http = new(handler) { MaxResponseContentBufferSize = MostAnswerBytes };
     private int _first;
 
@@ -49,7 +49,7 @@ internal sealed class PeerClient(string name, HttpMessageHandler handler, IReadO
             request.Content = body.Length > 0 ? JsonBody.Of(body) : null;
             request.Headers.Authorization = secret is null ? null : new(PeerSecrets.Scheme, secret);
             using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-            timeout.CancelAfter(isCommand ? PatienceWithCommands : Patience);
+            timeout.CancelAfter(isCommand ? CommandTimeout : RequestTimeout);
             try
             {
                 using var response = await _http.SendAsync(request, timeout.Token);
@@ -64,8 +64,14 @@ internal sealed class PeerClient(string name, HttpMessageHandler handler, IReadO
             {
                 reason = e is HttpRequestException ? e.GetBaseException().Reason() : "the request timed out";
                 untrusted ??= e.GetBaseException() as AuthenticationException;
-                if (isCommand && e is not HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError })
+                if (!isCommand || e is HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError }
+                    or OperationCanceledException { InnerException: TimeoutException })
+                    continue;
+                if (untrusted is not null)
                     break;
+                _first = (index + 1) % managers.Count;
+                throw Failure("peer-silent", $"did not answer at {managers[index]}: {Plain(reason)}",
+                    "the command may have taken effect there, or still may; check that before you repeat it");
             }
         }
         throw Failure("peer-silent", $"is unreachable at {string.Join(", ", managers)}: {Plain(reason)}",
