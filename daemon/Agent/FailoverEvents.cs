@@ -10,8 +10,8 @@ internal sealed class FailoverEvents(string nodeId, EventLogger events)
 {
     private (object? Source, List<Service> WithFailover) _services = (null, []);
 
-    // The peer that gets the new connections, by service id.
-    private Dictionary<string, string> _active = [];
+    // The peer that gets the new connections, by service id. Null: it has failed too, and nobody gets them.
+    private Dictionary<string, string?> _active = [];
 
     public void Update(Snapshot snapshot, IPeerRoutes routes)
     {
@@ -22,14 +22,18 @@ internal sealed class FailoverEvents(string nodeId, EventLogger events)
         var active = (
             from service in _services.WithFailover
             where LocalNetworks.Builds(snapshot, nodeId, snapshot.Networks[service.NetworkId])
-            let remote = snapshot.BackendsOf(service, routes).ActiveRemote
-            where remote is not null
-            select (service.Id, remote.Peer)).ToDictionary();
+            let backends = snapshot.BackendsOf(service, routes)
+            where backends.ActiveRemote is not null || (_active.ContainsKey(service.Id) && !backends.Eligible.Any())
+            select (service.Id, backends.ActiveRemote?.Peer)).ToDictionary();
         foreach (var (id, peer) in active.Except(_active))
-            events(Kinds.Service, "failover", snapshot.Services[id].Name, $"new connections go to peer cluster {peer}", snapshot.Revision);
+            Log(id, peer is null ? "failover-failed" : "failover",
+                peer is null ? "new connections fail: no peer cluster has a backend either" : $"new connections go to peer cluster {peer}");
         foreach (var (id, peer) in _active.Where(entry => !active.ContainsKey(entry.Key) && snapshot.Services.ContainsKey(entry.Key)))
-            events(Kinds.Service, "failback", snapshot.Services[id].Name, $"new connections no longer go to peer cluster {peer}",
-                snapshot.Revision);
+            Log(id, "failback",
+                peer is null ? "new connections go to this cluster's backends" : $"new connections no longer go to peer cluster {peer}");
         _active = active;
+
+        void Log(string id, string action, string message) =>
+            events(Kinds.Service, action, snapshot.Services[id].Name, message, snapshot.Revision);
     }
 }

@@ -34,6 +34,11 @@ internal static class TunnelFindings
         if (Report(agent) is not { Peers.Count: > 0 } report)
             yield break;
         var silent = Silent(agent, report).Select(peer => peer.Node).ToList();
+        var indirect = report.Peers.Where(peer => !peer.Connected).Select(peer => peer.Node).Intersect(
+            from peer in agent.Follower.Current.Peers.Values
+            from node in peer.Site.Nodes
+            where agent.PeerProber.Ways.To(peer, node) > 0
+            select $"{peer.Name}/{node.Name}").Count();
         yield return new PartStatus
         {
             Name = "tunnel",
@@ -42,6 +47,7 @@ internal static class TunnelFindings
             LastError = silent.Count == 0 ? null : $"no WireGuard handshake with {string.Join(", ", silent)}",
             Detail = $"{(report.Userspace ? "wireguard-go" : "WireGuard")}, key number {report.Generation}, " +
                 $"{report.Peers.Count(peer => peer.Connected)} of {report.Peers.Count} peers connected" +
+                (indirect == 0 ? "" : $", {indirect} reached through a gateway") +
                 (report.Rotation is null ? "" : $"; key rotation is waiting for {report.Rotation}"),
         };
     }

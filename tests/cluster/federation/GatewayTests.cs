@@ -28,6 +28,7 @@ public sealed class GatewayTests
         Array.ForEach([home, other], site => Converge(site.Manager, site.Nodes));
         Assert.Matches(NoneLost, sender.End());
         home.UntilWay(other, "gateway");
+        Assert.Matches(@"peers connected, [12] reached through a gateway", Status(home.Manager));
     }
 
     [Fact]

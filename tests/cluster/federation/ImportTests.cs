@@ -162,6 +162,14 @@ public sealed class ImportTests
             Assert.Contains(target, Srv(), StringComparison.Ordinal);
         }
 
+        foreach (var (site, verb, action) in new[]
+            { (home, "drain", "failover "), (other, "drain", "failover-failed"), (home, "activate", "failback") })
+        {
+            site.Manager.Cli("endpoint", verb, $"shop-{site.Name}");
+            Wait.Until($"{action} is logged",
+                () => node.Cli("events").Lines.Last(line => line.Contains("new connections")).Contains(action, StringComparison.Ordinal));
+        }
+
         Assert.Matches(@"dc2/node2 +192.0.2.2:7374 +\d+ s ago", node.Cli("tunnel", "ls").Output);
         const string up = "overlaynet_peer_up{peer=\"dc2\"}", lost = "overlaynet_peer_nodes{peer=\"dc2\",route=\"none\"}";
         Assert.Equal((1, 0), (Metric(node, up), Metric(node, lost)));
