@@ -43,6 +43,9 @@ public sealed record Peer
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public int LastNumber { get; init; }
 
+    /// <summary>By node id, the numbers that were given out while the node was away, and that it has not applied. Null: none.</summary>
+    public IReadOnlyDictionary<string, List<int>>? MissedNumbers { get; init; }
+
     /// <summary>Numbers of exports that it has ended, and that a node of this cluster may still send to; null: none.</summary>
     public IReadOnlyList<int>? EndedExports { get; init; }
 

@@ -59,6 +59,7 @@ internal static class Offers
             var eligible = backends.Eligible.ToLookup(backend => backend.Endpoint.NodeId);
             // External backends have no node id: every node of the network reaches them.
             return new OfferedService(NameOf(service), [.. nodes
+                .Where(node => peer.MissedNumbers?.GetValueOrDefault(node.Id)?.Contains(peer.Numbers[service.Id]) != true)
                 .Where(node => weights.Contains(node.Id)
                     || (weights.Contains("") && snapshot.NodeEndpoint(node.Id, service.NetworkId) is not null))
                 .Select(node => new PeerServer(peer.NodeNumbers[node.Id],

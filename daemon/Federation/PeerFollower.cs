@@ -152,7 +152,7 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
             var snapshot = registry.Current;
             peer = PeeringRules.Named(snapshot, peer.Name);
             var usage = PeerNumbers.Usage(peer, registry.Peers.NodesBehind(peer));
-            contact.IsWaiting = usage.Behind.Count > 0 || peer.EndedExports is not null
+            contact.IsWaiting = usage.Behind.Count > 0 || peer.EndedExports is not null || peer.MissedNumbers is not null
                 || PeerNumbers.Assign(snapshot, peer, true, _ => true) != peer;
             var offer = Offers.For(snapshot, peer, authorities, time.GetUtcNow(),
                 contact.Ours is { Source: { } source } last ? (source, last.Offer) : null);
@@ -168,7 +168,8 @@ internal sealed class PeerFollower(ClusterRegistry registry, ClusterSecrets secr
         if (peer.EndedExports is not null && registry.Peers.NodesBehind(peer).Count == 0)
             peer = peer with { EndedExports = null };
         var isHeard = contact.Taken is var (incarnation, at) && incarnation == snapshot.Incarnation && time.GetElapsedTime(at) < Silent;
-        return PeerNumbers.Assign(snapshot, peer, isHeard, node => registry.Peers.KnowsPeering(node, peer));
+        var next = PeerNumbers.Assign(snapshot, peer, isHeard, node => registry.Peers.KnowsPeering(node, peer));
+        return PeerNumbers.WithMissed(snapshot, peer, next, registry.Peers.IsAway, node => registry.Peers.KnowsNumbers(node, peer));
     }
 
     private async Task TakeAsync(Peer peer, PeerExchange said, CancellationToken cancel)

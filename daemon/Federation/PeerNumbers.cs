@@ -27,6 +27,23 @@ internal static class PeerNumbers
         return WithNodes(snapshot, peer, [.. nodes.Select(node => node.Id)]) with { Numbers = numbers, LastNumber = last };
     }
 
+    /// <summary>
+    /// Records which nodes miss the numbers that are new in <paramref name="next"/>, and forgets the nodes that have caught up. A node
+    /// that is away may serve another service under such a number: a restore or rollback loses which numbers were given out.
+    /// </summary>
+    /// <param name="hasApplied">Whether a node has applied <paramref name="known"/>.</param>
+    public static Peer WithMissed(Snapshot snapshot, Peer known, Peer next, Func<string, bool> isAway, Func<string, bool> hasApplied)
+    {
+        var added = next.Numbers.Values.Except(known.Numbers.Values).ToList();
+        var away = added.Count == 0 ? [] : next.NodeNumbers.Keys.Where(isAway).ToList();
+        var behind = (known.MissedNumbers?.Keys ?? []).Where(id => snapshot.Nodes.ContainsKey(id) && !hasApplied(id)).ToList();
+        if ((added.Count == 0 || away.Count + behind.Count == 0) && behind.Count == (known.MissedNumbers?.Count ?? 0))
+            return next;
+        var missed = behind.Union(away).ToDictionary(id => id,
+            id => (known.MissedNumbers?.GetValueOrDefault(id) ?? []).Intersect(next.Numbers.Values).Union(added).ToList());
+        return next with { MissedNumbers = missed.Count == 0 ? null : missed };
+    }
+
     /// <summary>What this cluster's nodes may still use of a peer's offers.</summary>
     /// <param name="behind">The ids of the nodes that have not applied the peer's latest offer.</param>
     public static PeerUsage Usage(Peer peer, IReadOnlyList<string> behind)

@@ -129,6 +129,12 @@ public sealed class PeerRegistry(RegistryCore core, ServiceRegistry serviceRegis
     /// <summary>Whether a node has applied the revision that added a peer, or that last replaced its secret.</summary>
     internal bool KnowsPeering(string nodeId, Peer peer) => HasApplied(nodeId, Keys.PeerSecret(peer.Id));
 
+    internal bool KnowsNumbers(string nodeId, Peer peer) => HasApplied(nodeId, Kinds.Peer.Key(peer.Id));
+
+    /// <summary>A restored registry lists a node as ready until its heartbeats are overdue.</summary>
+    internal bool IsAway(string nodeId) =>
+        liveness.Last(nodeId) is null || core.Current.Nodes.GetValueOrDefault(nodeId)?.State != NodeState.Ready;
+
     private static string Text(Peer peer) => JsonSerializer.Serialize(peer, OverlayNetJson.Default.Peer);
 
     private static Peer PutWithSecret(Draft draft, Peer peer, string secret, string? tokenKey)

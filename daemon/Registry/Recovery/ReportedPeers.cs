@@ -13,7 +13,9 @@ internal static class ReportedPeers
             if (draft.Snapshot.Peers.GetValueOrDefault(id) is { } peer && PeeringRules.AllowsLess(allow, than: peer.Allow))
             {
                 draft.Put(peer with { Allow = allow });
-                return null;
+                return ReportedObjects.Conflict(peer.Name,
+                    $"peer {peer.Name} has '--allow {allow}' again, as it had before the rollback",
+                    $"if it should have more access: overlaynet peer update --allow {peer.Allow} {peer.Name}");
             }
         }
         foreach (var (id, peers) in report.WithdrawnExports)
@@ -22,7 +24,10 @@ internal static class ReportedPeers
                 && peers?.Exists(peer => PeeringRules.Exports(service, peer)) == true)
             {
                 ExportPlans.Withdraw(draft, service, peers);
-                return null;
+                return ReportedObjects.Conflict(service.Name,
+                    $"the export of service '{service.Name}' to {string.Join(", ", peers)} was withdrawn, because it did not exist " +
+                        "just before the rollback",
+                    "if you exported it since, repeat 'overlaynet service export'");
             }
         }
         return null;

@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.ClusterTests.Tunnel;
 using static OverlayNet.ClusterTests.Managers.Recovery;
@@ -80,6 +81,58 @@ public sealed class PeeredRecoveryTests
         Converge(manager, sites[2].Nodes);
         Assert.Equal("none", (string?)manager.CliJson("peer", "ls")[0]!["allow"]);
         Assert.Null(manager.CliJson("service", "inspect", "web")[0]!["peering"]);
+        UntilStatus(manager, "peer dc1 has '--allow none' again");
+        UntilStatus(manager, "the export of service 'web' to dc1 was withdrawn");
+    }
+
+    [Theory]
+    [InlineData("rollback")]
+    [InlineData("restore on a new host")]
+    public void A_stopped_node_does_not_answer_a_new_export_with_the_service_that_had_its_number(string loss)
+    {
+        using var sites = new Sites(1, 2);
+        var (home, manager, worker) = (sites[1], sites[2].Manager, sites[2].Nodes[1]);
+        var backup = $"{sites.Cluster.Directory}/backup";
+        manager.Cli("detach", sites[2].Client.Name);
+        foreach (var name in new[] { "db", "cache" })
+        {
+            manager.Cli("service", "create", "--network", "app", "--port", "80", name);
+            sites.Cluster.AddBackend($"{name}-1", worker, "app", name);
+        }
+        manager.Cli("backup", "--output", backup);
+        manager.SaveDisk();
+        Import("db");
+        Wait.Until("db answers", () => home.Ask("db-dc2") == "db-1");
+        worker.Stop();
+        if (loss == "rollback")
+        {
+            RollBack(manager);
+        }
+        else
+        {
+            Reinstall(manager);
+            manager.Cli("restore", "--name", manager.Name, backup);
+        }
+        Wait.Until("dc1 no longer uses db", () => manager.Cli("peer", "ls").Output.Contains("heard", StringComparison.Ordinal)
+            && JsonNode.Parse(File.ReadAllText($"{manager.State}/snapshot.json"))!["peers"]![0]!["site"]!["usage"]!["exports"]!
+                .AsArray().Count == 1 && home.Manager.CliJson("peer", "ls")[0]!["offers"]!.AsArray().Count == 1, Limit);
+
+        Import("cache");
+
+        Assert.All(Enumerable.Range(0, 5).Select(_ => home.Ask("cache-dc2")), answer => Assert.Equal("", answer));
+        Assert.Equal(sites[2].Server.Name, home.Ask("web-dc2"));
+        worker.Start();
+        Converge(manager, sites[2].Nodes);
+        // The worker's report of the rollback has withdrawn it.
+        if (loss == "rollback")
+            manager.Cli("service", "export", "--to", "dc1", "cache");
+        Wait.Until("cache answers", () => home.Ask("cache-dc2") == "cache-1", Limit);
+
+        void Import(string name)
+        {
+            manager.Cli("service", "export", "--to", "dc1", name);
+            Wait.Until($"{name} is imported", () => home.Manager.TryCli("service", "import", $"dc2:app/{name}").Code == 0, Limit);
+        }
     }
 
     [Theory]

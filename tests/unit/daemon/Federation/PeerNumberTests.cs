@@ -61,6 +61,30 @@ public sealed class PeerNumberTests
     }
 
     [Fact]
+    public void A_node_that_is_away_is_offered_for_its_earlier_exports_but_for_no_new_one_until_it_has_applied_it()
+    {
+        string[] ids = ["web", "db", "cache"];
+        var snapshot = Snapshot.From(Exporting(ids).ToContract() with
+        {
+            Endpoints = [Own(NodeB, 3), .. ids.Select((id, place) => Endpoint(id, NodeB, 11 + place, EndpointState.Healthy, id))],
+        });
+        Peer Next(Peer known, int exports, bool isAway, bool hasApplied) =>
+            PeerNumbers.WithMissed(snapshot, known, Assign(known, ids[..exports]), node => isAway && node == NodeB, _ => hasApplied);
+        IEnumerable<string> Served(Peer peer) => Offers.For(snapshot, peer, "", default, null).Services
+            .Where(service => service.Servers.Count > 0).Select(service => service.Export.Split('/')[1]).Order(StringComparer.Ordinal);
+
+        var away = Next(Next(West, 1, isAway: false, hasApplied: false), 2, isAway: true, hasApplied: false);
+        var back = Next(away, 3, isAway: false, hasApplied: false);
+        var current = Next(back, 3, isAway: false, hasApplied: true);
+
+        Assert.Equal(["web"], Served(away));
+        Assert.Equal(["web"], Served(back));
+        Assert.Equal(back, Next(back, 3, isAway: true, hasApplied: false));
+        Assert.Equal(["cache", "db", "web"], Served(current));
+        Assert.Null(current.MissedNumbers);
+    }
+
+    [Fact]
     public void Usage_has_current_and_ended_exports_and_names_lagging_nodes_only_during_a_rotation()
     {
         var node = new PeerNode("n", "n", 1, IPAddress.Loopback, Tunnel, false, []);
