@@ -56,7 +56,11 @@ public sealed class GatewayTests
             site.Manager.Cli("node", "update", "--label-add", "overlaynet.gateway=true", gateway.Name);
         Sites.Cut(home.Nodes, [other.Server.Node], "meta l4proto udp");
         Sites.Cut(home.Nodes.SkipLast(1), [other.Manager], "meta l4proto udp");
-        home.UntilWay(other, "gateway");
+        // A key rotation would wait three minutes for the sessions from before the cut to end.
+        foreach (var node in new[] { home.Manager, other.Server.Node })
+            EncryptedCluster.DeleteDevices(node);
+        foreach (var (node, far) in home.Nodes.Select(one => (one, other.Server.Node)).Append((other.Server.Node, home.Manager)))
+            Wait.Until("a gateway is used", () => (string?)node.CliJson("peer", "ls")[0]!["ways"]![far.Name] == "gateway", Limit);
         var vip = home.Client.Exec("dig", "+short", "web-dc2").Text;
         Eavesdropper.UntilEcho(home.Client, vip);
         return vip;
