@@ -27,6 +27,10 @@ public sealed class KernelTunnelTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public void Rotating_the_keys_of_two_gateways_loses_no_datagram() =>
+        new GatewayTests().Rotating_the_keys_of_gateways_and_of_the_nodes_behind_them_loses_no_datagram(onBothSides: true);
+
+    [Fact]
     [Trait("Category", "Soak")]
     public void Two_peered_clusters_agree_with_the_model_on_a_new_seed() =>
         output.WriteLine(PeeredModelTests.Run(TimeSpan.FromMinutes(40), "--steps", "60", "--settle", "120").Succeeded().Output);
