@@ -118,9 +118,11 @@ public sealed class UpstreamKindsTests : IDisposable
         _upstream.Script = _ => Silence();
         _upstream.TcpScript = Good;
         AllResolve();
-        var asked = _upstream.Queries;
-        _server.Ask("another.example", RrType.A);
-        Assert.Equal(asked, _upstream.Queries);
+        Assert.Equal(["192.0.2.80"], _server.Ask("another.example", RrType.A).Data);
+        // By name, because retransmissions of the earlier queries may still arrive.
+        lock (_upstream.Seen)
+            Assert.DoesNotContain("another.example", _upstream.Seen.Select(query => FakeUpstream.Name(query).TrimEnd('.')),
+                StringComparer.OrdinalIgnoreCase);
     }
 
     [Fact]
