@@ -141,6 +141,23 @@ public sealed class KernelEvidenceTests(GalleryCluster world)
             f.Publish().World.Manager.Cli("service", "update", "--allow-from", "192.0.2.0/24", "gate");
             f.Chain(1, "filter", "prerouting priority raw", "tcp dport 8080 drop");
         }, "error firewall.published TCP 8080"),
+        ["a rule drops what follows the handshake of a published port"] = (
+            f => f.Publish().Chain(1, "filter", "prerouting priority raw", "iifname eth0 tcp dport 8080 tcp flags & syn == 0 drop"),
+            "error firewall.published TCP 8080.*nft delete rule inet site"),
+        ["a rule drops what follows the handshake of a floating VIP"] = (
+            f => f.ServeOnFloatingVip().Chain(1, "filter", "prerouting priority raw", "ip daddr 192.0.2.101 tcp flags & syn == 0 drop"),
+            "error vip.unreachable front.*192.0.2.101 port 80.*nft delete rule inet site"),
+        ["only Docker's own bridge is exempt from a block"] = (f =>
+        {
+            f.Do(f.Node(1).Netns, "ip link add docker0 type bridge && ip addr add 172.17.0.1/16 dev docker0", "ip link del docker0");
+            f.Publish().Chain(1, "filter", "forward", "ip saddr 172.17.0.0/16 accept; iifname eth0 tcp flags == syn drop");
+        }, "error firewall.published TCP 8080"),
+        ["more clients fail than a run follows"] = (f =>
+        {
+            f.Service("batch");
+            for (var i = 0; i < 6; i++)
+                f.Rule(f.Backend($"job{i}", "batch", node: 1).Netns, "output", "tcp dport 80 drop");
+        }, "(?s)(client.connect job.*){6}"),
         ["a server accepts and never answers its check"] = (MuteCheckedServer,
             "backend.unresponsive till: till accepts connections.*no answer within"),
     };

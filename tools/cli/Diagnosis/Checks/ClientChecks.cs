@@ -23,13 +23,14 @@ internal static class ClientChecks
             .Select(one => new Target(one.Service, one.Address, one.Port, one.Endpoint))).ToLookup(target => target.Service.NetworkId);
         var clients = input.Networks.SelectMany(view => view.Local)
             .Where(local => local is { Reading: not null, Endpoint.State: not EndpointState.Starting })
-            .Select(local => local.Endpoint).Where(client => targets.Contains(client.NetworkId)).Shuffle().Take(MaxConnections).ToList();
-        return SideBySide.Run(clients, client =>
+            .Where(local => targets.Contains(local.Endpoint.NetworkId)).Shuffle().Take(MaxConnections).ToList();
+        return SideBySide.Run(clients, local =>
         {
+            var client = local.Endpoint;
             var chosen = targets[client.NetworkId].Where(target => target.Backend?.Id != client.Id).Shuffle()
                 .OrderBy(target => target.Backend is not null).Take(Math.Min(MaxPerContainer, MaxConnections / clients.Count));
             // A failing backend says more than the failure of its VIP.
-            return FirstFailure(client, chosen.Reverse()) is { } failed ? Explain(input, client, failed) : null;
+            return FirstFailure(client, local.Reading!, chosen.Reverse()) is { } failed ? Explain(input, client, failed) : null;
         }, ServiceChecks.AtOnce).OfType<Diagnosed>();
     }
 
@@ -43,13 +44,12 @@ internal static class ClientChecks
         where port.Protocol == PortProtocol.Tcp
         select new Target(service, vip, port.Port, null);
 
-    private static Target? FirstFailure(Endpoint client, IEnumerable<Target> targets)
+    private static Target? FirstFailure(Endpoint client, NamespaceReading reading, IEnumerable<Target> targets)
     {
         try
         {
             using var netns = NamespaceReading.Open(client.Netns);
             // A container may have IPv6 turned off.
-            var reading = NamespaceReading.Of(netns);
             var own = new[] { client.Address4, client.Address6 }.OfType<IPAddress>().Where(one => reading.Having(one) is not null).ToList();
             return targets.FirstOrDefault(target => own.Exists(address => address.AddressFamily == target.Address.AddressFamily)
                 && Attempt.Connect(netns, null, target.Address, target.Port) is not null);
@@ -65,7 +65,7 @@ internal static class ClientChecks
     {
         var probe = new ProbePacket(ProbeProtocol.Tcp, null, target.Address, target.Port);
         var verdict = input.Probes.Follow(Check, probe, ProbePath.InNetwork(client, target.Backend));
-        if (verdict.IsSkipped || HasChanged(input, client, target.Service))
+        if (HasChanged(input, client, target.Service))
             return null;
         if (verdict.IsAnswered)
             return SourcePorts.Exhausted(input.Node, client, probe);

@@ -108,7 +108,7 @@ internal static class PublishedChecks
     {
         Refusal? ForEverybody(FilteredPacket packet, params string[] hooks) =>
             RulesetWalk.Predict(input.HostRules, packet, hooks) is { } rule
-            && !Allowlist.AdmitsOtherClients(input.HostRules!, packet, hooks) ? rule : null;
+            && !Allowlist.AdmitsOtherClients(input.HostRules!, packet, HostLinks.InnerSubnets(input.Host), hooks) ? rule : null;
         var arriving =
             new FilteredPacket(own, own, port.Protocol == PortProtocol.Udp ? FilteredPacket.Udp : FilteredPacket.Tcp,
             FilteredPacket.AnyPort, port.Published, input.Host.Having(own)?.Name);

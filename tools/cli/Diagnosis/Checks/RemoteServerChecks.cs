@@ -4,7 +4,6 @@ using OverlayNet.Contracts;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Diagnosis.Probing;
 using OverlayNet.Tools.Diagnosis.Readings;
-using OverlayNet.Tools.Output;
 
 namespace OverlayNet.Tools.Diagnosis.Checks;
 
@@ -26,16 +25,14 @@ internal static class RemoteServerChecks
 
     private static (Service, Diagnosed)? Examine(CheckupInput input, BackendAttempt backend)
     {
-        var (view, name) = (input.Networks.First(one => one.Network.Id == backend.Service.NetworkId), backend.Endpoint.Name);
+        var view = input.Networks.First(one => one.Network.Id == backend.Service.NetworkId);
         var probe = new ProbePacket(ProbeProtocol.Tcp, view.SourceFor(backend.Address), backend.Address, backend.Port);
         using var netns = NamedNamespaces.OpenPinned(view.Netns);
         if (HalfClose(netns, probe) != SendOutcome.TimedOut)
             return null;
         var verdict = input.Probes.Follow(Check, probe, ProbePath.InNetwork(view.Own!, backend.Endpoint), HalfClose, isPartial: true);
-        return verdict.Cause is not { IsBacklog: true } ? null : (backend.Service, Diagnosed.Error(Check, name,
-            $"{name} on {backend.Node} listens on port {Text.Number(backend.Port)} but does not accept connections, " +
-            $"so some connections to service {backend.Service.Name} hang", verdict.Summary,
-            $"{verdict.RemedyOn(input.Node.Name)}; until then, stop new connections with 'overlaynet endpoint drain {name}'"));
+        return verdict.Cause is not { IsBacklog: true } ? null
+            : (backend.Service, ServerChecks.Finding(backend, verdict.Summary, verdict.RemedyOn(input.Node.Name)!));
     }
 
     private static SendOutcome HalfClose(NetworkNamespace netns, ProbePacket probe)

@@ -48,17 +48,18 @@ internal static class ServerChecks
 
     private static Diagnosed Say(BackendAttempt backend, WaitingSocket socket, (string Name, int Pid)? owner)
     {
-        var name = backend.Endpoint.Name;
         var remedy = owner is not { } process ? "check the container's server process and restart it"
             : NodeView.IsStopped(process.Pid) ? $"kill -CONT {Text.Number(process.Pid)}, and find out what stopped the process"
             : $"unpause the container if it is paused; otherwise check the log of {process.Name} and " +
                 $"/proc/{Text.Number(process.Pid)}/stack, and restart the process";
-        return Diagnosed.Error("backend.stuck", name,
-            $"{name} listens on port {Text.Number(backend.Port)} but does not accept connections, " +
-                $"so some connections to service {backend.Service.Name} hang",
-            $"{Text.Number(socket.Queued)} connection(s) waiting in the accept queue" + (owner is { } known
-                ? $" of {known.Name} (pid {Text.Number(known.Pid)}{(NodeView.IsStopped(known.Pid) ? ", stopped" : "")})"
-                : ""),
-            $"{remedy}; until then, stop new connections with 'overlaynet endpoint drain {name}'");
+        return Finding(backend, $"{Text.Number(socket.Queued)} connection(s) waiting in the accept queue" + (owner is { } known
+            ? $" of {known.Name} (pid {Text.Number(known.Pid)}{(NodeView.IsStopped(known.Pid) ? ", stopped" : "")})"
+            : ""), remedy);
     }
+
+    public static Diagnosed Finding(BackendAttempt backend, string evidence, string remedy) =>
+        Diagnosed.Error("backend.stuck", backend.Endpoint.Name,
+            $"{backend.Endpoint.Name}{(backend.Node is null ? "" : $" on {backend.Node}")} listens on port {Text.Number(backend.Port)} " +
+            $"but does not accept connections, so some connections to service {backend.Service.Name} hang", evidence,
+            $"{remedy}; until then, stop new connections with 'overlaynet endpoint drain {backend.Endpoint.Name}'");
 }

@@ -14,11 +14,13 @@ internal static partial class Allowlist
 
     /// <summary>For a packet that the kernel was seen to drop.</summary>
     /// <param name="uplinks">The other interfaces on which clients may arrive.</param>
-    public static bool IsForClients(Ruleset rules, Refusal rule, FilteredPacket dropped, IReadOnlyList<string> uplinks, string hook) =>
+    /// <param name="inner">The subnets of container bridges, where no outside client is.</param>
+    public static bool IsForClients(Ruleset rules, Refusal rule, FilteredPacket dropped, IReadOnlyList<string> uplinks,
+        IReadOnlyList<IPNetwork> inner, string hook) =>
         RulesetWalk.Stops(rules, dropped, hook) is null
             ? Mentions(rules, rule, SourceMatch()) || rules.OperatorRules.Any(one => MarkBySource().IsMatch(TextOf(one)))
                 || (uplinks.Count > 0 && InputMatch().IsMatch(rule.Text))
-            : uplinks.Prepend(dropped.Input).Any(input => AdmitsOtherClients(rules, dropped with { Input = input }, hook));
+            : uplinks.Prepend(dropped.Input).Any(input => AdmitsOtherClients(rules, dropped with { Input = input }, inner, hook));
 
     /// <summary>For a packet that the kernel was seen to drop.</summary>
     public static bool IsForDestinations(Ruleset rules, Refusal rule, FilteredPacket dropped, string hook) =>
@@ -26,8 +28,9 @@ internal static partial class Allowlist
             ? Mentions(rules, rule, DestinationMatch())
             : AdmitsOtherDestinations(rules, dropped, hook);
 
-    public static bool AdmitsOtherClients(Ruleset rules, FilteredPacket dropped, params string[] hooks) =>
-        Addresses(rules, dropped).Any(client => RulesetWalk.Stops(rules, dropped with { Source = client }, hooks) is null);
+    public static bool AdmitsOtherClients(Ruleset rules, FilteredPacket dropped, IReadOnlyList<IPNetwork> inner, params string[] hooks) =>
+        Addresses(rules, dropped).Where(client => !inner.Any(subnet => subnet.Contains(client)))
+            .Any(client => RulesetWalk.Stops(rules, dropped with { Source = client }, hooks) is null);
 
     /// <remarks>A list of IPv4 destinations that is followed by a rule for both families closes IPv6 on purpose, and vice versa.</remarks>
     public static bool AdmitsOtherDestinations(Ruleset rules, FilteredPacket dropped, params string[] hooks)

@@ -108,22 +108,14 @@ internal sealed partial class RuleEvidence(ProbeNamespace place, NetworkNamespac
         {
             return _ruleset.Value is { } rules && (ObjectNames.IsTransit(flow.Source) || first.Hook == "output"
                 ? Allowlist.IsForDestinations(rules, rule, packet, step.Hook)
-                : Allowlist.IsForClients(rules, rule, packet, OtherUplinks(input), step.Hook));
+                : Allowlist.IsForClients(rules, rule, packet, place.IsHost ? HostLinks.Uplinks(reading, except: input) : [],
+                    HostLinks.InnerSubnets(reading), step.Hook));
         }
         catch (Exception e) when (Ruleset.IsMalformed(e))
         {
             return false;
         }
     }
-
-    /// <summary>The host's interfaces with an address, but for this one, ours and those of container runtimes.</summary>
-    private List<string> OtherUplinks(int input) => !place.IsHost ? [] :
-    [
-        .. reading.Addresses.Where(entry => entry.Interface != input && !entry.Address.IsIPv6LinkLocal)
-            .Select(entry => reading.Link(reading.NameOf(entry.Interface))).OfType<Link>()
-            .Where(link => link is { IsUp: true, Kind: not ("dummy" or "macvlan") } && !InnerLink().IsMatch(link.Name)
-                && link.Alias?.StartsWith("overlaynet", StringComparison.Ordinal) != true).Select(link => link.Name).Distinct(),
-    ];
 
     /// <summary>The traffic that the probe stands for, in nft's words.</summary>
     private string Match(TraceStep step, bool isReply)
@@ -178,9 +170,6 @@ internal sealed partial class RuleEvidence(ProbeNamespace place, NetworkNamespac
 
     [GeneratedRegex(@"(^| |--)notrack( |$)", RegexOptions.IgnoreCase)]
     private static partial Regex NoTrack();
-
-    [GeneratedRegex("^(lo$|docker|br-|podman|cni|virbr|lxc|lxd)")]
-    private static partial Regex InnerLink();
 
     // Not the type of a reject.
     [GeneratedRegex("(?<!with )icmp")]

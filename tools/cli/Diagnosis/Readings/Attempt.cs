@@ -38,13 +38,13 @@ internal static class Attempt
     /// <param name="attempt">Tries once, within a time.</param>
     public static bool Succeeds(Func<TimeSpan, bool> attempt)
     {
-        foreach (var patience in Tries)
+        foreach (var timeout in Tries)
         {
             var watch = Stopwatch.StartNew();
-            if (attempt(patience))
+            if (attempt(timeout))
                 return true;
             // A refusal comes at once: what it is about may be starting.
-            if (patience - watch.Elapsed is { Ticks: > 0 } rest)
+            if (timeout - watch.Elapsed is { Ticks: > 0 } rest)
                 Thread.Sleep(rest);
         }
         return false;
@@ -65,6 +65,31 @@ internal static class Attempt
             // It has lost its address.
             return e.SocketErrorCode;
         }
-        return BoundedConnect.To(socket, new IPEndPoint(address, port), timeout);
+        return BoundedConnect.To(socket, new IPEndPoint(address, port), timeout)
+            ?? (IsCloseAcknowledged(socket, timeout) ? null : SocketError.TimedOut);
+    }
+
+    /// <summary>Tests the path after the handshake. The server's kernel acknowledges a FIN, whatever its program does.</summary>
+    private static bool IsCloseAcknowledged(Socket socket, TimeSpan timeout)
+    {
+        // TCP_INFO starts with the state (linux/tcp.h).
+        const int tcpInfo = 11, finWait1 = 4;
+        Span<byte> state = stackalloc byte[1];
+        try
+        {
+            socket.Shutdown(SocketShutdown.Send);
+            for (var watch = Stopwatch.StartNew(); ; Thread.Sleep(2))
+            {
+                var isLate = watch.Elapsed > timeout;
+                socket.GetRawSocketOption((int)ProtocolType.Tcp, tcpInfo, state);
+                if (state[0] != finWait1 || isLate)
+                    return state[0] != finWait1;
+            }
+        }
+        catch (SocketException)
+        {
+            // The server has reset the connection.
+            return true;
+        }
     }
 }
