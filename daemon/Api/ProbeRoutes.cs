@@ -15,6 +15,9 @@ internal static class ProbeRoutes
             () => WhyNotAlive(daemon) ?? WhyNotReady(daemon)),
     ];
 
+    /// <summary>Load balancers and <c>wget --spider</c> probe with HEAD.</summary>
+    public static string[] MethodsOf(ApiRoute route) => route.Path is "/healthz" or "/readyz" ? [route.Method, "HEAD"] : [route.Method];
+
     private static string? WhyNotAlive(INodeControl daemon) => daemon.Alive ? null : "the daemon is stuck in an update of the kernel";
 
     private static string? WhyNotReady(INodeControl daemon) =>

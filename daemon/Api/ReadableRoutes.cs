@@ -25,7 +25,7 @@ internal static class ReadableRoutes
     {
         var services = new ApiServices(null) { Logger = logger };
         foreach (var route in For(daemon).Select(route => route with { Access = Access.Anyone }))
-            app.MapMethods(route.Path, [route.Method], context => RequestHandler.HandleAsync(context, route, services));
+            app.MapMethods(route.Path, ProbeRoutes.MethodsOf(route), context => RequestHandler.HandleAsync(context, route, services));
     }
 
     private static Task MetricsAsync(HttpContext context, INodeControl daemon)

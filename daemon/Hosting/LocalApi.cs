@@ -24,7 +24,7 @@ internal static class LocalApi
         var own = NodeRoutes.For(daemon);
         var document = new Lazy<string>(() => OpenApiDocument.Build([.. own, .. ManagerRoutes.All]).ToJsonString());
         foreach (var route in own)
-            app.MapMethods(route.Path, [route.Method], context => RequestHandler.HandleAsync(context, route, alone));
+            app.MapMethods(route.Path, ProbeRoutes.MethodsOf(route), context => RequestHandler.HandleAsync(context, route, alone));
         foreach (var route in ManagerRoutes.All)
         {
             if (route.Path == DocumentPath)

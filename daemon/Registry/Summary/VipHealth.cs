@@ -47,6 +47,8 @@ internal static class VipHealth
 
     private static Assessment? WithoutService(Snapshot snapshot, FloatingVip vip, string holder)
     {
+        if (vip.Ports.FirstOrDefault(port => !snapshot.Services.ContainsKey(port.ServiceId ?? vip.ServiceId ?? "")) is { } orphan)
+            return Degraded($"held by {holder}, but the service of its port {orphan.Port} has been removed", "vip.service");
         var services = vip.Ports.Select(port => snapshot.Services.GetValueOrDefault(port.ServiceId ?? vip.ServiceId ?? ""))
             .OfType<Service>().DistinctBy(service => service.Id).ToList();
         Assessment? Blame(string what, Predicate<Service> which) => services.FindAll(which) is [_, ..] found

@@ -29,6 +29,7 @@ public sealed class HealthSummaryTests
         Assert.Contains("error: service.down web", worker.TryCli("doctor").Output, StringComparison.Ordinal);
         Assert.Contains("""service_health{network="app",service="web",state="down"} 1""", Get("metrics"), StringComparison.Ordinal);
         Wait.Until("the worker passes its checks", () => Checks() == "0 200 200", seen: () => worker.Cli("status").Output);
+        Commands.In(cluster.Outside, "curl", "-sf", "--head", $"{worker.Address}:7376/healthz").Succeeded();
 
         manager.Kill();
 

@@ -41,6 +41,16 @@ public sealed class SummaryRuleTests
         Assert.NotEqual(Down, VipHealth.Of(snapshot, vip, Live(lessee, other), nowUnixMs: 1000).State);
     }
 
+    [Fact]
+    public void A_floating_VIP_whose_port_has_lost_its_service_is_degraded()
+    {
+        var vip = new FloatingVip { Id = "v", Name = "v", Addresses = [], Interface = "eth0", Vrid = 1, Priority = 100 };
+        vip = vip with { Ports = [new() { Port = 81, Target = 80, ServiceId = "removed" }] };
+        var snapshot = Snapshot.From(With([]).ToContract() with { Vips = [vip], VipHolders = [new() { Set = "v", NodeId = NodeA }] });
+
+        Assert.Equal(Degraded, VipHealth.Of(snapshot, vip, Live("holds", "up"), nowUnixMs: 60_000).State);
+    }
+
     [Theory]
     [InlineData("up", "old", Ok)]
     [InlineData("up", "cut", Degraded)]
