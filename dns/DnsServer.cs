@@ -18,6 +18,9 @@ namespace OverlayNet.Dns;
 /// </summary>
 public sealed partial class DnsServer : IDisposable
 {
+    /// <summary>In place of a network's id, for a listener that serves only <see cref="DnsServerOptions.DynamicZone"/>.</summary>
+    public const string DynamicZoneOnly = "(dynamic zone)";
+
     /// <summary>Names of nodes live in a network of this name, which every client sees last.</summary>
     private const string NodesNetwork = "node";
 
@@ -366,7 +369,7 @@ public sealed partial class DnsServer : IDisposable
         IPAddress[] addresses;
         IEnumerable<DnsSource> sources = [];
         Dictionary<ClientAddress, Scope>? map = null;
-        if (networkId is null)
+        if (networkId is null or DynamicZoneOnly)
         {
             // Containers on Docker's own bridges ask here too, and are in none of the networks.
             fallback = MakeScope([], isNode: false);
@@ -395,6 +398,7 @@ public sealed partial class DnsServer : IDisposable
             below.Length == 0 ? null : new DomainSet(below), _config.Forward.ForwardSingleLabel)
         {
             ForwardedLabels = labels.Length == 0 ? null : new DomainSet(labels),
+            Dynamic = _options.DynamicZone is { } zone ? new(zone, new DomainSet([.. forwarded]), networkId == DynamicZoneOnly) : null,
             Neighbours = _neighbours,
             Pending = _pending,
             Nslookups = _nslookups,

@@ -48,7 +48,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     private long _hostReadAt, _startedAt;
 
     public NodeAgent(DaemonOptions options, Membership membership, RegistryClient registry, EventLog events, TimeProvider time,
-        ILoggerFactory loggers, IdentityHolder? identity = null)
+        ILoggerFactory loggers, IdentityHolder? identity = null, Func<NodeAgent, IDynamicZone?>? zone = null)
     {
         _options = options;
         _time = time;
@@ -77,6 +77,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         Dns = new DnsServer(new DnsServerOptions
         {
             CookieSecret = CookieSecret(options.State),
+            DynamicZone = zone?.Invoke(this),
             LogEvery = options.DnsLogEvery,
             DnstapFile = options.DnstapFile,
             DnstapEvery = options.DnstapEvery,

@@ -77,6 +77,7 @@ internal static class ManagerRoutes
             Default.HeartbeatRequest, Default.HeartbeatResponse, Quiet: true),
 
         .. ReserveRoutes.All,
+        RegistrationRoutes.Change,
         .. VipRoutes.All,
         .. FederationRoutes.All,
         .. ApplyRoutes.All,

@@ -141,8 +141,14 @@ public sealed class DaemonOptions
     /// <summary>Where metrics and service discovery can be read over TCP, by anybody; null: only on the unix socket.</summary>
     public IPEndPoint? MetricsListen { get; set; }
 
-    /// <summary>Where Consul's API is served, for reading and for registering this node's containers; null: nowhere.</summary>
+    /// <summary>Where Consul's API is served; null: nowhere.</summary>
     public IPEndPoint? ConsulListen { get; set; }
+
+    /// <summary>A further DNS listener, for the domain <c>consul</c> only; null: none.</summary>
+    public IPEndPoint? ConsulDnsListen { get; set; }
+
+    /// <summary>The file with the token that every request to Consul's API must have; null: none is needed.</summary>
+    public string? ConsulTokenFile { get; set; }
 
     /// <summary>Whether checks that are registered there may be scripts, which this node runs as root.</summary>
     public bool ConsulScriptChecks { get; set; }

@@ -110,8 +110,12 @@ public static class OptionKeys
             (o, v) => o.PodmanSocket = Absolute(v)),
         new("metrics.listen", "ADDRESS:PORT on which /metrics and /v1/sd/prometheus are served over TCP without authentication; " +
             "default: off (unix socket only)", (o, v) => o.MetricsListen = Listen(v)),
-        new("consul.listen", "ADDRESS:PORT of the Consul-compatible API (catalog reads, and registration of this node's containers), " +
-            "served without authentication; default: off", (o, v) => o.ConsulListen = Listen(v)),
+        new("consul.listen", "ADDRESS:PORT of the Consul-compatible API, which also turns on DNS for the domain consul; default: off",
+            (o, v) => o.ConsulListen = Listen(v)),
+        new("consul.dnsListen", "ADDRESS:PORT of a DNS listener for the domain consul only, such as 127.0.0.1:8600; default: off",
+            (o, v) => o.ConsulDnsListen = Listen(v)),
+        new("consul.tokenFile", "path of a file with the token that every request to consul.listen must have; default: off",
+            (o, v) => o.ConsulTokenFile = v == "off" ? null : Absolute(v)),
         new("consul.scriptChecks", "allow script checks (Args) through the Consul API, which lets anyone who can reach consul.listen run " +
             "commands as root: true or false; default: false", (o, v) => o.ConsulScriptChecks = Switch(v)),
         new("otlp.endpoint", "URL of an OpenTelemetry collector (OTLP over HTTP) that receives traces of cluster changes; default: off",

@@ -1,287 +1,158 @@
-using System.Globalization;
-using System.Net;
-using System.Text.Json.Nodes;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
-using OverlayNet.Daemon.Apply;
 using OverlayNet.Daemon.Registry;
 using static OverlayNet.Daemon.Consul.ConsulBody;
 
 namespace OverlayNet.Daemon.Consul;
 
-/// <summary>
-/// Registrations as Consul's agent takes them, brought about in the registry: an instance is an endpoint of this node that joins a service,
-/// its TTL check the application's own word. An address that is no endpoint's cannot be registered: it has no path in the overlay.
-/// </summary>
-internal sealed class ConsulAgent(NodeAgent agent, bool scripts = false)
+/// <summary>Carries out one write request to the agent. It takes effect on this node at once, with or without a manager.</summary>
+internal sealed class ConsulAgent(ConsulCall call)
 {
-    private static readonly TimeSpan ApplyTimeout = TimeSpan.FromSeconds(15);
+    private NodeAgent Agent => call.Runtime.Agent;
 
-    /// <summary>What a registration may say in Consul and has no meaning here.</summary>
-    private static readonly string[] Unsupported = ["Kind", "Proxy", "Connect", "SocketPath", "TaggedAddresses", "Locality"];
+    private Snapshot Current => Agent.Follower.Current;
 
-    private Snapshot Current => agent.Follower.Current;
+    private CancellationToken Cancel => call.Context.RequestAborted;
 
-    public async Task RegisterAsync(HttpContext context)
+    private UnregisteredBackends Backends => new(Agent, Cancel);
+
+    /// <summary>For lookups and trials: nothing is stored.</summary>
+    private RegistrationEdit Local => new(call.Runtime.Store.All, Agent.Membership.NodeId, call.IsTrusted);
+
+    private CheckRequest Checks => new(Current, call.Runtime.AllowsScripts, call.IsTrusted, Agent.Time);
+
+    public async Task RegisterAsync()
     {
-        var body = await BodyAsync(context);
-        var name = Text(body, "Name") ?? throw Bad("Missing service name");
-        var id = Text(body, "ID") ?? name;
-        var port = (int)(Number(body, "Port") ?? 0);
-        RefuseOthers(body, "", Unsupported);
-        var checks = ((body["Checks"] as JsonArray)?.AsEnumerable() ?? []).Prepend(body["Check"]).OfType<JsonObject>()
-            .Where(one => one.Any(field => IsSet(field.Value))).ToList();
-        if (checks.Count > 1)
-            throw Bad($"Checks: {checks.Count.ToString(CultureInfo.InvariantCulture)} were given, " +
-                "but OverlayNet supports one check per instance; register only the check that decides whether the instance gets traffic");
-        var check = checks.FirstOrDefault();
-        var endpoint = EndpointAt(Text(body, "Address"), context.Connection.RemoteIpAddress);
-        if (Find(id) is { } other && other.Endpoint.Id != endpoint.Id)
-            throw Bad(
-                $"ID: {id} is registered for {other.Name} ({other.Address}); deregister it first, or choose another ID");
-        var spec = check is null ? null : ConsulChecks.Spec(check, scripts);
-        var labels = new Dictionary<string, string> { [ConsulCatalog.IdLabel] = id };
-        if (Texts(body, "Tags") is { Count: > 0 } tags)
-            labels[ConsulCatalog.TagsLabel] = ConsulCatalog.WriteTags(tags);
-        if (check is not null)
-            Describe(labels, check);
-        foreach (var (key, value) in Fields(body, "Meta"))
+        var body = await BodyAsync(call.Context);
+        var service = ServiceRequest.Read(body, Current, Agent.Membership.NodeId, call.Caller);
+        var checks = ServiceRequest.Checks(body, service).Select(one => Checks.Read(one.Body, service, one.Id, one.Name)).ToList();
+        var replace = call.Flag("replace-existing-checks");
+        Local.Register(service, checks, replace);
+        if (RegisteredContainers.EndpointOf(Current, service) is { } container)
+            await CreateServiceAsync(service, container, checks);
+        if (RegisteredContainers.ServiceOf(Current, service) is null)
+            RequireNewManagers();
+        if (Local.Find(service.ServiceId) is null && Backends.Find(service.ServiceId) is { } earlier
+            && !earlier.Labels.ContainsKey(ConsulLabels.Applied) && earlier.Id != RegisteredContainers.BackendOf(Current, service)?.Id)
+            await Backends.DeregisterAsync(earlier);
+        await ChangeAsync(edit => edit.Register(service, checks, replace));
+    }
+
+    public Task DeregisterAsync(string id) =>
+        Local.Find(id) is null ? Backends.DeregisterAsync(Backends.Require(id)) : ChangeAsync(edit => edit.Deregister(id));
+
+    /// <param name="id">Of an instance, or <see cref="Registration.NodeChecks"/>.</param>
+    public Task SetMaintenanceAsync(string id)
+    {
+        var enable = QueryFlag("enable", call.Query("enable"));
+        if (id == Registration.NodeChecks)
+            RequireNewManagers();
+        // An operator may have put the backend of a registered container into maintenance.
+        if (Local.Find(id) is not { } own
+            || (!enable && own.Checks.All(check => check.Definition is not null) && Backends.Find(id) is not null))
+            return Backends.SetMaintenanceAsync(Backends.Require(id), enable);
+        return ChangeAsync(edit => edit.SetMaintenance(id, enable, call.Query("reason")));
+    }
+
+    public async Task RegisterCheckAsync()
+    {
+        var body = await BodyAsync(call.Context);
+        var id = Identifier(body, "ID") ?? Identifier(body, "CheckID") ?? Identifier(body, "Name") ?? throw Bad("Missing check name");
+        var serviceId = Text(body, "ServiceID") ?? Registration.NodeChecks;
+        body.Remove("CheckID");
+        if (serviceId == Registration.NodeChecks)
+            RequireNewManagers();
+        if (Local.Find(serviceId) is { } owner)
         {
-            if (key.Length is 0 or > 100 || !key.All(ConsulCatalog.IsOfMetaKey))
-                throw Bad($"Meta: '{key}' is not a valid key; use up to 100 letters, digits, '-' and '_'");
-            labels[ConsulCatalog.MetaLabel + key] = value?.ToString() ?? "";
+            var check = Checks.Read(body, owner.Service, id, id);
+            await ChangeAsync(edit => edit.AddCheck(serviceId, check));
+            return;
         }
-        var weight = (int?)Number(Fields(body, "Weights"), "Passing");
-        var service = await ServiceAsync(endpoint, name, port, spec, context.RequestAborted);
-        // As in Consul, an id that is registered again under another name leaves the first one.
-        if (Find(id) is { } before && before.ServiceId != service.Id)
+        var backend = Backends.Require(serviceId);
+        if (backend.Labels.TryGetValue(ConsulLabels.Check, out var other) && other != id)
+            throw Bad($"ID: {serviceId} has check {other} from an earlier release; register the instance again to give it several checks");
+        var service = Backends.ToRegistration(backend);
+        var first = Checks.Read(body, service, id, $"Service '{service.Name}' check");
+        await ChangeAsync(edit => edit.Register(service, [first], replaceChecks: false));
+    }
+
+    public Task DeregisterCheckAsync(string id) => FindCheck(id) is var (_, check)
+        ? ChangeAsync(edit => edit.RemoveCheck(check.Id))
+        : Backends.RemoveCheckAsync(Backends.RequireCheck(id));
+
+    public async Task UpdateCheckAsync(string id)
+    {
+        var body = await BodyAsync(call.Context);
+        await ReportAsync(id, CheckRequest.Status(Text(body, "Status")), Text(body, "Output"));
+    }
+
+    public async Task ReportAsync(string id, string status, string? output)
+    {
+        if (FindCheck(id) is not var (serviceId, check))
         {
-            await DeregisterAsync(id, context.RequestAborted);
-            endpoint = Current.Endpoints[endpoint.Id];
+            Backends.Report(Backends.RequireCheck(id), status, output);
+            return;
         }
-        var own = OwnCheck(service, spec);
-        // As in Consul, an instance with a check begins as failing until it has passed; registering again changes nothing of it.
-        EndpointState? state = (own is not null || service.Health is not null) && !endpoint.Serves(service.Id)
-            ? EndpointState.Starting
-            : null;
-        if (endpoint.ServiceId is null || endpoint.ServiceId == service.Id)
+        if (check.Type != CheckDefinition.Ttl)
+            throw new ConsulException(StatusCodes.Status409Conflict,
+                $"CheckID \"{id}\" does not have associated TTL: it is a {check.Type} check, whose status cannot be set");
+        call.Runtime.Store.Report(serviceId, check.Id, status, output ?? "");
+        if ((status, output ?? "") != (check.Status, check.Output))
+            await call.Runtime.Sync.FlushAsync(Cancel);
+    }
+
+    /// <summary>A container's only check also goes by the IDs that it would have had by default.</summary>
+    private (string ServiceId, RegisteredCheck Check)? FindCheck(string id)
+    {
+        if (Local.OwnerOf(id) is { } owner)
+            return (owner.Service.ServiceId, owner.Find(id)!.State);
+        foreach (var (serviceId, one) in Local.All.Where(one => id == $"service:{one.Key}" || id == $"service:{one.Key}:1"))
         {
-            foreach (var (key, value) in WithoutRegistration(endpoint))
-                labels[key] = value;
-            await UpdateAsync(endpoint.Id, new EndpointUpdateRequest
-            {
-                Service = endpoint.ServiceId is null ? service.Id : null,
-                Labels = labels,
-                Health = own,
-                State = state,
-                Weight = weight
-            }, context.RequestAborted);
+            if (one.Service.EndpointId is not null && one.Checks.Where(check => check.Definition is not null).ToList() is [var only])
+                return (serviceId, only.State);
         }
-        else
+        return null;
+    }
+
+    private Task ChangeAsync(Action<RegistrationEdit> change)
+    {
+        call.Runtime.Store.Change(all =>
         {
-            await UpdateAsync(endpoint.Id,
-                new EndpointUpdateRequest
-                {
-                    Further = new FurtherServiceRequest
-                    {
-                        Service = service.Id,
-                        Labels = labels,
-                        Health = own,
-                        State = state,
-                        Weight = weight
-                    }
-                }, context.RequestAborted);
-        }
-        SayFirst(id, check);
+            var edit = new RegistrationEdit(all, Agent.Membership.NodeId, call.IsTrusted);
+            change(edit);
+            return edit.All;
+        });
+        return call.Runtime.Sync.FlushAsync(Cancel);
     }
 
-    public async Task DeregisterAsync(string id, CancellationToken cancellation)
+    private void RequireNewManagers()
     {
-        var server = Require(id);
-        var endpoint = server.Endpoint;
-        await UpdateAsync(endpoint.Id, new EndpointUpdateRequest
-        {
-            // Managers of the release before this one know no further services.
-            Service = endpoint.FurtherServices.Count == 0 ? "" : null,
-            Further = endpoint.FurtherServices.Count == 0 ? null : new FurtherServiceRequest { Service = server.ServiceId!, Leave = true },
-            Labels = server.Id == endpoint.Id ? WithoutRegistration(endpoint) : null,
-            State = endpoint.FurtherServices.Count == 0 ? EndpointState.Healthy : null,
-        }, cancellation);
+        if (CatalogSync.OlderManager(Current) is { } older)
+            throw new ConsulException(StatusCodes.Status500InternalServerError, $"manager {older.Name} runs an earlier release, which " +
+                "lists only containers of an existing service; upgrade the managers first");
     }
 
-    public async Task MaintainAsync(string id, HttpContext context)
+    /// <summary>Only a manager may create a service. Without one, the container is in the catalog but behind no VIP.</summary>
+    private async Task CreateServiceAsync(Registration instance, Endpoint container, List<LocalCheck> checks)
     {
-        var endpoint = Require(id);
-        var enable = QueryFlag("enable", context.Request.Query["enable"].FirstOrDefault());
-        var resumed = HealthTargets.CheckOf(Current, endpoint) is null ? EndpointState.Healthy : EndpointState.Starting;
-        if (enable != (endpoint.State == EndpointState.Maintenance))
-            await ChangeAsync(endpoint, null, null, enable ? EndpointState.Maintenance : resumed, context.RequestAborted);
-    }
-
-    public async Task RegisterCheckAsync(HttpContext context)
-    {
-        var body = await BodyAsync(context);
-        var serviceId = Text(body, "ServiceID")
-            ?? throw Bad("ServiceID: the field is required; OverlayNet supports service checks, but not node checks");
-        var name = Text(body, "ID") ?? Text(body, "CheckID") ?? Text(body, "Name") ?? throw Bad("Missing check name");
-        var endpoint = Require(serviceId);
-        if (endpoint.Labels.TryGetValue(ConsulCatalog.CheckLabel, out var other) && other != name)
-            throw Bad($"ID: {serviceId} already has check {other}, and OverlayNet supports one check per instance; " +
-                "deregister the existing check first, or reuse its ID");
-        var labels = new Dictionary<string, string>(endpoint.Labels) { [ConsulCatalog.IdLabel] = serviceId };
-        Describe(labels, body);
-        labels[ConsulCatalog.CheckLabel] = name;
-        await ChangeAsync(endpoint, OwnCheck(Current.Services[endpoint.ServiceId!], ConsulChecks.Spec(body, scripts)), labels, null,
-            context.RequestAborted);
-        SayFirst(serviceId, body);
-    }
-
-    /// <summary>What it was registered with goes; its service's check, where there is one, is every instance's and stays.</summary>
-    public Task DeregisterCheckAsync(string checkId, CancellationToken cancellation)
-    {
-        var endpoint = RequireCheck(checkId);
-        return ChangeAsync(endpoint, ["none"],
-            endpoint.Labels.Where(label => !label.Key.StartsWith(ConsulCatalog.CheckLabel, StringComparison.Ordinal))
-                .ToDictionary(label => label.Key, label => label.Value), null, cancellation);
-    }
-
-    public Task SayAsync(string checkId, string word, string? note)
-    {
-        agent.Health.Say(RequireCheck(checkId).Id, new CheckWord { Status = word, Note = note });
-        return Task.CompletedTask;
-    }
-
-    public async Task UpdateCheckAsync(string checkId, HttpContext context)
-    {
-        var body = await BodyAsync(context);
-        var word = Text(body, "Status") switch
-        {
-            "passing" => "pass",
-            "warning" => "warn",
-            "critical" => "fail",
-            var other => throw Bad($"Invalid check status: '{other}'; use passing, warning or critical"),
-        };
-        await SayAsync(checkId, word, Text(body, "Output"));
-    }
-
-    private async Task<Service> ServiceAsync(Endpoint endpoint, string name, int port, List<string>? check, CancellationToken cancellation)
-    {
-        if (Current.Find(Kinds.Service, name, endpoint.NetworkId).Value is { } existing)
-        {
-            if (port != 0 && existing.Ports.Count > 0 && existing.Ports.All(one => one.Target != port))
-                throw Bad($"Port: {port} is not a port of service {name}, whose backends listen " +
-                    $"on {string.Join(", ", existing.Ports.Select(one => one.Target))}");
-            return existing;
-        }
+        if (Current.Nodes.GetValueOrDefault(instance.NodeId)?.Role != NodeRole.Manager
+            || RegisteredContainers.Namesake(Current, instance, container) is not null)
+            return;
         try
         {
-            var (created, revision) = await agent.Registry.CreateServiceAsync(new ServiceCreateRequest
+            var (_, revision) = await Agent.Registry.CreateServiceAsync(new ServiceCreateRequest
             {
-                Name = name,
-                Network = endpoint.NetworkId,
-                Ports = port == 0 ? null : [port.ToString(CultureInfo.InvariantCulture)],
-                Health = check,
-            }, cancellation);
-            await agent.Follower.WaitForAsync(revision, cancellation);
-            return created;
+                Name = instance.Name,
+                Network = container.NetworkId,
+                Ports = instance.Port == 0 ? null : [Names.Text(instance.Port)],
+                Health = checks is [var only] ? only.Definition!.BackendCheck : null,
+                Labels = new() { [ConsulLabels.Created] = "true" },
+            }, Cancel);
+            await Agent.Follower.WaitForAsync(revision, Cancel);
         }
-        catch (RegistryException e) when (e.Status == StatusCodes.Status403Forbidden)
+        catch (RegistryException e) when (e.Error.Field == "name")
         {
-            throw new ConsulException(e.Status,
-                $"service {name} does not exist on network {NetworkOf(endpoint)}, and a worker cannot create it; "
-                    + $"run on a manager: overlaynet service create " +
-                        $"--network {NetworkOf(endpoint)}{(port == 0 ? "" : $" --port {port}")}{(check is null ? "" : $" --health {check[0]}")} {name}");
+            // Consul allows more names than a service can have, and another request may have created it meanwhile.
         }
     }
-
-    /// <summary>An instance that asks for another check than its service's has one of its own.</summary>
-    /// <returns>Null: its service's will do.</returns>
-    private static List<string>? OwnCheck(Service service, List<string>? check) =>
-        check is null || ConsulChecks.IsMetBy(check, service.Health) ? null : check;
-
-    /// <summary>What clients read of a check as they registered it.</summary>
-    private static void Describe(Dictionary<string, string> labels, JsonObject check)
-    {
-        foreach (var (field, label) in ((string, string)[])[("CheckID", ConsulCatalog.CheckLabel), ("Name", ConsulCatalog.CheckNameLabel),
-            ("Notes", ConsulCatalog.CheckNotesLabel)])
-        {
-            if (Text(check, field) is { } text)
-                labels[label] = text;
-            else
-                labels.Remove(label);
-        }
-        if (Text(check, "DeregisterCriticalServiceAfter") is { } after)
-            labels[ConsulCatalog.ExpiryLabel] = Milliseconds("DeregisterCriticalServiceAfter", after);
-        else
-            labels.Remove(ConsulCatalog.ExpiryLabel);
-    }
-
-    /// <summary>Changes a registration where it is: at the endpoint itself, or at one of its further services.</summary>
-    private Task ChangeAsync(Backend server, List<string>? health, Dictionary<string, string>? labels, EndpointState? state,
-        CancellationToken cancellation) =>
-            server.Endpoint.Id is var id && id == server.Id
-                ? UpdateAsync(id, new EndpointUpdateRequest { Health = health, Labels = labels, State = state }, cancellation)
-                : UpdateAsync(id, new EndpointUpdateRequest
-                {
-                    Further = new FurtherServiceRequest
-                    {
-                        Service = server.ServiceId!,
-                        Health = health,
-                        Labels = labels?.Where(label => Backend.IsRegistrationLabel(label.Key)).ToDictionary(),
-                        State = state,
-                    },
-                }, cancellation);
-
-    private async Task UpdateAsync(string endpointId, EndpointUpdateRequest request, CancellationToken cancellation)
-    {
-        var (_, revision) = await agent.Registry.UpdateEndpointAsync(endpointId, request, cancellation);
-        // What comes next (a word about its check, a question for the service) finds it.
-        await agent.Follower.WaitForAsync(revision, cancellation).WaitAsync(ApplyTimeout, cancellation);
-        await agent.Reconciler.ApplyThroughAsync(revision).WaitAsync(ApplyTimeout, cancellation);
-    }
-
-    /// <summary>A check that is registered as passing has its first word with it.</summary>
-    private void SayFirst(string id, JsonObject? check)
-    {
-        if (check is not null && Text(check, "Status") == "passing" && HealthTargets.CheckOf(Current, Require(id))?.Kind == CheckKind.Ttl)
-            agent.Health.Say(Require(id).Id, new CheckWord { Status = "pass" });
-    }
-
-    private Endpoint EndpointAt(string? address, IPAddress? caller)
-    {
-        var wanted = address is null ? caller is { IsIPv4MappedToIPv6: true } ? caller.MapToIPv4() : caller
-            : IPAddress.TryParse(address, out var parsed) ? parsed
-            : throw Bad($"Address: '{address}' is not an IP address; give the container's address on its overlay network");
-        return Own().FirstOrDefault(backend => backend.Addresses.Contains(wanted))?.Endpoint
-            ?? throw Bad($"Address: no container on node {agent.Membership.NodeName} has address {wanted} on an overlay network; " +
-                "attach the container first (overlaynet attach), then register its overlay address on the node where it runs");
-    }
-
-    /// <summary>What this node's containers serve.</summary>
-    private IEnumerable<Backend> Own() => Current.BackendsOn(agent.Membership.NodeId);
-
-    private Backend? Find(string id) =>
-        Own().FirstOrDefault(endpoint => endpoint.ServiceId is not null && ConsulCatalog.IdOf(endpoint) == id);
-
-    private Backend Require(string id) => Find(id)
-        ?? throw new ConsulException(StatusCodes.Status404NotFound,
-            $"Unknown service ID \"{id}\". Ensure that the service ID is passed, not the service name, to the agent of the instance's " +
-                $"own node.");
-
-    private Backend RequireCheck(string id)
-    {
-        // Several checks of one registration are numbered: service:ID:1.
-        return Own().FirstOrDefault(
-            endpoint => endpoint.ServiceId is not null
-                && (ConsulCatalog.CheckIdOf(endpoint) == id
-                    || id == $"service:{ConsulCatalog.IdOf(endpoint)}" || id == $"service:{ConsulCatalog.IdOf(endpoint)}:1"))
-            ?? throw new ConsulException(StatusCodes.Status404NotFound,
-                $"Unknown check ID \"{id}\". Ensure that the check ID is passed, not the check name.");
-    }
-
-    /// <summary>Its labels without those that a registration here has made.</summary>
-    private static Dictionary<string, string> WithoutRegistration(Endpoint endpoint) =>
-        endpoint.Labels.Where(label => !Backend.IsRegistrationLabel(label.Key)).ToDictionary(label => label.Key, label => label.Value);
-
-    private string NetworkOf(Endpoint endpoint) => Current.Networks.GetValueOrDefault(endpoint.NetworkId)?.Name ?? endpoint.NetworkId;
 }

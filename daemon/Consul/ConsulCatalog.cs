@@ -1,24 +1,25 @@
-using System.Text.Json;
+using System.Runtime.CompilerServices;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.Daemon.Consul;
 
 /// <summary>
-/// The registry as a Consul client sees it: nodes are Consul's nodes, backends are instances, states are checks.
-/// Pure, and the same for the same registry, so that who waits for a change is not woken by nothing.
+/// The registry as a Consul client sees it: registrations and backends are instances. Pure, and equal registries give equal answers, so
+/// that a blocking query returns only after a real change.
 /// </summary>
 /// <param name="dc">A peer's name shows the services imported from it, under the names that they have there.</param>
 internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string? network = null, IPeerRoutes? routes = null)
 {
-    /// <summary>Labels of endpoints that an application registered here.</summary>
-    public const string IdLabel = RuntimeLabels.ConsulId,
-        TagsLabel = "consul.tags", CheckLabel = "consul.check", MetaLabel = "consul.meta.";
-    public const string CheckNameLabel = CheckLabel + "-name", CheckNotesLabel = CheckLabel + "-notes", ExpiryLabel = CheckLabel +
-        "-expiry";
-    private const string Passing = "passing", Critical = "critical";
+    // By the table of services, which snapshots share until a service changes.
+    private static readonly ConditionalWeakTable<object, ILookup<string, Service>> ServicesByName = [];
+
+    private readonly ConsulEntries _entries = new(snapshot);
     private readonly Peer? _peer = dc is null ? null : snapshot.PeerNamed(dc);
     private readonly string _dc = dc ?? snapshot.Nodes.Values.Select(node => node.Dc).Min(StringComparer.Ordinal) ?? "";
+
+    /// <summary>Only nodes with all of these, each as <c>KEY:VALUE</c>.</summary>
+    public IReadOnlyList<string> NodeMeta { get; init; } = [];
 
     public IReadOnlyList<string> Datacenters =>
     [
@@ -29,7 +30,7 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
     public IEnumerable<Node> Members => _peer is not null ? [ConsulInstances.NodeOf(_peer, _dc)]
         : snapshot.Nodes.Values.Where(node => dc is null || node.Dc == dc).OrderBy(node => node.Name, StringComparer.Ordinal);
 
-    public IEnumerable<Node> Nodes => Members
+    public IEnumerable<Node> Nodes => Members.Where(HasMeta)
         .UnionBy(Outside.Select(instances => instances.First().Node).OrderBy(node => node.Name, StringComparer.Ordinal), node => node.Id);
 
     /// <summary>The instances that are not on a node of this cluster, by the id of their Consul node.</summary>
@@ -37,25 +38,29 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
         .Where(service => service.Peering is { Imported: true } || snapshot.ExternalsOf(service.Id).Count > 0)
         .SelectMany(InstancesOf).Where(instance => instance.Backend.Node is null).ToLookup(instance => instance.Node.Id);
 
-    /// <summary>Every service with all tags of its instances. A service without instances is there too: whoever follows it should not take
-    /// it for gone.</summary>
+    private ILookup<string, Registration> RegistrationsByNode => field ??= snapshot.Registrations.Values.ToLookup(one => one.NodeId);
+
+    public static bool HasDatacenter(Snapshot snapshot, string dc) =>
+        snapshot.PeerNamed(dc) is not null || snapshot.Nodes.Values.Any(node => node.Dc == dc);
+
+    /// <summary>Every service with the tags of all its instances. One that an operator created is listed without instances too.</summary>
     public SortedDictionary<string, List<string>> Services()
     {
-        var services = new SortedDictionary<string, List<string>>(StringComparer.Ordinal) { ["consul"] = [] };
-        foreach (var service in snapshot.Services.Values.Where(IsAsked))
-        {
-            var tags = InstancesOf(service).SelectMany(instance => TagsOf(service, instance.Backend));
-            services[NameOf(service)] =
-                [.. services.GetValueOrDefault(NameOf(service), []).Concat(tags).Distinct().Order(StringComparer.Ordinal)];
-        }
-        return services;
+        var registered = snapshot.Registrations.Values.Where(IsAsked).Select(one => (one.Name, Tags: _entries.TagsOf(one).AsEnumerable()));
+        var others = from service in snapshot.Services.Values.Where(IsAsked)
+                     let instances = InstancesOf(service).ToList()
+                     where instances.Count > 0 || (NodeMeta.Count == 0 && !service.Labels.ContainsKey(ConsulLabels.Created))
+                     select (Name: NameOf(service), Tags: instances.SelectMany(one => ConsulEntries.TagsOf(service, one.Backend)));
+        return new(registered.Concat(others).Append((Name: "consul", Tags: [])).GroupBy(one => one.Name).ToDictionary(same => same.Key,
+            same => same.SelectMany(one => one.Tags).Distinct().Order(StringComparer.Ordinal).ToList()), StringComparer.Ordinal);
     }
 
+    /// <summary>As in Consul, the letter case of names and tags does not matter.</summary>
     public List<ConsulEntry> Instances(string service, IReadOnlyList<string> tags, bool onlyPassing) =>
     [
-        .. snapshot.Services.Values.Where(one => NameOf(one) == service).SelectMany(InstancesOf).Select(Entry)
-            .Where(entry => tags.All(entry.Service.Tags.Contains) && (!onlyPassing || entry.Checks.All(check => check.Status == Passing)))
-            .OrderBy(entry => entry.Node.Node, StringComparer.Ordinal).ThenBy(entry => entry.Service.ID, StringComparer.Ordinal),
+        .. Entries(snapshot.RegistrationsNamed(service), Named(service).SelectMany(InstancesOf))
+            .Where(entry => tags.All(tag => entry.Service.Tags.Contains(tag, StringComparer.OrdinalIgnoreCase))
+                && (!onlyPassing || entry.Checks.All(check => check.Status == RegisteredCheck.Passing))),
     ];
 
     public List<ConsulCatalogService> Flat(string service, IReadOnlyList<string> tags) =>
@@ -75,199 +80,85 @@ internal sealed class ConsulCatalog(Snapshot snapshot, string? dc = null, string
             ServicePort = entry.Service.Port,
             ServiceMeta = entry.Service.Meta,
             ServiceWeights = entry.Service.Weights,
+            ServiceEnableTagOverride = entry.Service.EnableTagOverride,
             Namespace = entry.Service.Namespace,
             CreateIndex = entry.Service.CreateIndex,
             ModifyIndex = entry.Service.ModifyIndex,
         })];
 
     /// <returns>Null: there is no such node.</returns>
-    public ConsulNodeServices? Node(string reference) => Find(reference) is { } node
-        ? new ConsulNodeServices(Of(node), EntriesOn(node).ToDictionary(entry => entry.Service.ID, entry => entry.Service))
-        : null;
+    public ConsulNodeServices? Node(string reference) =>
+        Find(reference) is { } node ? new ConsulNodeServices(ConsulEntries.NodeOf(node), ServicesOn(node)) : null;
 
-    public Dictionary<string, ConsulService> ServicesOn(string nodeId) => snapshot.Nodes.TryGetValue(nodeId, out var node)
-        ? EntriesOn(node).ToDictionary(entry => entry.Service.ID, entry => entry.Service)
-        : [];
+    /// <summary>Labels can give two backends the same ID.</summary>
+    public Dictionary<string, ConsulService> ServicesOn(Node node) =>
+        EntriesOn(node).DistinctBy(entry => entry.Service.ID).ToDictionary(entry => entry.Service.ID, entry => entry.Service);
 
-    public List<ConsulCheck> ChecksOnNode(string reference) => Find(reference) is { } node
-        ? [.. NodeChecks(node), .. EntriesOn(node).SelectMany(entry => entry.Checks.Where(check => check.ServiceID.Length > 0))]
-        : [];
+    public List<ConsulCheck> ChecksOnNode(string reference) => Find(reference) is { } node ? [.. ChecksOn(node)] : [];
 
     public List<ConsulCheck> ChecksOf(string service) =>
         [.. Instances(service, [], onlyPassing: false).SelectMany(entry => entry.Checks.Where(check => check.ServiceID.Length > 0))];
 
     /// <param name="state">any, passing, warning or critical.</param>
     public List<ConsulCheck> ChecksIn(string state) =>
-        [.. Nodes.SelectMany(node => ChecksOnNode(node.Id)).Where(check => state == "any" || check.Status == state)];
+        [.. Nodes.SelectMany(ChecksOn).Where(check => state == "any" || check.Status == state)];
 
-    public static ConsulNode Of(Node node) => new()
+    public Node? Find(string reference)
     {
-        ID = node.Id,
-        Node = node.Name,
-        Address = node.Address.ToString(),
-        Datacenter = node.Dc,
-        TaggedAddresses = new Dictionary<string, string> { ["lan"] = node.Address.ToString(), ["wan"] = node.Address.ToString() },
-        Meta = node.Labels.ToDictionary(label => MetaKey(label.Key), label => label.Value),
-    };
-
-    /// <summary>The instance's id for Consul: the one it was registered by, else the endpoint's.</summary>
-    public static string IdOf(Backend backend) => backend.Labels.GetValueOrDefault(IdLabel) ?? backend.Id;
-
-    public static string CheckIdOf(Backend backend) => backend.Labels.GetValueOrDefault(CheckLabel) ?? $"service:{IdOf(backend)}";
-
-    /// <summary>Tags of an instance: those it was registered with, and the labels of service and endpoint, as <c>key=value</c>.</summary>
-    public static IReadOnlyList<string> TagsOf(Service service, Backend backend) =>
-    [
-        .. ReadTags(backend.Labels.GetValueOrDefault(TagsLabel) ?? service.Labels.GetValueOrDefault(TagsLabel) ?? "")
-            .Concat(service.Labels.Concat(backend.Labels).Where(label => !Backend.IsRegistrationLabel(label.Key))
-                .OrderBy(label => label.Key, StringComparer.Ordinal).Select(
-                    label => label.Value.Length == 0 ? label.Key : $"{label.Key}={label.Value}"))
-            .Distinct(),
-    ];
-
-    /// <summary>Tags in one label: <c>v1,blue</c>, or, where that would change one, a list in JSON.</summary>
-    public static string WriteTags(IReadOnlyList<string> tags)
-    {
-        var plain = string.Join(',', tags);
-        return ReadTags(plain).SequenceEqual(tags) ? plain : JsonSerializer.Serialize([.. tags], ConsulJson.Default.ListString);
+        bool IsMeant(Node node) => node.Name.Equals(reference, StringComparison.OrdinalIgnoreCase) || node.Id == reference;
+        // The other nodes take long to list, and are named by an address or after a peer.
+        return Members.FirstOrDefault(IsMeant)
+            ?? (Prefixes.ParseAddress(reference) is not null || !snapshot.Peers.IsEmpty ? Nodes.FirstOrDefault(IsMeant) : null);
     }
 
-    /// <summary>Letters, digits, '-' and '_', as Consul has it.</summary>
-    public static bool IsOfMetaKey(char c) => char.IsAsciiLetterOrDigit(c) || c is '-' or '_';
+    public IEnumerable<ConsulEntry> EntriesOn(Node node) => Entries(RegistrationsByNode[node.Id], !snapshot.Nodes.ContainsKey(node.Id)
+        ? Outside[node.Id]
+        : snapshot.EndpointsOf(node).SelectMany(endpoint => endpoint.Served()).Distinct().Select(snapshot.Services.GetValueOrDefault)
+            .OfType<Service>().SelectMany(InstancesOf).Where(instance => instance.Node.Id == node.Id));
 
-    private static List<string> ReadTags(string text)
-    {
-        if (text.StartsWith("[\"", StringComparison.Ordinal))
-        {
-            try
-            {
-                return JsonSerializer.Deserialize(text, ConsulJson.Default.ListString)!;
-            }
-            catch (JsonException)
-            {
-                // Tags of people who like brackets.
-            }
-        }
-        return [.. text.Split(',', StringSplitOptions.RemoveEmptyEntries)];
-    }
+    private IEnumerable<ConsulCheck> ChecksOn(Node node) =>
+        _entries.ChecksOf(node).Concat(EntriesOn(node).SelectMany(entry => entry.Checks.Where(check => check.ServiceID.Length > 0)));
 
-    private Node? Find(string reference) => Nodes.FirstOrDefault(node => node.Name == reference || node.Id == reference);
+    private IEnumerable<ConsulEntry> Entries(IEnumerable<Registration> registrations, IEnumerable<ConsulInstance> backends) =>
+        registrations.Where(IsAsked).Select(one => _entries.Of(one, snapshot.Nodes[one.NodeId]))
+            .Concat(backends.OrderBy(one => one.Backend.Id, StringComparer.Ordinal).Select(one => _entries.Of(one, NameOf(one.Service))))
+            .OrderBy(entry => entry.Node.Node, StringComparer.Ordinal).ThenBy(entry => entry.Service.ID, StringComparer.Ordinal);
 
-    private bool IsAsked(Service service) => (network is null || snapshot.Networks.GetValueOrDefault(service.NetworkId)?.Name == network)
+    private IEnumerable<Service> Named(string name) => _peer is not null
+        ? snapshot.Services.Values.Where(service => NameOf(service).Equals(name, StringComparison.OrdinalIgnoreCase))
+        : ServicesByName.GetValue(snapshot.Services, _ => snapshot.Services.Values.ToLookup(NameOf, StringComparer.OrdinalIgnoreCase))[
+            name];
+
+    private bool IsAsked(Service service) => IsAskedNetwork(service.NetworkId)
         && (_peer is null || (service.Peering is { Imported: true } && PeeringRules.Concerns(service, _peer.Name)));
 
-    private string NameOf(Service service) =>
-        _peer is not null && service.Peering is { Remotes: [var remote] } ? remote.Export.Split('/')[1] : service.Name;
+    private bool IsAsked(Registration one) => one.ServiceId != Registration.NodeChecks && !RegisteredContainers.IsDetached(snapshot, one)
+        && snapshot.Nodes.TryGetValue(one.NodeId, out var node) && IsAsked(node)
+        && IsAskedNetwork(snapshot.Endpoints.GetValueOrDefault(one.EndpointId ?? "")?.NetworkId ?? "");
 
-    private IEnumerable<ConsulInstance> InstancesOf(Service service) => !IsAsked(service) ? []
-        : ConsulInstances.Of(snapshot, snapshot.BackendsOf(service, routes), _dc)
-            .Where(instance => _peer is not null ? instance.Node.Id == _peer.Id : dc is null || instance.Node.Dc == dc);
+    private bool IsAsked(Node node) => (_peer is not null ? node.Id == _peer.Id : dc is null || node.Dc == dc) && HasMeta(node);
 
-    private IEnumerable<ConsulEntry> EntriesOn(Node node) => (!snapshot.Nodes.ContainsKey(node.Id) ? Outside[node.Id]
-        : snapshot.EndpointsOf(node).SelectMany(endpoint => endpoint.Served()).Distinct().Select(snapshot.Services.GetValueOrDefault)
-            .OfType<Service>().SelectMany(InstancesOf).Where(instance => instance.Node.Id == node.Id))
-        .OrderBy(instance => instance.Backend.Id, StringComparer.Ordinal).Select(Entry);
+    private bool IsAskedNetwork(string id) => network is null || snapshot.Networks.GetValueOrDefault(id)?.Name == network;
 
-    private ConsulEntry Entry(ConsulInstance instance)
+    private bool HasMeta(Node node) => NodeMeta.All(wanted =>
+        node.Labels.Any(label => $"{ConsulLabels.MetaKey(label.Key)}:{label.Value}" == (wanted.Contains(':') ? wanted : $"{wanted}:")));
+
+    private string NameOf(Service service) => _peer is not null && service.Peering is { Remotes: [var remote] }
+        ? remote.Export.Split('/')[1]
+        : service.Labels.GetValueOrDefault(ConsulLabels.Service) is { Length: > 0 } name ? name : service.Name;
+
+    /// <summary>The backends that no registration stands for.</summary>
+    private IEnumerable<ConsulInstance> InstancesOf(Service service)
     {
-        var (service, backend, node, _) = instance;
-        var port = backend.PortFor(service.Ports.FirstOrDefault()?.Target ?? 0);
-        var addresses = new Dictionary<string, ConsulAddress>();
-        if (backend.Address4 is { } four)
-            addresses["lan_ipv4"] = new ConsulAddress(four.ToString(), port);
-        if (backend.Address6 is { } six)
-            addresses["lan_ipv6"] = new ConsulAddress(six.ToString(), port);
-        var on = snapshot.Networks.GetValueOrDefault(backend.Endpoint.NetworkId)?.Name ?? backend.Endpoint.NetworkId;
-        var meta = new Dictionary<string, string> { ["network"] = on, ["endpoint"] = backend.Name };
-        foreach (var (key, value) in service.Labels.Concat(backend.Labels))
-        {
-            if (key.StartsWith(MetaLabel, StringComparison.Ordinal))
-                meta[MetaKey(key[MetaLabel.Length..])] = value;
-            else if (!Backend.IsRegistrationLabel(key))
-                meta[MetaKey(key)] = value;
-        }
-        // Not more than its configured weight: a ramp would wake everybody who waits for a change.
-        return new ConsulEntry(Of(node), new ConsulService
-        {
-            ID = IdOf(backend),
-            Service = NameOf(service),
-            Tags = TagsOf(service, backend),
-            Meta = meta,
-            Address = backend.Address?.ToString() ?? "",
-            TaggedAddresses = addresses,
-            Port = port,
-            Weights = new ConsulWeights(backend.Weight, 1),
-            Namespace = on,
-            Datacenter = node.Dc,
-            CreateIndex = Math.Max(1, backend.Endpoint.CreatedAtUnixMs),
-            ModifyIndex = Math.Max(1, Math.Max(backend.Endpoint.CreatedAtUnixMs, backend.StateSinceUnixMs)),
-        }, [.. NodeChecks(node), Check(instance)]);
+        if (!IsAsked(service))
+            return [];
+        var registered = snapshot.RegistrationsNamed(service.Name).Select(one => RegisteredContainers.BackendOf(snapshot, one)?.Id)
+            .ToHashSet();
+        return ConsulInstances.Of(snapshot, snapshot.BackendsOf(service, routes), _dc)
+            .Where(instance => IsAsked(instance.Node) && !registered.Contains(instance.Backend.Id) && !IsLeaving(instance.Backend));
     }
 
-    /// <summary>
-    /// A silent daemon does not make a node's instances bad: other nodes probe them, and their own states say what was found.
-    /// </summary>
-    private static IEnumerable<ConsulCheck> NodeChecks(Node node)
-    {
-        if (ConsulInstances.IsExternal(node))
-            yield break;
-        yield return new ConsulCheck
-        {
-            Node = node.Name,
-            CheckID = "serfHealth",
-            Name = "Serf Health Status",
-            Status = node.State == NodeState.Down ? Critical : Passing,
-            Output = node.State switch
-            {
-                NodeState.Ready => "Agent alive and reachable",
-                NodeState.Unmanaged => "the node's daemon sends no heartbeats; other nodes run health checks on its containers",
-                _ => "the node is down",
-            },
-        };
-        if (node.Availability == NodeAvailability.Drain)
-            yield return new ConsulCheck
-            {
-                Node = node.Name,
-                CheckID = "_node_maintenance",
-                Name = "Node Maintenance Mode",
-                Status = Critical,
-                Output = "the node is being drained",
-            };
-    }
-
-    private ConsulCheck Check(ConsulInstance instance)
-    {
-        var (service, backend, node, forced) = instance;
-        var (status, output) = backend.State switch
-        {
-            _ when forced => (Passing, "too few backends pass their health checks, so all backends get traffic (panic mode)"),
-            _ when backend.Runtime.Explain() is { } reason => (Critical, reason),
-            EndpointState.Healthy => (Passing, "healthy"),
-            EndpointState.Recovering => (Passing, "recovering: the backend's share of traffic is increasing (slow start)"),
-            EndpointState.Draining => (Critical, "draining: the backend gets no new connections"),
-            EndpointState.Maintenance => (Critical, "in maintenance"),
-            EndpointState.Starting => (Critical, "starting: the backend has not passed its health check yet"),
-            EndpointState.Unreachable => (Critical, "unreachable"),
-            _ => (Critical, "the backend is failing its health check"),
-        };
-        var maintained = backend.StoredState is EndpointState.Draining or EndpointState.Maintenance;
-        var id = IdOf(backend);
-        return new ConsulCheck
-        {
-            Node = node.Name,
-            CheckID = maintained ? $"_service_maintenance:{id}" : CheckIdOf(backend),
-            Name = maintained
-                ? "Service Maintenance Mode"
-                : backend.Labels.GetValueOrDefault(CheckNameLabel) ?? $"Service '{NameOf(service)}' check",
-            Notes = maintained ? "" : backend.Labels.GetValueOrDefault(CheckNotesLabel) ?? "",
-            Status = status,
-            Output = output,
-            ServiceID = id,
-            ServiceName = NameOf(service),
-            ServiceTags = TagsOf(service, backend),
-            Type = (backend.OwnCheck ?? service.Health)?.Kind.ToString().ToLowerInvariant() ?? "",
-        };
-    }
-
-    private static string MetaKey(string key) => string.Concat(key.Select(c => IsOfMetaKey(c) ? c : '_'));
+    /// <summary>Its registration has changed or ended, and its node is about to take it out of the service.</summary>
+    private bool IsLeaving(Backend backend) => backend.Labels.ContainsKey(ConsulLabels.Applied)
+        && backend.Node?.Features.Contains(Registration.Feature) == true && CatalogSync.OlderManager(snapshot) is null;
 }

@@ -10,35 +10,44 @@ namespace OverlayNet.Daemon.Consul;
 /// <summary>Checks as Consul's clients register them, in the words of docs/health.md.</summary>
 internal static class ConsulChecks
 {
-    private static readonly string[] Unsupported =
-        ["DockerContainerID", "Shell", "AliasNode", "AliasService", "H2PING", "H2PingUseTLS", "GRPCUseTLS", "TCPUseTLS", "TLSServerName",
-            "Body", "ProxyHTTP", "OSService", "FailuresBeforeWarning"];
-
-    // A script that ends with 1 warns, and a warning counts as passing.
-    private const string ScriptWarning = " || [ $? = 1 ]";
-
     private static readonly string[] Scripts = ["Args", "ScriptArgs", "Script"];
 
-    /// <param name="check">As it was registered.</param>
-    /// <param name="scripts">Whether this node runs what a registration says (consul.scriptChecks).</param>
-    /// <exception cref="ConsulException">400: something of it cannot be done here.</exception>
-    public static List<string> Spec(JsonObject check, bool scripts = false)
+    private static readonly string[] Unsupported =
+        ["DockerContainerID", "Shell", "AliasNode", "AliasService", "H2PING", "GRPCUseTLS", "TCPUseTLS", "ProxyHTTP", "OSService"];
+
+    /// <summary>The fields of which a check has exactly one.</summary>
+    public static IReadOnlyList<string> Kinds { get; } = ["TTL", "HTTP", "TCP", "UDP", "GRPC", .. Scripts];
+
+    /// <param name="scripts">Whether this node runs scripts (consul.scriptChecks).</param>
+    /// <returns>One of <see cref="Kinds"/>.</returns>
+    public static string KindOf(JsonObject check, bool scripts)
     {
         RefuseOthers(check, "Check.", Unsupported);
-        var kinds = ((string[])["TTL", "HTTP", "TCP", "UDP", "GRPC", .. Scripts]).Where(name => IsSet(check[name])).ToList();
+        var kinds = Kinds.Where(name => name == "TTL" ? Duration(check, name) is not null : IsSet(check[name])).ToList();
         if (!scripts && kinds.FirstOrDefault(Scripts.Contains) is { } script)
-            throw Bad($"Check.{script}: script checks are disabled on this node; set consul.scriptChecks to true in overlaynetd.yaml, " +
-                $"or, on a manager, run: overlaynet service update --health exec:COMMAND SERVICE");
-        if (kinds.Count > 1)
-            throw Bad(
-                $"Check: {string.Join(" and ", kinds)} are separate checks, but OverlayNet supports one check per instance; keep only one");
-        var spec = new List<string>();
-        if (Text(check, "TTL") is { } ttl)
+            throw Bad($"Check.{script}: script checks are disabled on this node; set consul.scriptChecks to true in overlaynetd.yaml");
+        return kinds switch
         {
-            // One word of the application is enough, good or bad: it comes once a TTL, and Consul counts it at once.
-            spec.AddRange([$"ttl:{Milliseconds("TTL", ttl)}ms", "successes=1", "failures=1"]);
-            return spec;
-        }
+            [var kind] => kind,
+            [] => throw Bad("Check: give TTL, HTTP, TCP, UDP, GRPC or Args; OverlayNet supports no other check types"),
+            _ => throw Bad($"Check: {string.Join(" and ", kinds)} are separate checks; list them one by one in Checks"),
+        };
+    }
+
+    /// <returns>A line for the shell; null: it is not a script check.</returns>
+    public static string? CommandOf(JsonObject check, string kind) => !Scripts.Contains(kind) ? null
+        : kind == "Script" ? Text(check, kind)
+        : $"exec {string.Join(' ', Texts(check, kind).Select(Quoted))}";
+
+    /// <exception cref="ConsulException">400: a backend's own check cannot do the same.</exception>
+    public static List<string> Spec(JsonObject check)
+    {
+        KindOf(check, scripts: false);
+        RefuseOthers(check, "Check.", ["TLSServerName", "Body", "DisableRedirects"]);
+        // Consul counts each report at once.
+        if (Duration(check, "TTL") is { } ttl)
+            return [$"ttl:{Milliseconds(ttl)}", "successes=1", "failures=1"];
+        var spec = new List<string>();
         if (Text(check, "HTTP") is { } http)
             AddHttp(spec, http, check);
         else if (Text(check, "TCP") is { } tcp)
@@ -47,16 +56,10 @@ internal static class ConsulChecks
             spec.Add($"udp:{Port("UDP", udp)}");
         else if (Text(check, "GRPC") is { } grpc)
             spec.Add("grpc:" + grpc[(grpc.LastIndexOf(':') + 1)..]);
-        else if (Text(check, "Script") is { } line)
-            spec.Add($"exec:{line}{ScriptWarning}");
-        else if (kinds is [var arguments])
-            spec.Add($"exec:{string.Join(' ', Texts(check, arguments).Select(Quoted))}{ScriptWarning}");
-        else
-            throw Bad("Check: give TTL, HTTP, TCP, UDP, GRPC or Args; OverlayNet supports no other check types");
-        if (Text(check, "Interval") is { } interval)
-            spec.Add($"interval={Milliseconds("Interval", interval)}ms");
-        if (Text(check, "Timeout") is { } timeout)
-            spec.Add($"timeout={Milliseconds("Timeout", timeout)}ms");
+        if (Duration(check, "Interval") is { } interval)
+            spec.Add($"interval={Milliseconds(interval)}");
+        if (Duration(check, "Timeout") is { } timeout)
+            spec.Add($"timeout={Milliseconds(timeout)}");
         if (Number(check, "SuccessBeforePassing") is > 0 and { } successes)
             spec.Add($"successes={successes.ToString(CultureInfo.InvariantCulture)}");
         if (Number(check, "FailuresBeforeCritical") is > 0 and { } failures)
@@ -86,6 +89,8 @@ internal static class ConsulChecks
     {
         if (!Uri.TryCreate(http, UriKind.Absolute, out var url) || url.Scheme is not ("http" or "https"))
             throw Bad($"HTTP: '{http}' is not an http or https URL");
+        if (url.UserInfo.Length > 0 || Fields(check, "Header").Any(header => header.Key.Equals("Host", StringComparison.OrdinalIgnoreCase)))
+            throw Bad("HTTP: a backend's own check takes neither credentials in its URL nor a Host header");
         spec.Add($"{url.Scheme}:{url.Port.ToString(CultureInfo.InvariantCulture)}{url.PathAndQuery}");
         // Each instance is asked at its own address, but by the name that its servers know.
         if (!IPAddress.TryParse(url.DnsSafeHost, out _))
@@ -98,6 +103,8 @@ internal static class ConsulChecks
         foreach (var (name, _) in headers)
             spec.AddRange(Texts(headers, name).Select(value => $"header={name}: {value}"));
     }
+
+    private static string Milliseconds(TimeSpan duration) => $"{Names.Text((long)duration.TotalMilliseconds)}ms";
 
     // Our checks are lines for a shell, Consul's are a program and its arguments.
     private static string Quoted(string argument) => $"'{argument.Replace("'", "'\\''", StringComparison.Ordinal)}'";

@@ -6,35 +6,43 @@ using OverlayNet.Kernel.Loops;
 
 namespace OverlayNet.Daemon.Consul;
 
-/// <summary>Deregisters instances of this node whose checks have failed for as long as they were registered with
-/// (DeregisterCriticalServiceAfter).</summary>
-/// <param name="agent">Null: there is no copy of the registry yet.</param>
-internal sealed class ConsulExpiry(Func<NodeAgent?> agent, TimeProvider time)
+/// <summary>Deregisters instances whose container is gone, or whose DeregisterCriticalServiceAfter has passed.</summary>
+internal sealed class ConsulExpiry(NodeAgent agent, RegistrationStore store, TimeProvider time)
 {
-    private const string Name = "consul deregistrations";
+    public const string Name = "consul deregistrations";
 
-    // As in Consul.
-    private static readonly TimeSpan Pause = TimeSpan.FromSeconds(30), Least = TimeSpan.FromMinutes(1);
+    // The minimum is Consul's. A container may be detached for a moment, as by 'podman network reload'.
+    private static readonly TimeSpan Period = TimeSpan.FromSeconds(5), MinCritical = TimeSpan.FromMinutes(1);
 
-    public Task RunAsync(CancellationToken stop) => Supervisor.LoopAsync(Name, async cancellation =>
+    public async Task RunAsync(CancellationToken stop)
     {
+        HashSet<Registration> detached = [];
         while (true)
         {
-            await Task.Delay(Pause, time, cancellation);
-            if (agent() is not { } node)
+            await Task.Delay(Period, time, stop);
+            if (!agent.Follower.Synced)
                 continue;
-            foreach (var endpoint in Due(node.Follower.Current, node.Membership.NodeId, time.GetUtcNow()))
-                await Supervisor.GuardAsync(Name, endpoint.Name,
-                    () => new ConsulAgent(node).DeregisterAsync(ConsulCatalog.IdOf(endpoint), cancellation), cancellation);
+            var (snapshot, before) = (agent.Follower.Current, detached);
+            detached = [.. store.All.Values.Select(one => one.Service).Where(one => RegisteredContainers.IsDetached(snapshot, one))];
+            before.IntersectWith(detached);
+            store.Change(all =>
+                all.RemoveRange(all.Where(one => before.Contains(one.Value.Service) || IsDue(one.Value, time)).Select(one => one.Key)));
+            foreach (var backend in Due(snapshot, agent.Membership.NodeId, time.GetUtcNow()))
+                await Supervisor.GuardAsync(Name, backend.Name, () => new UnregisteredBackends(agent, stop).DeregisterAsync(backend), stop);
         }
-    }, stop, time);
+    }
 
+    internal static bool IsDue(LocalRegistration one, TimeProvider time) => one.Service.ServiceId != Registration.NodeChecks
+        && one.Checks.Any(check => check is { State.Status: RegisteredCheck.Critical, Definition.DeregisterAfter: { } after }
+            && time.GetElapsedTime(check.StatusSince) is var critical && critical >= after && critical >= MinCritical);
+
+    /// <summary>Of the containers that an earlier release registered.</summary>
     internal static List<Backend> Due(Snapshot snapshot, string nodeId, DateTimeOffset now) =>
     [
         .. snapshot.BackendsOn(nodeId).Where(backend => backend.ServiceId is not null
             && (backend.IsFailing || backend.State == EndpointState.Starting)
-            && long.TryParse(backend.Labels.GetValueOrDefault(ConsulCatalog.ExpiryLabel), NumberStyles.None, CultureInfo.InvariantCulture,
+            && long.TryParse(backend.Labels.GetValueOrDefault(ConsulLabels.CheckExpiry), NumberStyles.None, CultureInfo.InvariantCulture,
                 out var after)
-            && now.ToUnixTimeMilliseconds() - backend.StateSinceUnixMs >= Math.Max(after, Least.TotalMilliseconds)),
+            && now.ToUnixTimeMilliseconds() - backend.StateSinceUnixMs >= Math.Max(after, MinCritical.TotalMilliseconds)),
     ];
 }

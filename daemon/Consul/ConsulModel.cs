@@ -1,3 +1,4 @@
+using System.Net;
 using System.Text.Json.Serialization;
 
 namespace OverlayNet.Daemon.Consul;
@@ -57,7 +58,16 @@ internal sealed record ConsulCheck
 }
 
 /// <summary>One instance of <c>/v1/health/service/NAME</c>.</summary>
-internal sealed record ConsulEntry(ConsulNode Node, ConsulService Service, IReadOnlyList<ConsulCheck> Checks);
+internal sealed record ConsulEntry(ConsulNode Node, ConsulService Service, IReadOnlyList<ConsulCheck> Checks)
+{
+    /// <summary>What DNS gives for it.</summary>
+    internal IReadOnlyList<IPAddress> Addresses { get; init; } = [];
+
+    /// <summary>The name of the overlay network in which its addresses are; null: they are outside.</summary>
+    internal string? Network { get; init; }
+}
+
+internal sealed record ConsulServiceHealth(string AggregatedStatus, ConsulService Service, IReadOnlyList<ConsulCheck> Checks);
 
 /// <summary>One instance of <c>/v1/catalog/service/NAME</c>: node and service in one.</summary>
 internal sealed record ConsulCatalogService
@@ -84,10 +94,19 @@ internal sealed record ConsulCatalogService
 
 internal sealed record ConsulNodeServices(ConsulNode Node, IReadOnlyDictionary<string, ConsulService> Services);
 
-internal sealed record ConsulSelf(ConsulSelfConfig Config, ConsulMember Member, IReadOnlyDictionary<string, string> Meta);
+internal sealed record ConsulSelf(ConsulSelfConfig Config, ConsulMember Member, IReadOnlyDictionary<string, string> Meta)
+{
+    /// <summary>What <c>consul info</c> prints.</summary>
+    public Dictionary<string, Dictionary<string, string>> Stats =>
+        new() { ["build"] = new() { ["version"] = Config.Version, ["overlaynet_version"] = Config.OverlayNetVersion } };
+}
 
 internal sealed record ConsulSelfConfig(string Datacenter, string PrimaryDatacenter, string NodeName, string NodeID, bool Server,
-    string Version);
+    string Version)
+{
+    public string OverlayNetVersion { get; } = Contracts.Protocol.Release;
+    public string Revision { get; } = "overlaynet";
+}
 
 internal sealed record ConsulMember(string Name, string Addr, int Port, int Status, IReadOnlyDictionary<string, string> Tags);
 
@@ -99,6 +118,7 @@ internal sealed record ConsulMember(string Name, string Addr, int Port, int Stat
 [JsonSerializable(typeof(List<ConsulCatalogService>))]
 [JsonSerializable(typeof(ConsulNodeServices))]
 [JsonSerializable(typeof(ConsulService))]
+[JsonSerializable(typeof(List<ConsulServiceHealth>))]
 [JsonSerializable(typeof(Dictionary<string, ConsulService>))]
 [JsonSerializable(typeof(Dictionary<string, ConsulCheck>))]
 [JsonSerializable(typeof(SortedDictionary<string, List<string>>))]

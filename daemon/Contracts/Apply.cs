@@ -21,6 +21,9 @@ public sealed record ApplyRequest
     public string? Set { get; init; }
     public List<WantedObject> Objects { get; set; } = [];
 
+    /// <summary>The positions of the objects that add their backends to what the cluster has, and change nothing else of it.</summary>
+    public List<int>? Merge { get; init; }
+
     /// <summary>Remove what an earlier request of the same set made and this one does not name.</summary>
     public bool Prune { get; init; }
 

@@ -92,6 +92,9 @@ public sealed class Backend(Endpoint endpoint, Node? node = null, FurtherService
     /// <summary>Null: the service's health check applies.</summary>
     public HealthCheck? OwnCheck => further is null ? endpoint.Health : further.Health;
 
+    /// <summary>An external backend's own checks, of which <see cref="OwnCheck"/> is the first.</summary>
+    public IReadOnlyList<ExternalCheck> Checks { get; init; } = [];
+
     public IReadOnlyDictionary<string, string> Labels => further is null ? endpoint.Labels : field ??= endpoint.Labels
         .Where(label => !IsRegistrationLabel(label.Key)).Concat(further.Labels).GroupBy(label => label.Key)
         .ToDictionary(label => label.Key, label => label.Last().Value);

@@ -12,7 +12,8 @@ public static class ExternalServers
     public static IReadOnlyList<Backend> Of(Service service) =>
         service.Backends.Count == 0
             ? []
-            : [.. service.Backends.SelectMany(backend => backend.Servers.Select(server => new Backend(Of(service, backend, server))))
+            : [.. service.Backends.SelectMany(backend => backend.Servers.Select(
+                    server => new Backend(Of(service, backend, server)) { Checks = backend.Checks ?? [] }))
                 .DistinctBy(server => server.Id)];
 
     /// <summary>The service of a server's id; null: it is no external one's.</summary>
@@ -42,6 +43,8 @@ public static class ExternalServers
             StateSinceUnixMs = drains ? backend.DrainingSinceUnixMs : server.StateSinceUnixMs,
             RampEighths = drains ? 0 : server.RampEighths,
             Weight = backend.Weight,
+            Labels = backend.Labels ?? NoLabels.Instance,
+            Health = backend.Checks?[0].Check,
         };
     }
 }

@@ -71,6 +71,7 @@ namespace OverlayNet.Contracts;
 [JsonSerializable(typeof(List<ClusterEvent>))]
 [JsonSerializable(typeof(StatusReport))]
 [JsonSerializable(typeof(HealthRecord))]
+[JsonSerializable(typeof(RegistrationChanges))]
 [JsonSerializable(typeof(HealthSummary))]
 [JsonSerializable(typeof(ProbeAnswer))]
 [JsonSerializable(typeof(PeerClock))]

@@ -38,8 +38,9 @@ public sealed record RegistryChange
     public Peer? Peer { get; init; }
     public Reservation? Reservation { get; init; }
     public HealthRecord? Health { get; init; }
+    public Registration? Registration { get; init; }
 
-    /// <summary>The kind of a deleted object: node, network, service, endpoint, vip, vip-holder, peer, reservation or health.</summary>
+    /// <summary>The kind of a deleted object, such as node, endpoint or vip-holder.</summary>
     public string? DeletedKind { get; init; }
     public string? DeletedId { get; init; }
 }
@@ -68,6 +69,9 @@ public sealed record RegistrySnapshot
 
     /// <summary>Null: none.</summary>
     public IReadOnlyList<HealthRecord>? Health { get; init; }
+
+    /// <summary>Null: none.</summary>
+    public IReadOnlyList<Registration>? Registrations { get; init; }
 
     /// <inheritdoc cref="WatchMessage.History"/>
     public string? History { get; init; }

@@ -36,9 +36,11 @@ public static class CheckPlan
                 && ExternalProbers.Of(snapshot, backend).Any(node => node.Id == nodeId))
             {
                 var service = snapshot.Services[backend.ServiceId!];
-                var port = check.Port != 0 ? check.Port : backend.PortFor(HealthTargets.PortOf(service, check));
-                checks[backend.Id] = new PlannedCheck(backend.Id, check, backend.Address!, port, Netns: "", Source: null, TaskNetns: "",
+                PlannedCheck Plan(HealthCheck one) => new(backend.Id, one, backend.Address!,
+                    one.Port != 0 ? one.Port : backend.PortFor(HealthTargets.PortOf(service, one)), Netns: "", Source: null, TaskNetns: "",
                     service.Name, Own: true, backend.IsPassing, Eager: backend.State == EndpointState.Starting, Reach: false);
+                checks[backend.Id] = backend.Checks.Skip(1).Select(own => Plan(own.Check)).Prepend(Plan(check)).Reverse()
+                    .Aggregate((next, plan) => plan with { Next = next });
             }
         }
         return checks;

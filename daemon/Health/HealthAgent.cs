@@ -56,6 +56,9 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
         _reconciler.Applied += _ => Replan();
     }
 
+    /// <summary>An application has reported on the backend with this id.</summary>
+    public event Action<string, CheckWord>? Reported;
+
     public IEnumerable<Task> Start(CancellationToken cancellation)
     {
         _prober.Start();
@@ -98,7 +101,12 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
             throw Refuse.Conflict("no-ttl-check", "endpoint", endpoint.Name,
                 "the endpoint's service has no ttl health check, so it does not accept status reports",
                 "add a ttl check: overlaynet service update --health ttl:30s NAME");
+        foreach (var server in servers)
+            Reported?.Invoke(server.Id, word);
     }
+
+    /// <summary>Gives one backend's TTL check, if it has one, the result of checks that run elsewhere in this daemon.</summary>
+    public void Relay(string backendId, CheckOutcome outcome, string reason) => _prober.Say(backendId, outcome, reason);
 
     /// <summary>On a node without a registry: what this node itself has found.</summary>
     public IReadOnlyList<ProberView> Probers(string endpointId) =>

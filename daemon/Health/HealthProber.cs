@@ -288,9 +288,15 @@ internal sealed partial class HealthProber : IDisposable
     /// <summary>Begins in the network's namespace; after the first wait it may go on in any thread.</summary>
     private async Task ProbeAsync(HealthTarget target)
     {
-        var plan = target.Plan;
         var begun = _time.GetTimestamp();
-        ProbeResult? result = null;
+        var result = await ProbeAsync(target.Plan);
+        Finish(target, result, begun, _time.GetElapsedTime(begun).TotalMilliseconds);
+    }
+
+    private async Task<ProbeResult?> ProbeAsync(PlannedCheck plan)
+    {
+        var next = plan.Next is null ? null : ProbeAsync(plan.Next);
+        ProbeResult? result;
         var timeout = new CancellationTokenSource(plan.Check.TimeoutMs);
         try
         {
@@ -319,7 +325,7 @@ internal sealed partial class HealthProber : IDisposable
         {
             timeout.Dispose();
         }
-        Finish(target, result, begun, _time.GetElapsedTime(begun).TotalMilliseconds);
+        return next is not null && await next is var further && result?.Outcome == CheckOutcome.Pass ? further : result;
     }
 
     private static async Task<ProbeResult?> RunAsync(PlannedCheck plan, CancellationToken cancellation)

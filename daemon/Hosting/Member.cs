@@ -3,6 +3,7 @@ using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Api;
 using OverlayNet.Daemon.Configuration;
+using OverlayNet.Daemon.Consul;
 using OverlayNet.Daemon.Diagnosis;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Managers;
@@ -46,6 +47,7 @@ internal sealed partial class Member : IAsyncDisposable
     private string? _notListening;
     private long _listenedAt;
     private ManagerPart? _manager;
+    private Task _consulLoops = Task.CompletedTask;
     private Task _followRole = Task.CompletedTask;
     private Task _keepIdentity = Task.CompletedTask;
     private Task _findManagers = Task.CompletedTask;
@@ -70,7 +72,9 @@ internal sealed partial class Member : IAsyncDisposable
         var session = new OwnSession(options.State, time, loggers.CreateLogger<OwnSession>());
         _place = new OwnPlace(options.State, options.NodeName, options.NodeAddress, time);
         var client = new RegistryClient(_http, selector, time, session) { Known = () => Agent!.Follower.Committed };
-        Agent = new NodeAgent(options, identity.Membership, client, events, time, loggers, _identity);
+        Agent = new NodeAgent(options, identity.Membership, client, events, time, loggers, _identity,
+            agent => options.ConsulListen is null ? null : new ConsulZone(agent));
+        Consul = new ConsulRuntime(Agent, options, time);
         Agent.Follower.Twin = () => Registry?.Current;
         Agent.Trust = () => new NodeTrust(TrustInEffect, _identity.Current.Issuer);
         Agent.StoreState = () => _manager is not { } manager ? null
@@ -123,6 +127,8 @@ internal sealed partial class Member : IAsyncDisposable
     /// <summary>Null until the agent has started.</summary>
     public PodmanFollower? Podman { get; private set; }
 
+    public ConsulRuntime Consul { get; }
+
     /// <param name="store">An SQLite store that is open already.</param>
     public static async Task<Member> StartAsync(
         DaemonOptions options, NodeIdentity identity, SqliteStore? store, EventLog events, TimeProvider time, ILoggerFactory loggers)
@@ -135,6 +141,7 @@ internal sealed partial class Member : IAsyncDisposable
             else
                 await member.StartListenerAsync();
             member.LookAtHost();
+            member._consulLoops = member.Consul.Start(member._stop.Token);
             member.Agent.Start();
             member.Podman = new PodmanFollower(options.PodmanSocket, member.Agent, time, loggers.CreateLogger<PodmanFollower>());
             member.Agent.Attachments.AwaitsRuntime = () => member.Podman.IsAvailable;
@@ -214,6 +221,7 @@ internal sealed partial class Member : IAsyncDisposable
         await _followRole.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _keepIdentity.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _findManagers.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _consulLoops.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (Docker is not null)
             await Docker.DisposeAsync();
         if (Podman is not null)

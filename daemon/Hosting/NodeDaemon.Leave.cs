@@ -41,6 +41,7 @@ internal sealed partial class NodeDaemon
             FileOps.Delete(Path.Combine(options.State, PeerRoutesFile.FileName));
             FileOps.Delete(Path.Combine(options.State, Sync.RemovedPeers.FileName));
             FileOps.Delete(Path.Combine(options.State, AddressReserve.FileName));
+            member.Consul.Store.DeleteFiles();
             new JournalFiles(options.State, time).DeleteAll();
             Log.Left(_logger, self.NodeId);
             return left;

@@ -52,6 +52,8 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     private IReadOnlyList<ListenerFailure> ListenerFailures =>
     [
         .. _listenerFailures,
+        .. new[] { _member?.Consul.DnsProblem }.OfType<string>()
+            .Select(problem => new ListenerFailure("consul.dnsListen", options.ConsulDnsListen!, problem)),
         .. from open in new[] { (Key: "metrics.listen", Address: options.MetricsListen, App: _readable),
                (Key: "consul.listen", Address: options.ConsulListen, App: _consul) }
            where open.App is not null && _member?.Manager?.Store.Record is not null
@@ -84,7 +86,8 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         _readable = await ServeAsync(options.MetricsListen, "metrics.listen",
             app => ReadableRoutes.Map(app, this, loggers.CreateLogger<NodeDaemon>()));
         _consul = await ServeAsync(options.ConsulListen, "consul.listen",
-            new ConsulApi(this, options.ConsulScriptChecks, time, loggers.CreateLogger<ConsulApi>()).Map);
+            new ConsulApi(() => _member is { Agent.Follower.Synced: true } member ? member.Consul : null,
+                options.ConsulTokenFile, time, loggers.CreateLogger<ConsulApi>()).Map);
         var watch = new PartWatch(Parts, failed => _member?.Agent.FailedParts = failed);
         _ = Supervisor.LoopAsync("part watch", stop => watch.RunAsync(time, stop), _local.Lifetime.ApplicationStopping, time);
         Log.Ready(_logger, options.Socket, Summary);
@@ -106,8 +109,8 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         : new StatusReport { Daemon = "running", Pid = Environment.ProcessId, Version = Protocol.Release };
 
     public IReadOnlyList<PartStatus> Parts() => _member is { } member
-        ? StatusBuilder.Parts(member.Agent, [member.Docker?.Status(_dockerPluginError), member.Podman?.Status()], ListenerFailures,
-            member.Recovery)
+        ? StatusBuilder.Parts(member.Agent, [member.Docker?.Status(_dockerPluginError), member.Podman?.Status(), member.Consul.Status],
+            ListenerFailures, member.Recovery)
         : [];
 
     public DoctorReport Doctor() =>

@@ -44,6 +44,7 @@ public static class KernelFeatures
         features.Add(
             new KernelFeature(IngressNodes.Feature, false, true,
                 "published ports are open only on nodes that have a container on the network"));
+        features.Add(new KernelFeature(Registration.Feature, false, true, "the Consul API lists no host services"));
         features.Add(new KernelFeature(NewCapabilities.PublishingFeature, false, true, "ports are published one by one, on all addresses"));
         features.Add(new KernelFeature(HostAccess.Feature, false, true, "the host reaches only networks in which it has containers"));
         features.Add(new KernelFeature(Backend.FamiliesFeature, false, true, "backends get traffic in both address families"));

@@ -8,10 +8,11 @@ namespace OverlayNet.Daemon.Planners;
 public sealed record PlanBasis(Snapshot Snapshot, IReadOnlySet<string> Suppressed)
 {
     /// <summary>
-    /// Whether nothing but the health summary has changed. A node's uncommitted changes alter the endpoints without altering the revision.
+    /// Whether nothing that plans depend on has changed. A node's uncommitted changes alter the endpoints without altering the revision.
     /// </summary>
     public bool IsSame(Snapshot snapshot, IReadOnlySet<string> suppressed) =>
-        (snapshot.Revision == Snapshot.Revision ? snapshot.Endpoints == Snapshot.Endpoints : snapshot.DiffersOnlyInHealth(Snapshot))
+        (snapshot.Revision == Snapshot.Revision ? snapshot.Endpoints == Snapshot.Endpoints
+            : snapshot.DiffersOnlyInUnplannedKinds(Snapshot))
         && suppressed.SetEquals(Suppressed);
 
     /// <summary>Whether everything that a plan of the network depends on is the same as in the basis before.</summary>

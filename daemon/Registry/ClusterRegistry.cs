@@ -34,6 +34,8 @@ public sealed class ClusterRegistry : IAsyncDisposable
 
     public ReserveRegistry Reserves => new(_core);
 
+    public RegistrationRegistry Registrations => new(_core);
+
     public NodeReports Reports => new(_core, Heartbeats, Peers);
 
     internal RegistryHistory History => new(_core);

@@ -64,6 +64,11 @@ public sealed partial class RegistryClient(HttpClient http, ManagerSelector sele
 
     /// <returns>A revision that has the change.</returns>
     /// <inheritdoc cref="CreateEndpointAsync"/>
+    public async Task<long> ChangeRegistrationsAsync(string nodeId, RegistrationChanges changes, CancellationToken cancellation) =>
+        (await SendAsync(HttpMethod.Post, $"/v1/nodes/{nodeId}/registrations", changes, OverlayNetJson.Default.RegistrationChanges,
+            OverlayNetJson.Default.ListString, cancellation)).Item2;
+
+    /// <inheritdoc cref="CreateEndpointAsync"/>
     public async Task<long> ChangeReserveAsync(string nodeId, ReserveRequest request, CancellationToken cancellation) =>
         (await SendAsync(HttpMethod.Post, $"/v1/nodes/{nodeId}/reserve", request, OverlayNetJson.Default.ReserveRequest,
             OverlayNetJson.Default.ListReservation, cancellation)).Item2;

@@ -12,6 +12,13 @@ internal sealed unsafe partial class QueryProcessor
     {
         var name = (byte*)Unsafe.AsPointer(ref query.Lower[0]);
         var zone = _zone = view.Zone;
+        if (view.Dynamic is { IsOnlyZone: true } only)
+        {
+            if (only.Contains(query.Name))
+                return AnswerDynamic(ref query, view, scope);
+            _rcode = (int)Rcode.Refused;
+            return true;
+        }
         if (query.Labels == 0)
             return scope.InternalOnly && StaysInside(Rcode.NoError, zone, RootOwner);
 
@@ -28,7 +35,7 @@ internal sealed unsafe partial class QueryProcessor
             if (IsLocalhost(query.Name))
                 return Localhost(ref query, zone);
             if (query.Labels > 1 || MayLeave(ref query, view))
-                return false;
+                return AnswerDynamic(ref query, view, scope);
             return ServFail("this node has not received the cluster state yet, and a single-label name may belong to the cluster");
         }
 
@@ -131,6 +138,9 @@ internal sealed unsafe partial class QueryProcessor
         var zone = view.Zone;
         if (IsLocalhost(query.Name))
             return Localhost(ref query, zone);
+        // The domain itself may be the name of a container that only the client's own resolver knows.
+        if ((query.Labels > 1 || query.Type == (ushort)RrType.SOA) && AnswerDynamic(ref query, view, scope))
+            return true;
         if (query.Labels == 1)
         {
             if (!scope.InternalOnly && MayLeave(ref query, view))
@@ -157,6 +167,27 @@ internal sealed unsafe partial class QueryProcessor
         }
 
         return scope.InternalOnly && !MayBeRelayed && !view.ForwardsForInternal && StaysInside(Rcode.NxDomain, zone, RootOwner);
+    }
+
+    private bool AnswerDynamic(ref ParsedQuery query, ListenerView view, Scope scope)
+    {
+        if (view.Dynamic is not { } zone || !zone.Owns(query.Name))
+            return false;
+        if (!view.Zone.Synced)
+            return ServFail("this node has not received the cluster state yet");
+        Trace?.Because($"this node serves the domain {zone.Info.DomainName}");
+        if (query is { Labels: 1, Type: (ushort)RrType.SOA })
+            return Apex(ref query, zone.Info, 0);
+        var (rcode, records) = zone.Answer(query.Name, (RrType)query.Type, scope);
+        if (rcode == Rcode.ServFail)
+            return ServFail($"the domain {zone.Info.DomainName} has no data for that data centre");
+        if (records.Count == 0)
+            return Negative(rcode, zone.Info, query.LabelAt[query.Labels - 1]);
+        Counters.Owned++;
+        (_answers, _additionals) = DynamicZoneView.Write(records, new Span<byte>(_packet, _limit), ref _position);
+        // A TCP client has no better transport to retry with.
+        _flags1 |= (byte)(Header.Aa | (_answers < records.Count && _limit <= Limits.MaxUdp ? Header.Tc : 0));
+        return true;
     }
 
     private bool Withhold(WithheldAnswer answer)

@@ -93,6 +93,8 @@ internal sealed class ListenerView(ZoneInfo zone, Scope scope, SourceMap? source
     /// </summary>
     public (OpenClientResolver Open, ListenerView Fallback, ListenerView Outside)? Relay { get; init; }
 
+    public DynamicZoneView? Dynamic { get; init; }
+
     public PendingClients? Pending { get; init; }
 
     /// <summary>Null: BusyBox's nslookup gets no special treatment.</summary>

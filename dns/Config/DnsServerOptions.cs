@@ -6,6 +6,9 @@ namespace OverlayNet.Dns;
 /// <summary>What is fixed for the life of a <see cref="DnsServer"/>.</summary>
 public sealed record DnsServerOptions
 {
+    /// <summary>Null: there is none.</summary>
+    public IDynamicZone? DynamicZone { get; init; }
+
     /// <summary>Threads that answer UDP; listeners are spread over them.</summary>
     public int UdpThreads { get; init; } = 1;
 

@@ -126,8 +126,14 @@
 # Default: off (unix socket only).
 #metrics.listen: 127.0.0.1:7376
 
-# ADDRESS:PORT of the Consul-compatible API (docs/consul.md), served without authentication. Default: off.
+# ADDRESS:PORT of the Consul-compatible API (docs/consul.md), which also turns on DNS for the domain consul. Default: off.
 #consul.listen: 127.0.0.1:8500
+
+# ADDRESS:PORT of a DNS listener for the domain consul only. Default: off.
+#consul.dnsListen: 127.0.0.1:8600
+
+# File with the token that every request to consul.listen must have. Default: off.
+#consul.tokenFile: /etc/overlaynet/consul-token
 
 # Allow script checks through the Consul API. Anyone who can reach consul.listen can then run commands as root on this host.
 #consul.scriptChecks: false

@@ -25,7 +25,7 @@ public static class ServiceOptions
             "Forward every port of the service VIP, not only those given with --port; --all-ports=false turns this off.")
             .Stored((Service service) => service.AllPorts, (service, value) => service with { AllPorts = value }),
         new SpecOption("--backend", nameof(ServiceSpec.Backends), List,
-            "External backend: a server outside the cluster, given by IP address or DNS name.")
+            "External backend: a server outside the cluster, given by IP address or DNS name. Further options: id=, tag=, meta=, check=.")
         { ValueName = "HOST[:PORT][,weight=N]" }.Stored((Service service) => service.Backends.Select(backend => backend.Spec()).ToList()),
         new("--backend-add", nameof(ServiceUpdateRequest.AddBackends), List,
             "Add an external backend, or change the weight of an existing external backend.")

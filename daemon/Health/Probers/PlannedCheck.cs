@@ -17,6 +17,9 @@ public sealed record PlannedCheck(
     string EndpointId, HealthCheck Check, IPAddress Address, int Port, string Netns, IPAddress? Source, string TaskNetns, string Name,
     bool Own, bool InUse, bool Eager, bool Reach)
 {
+    /// <summary>A further check of the same backend, which runs at the same time and must pass too.</summary>
+    public PlannedCheck? Next { get; init; }
+
     /// <summary>Whether it passes only while something listens on its TCP port.</summary>
     public bool NeedsListener => this is { Reach: false, Check.Kind: CheckKind.Http or CheckKind.Https or CheckKind.Tcp or CheckKind.Grpc };
 }

@@ -33,7 +33,7 @@ internal static class StreamProbers
             _ when plan.Reach => ProbeResult.Pass,
             CheckKind.Http => await HttpAsync(plan, new SocketBytes(socket), cancellation),
             CheckKind.Https => await HttpsAsync(plan, socket, cancellation),
-            CheckKind.Grpc => await GrpcAsync(plan, socket, cancellation),
+            CheckKind.Grpc => await GrpcAsync(plan.Check.GrpcService, socket, cancellation),
             _ => ProbeResult.Pass,
         };
     }
@@ -94,18 +94,18 @@ internal static class StreamProbers
 
     /// <summary>grpc.health.v1: the framework's HTTP/2, the message framed by hand (5 octets: not compressed, length,
     /// big-endian).</summary>
-    private static async Task<ProbeResult?> GrpcAsync(PlannedCheck plan, Socket socket, CancellationToken cancellation)
+    public static async Task<ProbeResult?> GrpcAsync(string name, Socket socket, CancellationToken cancellation)
     {
         using var handler = new SocketsHttpHandler { UseProxy = false, ConnectCallback = (_, _) => new(new NetworkStream(socket)) };
         using var http = new HttpClient(handler);
-        var service = Encoding.UTF8.GetBytes(plan.Check.GrpcService);
+        var service = Encoding.UTF8.GetBytes(name);
         // HealthCheckRequest { string service = 1; }, absent when empty; its length fits one octet (HealthSpecs sees to it).
         byte[] message = service.Length == 0 ? [] : [0x0A, (byte)service.Length, .. service];
         using var content = new ByteArrayContent([0, 0, 0, 0, (byte)message.Length, .. message]);
         content.Headers.ContentType = new MediaTypeHeaderValue("application/grpc");
         using var request = new HttpRequestMessage(HttpMethod.Post, "/grpc.health.v1.Health/Check")
         {
-            RequestUri = new Uri($"http://{new IPEndPoint(plan.Address, plan.Port)}/grpc.health.v1.Health/Check"),
+            RequestUri = new Uri($"http://{socket.RemoteEndPoint}/grpc.health.v1.Health/Check"),
             Version = HttpVersion.Version20,
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
             Content = content,

@@ -23,6 +23,10 @@ internal static class ClusterFileApplier
                 "add a name at the top of the file, such as 'name: shop'");
         var trial = registry.Copy();
         var revision = trial.Current.Revision;
+        var unmerged = new List<ApplyProblem>();
+        request = MergedObjects.Resolve(trial.Current, request, unmerged);
+        if (unmerged.Count > 0)
+            return new ApplyReport { Revision = revision, Problems = unmerged };
         var steps = new ObjectSteps(request, by, checkPorts);
         var removals = steps.Remove(trial.Current);
         var (plan, unchanged, problems) = await TryAsync(trial, [.. steps.Make(), .. request.Prune ? removals : []], request.Revision,

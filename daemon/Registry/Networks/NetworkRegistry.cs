@@ -53,7 +53,7 @@ public sealed class NetworkRegistry(RegistryCore core)
         var id = Resolve.Network(core.Current, reference).Id;
         var written = await core.WriteAsync(draft => PlanRemoval(draft, draft.Require(Kinds.Network, id, reference, asOf)), cancel);
         core.Record(Kinds.Network, "remove", written.Value.Name, by, written.Revision);
-        await RegistrySweeper.FreeOrphanedReservationsAsync(core, cancel);
+        await RegistrySweeper.FreeOrphansAsync(core, cancel);
         return written;
     }
 

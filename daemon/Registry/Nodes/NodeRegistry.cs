@@ -122,7 +122,7 @@ public sealed class NodeRegistry(RegistryCore core, NodeLiveness liveness)
                 continue;
             liveness.Forget(node.Id);
             core.Record(Kinds.Node, "remove", node.Name, by, written.Revision);
-            await RegistrySweeper.FreeOrphanedReservationsAsync(core, cancel);
+            await RegistrySweeper.FreeOrphansAsync(core, cancel);
             return new Written<Node>(written.Value.Node, written.Revision);
         }
     }

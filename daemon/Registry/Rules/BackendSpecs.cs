@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Contracts;
@@ -34,14 +33,7 @@ internal static class BackendSpecs
         var words = (spec ?? "").Split(',');
         var (host, port) = PortSyntax.SplitHost(words[0], out var problem) ?? throw Malformed(spec, problem);
         host = Prefixes.ParseAddress(host)?.ToString() ?? Name(spec, host);
-        var weight = 1;
-        foreach (var word in words.Skip(1))
-        {
-            if (!word.StartsWith("weight=", StringComparison.Ordinal)
-                || !int.TryParse(word.AsSpan(7), NumberStyles.None, CultureInfo.InvariantCulture, out weight) || weight > Names.MaxWeight)
-                throw Malformed(spec, $"'{word}' is not a weight from 0 to {Names.Text(Names.MaxWeight)}");
-        }
-        return new ExternalBackend { Host = host, Port = port, Weight = weight };
+        return BackendOptions.Read(new ExternalBackend { Host = host, Port = port }, words.Skip(1), wrong => Malformed(spec, wrong));
     }
 
     private static string Name(string? spec, string host)

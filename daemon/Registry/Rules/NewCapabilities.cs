@@ -78,6 +78,17 @@ internal static class NewCapabilities
                 .Select(service => $"service {service.Name}").Order(StringComparer.Ordinal),
             Stores = ["Service.backends", "Endpoint.kind=external"],
         },
+        new("IDs, tags, metadata and checks of external backends", "overlaynet service update --backend HOST:PORT SERVICE")
+        {
+            UsedBy = snapshot => snapshot.Services.Values.Where(service => service.Backends.Any(backend => backend.HasOptions()))
+                .Select(service => $"service {service.Name}").Order(StringComparer.Ordinal),
+            Stores = ["ExternalBackend.labels", "ExternalBackend.checks"],
+        },
+        new("Instances that were registered through the Consul API", "deregister them, and register containers again afterwards")
+        {
+            UsedBy = snapshot => snapshot.Registrations.Values.Where(one => one.ServiceId != Registration.NodeChecks)
+                .Select(one => $"instance {one.ServiceId}").Order(StringComparer.Ordinal),
+        },
         new("Services that forward unlisted ports (--all-ports)", "overlaynet service update --all-ports=false SERVICE")
         {
             UsedBy = snapshot => snapshot.Services.Values.Where(service => service.AllPorts)

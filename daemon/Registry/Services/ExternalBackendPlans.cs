@@ -55,12 +55,18 @@ internal static class ExternalBackendPlans
         service = service with
         {
             Backends = [.. service.Backends.Select(
-                backend => known.TryGetValue(backend.Place(), out var own) ? own with { Weight = backend.Weight } : New(backend))]
+                backend => known.TryGetValue(backend.Place(), out var own)
+                    ? own with { Weight = backend.Weight, Labels = backend.Labels, Checks = backend.Checks }
+                    : New(backend))]
         };
         if (mayAddPort && service.Ports.Count == 0
             && service.Backends.Select(backend => backend.Port).Distinct().ToList() is [not 0 and var port])
             service = service with { Ports = PortSpecs.Parse([Names.Text(port)], service.PublishMode) };
         CheckBackendPorts(service);
+        if (service.Backends.Any(backend => backend.HasOptions() && known.GetValueOrDefault(backend.Place())?.HasOptions() != true))
+            NewCapabilities.RequireFeature(draft.Snapshot, Registration.Feature, "backends", "omit id=, tag=, meta= and check=");
+        foreach (var own in service.Backends.Where(backend => backend.Port == 0).SelectMany(backend => backend.Checks ?? []))
+            HealthTargets.RequirePort(service with { Health = own.Check, Backends = [] });
         if (service.Health is { } check && !HealthTargets.NeedsPort(check.Kind))
             throw Refuse.Invalid("health-needs-container", "health", HealthSpecs.Describe(check),
                 "this type of health check needs a container, and the service has external backends",
@@ -69,7 +75,8 @@ internal static class ExternalBackendPlans
         return service.Health is not null ? service : service with
         {
             Backends = [.. service.Backends.Select(
-                backend => backend.Servers.All(server => server.State == EndpointState.Healthy) ? backend : backend with
+                backend => backend.Checks is not null || backend.Servers.All(one => one.State == EndpointState.Healthy) ? backend
+                : backend with
                 {
                     Servers = [.. backend.Servers.Select(
                         server => server with { State = EndpointState.Healthy, RampEighths = 0, StateSinceUnixMs = draft.NowUnixMs })],
@@ -88,15 +95,15 @@ internal static class ExternalBackendPlans
                     $"network '{network.Name}' has no subnet of this address family, so its clients could not reach the backend",
                     $"give an address of the other family, or create a network " +
                         $"with {(address.AddressFamily == AddressFamily.InterNetwork ? "--subnet" : "--subnet6")}");
-            return backend with { Servers = [Begin(service, address, draft.NowUnixMs)] };
+            return backend with { Servers = [Begin(service, backend, address, draft.NowUnixMs)] };
         }
     }
 
-    public static ExternalServer Begin(Service service, IPAddress address, long nowUnixMs) =>
+    public static ExternalServer Begin(Service service, ExternalBackend backend, IPAddress address, long nowUnixMs) =>
         new()
         {
             Address = address,
-            State = service.Health is null ? EndpointState.Healthy : EndpointState.Starting,
+            State = service.Health is null && backend.Checks is null ? EndpointState.Healthy : EndpointState.Starting,
             StateSinceUnixMs = nowUnixMs,
         };
 

@@ -33,7 +33,7 @@ public sealed class ExternalBackendRegistry(RegistryCore core)
                                 Servers =
                                     [.. reached.Select(
                                         address => backend.Servers.FirstOrDefault(server => server.Address.Equals(address))
-                                            ?? ExternalBackendPlans.Begin(service, address, draft.NowUnixMs))]
+                                            ?? ExternalBackendPlans.Begin(service, backend, address, draft.NowUnixMs))]
                             }).ToList();
                     if (backends.SequenceEqual(service.Backends, ReferenceEqualityComparer.Instance))
                         continue;

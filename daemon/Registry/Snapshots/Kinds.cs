@@ -60,8 +60,17 @@ public static class Kinds
         (change => change.Health, record => new() { Health = record }),
         (whole => whole.Health, (whole, all) => whole with { Health = all is [] ? null : all }));
 
+    /// <summary>An instance in the Consul catalog. No plan depends on it.</summary>
+    public static readonly ObjectKind<Registration> Registration = new("registration", OverlayNetJson.Default.Registration, one => one.Id,
+        (change => change.Registration, one => new() { Registration = one }),
+        (whole => whole.Registrations, (whole, all) => whole with { Registrations = all is [] ? null : all }))
+    {
+        NameOf = one => one.Name.ToLowerInvariant(),
+    };
+
     /// <summary>Each kind comes after the kinds that its objects refer to.</summary>
-    public static readonly ObjectKind[] All = Numbered(Node, Network, Service, Endpoint, Vip, VipHolder, Peer, Reservation, Health);
+    public static readonly ObjectKind[] All =
+        Numbered(Node, Network, Service, Endpoint, Vip, VipHolder, Peer, Reservation, Health, Registration);
 
     internal static ObjectKind<T> Of<T>() where T : class => All.OfType<ObjectKind<T>>().Single();
 

@@ -20,9 +20,6 @@ public static class RuntimeLabels
     /// <summary>On a network that was created through the Swarm plugin: its ID in the swarm.</summary>
     public const string SwarmNetwork = "overlaynet.docker.swarm";
 
-    /// <summary>The id that a registration through Consul's API gave the service.</summary>
-    public const string ConsulId = "consul.id";
-
     /// <summary>Whether a runtime moves the interface into the container and configures it there.</summary>
     public static bool IsConfiguredByRuntime(Endpoint endpoint) => endpoint.Labels.ContainsKey(DockerEndpoint);
 

@@ -94,6 +94,8 @@ public sealed partial class Snapshot
     /// <summary>The health summary, by <see cref="HealthRecord.Id"/>.</summary>
     public ImmutableDictionary<string, HealthRecord> Health => All(Kinds.Health);
 
+    public ImmutableDictionary<string, Registration> Registrations => All(Kinds.Registration);
+
     /// <summary>
     /// The services that loops look at every second: those with external backends, passive ejection or rules for disconnection.
     /// </summary>
@@ -176,6 +178,21 @@ public sealed partial class Snapshot
             builder.Put(Kinds.Endpoint, endpoint);
         return new Snapshot(builder);
     }
+
+    /// <summary>The same revision, with these in place of a node's registrations.</summary>
+    public Snapshot WithRegistrations(string nodeId, IEnumerable<Registration> own)
+    {
+        var builder = new Builder(this) { Revision = Revision, HistoryName = _historyName };
+        foreach (var stored in Registrations.Values.Where(one => one.NodeId == nodeId))
+            builder.Delete(Kinds.Registration, stored.Id);
+        foreach (var registration in own)
+            builder.Put(Kinds.Registration, registration);
+        return new Snapshot(builder);
+    }
+
+    /// <summary>Letter case does not matter.</summary>
+    public IEnumerable<Registration> RegistrationsNamed(string name) =>
+        _byName.GetValueOrDefault(new NameKey(Kinds.Registration, "", name.ToLowerInvariant())).All.Select(id => Registrations[id]);
 
     /// <summary>Finds an object by id, name, or the beginning of an id.</summary>
     /// <param name="networkId">The network to look in; null: all, where equal names make the reference ambiguous.</param>
@@ -273,14 +290,16 @@ public sealed partial class Snapshot
     public IEnumerable<Endpoint> ContainersOn(string nodeId) =>
         Members(_nodeEndpoints, nodeId, Endpoints).Where(endpoint => endpoint is { Kind: EndpointKind.Container, Netns.Length: > 0 });
 
-    public bool DiffersOnlyInHealth(Snapshot other) => Health != other.Health && SharesAllExcept(other);
+    public bool DiffersOnlyInUnplannedKinds(Snapshot other) =>
+        (Health != other.Health || Registrations != other.Registrations) && SharesAllExcept(other);
 
     // Exceptions rather than a list, so that a change of a kind that is added later causes a new plan.
     private bool SharesAllExcept(Snapshot other, params ReadOnlySpan<ObjectKind> except)
     {
         foreach (var kind in Kinds.All)
         {
-            if (_tables[kind.Index] != other._tables[kind.Index] && kind != Kinds.Health && !except.Contains(kind))
+            if (_tables[kind.Index] != other._tables[kind.Index] && kind != Kinds.Health && kind != Kinds.Registration
+                && !except.Contains(kind))
                 return false;
         }
         return true;

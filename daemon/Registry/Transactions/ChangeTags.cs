@@ -37,6 +37,6 @@ internal static class ChangeTags
     private static string SourceOf(Endpoint endpoint) =>
         endpoint.Labels.ContainsKey(RuntimeLabels.DockerEndpoint) ? "docker"
         : endpoint.Labels.Keys.Any(label => label.StartsWith("cni.", StringComparison.Ordinal)) ? "cni"
-        : endpoint.Labels.ContainsKey(RuntimeLabels.ConsulId) ? "consul"
+        : endpoint.Labels.ContainsKey(ConsulLabels.Id) ? "consul"
         : "api";
 }

@@ -18,7 +18,7 @@ internal sealed partial class RegistrySweeper(RegistryCore core)
         {
             try
             {
-                await FreeOrphanedReservationsAsync(core, stop);
+                await FreeOrphansAsync(core, stop);
                 while ((await core.WriteAsync(ForgetFreed, stop)).Value == RegistryCore.MaxChunk)
                 {
                 }
@@ -33,8 +33,8 @@ internal sealed partial class RegistrySweeper(RegistryCore core)
         }
     }
 
-    /// <summary>Frees the reservations of removed nodes and networks, which may be too many for the transaction of the removal.</summary>
-    public static async Task FreeOrphanedReservationsAsync(RegistryCore core, CancellationToken cancel)
+    /// <summary>Frees the reservations and registrations of removed nodes and networks: too many for one transaction.</summary>
+    public static async Task FreeOrphansAsync(RegistryCore core, CancellationToken cancel)
     {
         while ((await core.WriteAsync(FreeOrphans, cancel)).Value == RegistryCore.MaxChunk)
         {
@@ -47,7 +47,10 @@ internal sealed partial class RegistrySweeper(RegistryCore core)
             .Where(one => !draft.Snapshot.Nodes.ContainsKey(one.NodeId) || !draft.Snapshot.Networks.ContainsKey(one.NetworkId))
             .Take(RegistryCore.MaxChunk).ToList();
         orphans.ForEach(draft.Unreserve);
-        return orphans.Count;
+        var instances = draft.Snapshot.Registrations.Values.Where(one => !draft.Snapshot.Nodes.ContainsKey(one.NodeId))
+            .Take(RegistryCore.MaxChunk - orphans.Count).ToList();
+        instances.ForEach(one => draft.Release(Kinds.Registration.Key(one.Id)));
+        return orphans.Count + instances.Count;
     }
 
     private static int ForgetGone(Draft draft)

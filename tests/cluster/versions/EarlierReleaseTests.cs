@@ -1,3 +1,4 @@
+using OverlayNet.ClusterTests.Consul;
 using OverlayNet.ClusterTests.Federation;
 using OverlayNet.ClusterTests.FloatingVip;
 using OverlayNet.ClusterTests.Harness;
@@ -56,6 +57,45 @@ public sealed class EarlierReleaseTests(ITestOutputHelper output)
                 $"connection: {result.HeldExchanges} exchanges, {result.HeldError ?? "never lost"}");
             Assert.True(result.Failed == 0, string.Join('\n', result.Errors));
             Assert.Null(result.HeldError);
+        }
+    }
+
+    [Theory]
+    [MemberData(nameof(Commits))]
+    [Trait("Category", "Soak")]
+    public void Consul_registrations_work_during_an_upgrade(string commit)
+    {
+        var earlier = Programs(commit);
+        using var cluster = Cluster.Start(2, 4, "consul.listen: 127.0.0.1:8500");
+        var (manager, worker) = (cluster.Nodes[0], cluster.Nodes[1]);
+        var (first, second) = (new ConsulClient(manager.Netns), new ConsulClient(worker.Netns));
+        manager.Cli("network", "create", "app");
+        var containers = cluster.Nodes.Select(node => cluster.Attach($"web{node.Index}", node, "app")).ToList();
+        string Web(int i) => $"{{'Name':'web','ID':'w{i}','Address':'{containers[i].Address}','Port':80,'Check':{{'TTL':'10m'}}}}";
+        Restart(manager, earlier);
+        Wait.Until("node checks are refused", () => second.TryPut("maintenance?enable=false") == 500);
+
+        first.Register(Web(0));
+        second.Until("web", "w0:80");
+        second.Register(Web(1));
+        second.Put("check/pass/service:w1");
+        Assert.All([first, second], client => client.Until("web?passing", "w1:80"));
+
+        Restart(manager, null);
+        Wait.Until("node checks are accepted", () => first.TryPut("maintenance?enable=false") == 200);
+        first.Register("{'Name':'web','Port':81}");
+        first.Put("check/pass/service:w0");
+        second.Until("web?passing", "w0:80 web:81 w1:80");
+        Restart(worker, earlier);
+        first.Put("service/deregister/web");
+        first.Put("service/deregister/w0");
+        second.Until("web", "w1:80");
+
+        static void Restart(ClusterNode node, string? programs)
+        {
+            node.Stop();
+            node.Programs = programs;
+            HostServiceTests.Start(node);
         }
     }
 

@@ -70,11 +70,9 @@ internal sealed class RefusedRequests : IDisposable
         const string Unsupported = "this field is not supported";
 
         With(""" "Check":{"CheckID":"first","TTL":"60s"} """).Succeeded();
-        yield return ("already has check", Put("check/register", """{"ID":"second","ServiceID":"api","TTL":"30s"}"""));
-        yield return ("were given, but OverlayNet supports one", With(""" "Checks":[{"TTL":"60s"},{"TTL":"30s"}] """));
         yield return ("are separate checks", With($$""" "Check":{"TTL":"60s","TCP":"{{address}}:80"} """));
         yield return (Unsupported, With(""" "Connect":{"Native":true} """));
-        yield return (Unsupported, With($$""" "Check":{"HTTP":"http://{{address}}/","Interval":"5s","Body":"ping"} """));
+        yield return (Unsupported, With($$""" "Check":{"HTTP":"http://{{address}}/","Interval":"5s","TCPUseTLS":true} """));
         yield return ("is not a valid key", With(""" "Meta":{"app.version":"1"} """));
         yield return ("is not a string", With(""" "Tags":[1] """));
         yield return ("Consul's API has no such query parameter", Put("service/deregister/api?dry-run=true", ""));

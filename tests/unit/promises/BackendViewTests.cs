@@ -31,8 +31,8 @@ public sealed class BackendViewTests
             .Where(ReadsRawField).Select(Outermost).Distinct().ToList();
 
         Assert.Contains(typeof(HealthRegistry), readers);
-        // Both prepare writes: one resolves the host names of external backends, the other removes a container from a service.
-        Assert.Equal(["BackendNames", "ConsulAgent"],
+        // It prepares a write: it resolves the host names of external backends.
+        Assert.Equal(["BackendNames"],
             readers.Where(type => type.Namespace != typeof(Snapshot).Namespace
                 && !type.IsAssignableTo(typeof(System.Text.Json.Serialization.JsonSerializerContext)))
                 .Select(type => type.Name).Order(StringComparer.Ordinal));

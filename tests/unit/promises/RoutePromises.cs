@@ -33,8 +33,8 @@ internal static class RoutePromises
         }
         foreach (var route in await Mapped(app => RemoteDiagnosisRoutes.Map(app, null!, null!, null!, null!, null!, null!)))
             list.Add($"between nodes {route}");
-        foreach (var route in await Mapped(new ConsulApi(daemon, scripts: false, TimeProvider.System, NullLogger.Instance).Map))
-            list.Add($"consul {route}");
+        foreach (var route in ConsulRoutes.All)
+            list.Add($"consul {route.Method} {route.Path}");
     }
 
     /// <summary>A route that more may ask than before breaks nobody.</summary>

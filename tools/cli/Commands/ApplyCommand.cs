@@ -57,6 +57,7 @@ internal static class ApplyCommand
             {
                 Set = described.Set,
                 Objects = [.. described.Objects.Select(item => item.Wanted)],
+                Merge = described.Merged.Count > 0 ? described.Merged : null,
                 Prune = parsed.GetValue(prune),
                 DryRun = parsed.GetValue(dry),
                 Revision = parsed.GetValue(revision),
@@ -66,6 +67,7 @@ internal static class ApplyCommand
             var body = await SendAsync(api, request, cancellation);
             var report = ApiClient.Parse(body, OverlayNetJson.Default.ApplyReport);
             var problems = report.Problems.Select(problem => problem.Object is { } place
+                && place < described.Objects.Count
                 ? new Problem(ClusterFile.PlaceOf(described.Objects[place], problem.Error), problem.Error.Message,
                     problem.Error.Remedy ?? "")
                 : new Problem(new Place("--prune", 0, 0), problem.Error.Message, problem.Error.Remedy ?? "")).ToList();

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using OverlayNet.Contracts;
 using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Import;
 using OverlayNet.Tools.Import.Consul;
@@ -25,7 +26,8 @@ internal static class ImportCommand
     {
         var files = new Argument<string[]>("FILE|DIR")
         {
-            Description = "Consul service definitions in JSON or HCL, or directories that contain them.",
+            Description = "Consul service definitions in JSON or HCL, or directories that contain them. " +
+                "For several hosts, write each as ADDRESS=FILE or ADDRESS=DIR.",
             Arity = ArgumentArity.OneOrMore,
         };
         var network = NetworkOption(shell);
@@ -35,18 +37,28 @@ internal static class ImportCommand
             "import consul --address 192.0.2.31 /etc/consul.d > cluster.yaml") { network, address, files };
         command.SetAction(parsed => Write(parsed, (into, problems) =>
         {
-            var import = new ConsulImport(into, parsed.GetValue(network), parsed.GetValue(address));
-            foreach (var (file, text) in InputFiles.Read(parsed.GetValue(files)!, ".json", ".hcl"))
+            var import = new ConsulImport(into, parsed.GetValue(network));
+            var inputs = from argument in parsed.GetValue(files)!
+                         let named = HostAndPath(argument)
+                         group named.Path by named.Host ?? parsed.GetValue(address) into paths
+                         from input in InputFiles.Read([.. paths], ".json", ".hcl")
+                         select (paths.Key, input);
+            foreach (var (host, (file, text)) in inputs)
             {
                 IEnumerable<FileNode?> trees =
                     text.TrimStart().StartsWith('{') ? JsonTree.Read(file, text, problems) : new[] { HclTree.Read(file, text, problems) };
                 foreach (var map in trees.OfType<MapNode>())
-                    import.Read(map);
+                    import.Read(map, host);
             }
             import.Finish();
         }));
         return command;
     }
+
+    private static (string? Host, string Path) HostAndPath(string argument) =>
+        argument.Split('=', 2) is [var host, var path] && Prefixes.ParseAddress(host) is not null && !Path.Exists(argument)
+            ? (host, path)
+            : (null, argument);
 
     public static Option<string?> NetworkOption(Shell shell) =>
         Objects.ReferenceOption("--network", "Network for the imported services. Default: a new network named lan.",
@@ -70,6 +82,8 @@ internal static class ImportCommand
                 "nothing was written: the input contains no network, service or floating VIP to import",
                 "read the notes above, and check that you gave the right files");
         beforePrinting?.Invoke();
+        if (into.Merge)
+            parsed.InvocationConfiguration.Output.WriteLine("merge: true");
         ClusterFileWriter.Write(parsed.InvocationConfiguration.Output, into.Objects, into.Set);
         return ExitCodes.Ok;
     }

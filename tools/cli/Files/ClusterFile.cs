@@ -17,11 +17,15 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
     private const string Top = "name, networks, services and vips";
     private readonly Dictionary<(string Kind, string? Network, string Name), Place> _seen = [];
     private Place? _named;
+    private bool _merges;
 
     /// <summary>The name under which all of it belongs together; null: none is given.</summary>
     public string? Set { get; private set; }
 
     public List<DescribedObject> Objects { get; } = [];
+
+    /// <summary>The positions in <see cref="Objects"/> of those from documents with <c>merge: true</c>.</summary>
+    public List<int> Merged { get; } = [];
 
     public List<Problem> Problems { get; } = [];
 
@@ -70,7 +74,11 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
 
     private void Read(MapNode document)
     {
-        foreach (var entry in document.Entries)
+        var merges = document["merge"] is null ? false : Booleans.Parse(document.Text("merge"));
+        if (merges is null)
+            Problems.Add(new Problem(document["merge"]!.Place, "'merge' is neither true nor false", "write 'merge: true', or omit it"));
+        _merges = merges == true;
+        foreach (var entry in document.Entries.Where(entry => entry.Key != "merge"))
         {
             if (entry.Key == "name")
                 Name(entry);
@@ -156,7 +164,9 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
         if (Problems.Count > before)
             return;
         var wanted = section.Wanted(section.Create.Creates!.Value.Request(parsed));
-        if (!_seen.TryAdd((section.Kind, wanted.Service?.Network, name), entry.Place))
+        if (_merges)
+            Merged.Add(Objects.Count);
+        else if (!_seen.TryAdd((section.Kind, wanted.Service?.Network, name), entry.Place))
             Problems.Add(new Problem(entry.Place, $"{section.Kind} '{name}' is already defined in " +
                 $"{_seen[(section.Kind, wanted.Service?.Network, name)]}", "remove or rename one of the two definitions"));
         Objects.Add(new DescribedObject(section, wanted, entry, settings));

@@ -16,6 +16,11 @@ internal static class FileSchema
                 ["type"] = "string",
                 ["description"] = "Name for the networks, services and floating VIPs in these files, like a Compose project name; " +
                     "'apply --prune' removes objects that were applied under this name and are no longer in the files"
+            },
+            ["merge"] = new JsonObject
+            {
+                ["type"] = "boolean",
+                ["description"] = "Add this file's backends to existing services with the same tags, instead of replacing the services"
             }
         };
         foreach (var section in sections)

@@ -11,6 +11,9 @@ internal sealed class Imported
     /// <summary>The file's <c>name:</c>, which keeps its objects apart from those of other files; null: none.</summary>
     public string? Set { get; set; }
 
+    /// <summary>The file adds to what the cluster has.</summary>
+    public bool Merge { get; set; }
+
     public List<FileObject> Objects { get; } = [];
 
     /// <summary>In the order of the files.</summary>

@@ -118,16 +118,14 @@ public sealed class ConsulCatalogTests
     }
 
     [Theory]
-    [InlineData("""{"Args":["/opt/check disk.sh","-w","it's"],"Interval":"5s","Timeout":"2s"}""",
-        """exec:'/opt/check disk.sh' '-w' 'it'\''s' || [ $? = 1 ]""", "interval=5000ms", "timeout=2000ms")]
-    [InlineData("""{"ScriptArgs":["true"]}""", "exec:'true' || [ $? = 1 ]")]
-    [InlineData("""{"Script":"curl -f localhost | grep ok"}""", "exec:curl -f localhost | grep ok || [ $? = 1 ]")]
-    public void Scripts_are_taken_where_the_node_allows_them(string json, params string[] expected)
+    [InlineData("""{"Args":["/opt/check disk.sh","-w","it's"]}""", """exec '/opt/check disk.sh' '-w' 'it'\''s'""")]
+    [InlineData("""{"ScriptArgs":["true"]}""", "exec 'true'")]
+    [InlineData("""{"Script":"curl -f localhost | grep ok"}""", "curl -f localhost | grep ok")]
+    public void Scripts_are_taken_where_the_node_allows_them(string json, string expected)
     {
-        var spec = ConsulChecks.Spec(System.Text.Json.Nodes.JsonNode.Parse(json)!.AsObject(), scripts: true);
+        var check = System.Text.Json.Nodes.JsonNode.Parse(json)!.AsObject();
 
-        Assert.Equal(expected, spec);
-        Assert.Equal(CheckKind.Exec, OverlayNet.Daemon.Registry.HealthSpecs.Parse(spec, null)!.Kind);
+        Assert.Equal(expected, ConsulChecks.CommandOf(check, ConsulChecks.KindOf(check, scripts: true)));
     }
 
     [Theory]
@@ -153,7 +151,7 @@ public sealed class ConsulCatalogTests
     {
         var endpoint = Endpoint("one", NodeA, 20) with
         {
-            Labels = new Dictionary<string, string> { ["consul.tags"] = ConsulCatalog.WriteTags(tags) }
+            Labels = new Dictionary<string, string> { ["consul.tags"] = ConsulLabels.WriteTags(tags) }
         };
 
         Assert.Equal(tags, new ConsulCatalog(With([endpoint])).Instances("web", [], onlyPassing: false).Single().Service.Tags);

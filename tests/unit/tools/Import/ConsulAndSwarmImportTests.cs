@@ -14,22 +14,27 @@ public sealed class ConsulAndSwarmImportTests
         networks:
           lan: {}
         services:
-          api:
+          api-v1-team-blue:
             network: lan
             ports: [8080]
-            backends: ["192.0.2.31:8080", "192.0.2.32:8080,weight=3"]
+            backends: ["192.0.2.31:8080,id=api-1"]
             health: http:/ready
             health-interval: 5s
             health-timeout: 2s
-            health-failures: 3
+            health-failures: 2
             health-successes: 1
-            health-options: ["header=X-A: 1", status=200-299]
-            labels: {v1: "", team: blue}
+            health-options: ["header=X-A: 1"]
+            labels: {consul.service: api, consul.tags: "v1,team=blue"}
+          api:
+            network: lan
+            ports: [8080]
+            backends: ["192.0.2.32:8080,weight=3,id=api"]
+            labels: {consul.service: api}
 
         """;
 
     [Fact]
-    public void Definitions_in_HCL_become_one_service_with_backends() => Assert.Equal(Expected, Consul(
+    public void Definitions_in_HCL_become_a_service_for_each_set_of_tags() => Assert.Equal(Expected, Consul(
         """
         # two instances
         datacenter = "dc1"
@@ -78,12 +83,13 @@ public sealed class ConsulAndSwarmImportTests
     public void A_service_without_an_address_needs_its_host()
     {
         var import = new Imported();
-        var consul = new ConsulImport(import, "app", null);
-        consul.Read(HclTree.Read("x.hcl", "service { name = \"web\" port = 80 }", [])!);
+        var consul = new ConsulImport(import, "app");
+        consul.Read(HclTree.Read("x.hcl", "service { name = \"web\" port = 80 }", [])!, null);
         consul.Finish();
 
         Assert.Contains("--address", Assert.Single(import.Notes).Remedy, StringComparison.Ordinal);
-        Assert.Equal("services:\n  web:\n    network: app\n    ports: [80]\n", KeepalivedImportTests.Written(import));
+        Assert.Equal("services:\n  web:\n    network: app\n    ports: [80]\n    labels: {consul.service: web}\n",
+            KeepalivedImportTests.Written(import));
     }
 
     [Fact]
@@ -130,8 +136,9 @@ public sealed class ConsulAndSwarmImportTests
     private static string Consul(string text)
     {
         var (import, problems) = (new Imported(), new List<Problem>());
-        var consul = new ConsulImport(import, null, null);
-        consul.Read((MapNode)(text.StartsWith('{') ? JsonTree.Read("x.json", text, problems)[0] : HclTree.Read("x.hcl", text, problems)!));
+        var consul = new ConsulImport(import, null);
+        consul.Read((MapNode)(text.StartsWith('{') ? JsonTree.Read("x.json", text, problems)[0] : HclTree.Read("x.hcl", text, problems)!),
+            null);
         consul.Finish();
         Assert.Empty(problems);
         return KeepalivedImportTests.Written(import);

@@ -1,188 +1,180 @@
-using System.Globalization;
 using System.Net;
-using System.Text.RegularExpressions;
+using OverlayNet.Contracts;
 using OverlayNet.Tools.Files;
+using static OverlayNet.Tools.Import.Consul.ConsulKeys;
 
 namespace OverlayNet.Tools.Import.Consul;
 
-/// <summary>Consul's service definitions: instances of one name become the backends of one service.</summary>
-/// <param name="network">The services' network; null: one is made.</param>
-/// <param name="address">Of the host whose agent has the files, for services that name none; null: not known.</param>
-internal sealed partial class ConsulImport(Imported into, string? network, string? address)
+/// <summary>Consul's service definitions. Instances with the same name and the same tags become the backends of one service.</summary>
+/// <param name="network">The services' network; null: one is created.</param>
+internal sealed class ConsulImport(Imported into, string? network)
 {
     private const string OwnNetwork = "lan";
-    private readonly Dictionary<string, Merged> _services = new(StringComparer.Ordinal);
 
-    private sealed class Merged
-    {
-        public List<string> Backends { get; } = [];
-        public List<string> Ports { get; } = [];
-        public Dictionary<string, string> Labels { get; } = [];
-        public List<Setting?>? Health { get; set; }
-    }
+    // Hosts may be imported one by one, and the first must not take the plain name for a replica.
+    private static readonly HashSet<string> Roles = new(StringComparer.OrdinalIgnoreCase)
+        { "primary", "master", "leader", "active", "writer", "replica", "slave", "follower", "standby", "secondary", "reader" };
 
-    /// <summary>Of an agent's configuration, <c>service</c> and <c>services</c>; or a definition as the API takes it.</summary>
-    public void Read(MapNode file)
+    private static readonly (string Key, string Instead)[] NotImported =
+    [
+        ("connect", "clients connect directly to backends, without a sidecar"),
+        ("proxy", "clients connect directly to backends, without a sidecar"),
+        ("taggedaddresses", "an external backend has one address"), ("socketpath", "an external backend needs an address"),
+        ("token", "OverlayNet has no ACLs"), ("ports", "create a service for each named port"),
+    ];
+
+    private readonly List<Instance> _instances = [];
+    private readonly List<(string? Host, MapNode Check)> _separateChecks = [];
+
+    /// <summary>An agent's configuration, or a definition as the API takes it.</summary>
+    /// <param name="host">The address of the agent's host; null: unknown.</param>
+    public void Read(MapNode file, string? host)
     {
-        var isDefinition = Find(file, "name") is TextNode && Find(file, "service") is null && Find(file, "services") is null;
-        if (isDefinition)
-            Service(file, null);
-        foreach (var entry in isDefinition ? [] : file.Entries)
+        if (Find(file, "name") is TextNode && !List(file, "service", "services").Any())
         {
-            if (Bare(entry.Key) is not ("service" or "services"))
-                continue;
-            foreach (var item in entry.Value is ListNode list ? list.Items : [entry.Value])
-            {
-                // service "web" { port = 80 }
-                if (item is MapNode { Entries: [{ Value: MapNode labelled } label] } && Find((MapNode)item, "name") is null)
-                    Service(labelled, label.Key);
-                else if (item is MapNode service)
-                    Service(service, null);
-            }
+            if (Text(file, "serviceid") is null)
+                Add(file, null, host);
+            else
+                _separateChecks.Add((host, file));
+            return;
         }
+        foreach (var service in List(file, "service", "services").OfType<MapNode>())
+        {
+            // service "web" { port = 80 }
+            if (service.Entries is [{ Value: MapNode labelled } label] && Find(service, "name") is null)
+                Add(labelled, label.Key, host);
+            else
+                Add(service, null, host);
+        }
+        _separateChecks.AddRange(List(file, "check", "checks").OfType<MapNode>().Select(check => (host, check)));
     }
 
     public void Finish()
     {
-        if (_services.Count > 0 && network is null)
+        var byId = _instances.ToLookup(one => (one.Host, (string?)one.Id));
+        foreach (var (host, check) in _separateChecks)
+            AddSeparate(check, [.. byId[(host, Text(check, "serviceid"))]]);
+        into.Merge = true;
+        if (_instances.Count > 0 && network is null)
             into.Add("networks", OwnNetwork,
-                [_services.Values.Any(service => service.Backends.Exists(backend => backend[0] == '['))
-                    ? new Setting("subnet6", "fd6c:616e::/64")
-                    : null]);
-        foreach (var (name, service) in _services)
+                [_instances.Exists(one => one.Address?.Contains(':') == true) ? new Setting("subnet6", "fd6c:616e::/64") : null]);
+        foreach (var same in _instances.GroupBy(one => one.Name))
         {
-            into.Add("services", into.Name("services", name, underscores: true),
-            [
-                new("network", network ?? OwnNetwork),
-                // The backends say it themselves where they all listen at one.
-                Imported.Several("ports", service.Backends.Count > 0 ? service.Ports.Take(1) : service.Ports),
-                Imported.Several("backends", service.Backends),
-                .. service.Health ?? [],
-                Imported.Named("labels", service.Labels),
-            ]);
+            var pools = same.GroupBy(one => ConsulLabels.WriteTags([.. one.Tags.Order(StringComparer.Ordinal)])).ToList();
+            var common = same.Select(one => one.Tags).Aggregate((shared, tags) => [.. shared.Intersect(tags)]);
+            foreach (var pool in pools)
+                AddService([.. pool], common);
         }
     }
 
-    private void Service(MapNode definition, string? label)
+    private void Add(MapNode definition, string? label, string? host)
     {
         if ((Text(definition, "name") ?? label ?? Text(definition, "id")) is not { } name)
         {
             into.Note(definition.Place, "this service has no name", "add a name, and import again");
             return;
         }
-        if (Text(definition, "kind") is { Length: > 0 } kind)
+        if (Text(definition, "kind") is { } kind)
         {
             into.Note(definition.Place, $"'{name}' is a {kind}, which is part of Consul's service mesh and is not imported",
                 "clients connect directly to backends, without a proxy");
             return;
         }
-        var service = _services.TryGetValue(name, out var known) ? known : _services[name] = new Merged();
-        var port = Text(definition, "port") is { } given and not "0" ? given : null;
-        if (port is not null && !service.Ports.Contains(port))
-            service.Ports.Add(port);
-        var host = Text(definition, "address") is { Length: > 0 } own ? own : address;
+        foreach (var (key, instead) in NotImported.Where(one => Find(definition, one.Key) is not null))
+            into.Note(Find(definition, key)!.Place, $"setting '{key}' of service '{name}' is not imported", instead);
+        var (address, port) = (AddressOf(definition, name, host), Text(definition, "port") is { } given and not "0" ? given : null);
+        var checks = List(definition, "check", "checks").OfType<MapNode>().Where(check => check.Entries.Count > 0)
+            .Select(check => ImportedCheck.Read(check, address, port, into)).OfType<ImportedCheck>();
+        _instances.Add(new Instance(definition, host, name, Text(definition, "id") ?? name, address, port,
+            [.. List(definition, "tags").OfType<TextNode>().Where(tag => !tag.IsNothing).Select(tag => tag.Text).Distinct()], [.. checks]));
+    }
+
+    private string? AddressOf(MapNode definition, string name, string? host)
+    {
+        var own = Text(definition, "address");
+        if (own is not (null or "localhost") && !(IPAddress.TryParse(own, out var address) && IPAddress.IsLoopback(address)))
+            return own;
         if (host is null)
             into.Note(definition.Place, $"'{name}' uses its Consul agent's address, which is not in the file",
                 $"pass --address ADDRESS, or attach the service's containers with 'overlaynet attach --service {name}'");
-        else
-            service.Backends.Add(
-                $"{(host.Contains(':', StringComparison.Ordinal) ? $"[{host}]" : host)}{(port is null ? "" : $":{port}")}{Weight(definition)}");
-        foreach (var tag in List(definition, "tags").OfType<TextNode>())
-            service.Labels[tag.Text.Split('=', 2)[0]] = tag.Text.Split('=', 2) is [_, var value] ? value : "";
-        foreach (var entry in (Find(definition, "meta") as MapNode)?.Entries ?? [])
-            service.Labels[entry.Key] = (entry.Value as TextNode)?.Text ?? "";
-        foreach (var (key, instead) in new[]
-                 {
-                     ("connect", "clients connect directly to backends, without a sidecar"), ("proxy",
-                         "clients connect directly to backends, without a sidecar"), ("taggedaddresses",
-                             "a service has one address per IP family"),
-                     ("token", "OverlayNet has no ACL tokens; the daemon socket's permissions control who can make changes"), ("ports",
-                         "create a service for each named port"),
-                 })
-        {
-            if (Find(definition, key) is { } value)
-                into.Note(value.Place, $"setting '{key}' of service '{name}' is not imported", instead);
-        }
-        var checks = List(definition, "checks").Concat(List(definition, "check")).OfType<MapNode>().ToList();
-        foreach (var check in checks.Skip(1))
-            into.Note(check.Place, $"'{name}' has several health checks, but a service can have only one", "the first check is used");
-        if (checks.Count > 0)
-            service.Health ??= Check(checks[0], port, host is not null);
+        else if (own is not null)
+            into.Note(definition.Place, $"other hosts cannot reach '{name}' at {own}", $"{host} is used instead");
+        return host;
     }
 
-    private static string Weight(MapNode definition) =>
-        Find(definition, "weights") is MapNode weights && Text(weights, "passing") is { } weight and not "1" ? $",weight={weight}" : "";
-
-    private List<Setting?> Check(MapNode check, string? port, bool isExternal)
+    private void AddSeparate(MapNode check, List<Instance> named)
     {
-        var options = new List<string>();
-        if (Kind(check, port, isExternal, options) is not { } kind)
-            return [];
-        int? Count(string key) =>
-            int.TryParse(Text(check, key), NumberStyles.None, CultureInfo.InvariantCulture, out var count) ? count : null;
-        return
+        // Without their addresses, hosts are told apart only by their directories.
+        var owners = named.FindAll(one => Path.GetDirectoryName(one.Definition.Place.File) == Path.GetDirectoryName(check.Place.File));
+        if (Text(check, "serviceid") is not { } id)
+            into.Note(check.Place, "this check has no service_id, and checks of a whole host are not imported",
+                "make the host a node and register the check there, through /v1/agent/check/register");
+        else if (named.Count == 0)
+            into.Note(check.Place, $"this check is for service '{id}', which is not in its host's files", "import both files together");
+        foreach (var owner in owners.Count > 0 ? owners : named)
+        {
+            if (ImportedCheck.Read(check, owner.Address, owner.Port, into) is { } imported)
+                owner.Checks.Add(imported with { Id = imported.Id ?? imported.Name });
+        }
+    }
+
+    /// <param name="commonTags">Those that all instances of this name have.</param>
+    private void AddService(List<Instance> pool, List<string> commonTags)
+    {
+        var first = pool[0];
+        var own = first.Tags.FindAll(tag => Roles.Contains(tag.Split('=')[^1]) || !commonTags.Contains(tag));
+        var name = into.Name("services", string.Join(' ', [first.Name, .. own]), underscores: true);
+        if (own.Count > 0)
+            into.Note(first.Definition.Place, $"instances of '{first.Name}' with the tags {string.Join(", ", own)} become service '{name}'",
+                $"the Consul API and DNS still list them as {first.Name}");
+        var shared = SharedCheck(pool);
+        var places = pool.Where(one => one.Address is not null).GroupBy(one => (one.Address, one.Port)).ToList();
+        foreach (var twin in places.SelectMany(same => same.Skip(1)))
+            into.Note(twin.Definition.Place, $"instance '{twin.Id}' has the address, port and tags of another one", "it is left out");
+        var labels = new Dictionary<string, string> { [ConsulLabels.Service] = first.Name };
+        if (first.Tags.Count > 0)
+            labels[ConsulLabels.Tags] = ConsulLabels.WriteTags(first.Tags);
+        foreach (var (key, value) in pool.Where(one => one.Address is null).SelectMany(one => one.Meta))
+            labels[ConsulLabels.Meta + key] = value;
+        var ports = pool.Select(one => one.Port).OfType<string>();
+        into.Add("services", name,
         [
-            new("health", kind),
-            kind.StartsWith("ttl", StringComparison.Ordinal) ? null : new Setting("health-interval", Text(check, "interval") ?? "10s"),
-            Imported.One("health-timeout", Text(check, "timeout")),
-            // Consul's: the first failure counts, and so does the first success.
-            new("health-failures", Output.Text.Number((Count("failuresbeforecritical") ?? 0) + 1)),
-            new("health-successes", Output.Text.Number((Count("successbeforepassing") ?? 0) + 1)),
-            Imported.Several("health-options", options),
-        ];
+            new("network", network ?? OwnNetwork),
+            // The VIP has one port, from which it forwards to each backend's own.
+            Imported.Several("ports", places.Count > 0 ? ports.Take(1) : ports),
+            Imported.Several("backends", places.Select(same => same.First().Backend(shared))),
+            .. shared?.Settings ?? [],
+            Imported.Named("labels", labels),
+        ]);
     }
 
-    private string? Kind(MapNode check, string? port, bool isExternal, List<string> options)
+    /// <returns>The check for the whole service; null: each backend has its own.</returns>
+    private ImportedCheck? SharedCheck(List<Instance> pool)
     {
-        if (Text(check, "http") is { } http && Url().Match(http) is { Success: true } url)
-        {
-            if (Text(check, "method") is { } method && !method.Equals("GET", StringComparison.OrdinalIgnoreCase))
-                options.Add($"method={method.ToUpperInvariant()}");
-            foreach (var header in (Find(check, "header") as MapNode)?.Entries ?? [])
-                options.AddRange((header.Value is ListNode list ? list.Items : [header.Value]).OfType<TextNode>()
-                    .Select(value => $"header={header.Key}: {value.Text}"));
-            options.Add("status=200-299");
-            var isSecure = url.Groups[1].Value == "https";
-            if (isSecure && !into.IsTrue(Find(check, "tlsskipverify")))
-                options.Add("verify=yes");
-            if (!IPAddress.TryParse(url.Groups[2].Value.Trim('[', ']'), out _) && url.Groups[2].Value != "localhost")
-                options.Add($"host={url.Groups[2].Value}");
-            var own = url.Groups[3].Success ? url.Groups[3].Value : isSecure ? "443" : "80";
-            return $"{url.Groups[1].Value}:{(own == port ? "" : own)}{(url.Groups[4].Value is { Length: > 0 } path ? path : "/")}";
-        }
-        if (Text(check, "tcp") is { } tcp)
-            return Port("tcp", tcp, port);
-        if (Text(check, "udp") is { } udp)
-            return Port("udp", udp, port);
-        if (Text(check, "grpc") is { } grpc)
-            return $"{Port("grpc", grpc.Split('/')[0], port)}{(grpc.Contains('/', StringComparison.Ordinal) ? grpc[grpc.IndexOf('/', StringComparison.Ordinal)..] : "")}";
-        if (Text(check, "ttl") is { } ttl && !isExternal)
-            return $"ttl:{ttl}";
-        into.Note(check.Place, Text(check, "ttl") is not null
-            ? "ttl checks are not supported for external backends (backends specified by IP address)"
-            : $"this check ({string.Join(", ", check.Entries.Select(entry => entry.Key).Take(3))}) runs on the Consul agent's host and " +
-                "is not imported",
-            "add a network check, such as 'health: tcp' or 'health: http:/ready'");
-        return null;
+        var ofContainers = pool.Where(one => one.Address is null).SelectMany(one => one.Checks).ToList();
+        if (ofContainers.Exists(check => !check.Words.SequenceEqual(ofContainers[0].Words)))
+            into.Note(pool[0].Definition.Place, $"'{pool[0].Name}' has several health checks, but containers share their service's one",
+                "the first check is used");
+        return ofContainers.FirstOrDefault()
+            ?? (pool[0].Checks is [{ Id: null, Name: null } only] && pool.TrueForAll(one => one.HasOnly(only)) ? only : null);
     }
 
-    private static string Port(string kind, string target, string? port) =>
-        target[(target.LastIndexOf(':') + 1)..] is var own && own != port && own.All(char.IsAsciiDigit) && own.Length > 0
-            ? $"{kind}:{own}"
-            : kind;
+    /// <param name="Address">Null: containers are to take its place.</param>
+    private sealed record Instance(MapNode Definition, string? Host, string Name, string Id, string? Address, string? Port,
+        List<string> Tags, List<ImportedCheck> Checks)
+    {
+        public IEnumerable<(string Key, string Value)> Meta => List(Definition, "meta").OfType<MapNode>().SelectMany(meta => meta.Entries)
+            .Select(entry => (ConsulLabels.MetaKey(entry.Key), (entry.Value as TextNode)?.Text ?? ""));
 
-    /// <summary>Consul takes <c>TLSSkipVerify</c> and <c>tls_skip_verify</c>.</summary>
-    private static FileNode? Find(MapNode map, string key) =>
-        map.Entries.LastOrDefault(entry => Bare(entry.Key) == key)?.Value is { } value and not TextNode { IsNothing: true } ? value : null;
+        public bool HasOnly(ImportedCheck? check) => check is not null && Checks is [var only] && only.Words.SequenceEqual(check.Words);
 
-    private static string? Text(MapNode map, string key) => (Find(map, key) as TextNode)?.Text;
-
-    // In HCL a block may be repeated in the place of a list.
-    private static IEnumerable<FileNode> List(MapNode map, string key) =>
-        map.Entries.Where(entry => Bare(entry.Key) == key).SelectMany(entry => entry.Value is ListNode list ? list.Items : [entry.Value]);
-
-    private static string Bare(string key) => key.Replace("_", "", StringComparison.Ordinal).ToLowerInvariant();
-
-    [GeneratedRegex(@"^(https?)://(\[[^\]]+\]|[^:/?#]+)(?::(\d+))?(.*)$")]
-    private static partial Regex Url();
+        public string Backend(ImportedCheck? shared) => ExternalBackend.Join(
+        [
+            Port is null ? Address! : $"{(Address!.Contains(':') ? $"[{Address}]" : Address)}:{Port}",
+            .. List(Definition, "weights").OfType<MapNode>().Select(weights => Text(weights, "passing"))
+                .Where(weight => weight is not (null or "1")).Select(weight => $"weight={weight}"),
+            $"id={Id}", .. Meta.Select(field => $"meta={field.Key}={field.Value}"),
+            .. HasOnly(shared) ? [] : Checks.SelectMany(check => check.Words),
+        ]);
+    }
 }

@@ -7,7 +7,7 @@ namespace OverlayNet.Tools.Import.Consul;
 /// <summary>HCL as Consul's configuration has it (version 1): keys with values, and blocks, which may be repeated.</summary>
 internal sealed class HclTree
 {
-    private const int MostDepth = 64;
+    private const int MaxDepth = 64;
     private readonly string _file, _text;
     private int _at;
 
@@ -35,8 +35,6 @@ internal sealed class HclTree
 
     private MapNode Body(char end, int depth)
     {
-        if (depth > MostDepth)
-            throw new FormatException("blocks are nested too deeply");
         var place = Here();
         var entries = new List<MapEntry>();
         while (true)
@@ -79,6 +77,8 @@ internal sealed class HclTree
 
     private FileNode Value(int depth)
     {
+        if (depth > MaxDepth)
+            throw new FormatException("blocks or lists are nested too deeply");
         Skip();
         var place = Here();
         if (_at == _text.Length)

@@ -1,0 +1,166 @@
+using System.Diagnostics;
+using System.Text.Json;
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Agent;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Kernel;
+
+namespace OverlayNet.Daemon.Consul;
+
+/// <summary>Makes the registry agree with this node's registrations, also after an outage of the managers or a restore.</summary>
+internal sealed class CatalogSync(NodeAgent agent, RegistrationStore store, TimeProvider time)
+{
+    private const int MaxBatchBytes = 256 << 10;
+
+    // Every change reaches every node, and many checks put the time in their output. Consul has the same period.
+    private static readonly TimeSpan OutputPeriod = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan BusyPeriod = TimeSpan.FromSeconds(1), IdlePeriod = TimeSpan.FromSeconds(10),
+        PassTimeout = TimeSpan.FromSeconds(30), FlushTimeout = TimeSpan.FromSeconds(5);
+
+    // By ID in Consul: the versions that were found to be equal, and when a change of nothing but output was last published.
+    private readonly Dictionary<string, (LocalRegistration Local, Registration Stored)> _equal = [];
+    private readonly Dictionary<string, long> _outputAt = [];
+    private volatile Round _next = new();
+    private volatile bool _isOffline;
+
+    /// <summary>Why the last attempt failed; null: it succeeded.</summary>
+    public string? Problem { get; private set; }
+
+    private string NodeId => agent.Membership.NodeId;
+
+    /// <summary>A manager that cannot store registrations; null: all can.</summary>
+    public static Node? OlderManager(Snapshot snapshot) =>
+        snapshot.Managers.FirstOrDefault(node => node.Features.Count > 0 && !node.Features.Contains(Registration.Feature));
+
+    /// <summary>Waits until this node's catalog shows the changes made so far, unless the managers do not answer.</summary>
+    public async Task FlushAsync(CancellationToken cancel)
+    {
+        var round = _next;
+        round.Span ??= Activity.Current;
+        round.Wanted.TrySetResult();
+        if (!_isOffline && agent.Follower is { IsFollowing: true, Stale: false })
+            await round.Done.Task.WaitAsync(FlushTimeout, time, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    public async Task RunAsync(CancellationToken stop)
+    {
+        while (true)
+        {
+            var (round, changed) = (Interlocked.Exchange(ref _next, new Round()), store.Changed);
+            Activity.Current = round.Span is { IsStopped: false } span ? span : null;
+            if (agent.Follower is { Synced: true, IsFollowing: true })
+                await SyncAsync(stop);
+            round.Done.SetResult();
+            await AnyChange.WaitAsync(store.All.IsEmpty && !_isOffline && agent.Follower.IsFollowing ? IdlePeriod : BusyPeriod, time, stop,
+                changed, _next.Wanted.Task);
+        }
+    }
+
+    private async Task SyncAsync(CancellationToken stop)
+    {
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        timeout.CancelAfter(PassTimeout);
+        var (all, snapshot, refusals) = (store.All, agent.Follower.Committed, new List<string>());
+        var canPublish = OlderManager(snapshot) is null;
+        try
+        {
+            // A backend that follows a registration is listed only through it, so the registration comes first.
+            foreach (var batch in Batches(all.Values.Where(one => canPublish && IsOutdated(one, snapshot)).Select(one => one.ToContract())))
+                await PublishAsync(new RegistrationChanges { Put = batch }, refusals, timeout.Token);
+            await UpdateBackendsAsync(all.Values, refusals, timeout.Token);
+            var removed = snapshot.Registrations.Values.Where(one => canPublish && one.NodeId == NodeId && !all.ContainsKey(one.ServiceId));
+            foreach (var batch in removed.Select(one => one.ServiceId).Chunk(RegistryCore.MaxChunk))
+            {
+                await PublishAsync(new RegistrationChanges { Remove = batch }, refusals, timeout.Token);
+                Array.ForEach(batch, Forget);
+            }
+            (Problem, _isOffline) = (refusals.FirstOrDefault(), false);
+        }
+        catch (Exception e) when (e is RegistryException or HttpRequestException or IOException or OperationCanceledException
+            && !stop.IsCancellationRequested)
+        {
+            (Problem, _isOffline) = (e.Reason(), true);
+        }
+    }
+
+    private void Forget(string serviceId)
+    {
+        _equal.Remove(serviceId);
+        _outputAt.Remove(serviceId);
+    }
+
+    private async Task PublishAsync(RegistrationChanges changes, List<string> refusals, CancellationToken cancel)
+    {
+        try
+        {
+            await agent.Follower.WaitForAsync(await agent.Registry.ChangeRegistrationsAsync(NodeId, changes, cancel), cancel);
+        }
+        catch (RegistryException e) when (e.Status < StatusCodes.Status500InternalServerError)
+        {
+            refusals.Add(e.Message);
+        }
+    }
+
+    private async Task UpdateBackendsAsync(IEnumerable<LocalRegistration> all, List<string> refusals, CancellationToken cancel)
+    {
+        var (settled, revision) = (new HashSet<string>(), 0L);
+        while (agent.Follower.Committed is var snapshot
+            && BackendPlan.Of(snapshot, NodeId, all).Where(one => !settled.Contains(one.EndpointId)).ToList() is [_, ..] updates)
+        {
+            foreach (var (id, update) in updates)
+            {
+                try
+                {
+                    (_, revision) = await agent.Registry.UpdateEndpointAsync(id, update, cancel);
+                    await agent.Follower.WaitForAsync(revision, cancel);
+                }
+                catch (RegistryException e) when (e.Status < StatusCodes.Status500InternalServerError)
+                {
+                    refusals.Add($"container {snapshot.Endpoints[id].Name}: {e.Message}");
+                }
+                if (ReferenceEquals(snapshot.Endpoints[id], agent.Follower.Committed.Endpoints.GetValueOrDefault(id)))
+                    settled.Add(id);
+            }
+        }
+        if (revision > 0)
+            await agent.Reconciler.ApplyThroughAsync(revision).WaitAsync(cancel);
+    }
+
+    private bool IsOutdated(LocalRegistration local, Snapshot snapshot)
+    {
+        var id = local.Service.ServiceId;
+        if (!snapshot.Registrations.TryGetValue(local.Service.Id, out var stored))
+            return true;
+        if (_equal.TryGetValue(id, out var equal) && ReferenceEquals(equal.Local, local) && ReferenceEquals(equal.Stored, stored))
+            return false;
+        var wanted = local.ToContract();
+        if (!Json(WithoutOutput(wanted)).AsSpan().SequenceEqual(Json(WithoutOutput(stored))))
+            return true;
+        if (wanted.Checks.SequenceEqual(stored.Checks))
+        {
+            _equal[id] = (local, stored);
+            return false;
+        }
+        var isFirstResult = wanted.Checks.Zip(stored.Checks).Any(pair => pair is ({ Output.Length: > 0 }, { Output: "" }));
+        if (!isFirstResult && _outputAt.TryGetValue(id, out var last) && time.GetElapsedTime(last) < OutputPeriod)
+            return false;
+        _outputAt[id] = time.GetTimestamp();
+        return true;
+    }
+
+    private static IEnumerable<Registration[]> Batches(IEnumerable<Registration> all) => all.Chunk(RegistryCore.MaxChunk)
+        .SelectMany(batch => batch.Sum(one => Json(one).Length) > MaxBatchBytes ? batch.Chunk(1) : [batch]);
+
+    private static Registration WithoutOutput(Registration one) =>
+        one with { Checks = [.. one.Checks.Select(check => check with { Output = "" })] };
+
+    private static byte[] Json(Registration one) => JsonSerializer.SerializeToUtf8Bytes(one, OverlayNetJson.Default.Registration);
+
+    private sealed class Round
+    {
+        /// <summary>The trace of the first request that waits for it.</summary>
+        public Activity? Span { get; set; }
+        public TaskCompletionSource Wanted { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        public TaskCompletionSource Done { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    }
+}

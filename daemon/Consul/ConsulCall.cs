@@ -1,0 +1,25 @@
+using System.Net;
+
+namespace OverlayNet.Daemon.Consul;
+
+/// <summary>One request to the Consul API.</summary>
+/// <param name="Argument">The ID, name or key at the end of the path, decoded.</param>
+/// <param name="HasToken">The node has a token, and the request has presented it.</param>
+internal sealed record ConsulCall(HttpContext Context, ConsulRuntime Runtime, string Argument, bool HasToken)
+{
+    public IPAddress? Caller => Context.Connection.RemoteIpAddress is { IsIPv4MappedToIPv6: true } mapped ? mapped.MapToIPv4()
+        : Context.Connection.RemoteIpAddress;
+
+    /// <summary>The caller may change host services.</summary>
+    public bool IsTrusted => HasToken || (Caller is { } caller && IPAddress.IsLoopback(caller));
+
+    /// <returns>Null: the parameter is absent or empty.</returns>
+    public string? Query(string name) => All(name).FirstOrDefault();
+
+    public List<string> All(string name) => [.. Context.Request.Query[name].OfType<string>().Where(value => value.Length > 0)];
+
+    public bool Has(string name) => Context.Request.Query.ContainsKey(name);
+
+    /// <summary>As in Consul, a parameter without a value is true.</summary>
+    public bool Flag(string name) => Has(name) && (Query(name) is not { } text || ConsulBody.QueryFlag(name, text));
+}

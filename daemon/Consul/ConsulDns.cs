@@ -1,0 +1,85 @@
+using System.Collections.Concurrent;
+using System.Net;
+using System.Net.Sockets;
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Registry;
+using OverlayNet.Dns;
+
+namespace OverlayNet.Daemon.Consul;
+
+/// <summary>Answers the names below <c>consul</c> from one snapshot's catalog. Thread-safe.</summary>
+internal sealed class ConsulDns(Snapshot snapshot, IPeerRoutes? routes = null)
+{
+    public const string Domain = "consul";
+    private static readonly ZoneAnswer NoName = new(Rcode.NxDomain, []), NoData = new(Rcode.NoError, []);
+
+    // Only names that have instances, so that clients cannot fill it.
+    private readonly ConcurrentDictionary<(string? Dc, string Name), List<ConsulEntry>> _instances = [];
+
+    public bool IsFor(Snapshot other, IPeerRoutes? otherRoutes) => other == snapshot && ReferenceEquals(otherRoutes, routes);
+
+    public ZoneAnswer Answer(ZoneQuery query)
+    {
+        var labels = query.Labels;
+        var at = Array.FindLastIndex(labels, label => label is "service" or "node" or "addr");
+        // The label 'service' is optional in the form of RFC 2782.
+        var (name, kind, rest) = at >= 0 ? (labels[..at], labels[at], labels[(at + 1)..])
+            : labels is [['_', ..], ['_', ..], ..] ? (labels[..2], "service", labels[2..])
+            : ([], "", labels);
+        var dc = rest.FirstOrDefault();
+        if (rest is not ([] or [_] or [_, "dc"]))
+            return NoName;
+        if (dc is not null && !ConsulCatalog.HasDatacenter(snapshot, dc))
+            return name.Length == 0 ? NoName : new(Rcode.ServFail, []);
+        return (kind, name) switch
+        {
+            // A resolver that minimises its queries takes NXDOMAIN to mean that nothing exists below (RFC 8020).
+            (_, []) or ("service", [['_', ..]]) => NoData,
+            ("service", [['_', .. var service], ['_', .. var tag]]) => Service(query, dc, service, tag is "tcp" or "udp" ? "" : tag),
+            ("service", [.. var tag, var service]) => Service(query, dc, service, string.Join('.', tag)),
+            ("node", _) when new ConsulCatalog(snapshot, dc, null, routes).Find(string.Join('.', name)) is { } node =>
+                Addresses(query, [node.Address]),
+            ("addr", [{ Length: 8 or 32 } hex]) when hex.All(char.IsAsciiHexDigit) => Addresses(query, [new(Convert.FromHexString(hex))]),
+            _ => NoName,
+        };
+    }
+
+    private ZoneAnswer Service(ZoneQuery query, string? dc, string name, string tag)
+    {
+        var found = Instances(dc, name).Where(entry => entry.Checks.All(check => check.Status != RegisteredCheck.Critical)
+            && entry.Service.Weights.Passing > 0 && (tag.Length == 0 || entry.Service.Tags.Contains(tag, StringComparer.OrdinalIgnoreCase))
+            && (entry.Network is { } network ? query.Networks?.Contains(network) != false : !query.IsInternal)).Shuffle().ToList();
+        if (found.Count == 0)
+            return (name, tag) == (Domain, "") ? Addresses(query, snapshot.Managers.Where(node => node.State == NodeState.Ready)
+                .Select(node => node.Address)) : NoName;
+        if (query.Type == RrType.SRV)
+            return new(Rcode.NoError, [.. found.Select(ToRecord).OfType<ServiceRecord>().DistinctBy(one => (one.Target, one.Port))]);
+        return found.TrueForAll(entry => entry.Addresses.Count == 0) && ServiceRequest.IsHostName(found[0].Service.Address)
+            ? new(Rcode.NoError, [new AliasRecord(found[0].Service.Address)])
+            : Addresses(query, found.SelectMany(entry => entry.Addresses));
+    }
+
+    private List<ConsulEntry> Instances(string? dc, string name) => _instances.TryGetValue((dc, name), out var known) ? known
+        : new ConsulCatalog(snapshot, dc, null, routes).Instances(name, [], onlyPassing: false) is [_, ..] found
+            ? _instances[(dc, name)] = found
+            : [];
+
+    private static ZoneAnswer Addresses(ZoneQuery query, IEnumerable<IPAddress> addresses) => new(Rcode.NoError,
+    [
+        .. addresses.Distinct().Where(address => query.Type == RrType.ANY
+            || query.Type == (address.AddressFamily == AddressFamily.InterNetwork ? RrType.A : RrType.AAAA))
+            .Select(address => new AddressRecord(address)),
+    ]);
+
+    private static ServiceRecord? ToRecord(ConsulEntry entry)
+    {
+        var (node, service, checks) = entry;
+        var weight = checks.All(check => check.Status == RegisteredCheck.Passing) ? service.Weights.Passing : service.Weights.Warning;
+        if (ServiceRequest.IsHostName(service.Address))
+            return new(service.Address, service.Port, weight, entry.Addresses);
+        if (entry.Addresses is not [var address, ..])
+            return null;
+        var name = service.Address.Length == 0 ? $"{node.Node}.node" : $"{Convert.ToHexStringLower(address.GetAddressBytes())}.addr";
+        return new($"{name}.{node.Datacenter}.{Domain}", service.Port, weight, [address]);
+    }
+}

@@ -1,0 +1,81 @@
+using System.Net.Sockets;
+using OverlayNet.Contracts;
+using OverlayNet.Daemon.Agent;
+using OverlayNet.Daemon.Configuration;
+using OverlayNet.Dns;
+using OverlayNet.Kernel.Loops;
+
+namespace OverlayNet.Daemon.Consul;
+
+/// <summary>What a member runs in place of a Consul agent: its registrations, their checks, and the optional DNS listener.</summary>
+internal sealed class ConsulRuntime(NodeAgent agent, DaemonOptions options, TimeProvider time)
+{
+    public NodeAgent Agent => agent;
+
+    public bool AllowsScripts => options.ConsulScriptChecks;
+
+    public RegistrationStore Store { get; } = new(options.State, time);
+
+    public CatalogSync Sync => field ??= new CatalogSync(agent, Store, time);
+
+    /// <summary>Why consul.dnsListen could not be opened.</summary>
+    public string? DnsProblem { get; private set; }
+
+    /// <summary>Null: there is nothing to report.</summary>
+    public PartStatus? Status => Problem is var problem && problem is null && Store.All.IsEmpty ? null : new PartStatus
+    {
+        Name = "consul",
+        Revision = agent.Follower.Committed.Revision,
+        Ok = problem is null,
+        LastError = problem,
+        Detail = $"{Store.All.Keys.Count(id => id != Registration.NodeChecks)} registered instances, " +
+            $"{Store.All.Values.Sum(one => one.Checks.Count(check => check.State.Status == RegisteredCheck.Critical))} critical checks",
+    };
+
+    private string? Problem => options is { ConsulListen: not null, ConsulTokenFile: { } file } && ConsulToken.Read(file) is null
+        ? $"consul.tokenFile: {file} is missing, empty or unreadable, so every request is refused"
+        : Sync.Problem is { } problem ? $"the catalog is not up to date: {problem}" : null;
+
+    /// <returns>Completes when all loops have ended.</returns>
+    public Task Start(CancellationToken stop)
+    {
+        // Without the API nobody could deregister a host service. A container's registration ends with the container.
+        Store.Load(one => one.Service.NodeId == agent.Membership.NodeId
+            && (options.ConsulListen is not null || one.Service.EndpointId is not null));
+        ListenForDns();
+        var relay = new BackendHealthRelay(agent, Store, time);
+        agent.Reconciler.Applied += _ => relay.ToBackends();
+        agent.Health.Reported += relay.FromBackend;
+        (string Name, Func<CancellationToken, Task> Run)[] loops =
+        [
+            ("consul catalog", Sync.RunAsync),
+            (CheckRunner.Name, new CheckRunner(Store, () => agent.Follower.Current, AllowsScripts, time).RunAsync),
+            ("consul backends", relay.RunAsync),
+            ("consul host names", new HostNameResolver(Store, () => agent.Membership.Address, time).RunAsync),
+            (ConsulExpiry.Name, new ConsulExpiry(agent, Store, time).RunAsync),
+        ];
+        // The first loop also removes what a restore brings back.
+        return Task.WhenAll(loops.Take(options.ConsulListen is null && Store.All.IsEmpty ? 1 : loops.Length)
+            .Select(loop => Supervisor.LoopAsync(loop.Name, loop.Run, stop, time)));
+    }
+
+    private void ListenForDns()
+    {
+        if (options.ConsulDnsListen is not { } address)
+            return;
+        if (options.ConsulListen is null)
+        {
+            DnsProblem = "it needs the setting consul.listen too";
+            return;
+        }
+        try
+        {
+            var (udp, tcp) = DnsSockets.Open(address);
+            agent.Dns.AddListener("consul", DnsServer.DynamicZoneOnly, udp, tcp, leaveOpen: false);
+        }
+        catch (SocketException e)
+        {
+            DnsProblem = e.Message;
+        }
+    }
+}

@@ -1,0 +1,142 @@
+using OverlayNet.Contracts;
+
+namespace OverlayNet.Daemon.Registry;
+
+/// <summary>
+/// Turns the objects of <see cref="ApplyRequest.Merge"/> into complete ones. Backends join the service that has the same name in the Consul
+/// catalog and the same tags. With other tags they get a service of their own, so that no VIP mixes a primary and a replica. Pure.
+/// </summary>
+internal sealed class MergedObjects
+{
+    private readonly Snapshot _snapshot;
+
+    // An object keeps its position, by which errors refer to it. One that was merged into another leaves an empty entry.
+    private readonly List<WantedObject> _objects;
+    private readonly List<Pool> _pools;
+
+    private MergedObjects(Snapshot snapshot, ApplyRequest request, HashSet<int> merged)
+    {
+        _snapshot = snapshot;
+        _objects = [.. request.Objects.Select((item, i) => merged.Contains(i) ? new WantedObject() : item)];
+        _pools = [.. _objects.Index().Where(one => one.Item.Service is not null).Select(one => new Pool(one.Item.Service!, one.Index))
+            .UnionBy(WantedObjects.All(snapshot).Where(item => item.Service is not null).Select(item => new Pool(item.Service!, null)),
+                pool => (pool.Service.Network, pool.Service.Name))];
+    }
+
+    /// <param name="problems">Gets the objects that cannot be merged.</param>
+    public static ApplyRequest Resolve(Snapshot snapshot, ApplyRequest request, List<ApplyProblem> problems)
+    {
+        if (request.Merge?.ToHashSet() is not { Count: > 0 } positions)
+            return request;
+        if (positions.Any(i => request.Objects.ElementAtOrDefault(i) is not { Vip: null }))
+            throw Refuse.Invalid("invalid-field", "merge", null, "only networks and services can be merged",
+                "put floating VIPs into a file without 'merge: true'");
+        var merged = new MergedObjects(snapshot, request, positions);
+        // Of two definitions of a new network, the one with IPv6 suits both.
+        foreach (var i in positions.OrderBy(i => request.Objects[i].Network?.Subnet6 is null).ThenBy(i => i))
+        {
+            try
+            {
+                merged.Add(request.Objects[i], i);
+            }
+            catch (RegistryException e)
+            {
+                problems.Add(new ApplyProblem { Object = i, Error = e.Error });
+            }
+        }
+        merged.RemoveMovedBackends();
+        return request with { Objects = merged._objects };
+    }
+
+    private void Add(WantedObject item, int position)
+    {
+        if (item.Network is { } network && !_objects.Exists(other => other.Network?.Name == network.Name))
+            _objects[position] = _snapshot.Networks.Values.FirstOrDefault(known => known.Name == network.Name) is { } existing
+                ? new WantedObject { Network = WantedObjects.Of(existing) }
+                : item;
+        if (item.Service is not { } service)
+            return;
+        service = service with { Network = _snapshot.Find(Kinds.Network, service.Network).Value?.Name ?? service.Network };
+        var (wanted, places) = (new Pool(service, position), Places(service));
+        // An import by an earlier release has the same backends, and no tags.
+        var pool = _pools.Find(one => one.Key == wanted.Key && one.Tags.SetEquals(wanted.Tags))
+            ?? _pools.Find(one => one.Key == wanted.Key && one.Service.Name == service.Name && one.Added.Count == 0
+                && Places(one.Service) is { Count: > 0 } had && had.IsSubsetOf(places) && !HasContainers(one.Service));
+        var result = pool is null ? WithFreeName(wanted) : Combine(pool.Service, service);
+        if (pool is null)
+            _pools.Add(pool = wanted);
+        pool.Added.UnionWith(places);
+        _objects[pool.Position ??= position] = new WantedObject { Service = pool.Service = result };
+    }
+
+    private ServiceCreateRequest WithFreeName(Pool pool)
+    {
+        var service = pool.Service;
+        var tagged = DnsLabel.From(string.Join('-', [service.Name, .. pool.Tags.Order(StringComparer.Ordinal)]), true, maxLength: 56);
+        var name = Enumerable.Range(2, _pools.Count).Select(number => $"{tagged}-{Names.Text(number)}").Prepend(tagged)
+            .Prepend(service.Name).First(one => !_pools.Exists(other => other.Service.Network == service.Network
+                && (other.Service.Name == one || other.Service.Aliases?.Contains(one) == true)));
+        return name == service.Name ? service
+            : service with { Name = name, Labels = new(service.Labels ?? []) { [ConsulLabels.Service] = pool.Key.Name } };
+    }
+
+    /// <summary>If the two have different checks, each backend keeps its own.</summary>
+    private ServiceCreateRequest Combine(ServiceCreateRequest before, ServiceCreateRequest wanted)
+    {
+        var (old, added) = (BackendSpecs.Parse(before.Backends), BackendSpecs.Parse(wanted.Backends));
+        var (oldCheck, newCheck, health) = (CheckOf(before), CheckOf(wanted), before.Health);
+        if (old.Count + added.Count == 0 || (Places(before).IsSubsetOf(Places(wanted)) && !HasContainers(before)))
+            health = wanted.Health;
+        else if (newCheck is not null && oldCheck?.Words.SequenceEqual(newCheck.Words) != true)
+            added = [.. added.Select(backend => backend with { Checks = backend.Checks ?? [newCheck] })];
+        else if (newCheck is null && oldCheck is not null && added.Any(backend => backend.Checks is null) && !HasContainers(before))
+            (old, health) = ([.. old.Select(backend => backend with { Checks = backend.Checks ?? [oldCheck] })], null);
+        var backends = old.Concat(added).GroupBy(backend => backend.Place(), (_, versions) => versions.Last().Spec());
+        var labels = (wanted.Labels ?? []).UnionBy((before.Labels ?? []).Where(label => label.Key != ConsulLabels.Tags), one => one.Key);
+        return before with { Backends = [.. backends], Health = health, Ports = before.Ports ?? wanted.Ports, Labels = new(labels) };
+    }
+
+    /// <summary>An instance whose tags have changed, as after a promotion, leaves its old service.</summary>
+    private void RemoveMovedBackends()
+    {
+        foreach (var siblings in _pools.GroupBy(pool => pool.Key).Where(same => same.Any(pool => pool.Added.Count > 0)))
+        {
+            var added = siblings.SelectMany(pool => pool.Added).ToHashSet();
+            foreach (var pool in siblings.Where(pool => Places(pool.Service).Except(pool.Added).Any(added.Contains)))
+            {
+                var kept = BackendSpecs.Parse(pool.Service.Backends)
+                    .Where(backend => pool.Added.Contains(backend.Place()) || !added.Contains(backend.Place()));
+                var item = new WantedObject { Service = pool.Service with { Backends = [.. kept.Select(backend => backend.Spec())] } };
+                if (pool.Position is { } position)
+                    _objects[position] = item;
+                else
+                    _objects.Add(item);
+            }
+        }
+    }
+
+    private bool HasContainers(ServiceCreateRequest service) => _snapshot.Find(Kinds.Network, service.Network).Value is { } network
+        && _snapshot.Find(Kinds.Service, service.Name, network.Id).Value is { } stored && _snapshot.EndpointsOf(stored).Any();
+
+    private static ExternalCheck? CheckOf(ServiceCreateRequest service) =>
+        HealthSpecs.Parse(service.Health, null) is { } check ? new ExternalCheck(check, HealthWords.Of(check)!) : null;
+
+    private static HashSet<string> Places(ServiceCreateRequest service) =>
+        [.. BackendSpecs.Parse(service.Backends).Select(backend => backend.Place())];
+
+    private sealed class Pool(ServiceCreateRequest service, int? position)
+    {
+        public ServiceCreateRequest Service { get; set; } = service;
+
+        /// <summary>Null: the request does not change it.</summary>
+        public int? Position { get; set; } = position;
+
+        /// <summary>The places of the backends that the request merges into it.</summary>
+        public HashSet<string> Added { get; } = [];
+
+        public (string Network, string Name) Key { get; } =
+            (service.Network, service.Labels?.GetValueOrDefault(ConsulLabels.Service) ?? service.Name);
+
+        public HashSet<string> Tags => [.. ConsulLabels.ReadTags(Service.Labels?.GetValueOrDefault(ConsulLabels.Tags))];
+    }
+}

@@ -1,0 +1,72 @@
+using OverlayNet.Daemon.Consul;
+
+namespace OverlayNet.UnitTests.Tools.Import;
+
+/// <summary>Consul definitions of several hosts, imported and applied in turn or together.</summary>
+public sealed class ConsulMergeTests : ImportFixture
+{
+    private const string Http = "check { http = \"http://localhost:80/a,b%20\" interval = \"5s\" }";
+
+    private IEnumerable<string> Pools => Registry.Current.Services.Values.OrderBy(service => service.Name)
+        .Select(service => $"{service.Name}:{string.Concat(service.Backends.Select(backend => backend.Host[^1]))}");
+
+    [Theory]
+    [InlineData("v1", "v1", "db:12")]
+    [InlineData("primary", "replica", "db-primary:1", "db-replica:2")]
+    [InlineData("rw", "ro", "db:1", "db-ro:2")]
+    [InlineData("a.b", "a-b", "db:1", "db-a-b:2")]
+    public async Task Only_instances_with_the_same_tags_share_a_service(string first, string second, params string[] expected)
+    {
+        var (one, two) = (await Host(1, first), await Host(2, second));
+        foreach (var files in new string[][] { [one, two, one], [$"{one}---\n{two}"] })
+        {
+            ResetRegistry();
+            foreach (var file in files)
+                await Apply(file);
+
+            Assert.Equal(expected, Pools);
+            Assert.Equal([$"db/1 {first} 1", $"db/2 {second} 2"], new ConsulCatalog(Registry.Current).Flat("db", [])
+                .Select(instance => $"{instance.ServiceID} {Assert.Single(instance.ServiceTags)} {instance.ServiceMeta["host"]}"));
+        }
+    }
+
+    [Fact]
+    public async Task A_promoted_replica_leaves_its_old_service()
+    {
+        await Apply($"{await Host(1, "replica")}---\n{await Host(2, "replica")}");
+        await Apply(await Host(2, "primary"));
+
+        Assert.Equal(["db-primary:2", "db-replica:1"], Pools);
+    }
+
+    [Fact]
+    public async Task Each_instance_keeps_its_own_check_and_applying_again_changes_nothing()
+    {
+        string[] files = [await Host(1, "v1", Http), await Host(2, "v1", "check { tcp = \"localhost:81\" }"), await Host(3, "v1")];
+        foreach (var file in files)
+            await Apply(file);
+        var service = Assert.Single(Registry.Current.Services.Values);
+        foreach (var file in files)
+            await Apply(file);
+
+        Assert.Same(service, Registry.Current.Services[service.Id]);
+        Assert.Null(service.Health);
+        Assert.Equal(["http:/a,b%20", "tcp:81", null], service.Backends.Select(backend => backend.Checks?.Single().Words[0]));
+    }
+
+    [Fact]
+    public async Task A_separate_check_belongs_to_the_instance_on_its_own_host()
+    {
+        var (service, check) = (Write("db.hcl", "service { name = \"db\" port = 80 }"),
+            Write("check.hcl", "check { name = \"role\" service_id = \"db\" tcp = \"localhost:81\" }"));
+
+        await Apply((await Import("consul", $"198.51.100.2={check}", $"198.51.100.1={service}", $"198.51.100.2={service}")).Output);
+
+        Assert.Equal(["service:db passing", "role critical"],
+            new ConsulCatalog(Registry.Current).ChecksOf("db").Select(one => $"{one.CheckID} {one.Status}"));
+    }
+
+    private async Task<string> Host(int number, string tag, string more = "") => (await Import("consul", "--address", $"198.51.100.{number}",
+        Write("db.hcl", $$"""service { name = "db" id = "db/{{number}}" port = 80 tags = ["{{tag}}"] meta { host = "{{number}}" } {{more}} }""")))
+        .Output;
+}
