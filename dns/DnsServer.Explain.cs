@@ -171,7 +171,8 @@ public sealed partial class DnsServer
             Upstreams =
             [
                 .. _forwarder.Upstreams.All.Select(u => new UpstreamHealth(u.Endpoint.ToString(),
-                    u.IsLooping ? "loop" : u.IsDown || RejectingUpstreams.Contains(u.Endpoint) ? "down" : "up", u.Queries, u.Failed)),
+                    u.IsLooping ? "loop" : u.IsReportedDown || RejectingUpstreams.Contains(u.Endpoint) ? "down" : "up",
+                    u.Queries, u.Failed)),
             ],
             Kernel = kernel,
         };

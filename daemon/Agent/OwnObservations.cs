@@ -23,6 +23,10 @@ internal static class OwnObservations
                 from vip in vips
                 where vip.Instance is { Fenced: null, Holds: false } backup && backup.HearsHolder(BootClock.Now)
                 select vip.Id),
+            FailingBackends = Sorted(
+                from backend in snapshot.Externals
+                where backend.IsPassing && agent.Health.Standing(backend.Id) is { Passing: false }
+                select backend.Id),
             UnreachablePeerNodes = Sorted(
                 from peer in PeerWays.PeersOf(snapshot, agent.Membership.NodeId)
                 from node in peer.Site.Nodes

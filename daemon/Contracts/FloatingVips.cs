@@ -48,6 +48,10 @@ public sealed record FloatingVipPort
     /// <summary>Of the service.</summary>
     public required int Target { get; init; }
 
+    /// <returns>The first of its targets that the service does not have; 0: it has all.</returns>
+    public int MissingIn(Service service) => service.ForwardsEveryPort() ? 0 : Enumerable.Range(Target, Further + 1)
+        .FirstOrDefault(target => !service.Ports.Any(port => port.Port == target && port.Protocol == Protocol));
+
     /// <inheritdoc cref="ServicePort.Further"/>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public int Further { get; init; }

@@ -97,9 +97,12 @@ public sealed record NodeObservations
     /// <summary>The nodes of peer clusters that it has no route to, by <see cref="PeerBackends.IdOf"/>.</summary>
     public IReadOnlyList<string>? UnreachablePeerNodes { get; init; }
 
+    /// <summary>Ids of the external backends that count as healthy, but fail this node's checks.</summary>
+    public IReadOnlyList<string>? FailingBackends { get; init; }
+
     public bool Equals(NodeObservations? other) => Starting == other?.Starting && AreEqual(FailedParts, other.FailedParts)
         && AreEqual(HeldVips, other.HeldVips) && AreEqual(HeardVips, other.HeardVips)
-        && AreEqual(UnreachablePeerNodes, other.UnreachablePeerNodes);
+        && AreEqual(UnreachablePeerNodes, other.UnreachablePeerNodes) && AreEqual(FailingBackends, other.FailingBackends);
 
     public override int GetHashCode() => Starting.GetHashCode();
 

@@ -37,7 +37,8 @@ internal static class SummaryFindings
     {
         HealthEntry.Service => $"see 'overlaynet service backends --network {entry.Network} {entry.Name}' and 'overlaynet events " +
             "--cluster'; then start the servers, or remove the service if it is no longer needed",
-        HealthEntry.Vip when entry.Check == "vip.service" => "start a backend that listens in the floating VIP's address family",
+        HealthEntry.Vip when entry.Check == "vip.service" =>
+            $"repair that service, or forward to another service or port with 'overlaynet vip update {entry.Name}'",
         HealthEntry.Vip => $"run 'overlaynet vip explain {entry.Name}' on each of its nodes, and fix the cause that it names",
         HealthEntry.Peer => $"check 'overlaynet peer ls', and run 'overlaynet doctor' in cluster {entry.Name}",
         _ => $"run 'overlaynet doctor' on {entry.Name}; the command works even if the daemon is down",

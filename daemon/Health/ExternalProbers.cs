@@ -11,10 +11,18 @@ internal static class ExternalProbers
     public const int Count = 3;
 
     /// <summary>The same nodes as long as they are ready, and others for each backend, so that the work is spread.</summary>
-    public static IEnumerable<Node> Of(Snapshot snapshot, Backend server) =>
-        snapshot.DataNodes.Where(node => node.State == NodeState.Ready)
-            .OrderBy(node => CheckSchedule.First($"{server.Id}/{node.Id}", TimeSpan.FromDays(1))).ThenBy(node => node.Id,
-                StringComparer.Ordinal).Take(Count);
+    /// <remarks>
+    /// Nodes on the service's network, if there are any: the server may admit only its clients. Each node makes this choice for itself,
+    /// and earlier releases choose among all nodes.
+    /// </remarks>
+    public static IEnumerable<Node> Of(Snapshot snapshot, Backend server)
+    {
+        var ready = snapshot.DataNodes.Where(node => node.State == NodeState.Ready).ToList();
+        var clients = ready.FindAll(node => snapshot.NodeEndpoint(node.Id, server.Endpoint.NetworkId) is not null);
+        return (clients.Count > 0 && NewCapabilities.OlderNode(snapshot, HealthSummary.Feature) is null ? clients : ready)
+            .OrderBy(node => CheckSchedule.First($"{server.Id}/{node.Id}", TimeSpan.FromDays(1)))
+            .ThenBy(node => node.Id, StringComparer.Ordinal).Take(Count);
+    }
 
     /// <summary>One standing in the place of an own node's.</summary>
     /// <param name="words">What each node that is heard and trusted found; null: nothing yet.</param>

@@ -12,7 +12,7 @@ internal sealed partial class HealthDesk
     private static readonly string[] SubsetLabels = ["zone", "tag"];
     private static readonly TimeSpan PeerGrace = TimeSpan.FromMilliseconds(500);
     private readonly Dictionary<string, IReadOnlyList<Node>> _probers = [];
-    private object? _probersAmong;
+    private Snapshot _probersAmong = Snapshot.Empty;
 
     /// <summary>What follows from what is known now; also brings questions to peers, held endpoints and their view up to date.</summary>
     private List<HealthChange> Decide(Snapshot snapshot)
@@ -122,14 +122,12 @@ internal sealed partial class HealthDesk
         ? snapshot.EndpointsOf(node).Where(one => one.Kind == EndpointKind.Container).Max(one => (long?)one.CreatedAtUnixMs) ?? 0
         : (_time.GetUtcNow() - _registry.Heartbeats.Silence(node.Id)).ToUnixTimeMilliseconds();
 
-    /// <summary>Asked for with each look, and another only when nodes change.</summary>
+    /// <summary>Cached while only containers change.</summary>
     private IReadOnlyList<Node> ProbersOf(Snapshot snapshot, Backend external)
     {
-        if (!ReferenceEquals(_probersAmong, snapshot.Nodes))
-        {
-            _probersAmong = snapshot.Nodes;
+        if (snapshot.EndpointChangesSince(_probersAmong)?.SelectMany(one => one.Versions).All(one => one.Kind != EndpointKind.Node) != true)
             _probers.Clear();
-        }
+        _probersAmong = snapshot;
         return _probers.TryGetValue(external.Id, out var known)
             ? known
             : _probers[external.Id] = [.. ExternalProbers.Of(snapshot, external)];

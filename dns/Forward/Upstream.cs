@@ -58,6 +58,9 @@ internal sealed class Upstream
     /// <summary>It sends its queries to us.</summary>
     public bool IsLooping => Probes.FoundLoop;
 
+    /// <summary>What operators are told.</summary>
+    public bool IsReportedDown => IsDown && !Probes.IsUntested;
+
     public bool IsUp => !IsDown && !IsLooping;
 
     /// <summary>It answers clients' queries and probes only with errors.</summary>

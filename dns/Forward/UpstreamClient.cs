@@ -101,6 +101,26 @@ internal sealed class UpstreamClient(TimeProvider time, Func<AddressFamily, Sock
         return new(truncated ? ReplyKind.Truncated : ReplyKind.Malformed, null, mixed);
     }
 
+    /// <summary>Whether the server replies at all to version.bind in class CH, which it answers or refuses without forwarding.</summary>
+    public async Task<bool> IsRunningAsync(IPEndPoint upstream, TimeSpan timeout, CancellationToken cancel)
+    {
+        const byte chaos = 3;
+        byte[] query = [0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, .. DnsName.Encode("version.bind"), 0, (byte)RrType.TXT, 0, chaos];
+        using var expiry = new CancellationTokenSource(timeout, time);
+        using var ends = CancellationTokenSource.CreateLinkedTokenSource(cancel, expiry.Token);
+        try
+        {
+            using var socket = Open(upstream, SocketType.Dgram);
+            await socket.ConnectAsync(upstream, ends.Token);
+            await socket.SendAsync(query, ends.Token);
+            return await socket.ReceiveAsync(new byte[Limits.PlainUdp], ends.Token) >= Header.Size;
+        }
+        catch (Exception e) when (e is SocketException or OperationCanceledException)
+        {
+            return false;
+        }
+    }
+
     private Socket Open(IPEndPoint upstream, SocketType type) =>
         open?.Invoke(upstream.AddressFamily, type)
         ?? new Socket(upstream.AddressFamily, type, type == SocketType.Dgram ? ProtocolType.Udp : ProtocolType.Tcp);

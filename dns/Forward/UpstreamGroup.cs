@@ -16,7 +16,8 @@ internal sealed class UpstreamGroup(string domain, IReadOnlyList<Upstream> upstr
     public RaceKind Kind => rotate ? RaceKind.Equal : RaceKind.Ordered;
 
     /// <summary>Why no server can be used; null: one can.</summary>
-    public DnsOutage? Outage => upstreams.Concat(substitutes).ToList() is var all && all.Exists(one => one.IsUp && !one.IsRejecting)
+    public DnsOutage? Outage => upstreams.Concat(substitutes).ToList() is var all
+        && all.Exists(one => one is { IsReportedDown: false, IsLooping: false, IsRejecting: false })
         ? null
         : new DnsOutage(domain, [.. all.Select(one => (one.Endpoint,
             one.IsLooping ? UpstreamFault.Loop : one.IsDown ? UpstreamFault.Down : UpstreamFault.Rejecting))]);

@@ -36,6 +36,9 @@ internal sealed class UpstreamProbes(Upstream server, ForwardContext context, Ca
     /// <summary>After rejecting the root, it rejected <see cref="Upstream.LastAnswered"/>.</summary>
     public bool WasKnownNameRejected { get; set; }
 
+    /// <summary>It runs but ignores the root, as a forwarder without internet does. Only a client's query can show more.</summary>
+    public bool IsUntested { get => field && server.LastWanted is null; private set; }
+
     /// <summary>Sends a query that only we would send. If it comes back, <see cref="IsLoopProbe"/> recognises it.</summary>
     public void CheckLoop() => Send(LoopQuery());
 
@@ -112,6 +115,9 @@ internal sealed class UpstreamProbes(Upstream server, ForwardContext context, Ca
         // A loop makes all other queries time out.
         if (silentRounds == 1)
             CheckLoop();
+        if (silentRounds > 0 && server.LastWanted is null)
+            Supervisor.Begin(Name, server.Endpoint.ToString(),
+                async () => IsUntested = await context.Client.IsRunningAsync(server.Endpoint, Timeout, stop));
         Send((silentRounds == 1 ? server.LastAnswered : silentRounds % 2 == 1 ? server.LastWanted : null) ?? Root);
         return silentRounds < 4 ? FirstPause * (silentRounds + 1) : MaxPause;
     }

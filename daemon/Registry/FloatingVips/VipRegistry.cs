@@ -138,8 +138,7 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
                 "use a service on a network that is not internal");
         foreach (var port in vip.Ports.Where(port => (port.ServiceId ?? vip.ServiceId) == service.Id))
         {
-            if (!service.ForwardsEveryPort() && Enumerable.Range(port.Target, port.Further + 1)
-                .FirstOrDefault(target => !service.Ports.Any(p => p.Port == target && p.Protocol == port.Protocol)) is > 0 and var missing)
+            if (port.MissingIn(service) is > 0 and var missing)
                 throw Refuse.Invalid("no-such-port", "ports", $"{missing}/{port.Protocol.ToString().ToLowerInvariant()}",
                     $"service '{service.Name}' does not have this port",
                     $"use one of {string.Join(", ", service.Ports.Select(p => $"{p.Port}/{p.Protocol.ToString().ToLowerInvariant()}"))}");

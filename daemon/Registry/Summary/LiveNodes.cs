@@ -9,16 +9,16 @@ internal sealed class LiveNodes(IReadOnlyDictionary<string, NodeObservations?> b
     private readonly IReadOnlyDictionary<string, NodeObservations?> _byId = byId;
 
     private ILookup<string, string> CutOff => field ??= _byId
-        .SelectMany(node => node.Value?.UnreachablePeerNodes?.Distinct() ?? [], (node, target) => (Target: target, Node: node.Key))
+        .SelectMany(node => (node.Value?.UnreachablePeerNodes ?? []).Union(node.Value?.FailingBackends ?? []),
+            (node, target) => (Target: target, Node: node.Key))
         .ToLookup(pair => pair.Target, pair => pair.Node);
 
     public bool Has(Node node) => _byId.ContainsKey(node.Id);
 
     public NodeObservations? ObservedBy(Node node) => _byId.GetValueOrDefault(node.Id);
 
-    /// <summary>The ids of the nodes that have no route to a peer's node.</summary>
-    /// <param name="peerNodeId">A <see cref="PeerBackends.IdOf"/>.</param>
-    public IEnumerable<string> CutOffFrom(string peerNodeId) => CutOff[peerNodeId];
+    /// <summary>The ids of the nodes that cannot reach a peer's node or an external backend.</summary>
+    public IEnumerable<string> CutOffFrom(string backendId) => CutOff[backendId];
 
     /// <summary>False only if every node that reports its routes has none.</summary>
     public bool Reaches(Peer peer, PeerNode node) => CutOffFrom(PeerBackends.IdOf(peer, node)).Count() is var failing

@@ -18,6 +18,11 @@ internal static class ServiceHealth
             return OfImport(snapshot, backends, remote, live, hasServed: last is not null) with { LastBackend = last };
         }
         var own = OfOwnBackends(snapshot, backends.Own, nowUnixMs);
+        if (own.State == HealthState.Ok && backends.Own.Eligible.FirstOrDefault(one => live.CutOffFrom(one.Id).Any()) is { } partial)
+        {
+            var nodes = List(live.CutOffFrom(partial.Id).Select(id => snapshot.Nodes.GetValueOrDefault(id)?.Name ?? id));
+            own = Degraded($"backend {partial.Name} fails its check from {nodes}", BackendCheck) with { LastBackend = own.LastBackend };
+        }
         if (backends.ActiveRemote is not { } active)
         {
             // Without backends of its own, a service depends on the peers that it fails over to.

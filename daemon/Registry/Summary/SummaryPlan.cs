@@ -54,7 +54,7 @@ internal static class SummaryPlan
                 .Select(id => snapshot.Services.GetValueOrDefault(id)).OfType<Service>();
         }
         return snapshot.Services.Values.Where(service => !snapshot.SharesService(earlier, service)
-            || (!areNodesSame && service.Peering is not null)
+            || (!areNodesSame && (service.Peering is not null || service.Backends.Count > 0))
             || snapshot.HealthOf(HealthEntry.Service, service.Id) != earlier.HealthOf(HealthEntry.Service, service.Id));
     }
 

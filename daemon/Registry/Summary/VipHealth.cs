@@ -55,6 +55,9 @@ internal static class VipHealth
             ? Degraded($"held by {holder}, but it forwards to a service that {what}: {List(found.Select(one => one.Name))}", "vip.service")
             : null;
         return Blame("is down", service => snapshot.HealthOf(HealthEntry.Service, service.Id)?.State == HealthState.Down)
+            ?? Blame("lacks the forwarded port",
+                service => vip.Ports.Any(port => (port.ServiceId ?? vip.ServiceId) == service.Id && port.MissingIn(service) > 0))
+            ?? Blame("has no service VIP", service => service.EndpointMode == EndpointMode.Dnsrr)
             ?? Blame("listens only in the other address family",
                 service => snapshot.BackendsOf(service).ServedFamilies is [var only] && !vip.HasFamily(only));
     }

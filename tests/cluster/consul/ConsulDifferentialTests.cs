@@ -131,7 +131,7 @@ public sealed class ConsulDifferentialTests
     {
         bool IsCompared(JsonObject fields, string key) => !Ignored.Contains(key) && key != "consul"
             && !(key == "ID" && fields.ContainsKey("Node")) && !(key == "Datacenter" && fields.ContainsKey("Port"))
-            && !(key == "Output" && path != "agent/checks");
+            && !(path == "agent/checks" ? key is "ServiceName" or "ServiceTags" : key == "Output");
         var parts = node switch
         {
             JsonObject fields => fields.Where(field => IsCompared(fields, field.Key))

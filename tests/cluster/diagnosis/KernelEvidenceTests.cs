@@ -152,6 +152,9 @@ public sealed class KernelEvidenceTests(GalleryCluster world)
             f.Do(f.Node(1).Netns, "ip link add docker0 type bridge && ip addr add 172.17.0.1/16 dev docker0", "ip link del docker0");
             f.Publish().Chain(1, "filter", "forward", "ip saddr 172.17.0.0/16 accept; iifname eth0 tcp flags == syn drop");
         }, "error firewall.published TCP 8080"),
+        ["a client has a wrong MAC address for a backend"] = (
+            f => f.Do(f.World.Clients[0].Netns, $"ip neigh replace {f.World.Backends[1].Address} dev eth0 lladdr 02:00:00:00:00:09",
+                $"ip neigh del {f.World.Backends[1].Address} dev eth0"), "error client.connect client1: .*static neighbour entry"),
         ["more clients fail than a run follows"] = (f =>
         {
             f.Service("batch");
@@ -166,6 +169,13 @@ public sealed class KernelEvidenceTests(GalleryCluster world)
     {
         ["egress is limited to web ports"] = f => f.Chain(1, "filter", "forward",
             "ct state established,related accept; oifname eth0 tcp dport { 80, 443 } accept; oifname eth0 drop"),
+        ["egress is limited to UDP"] = f => f.Chain(1, "filter", "forward",
+            "ip daddr 198.51.100.1 udp dport { 123, 5060 } accept; oifname eth0 ct state new drop"),
+        ["a range of ports is opened on demand"] = f =>
+        {
+            f.Service("ftp", "--port", "2121:21", "--port", "30000-30009:30000-30009");
+            f.Backend("ftp1", "ftp", node: 2).Serve(21);
+        },
         ["egress is limited to a proxy"] = f => f.Chain(1, "filter", "forward",
             "policy drop; ct state established,related accept; ip daddr 198.51.100.9 tcp dport 3128 accept; " +
             "ip6 daddr 2001:db8:9::9 accept"),

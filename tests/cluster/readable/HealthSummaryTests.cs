@@ -9,6 +9,40 @@ public sealed class HealthSummaryTests
     private const string Listen = "metrics.listen: 0.0.0.0:7376";
 
     [Fact]
+    public void An_external_backend_is_judged_by_the_nodes_of_its_clients()
+    {
+        using var cluster = Cluster.Start(3);
+        var manager = cluster.Nodes[0];
+        using var server = BackgroundProcess.In(cluster.Outside, Tree.Library("echo_server.py"), "db", "5432", Cluster.OutsideAddress);
+        Commands.In(cluster.Outside, "iptables-nft", "-A INPUT -p tcp --dport 5432 ! -s 192.0.2.1 -j DROP".Split(' ')).Succeeded();
+        manager.Cli("network", "create", "app");
+        cluster.Attach("admitted", manager, "app");
+        manager.Cli("service", "create", "--network", "app", "--backend", $"{Cluster.OutsideAddress}:5432,check=tcp,interval=1s", "db");
+        cluster.Nodes.UntilHealth("service db", "ok");
+
+        var excluded = cluster.Attach("excluded", cluster.Nodes[1], "app");
+        cluster.Nodes.UntilHealth("service db", "degraded", "fails its check from node2");
+        excluded.Remove();
+        cluster.Nodes.UntilHealth("service db", "ok");
+    }
+
+    [Fact]
+    public void A_DNS_server_without_internet_is_a_warning_until_it_stops()
+    {
+        using var cluster = Cluster.Start(1);
+        Commands.In(cluster.Outside, "nft", "table inet site { chain in { type filter hook input priority 0; th dport 5399 drop; }; }")
+            .Succeeded();
+        cluster.Nodes.UntilHealth("node node1", "degraded");
+        using var upstream = BackgroundProcess.In(cluster.Outside, "dnsmasq", "--log-facility=-", "--pid-file", "--no-resolv",
+            "--conf-file=/dev/null", "--server=127.0.0.1#5399", "--keep-in-foreground").Says("started");
+
+        cluster.Nodes.UntilHealth("node node1", "ok");
+        Assert.Matches("warning: dns.upstream .*is running, but", cluster.Nodes[0].TryCli("doctor").Succeeded().Output);
+        upstream.End("TERM");
+        cluster.Nodes.UntilHealth("node node1", "degraded");
+    }
+
+    [Fact]
     public void A_dead_service_is_down_everywhere_and_only_a_nodes_own_faults_fail_its_checks()
     {
         using var cluster = Cluster.Start(2, 4, Listen);

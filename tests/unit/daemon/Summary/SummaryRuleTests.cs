@@ -41,14 +41,17 @@ public sealed class SummaryRuleTests
         Assert.NotEqual(Down, VipHealth.Of(snapshot, vip, Live(lessee, other), nowUnixMs: 1000).State);
     }
 
-    [Fact]
-    public void A_floating_VIP_whose_port_has_lost_its_service_is_degraded()
+    [Theory]
+    [InlineData("removed", 80, Degraded)]
+    [InlineData(Web, 82, Degraded)]
+    [InlineData(Web, 80, Ok)]
+    public void A_floating_VIP_needs_the_service_and_the_port_that_it_forwards_to(string service, int target, HealthState expected)
     {
         var vip = new FloatingVip { Id = "v", Name = "v", Addresses = [], Interface = "eth0", Vrid = 1, Priority = 100 };
-        vip = vip with { Ports = [new() { Port = 81, Target = 80, ServiceId = "removed" }] };
+        vip = vip with { Ports = [new() { Port = 81, Target = target, ServiceId = service }] };
         var snapshot = Snapshot.From(With([]).ToContract() with { Vips = [vip], VipHolders = [new() { Set = "v", NodeId = NodeA }] });
 
-        Assert.Equal(Degraded, VipHealth.Of(snapshot, vip, Live("holds", "up"), nowUnixMs: 60_000).State);
+        Assert.Equal(expected, VipHealth.Of(snapshot, vip, Live("holds", "up"), nowUnixMs: 60_000).State);
     }
 
     [Theory]

@@ -41,7 +41,7 @@ internal static class ClientChecks
         from vip in new[] { service.Vip4, service.Vip6 }.OfType<IPAddress>()
         where vip.AddressFamily == backend.Address.AddressFamily
         from port in service.Ports
-        where port.Protocol == PortProtocol.Tcp
+        where ServiceChecks.IsTested(port)
         select new Target(service, vip, port.Port, null);
 
     private static Target? FirstFailure(Endpoint client, NamespaceReading reading, IEnumerable<Target> targets)

@@ -95,13 +95,19 @@ internal static class DnsChecks
         var upstream = server.Address;
         var own = input.Networks.SelectMany(network => new[] { network.Network.Gateway4, network.Network.Gateway6 }).OfType<IPAddress>()
             .Concat(input.Host.Addresses.Where(entry => input.Host.NameOf(entry.Interface) == "lo").Select(entry => entry.Address));
-        var results = SideBySide.Run([false, true],
-            tcp => DnsProbe.AskTwice(time => DnsProbe.Ask(input.Node.Host, null, upstream, ".", DnsProbe.Ns, time, tcp, server.Port)));
-        var result = results.FirstOrDefault(one => one.Message is not null, results[0]);
+        (string Name, ushort Type, bool Tcp)[] queries =
+            [(".", DnsProbe.Ns, false), (".", DnsProbe.Ns, true), (DnsProbe.Version, DnsProbe.Txt, false)];
+        var answers = SideBySide.Run(queries, query => DnsProbe.AskTwice(
+            time => DnsProbe.Ask(input.Node.Host, null, upstream, query.Name, query.Type, time, query.Tcp, server.Port)));
+        var (results, result) = (answers.Take(2).ToList(), answers.FirstOrDefault(one => one.Message is not null, answers[0]));
         // A stub on loopback that answers, such as systemd-resolved's, is as good as any other server.
         if (!(IPAddress.IsLoopback(upstream) && result.Message is not null) && Loop(upstream, own) is { } loop)
             return (new DoctorStage { Name = $"upstream {upstream}", Ok = false, Detail = "forwarding loop" }, [loop]);
         var stage = Stage($"upstream {upstream}", result);
+        if (result.Message is not null && results.TrueForAll(one => one.Message is null))
+            return (stage, [Diagnosed.Warning(UpstreamCheck, upstream.ToString(),
+                $"upstream DNS server {upstream} is running, but does not answer for the root zone, so public names may not resolve",
+                $"it answers {DnsProbe.Version} in class CH", "unless the site has no internet, check that server's forwarders")]);
         if ((result.Message is null ? $"does not answer: {result.Problem}" : Problem(results[0], results[1])) is not { } problem)
             return (stage, []);
         var verdict = results.All(one => one.Message is not null) ? null : input.Probes.Follow(UpstreamCheck,

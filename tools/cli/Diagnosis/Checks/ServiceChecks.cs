@@ -150,6 +150,10 @@ internal static class ServiceChecks
                 return Diagnosed.Warning("backend.filtered", endpoint.Name,
                     $"{name} was not tested: its firewall admits only some clients to port {Text.Number(port)}", verdict.Evidence,
                     $"if that is intended, test an allowed client with 'overlaynet trace CONTAINER {service.Name}'");
+            if (endpoint.Kind == EndpointKind.External && !refused && verdict is { HasLeftHost: true })
+                return Diagnosed.Error("backend.silent", endpoint.Name,
+                    $"{name} does not answer this node, so connections from here to service {service.Name} fail", verdict.Evidence,
+                    "check that the server runs, and that its firewall admits this node if the service has clients here");
             var drain = $"until then, stop new connections with 'overlaynet endpoint drain {endpoint.Name}'";
             return verdict is { IsAnswered: true } ? null : Diagnosed.Error(refused ? "backend.refused" : "backend.silent", endpoint.Name,
                 $"{name} {(refused ? "refuses connections on" : "does not answer at")} {address} port {Text.Number(port)}: {share}",
@@ -164,6 +168,9 @@ internal static class ServiceChecks
         }
     }
 
+    /// <summary>Servers open the ports of a range on demand, as for passive FTP.</summary>
+    internal static bool IsTested(ServicePort port) => port is { Protocol: PortProtocol.Tcp, Further: 0 };
+
     private static IEnumerable<BackendAttempt> Backends(NodeView node, RegistrySnapshot snapshot, IReadOnlyCollection<string> networks) =>
         from backends in ServiceBackends.OfAll(snapshot)
         let service = backends.Service
@@ -171,7 +178,7 @@ internal static class ServiceChecks
         orderby service.Health is not null
         from backend in backends.Own.Eligible
         where backend.IsPassing
-        from port in service.Ports.Where(port => port.Protocol == PortProtocol.Tcp).Select(port => backend.PortFor(port.Target)).Distinct()
+        from port in service.Ports.Where(IsTested).Select(port => backend.PortFor(port.Target)).Distinct()
         from address in backend.Addresses
         where backend.Serves(address.AddressFamily)
         select new BackendAttempt(service, backend.Endpoint, address, port, backend.Node?.Id == node.NodeId ? null : backend.NodeName);

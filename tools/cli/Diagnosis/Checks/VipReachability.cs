@@ -50,6 +50,7 @@ internal static class VipReachability
                     yield return new Target(vip, holder, sender, probe, null);
             }
             else if (services.GetValueOrDefault(port.ServiceId ?? vip.ServiceId ?? "") is { } backends
+                && port.Further == 0 && port.MissingIn(backends.Service) == 0
                 && (backends.Service.AllowFrom is null || (backends.Service.Admits(sender.Address) && SharesSubnet(vip, sender, probe)))
                 && backends.Eligible.Any(backend => backend.IsPassing && backend.Serves(probe.Destination.AddressFamily)))
             {

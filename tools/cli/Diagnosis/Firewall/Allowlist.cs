@@ -10,7 +10,7 @@ namespace OverlayNet.Tools.Diagnosis.Firewall;
 /// </summary>
 internal static partial class Allowlist
 {
-    private const int MaxAddresses = 64, MaxPorts = 16, Https = 443;
+    private const int MaxAddresses = 64, MaxPorts = 16, Https = 443, Dns = 53;
 
     /// <summary>For a packet that the kernel was seen to drop.</summary>
     /// <param name="uplinks">The other interfaces on which clients may arrive.</param>
@@ -38,11 +38,16 @@ internal static partial class Allowlist
         var ports = Values(rules).Select(value => value.ValueKind == JsonValueKind.Number && value.TryGetUInt16(out var port) ? port : 0)
             .Where(port => port > 0).Prepend(Https).Distinct().Take(MaxPorts).ToList();
         var other = FilteredPacket.Outside(!dropped.IPv6);
-        return (from packet in new[] { dropped, dropped with { Source = other, Destination = other, Protocol = FilteredPacket.Tcp } }
-                where RulesetWalk.Stops(rules, packet, hooks) is not null
+        // With nothing but DNS, containers have no egress.
+        return (from family in new[] { dropped, dropped with { Source = other, Destination = other, Protocol = FilteredPacket.Tcp } }
+                where RulesetWalk.Stops(rules, family, hooks) is not null
+                from protocol in new[] { FilteredPacket.Tcp, FilteredPacket.Udp }
+                let packet = family with { Protocol = protocol, DestinationPort = FilteredPacket.AnyPort }
+                where protocol == FilteredPacket.Tcp || RulesetWalk.Stops(rules, packet, hooks) is not null
                 from address in Addresses(rules, packet)
                 from port in ports
-                select packet with { Destination = address, Protocol = FilteredPacket.Tcp, DestinationPort = port })
+                where (protocol, port) != (FilteredPacket.Udp, Dns)
+                select packet with { Destination = address, DestinationPort = port })
             .Any(packet => RulesetWalk.Stops(rules, packet, hooks) is null);
     }
 

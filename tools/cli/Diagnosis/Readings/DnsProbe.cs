@@ -38,7 +38,10 @@ internal enum Stranger
 /// <summary>One DNS query inside a namespace (RFC 1035), by UDP or TCP.</summary>
 internal static class DnsProbe
 {
-    public const ushort A = 1, Aaaa = 28, Ns = 2;
+    public const ushort A = 1, Aaaa = 28, Ns = 2, Txt = 16;
+
+    /// <summary>Asked in class CH. A server answers or refuses it without forwarding.</summary>
+    public const string Version = "version.bind";
     private const int Port = 53;
 
     /// <param name="source">Null: whatever the kernel chooses.</param>
@@ -132,7 +135,7 @@ internal static class DnsProbe
         query[5] = 1;
         wire[..length].CopyTo(query.AsSpan(Header.Size));
         BinaryPrimitives.WriteUInt16BigEndian(query.AsSpan(Header.Size + length), type);
-        query[^1] = 1;
+        query[^1] = (byte)((name, type) == (Version, Txt) ? 3 : 1);
         return query;
     }
 }
