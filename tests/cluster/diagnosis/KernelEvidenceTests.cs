@@ -159,7 +159,7 @@ public sealed class KernelEvidenceTests(GalleryCluster world)
         {
             f.Service("batch");
             for (var i = 0; i < 6; i++)
-                f.Rule(f.Backend($"job{i}", "batch", node: 1).Netns, "output", "tcp dport 80 drop");
+                Commands.In(f.Backend($"job{i}", "batch", node: 1).Netns, "ip", "rule", "add", "dport", "80", "prohibit").Succeeded();
         }, "(?s)(client.connect job.*){6}"),
         ["a server accepts and never answers its check"] = (MuteCheckedServer,
             "backend.unresponsive till: till accepts connections.*no answer within"),

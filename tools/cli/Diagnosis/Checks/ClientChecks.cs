@@ -1,6 +1,7 @@
 using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Kernel;
+using OverlayNet.Kernel.Netlink;
 using OverlayNet.Tools.Diagnosis.Probing;
 using OverlayNet.Tools.Diagnosis.Readings;
 using OverlayNet.Tools.Output;
@@ -30,7 +31,9 @@ internal static class ClientChecks
             var chosen = targets[client.NetworkId].Where(target => target.Backend?.Id != client.Id).Shuffle()
                 .OrderBy(target => target.Backend is not null).Take(Math.Min(MaxPerContainer, MaxConnections / clients.Count));
             // A failing backend says more than the failure of its VIP.
-            return FirstFailure(client, local.Reading!, chosen.Reverse()) is { } failed ? Explain(input, client, failed) : null;
+            return FirstFailure(client, local.Reading!, chosen.Reverse()) is { } failed
+                ? Explain(input, client, local.Reading!, failed)
+                : null;
         }, ServiceChecks.AtOnce).OfType<Diagnosed>();
     }
 
@@ -61,7 +64,7 @@ internal static class ClientChecks
         }
     }
 
-    private static Diagnosed? Explain(CheckupInput input, Endpoint client, Target target)
+    private static Diagnosed? Explain(CheckupInput input, Endpoint client, NamespaceReading reading, Target target)
     {
         var probe = new ProbePacket(ProbeProtocol.Tcp, null, target.Address, target.Port);
         var verdict = input.Probes.Follow(Check, probe, ProbePath.InNetwork(client, target.Backend));
@@ -69,6 +72,8 @@ internal static class ClientChecks
             return null;
         if (verdict.IsAnswered)
             return SourcePorts.Exhausted(input.Node, client, probe);
+        if (verdict is { Cause: null or { IsBareReason: true }, Leg.IsReply: false } && WrongNeighbour(client, reading, target) is { } sent)
+            verdict = verdict with { Cause = sent };
         // Nothing says that this container is a client of the service, so a firewall between the two may be meant to be there.
         var isFiltered = verdict is { Cause.IsRule: true, Leg.Place.Length: > 0 };
         var destination = new IPEndPoint(target.Address, target.Port);
@@ -78,6 +83,13 @@ internal static class ClientChecks
             verdict.RemedyOn(input.Node.Name) is { } remedy ? $"if that is not intended: {remedy}"
                 : $"run 'overlaynet trace {client.Name} {destination}'").WarningIf(isFiltered || verdict.Cause is null);
     }
+
+    private static ProbeCause? WrongNeighbour(Endpoint client, NamespaceReading reading, Target target) =>
+        target.Backend is { } backend && reading.Neighbours.FirstOrDefault(one => one.Address.Equals(target.Address)
+            && one.State.HasFlag(NeighbourState.Permanent) && one.Mac != MacAddress.Parse(backend.Mac)) is { } entry
+            ? new ProbeCause($"sent to {entry.Mac} by a static neighbour entry in {client.Name}, but {backend.Name} has {backend.Mac}",
+                $"run 'ip neigh del {target.Address} dev {client.Interface}' in the network namespace of {client.Name}")
+            : null;
 
     private static bool HasChanged(CheckupInput input, Endpoint client, Service service)
     {

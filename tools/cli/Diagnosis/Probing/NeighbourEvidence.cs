@@ -25,16 +25,15 @@ internal static class NeighbourEvidence
             return new ProbeCause($"not sent, because {next} does not answer ARP or neighbour discovery on {link.Name}",
                 $"check that the machine with {next} is running and connected to the network of {link.Name}, " +
                 "and that no switch, port security setting or firewall filters its replies ('nft list ruleset arp' and arp_ignore there)");
-        // Cached entries inside a network are refreshed when an address moves, and its namespace has static ones of ours.
-        if (ObjectNames.IsTransit(next) || (!place.IsHost && (link.Kind != "veth" || !entry.State.HasFlag(NeighbourState.Permanent))))
+        if (!place.IsHost || ObjectNames.IsTransit(next))
             return null;
         var owners = Owners(netns, reading, link, [next])[next].ToList();
-        if (owners.Count > 1 && place.IsHost)
+        if (owners.Count > 1)
             return new ProbeCause($"sent to {entry.Mac}, but several MAC addresses answer for {next}: {string.Join(", ", owners)}",
                 "unless these are interfaces of one host, this is an address conflict: give the other machine another address");
         return owners is not [var owner] || owner == entry.Mac ? null : new ProbeCause(
             $"sent to {entry.Mac} by a {(entry.State.HasFlag(NeighbourState.Permanent) ? "static" : "cached")} neighbour entry, " +
-            $"but {next} has the MAC address {owner}", $"{place.Enter}ip neigh del {next} dev {link.Name}, and find out what added it");
+            $"but {next} has the MAC address {owner}", $"ip neigh del {next} dev {link.Name}, and find out what added this entry");
     }
 
     /// <returns>The MAC addresses that answer for each address, without the namespace's own.</returns>
