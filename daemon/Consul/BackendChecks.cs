@@ -13,8 +13,7 @@ internal static class BackendChecks
     public static IEnumerable<RegisteredCheck> Of(ConsulInstance instance, string name)
     {
         var (service, backend, _, forced) = instance;
-        // Consul has no panic mode, and the clients of a service that came from there do not expect one.
-        var state = State(backend, ConsulEntries.IdOf(backend), name, service, forced && !service.Labels.ContainsKey(ConsulLabels.Service));
+        var state = State(backend, ConsulEntries.IdOf(backend), name, service, forced);
         return backend.Checks.Count == 0 || IsInMaintenance(backend) ? [state] : backend.Checks.Select((check, i) => state with
         {
             Id = check.Id ?? (backend.Checks.Count == 1 ? state.Id : $"{state.Id}:{Names.Text(i + 1)}"),

@@ -11,7 +11,10 @@ namespace OverlayNet.Daemon.Consul;
 /// </summary>
 internal static class BackendPlan
 {
-    private const string Unchecked = "unchecked", Probed = "probed", Relayed = "relayed", Maintenance = "maintenance";
+    private const string Unchecked = "unchecked", Probed = "probed", Relayed = "relayed";
+
+    // The state 'maintenance' of a container's first service would apply to its others too, so that one is held in 'starting' instead.
+    private const string Active = "active", Maintenance = "maintenance", Held = "held";
     private const string RelayCheck = "ttl:30000ms";
     private const int MaxLabelKey = 128, MaxLabelValue = 4096;
 
@@ -36,7 +39,10 @@ internal static class BackendPlan
         from same in Group(snapshot, all)
         let backend = RegisteredContainers.BackendOf(snapshot, same.First().Service)
         where Applied(backend) is [Relayed, ..]
-        select (backend, ChecksOf(same).Find(check => check.State.Status == RegisteredCheck.Critical)?.State);
+        // A process that has restarted with a new ID leaves a failing instance behind, so one that passes is enough for a port.
+        let ports = same.GroupBy(one => one.Service.Port,
+            one => one.Checks.FirstOrDefault(check => check.State.Status == RegisteredCheck.Critical)?.State)
+        select (backend, ports.FirstOrDefault(port => port.All(failing => failing is not null))?.First());
 
     /// <summary>Whether the backend's health follows from the checks of a registration.</summary>
     public static bool FollowsChecks(Backend backend) => Applied(backend) is [Relayed or Probed, ..];
@@ -57,16 +63,20 @@ internal static class BackendPlan
     {
         var (first, checks) = (instances[0].Service, ChecksOf(instances));
         var backend = RegisteredContainers.BackendOf(snapshot, first);
-        var (mode, health) = Health(service, checks, wasChecked: backend is not null && FollowsChecks(backend));
-        var inMaintenance = instances.Exists(one => one.Checks.Any(check => check.Definition is null));
+        var use = !instances.TrueForAll(one => one.Checks.Any(check => check.Definition is null)) ? Active
+            : backend?.Id == first.EndpointId && backend!.Endpoint.Served().Count() > 1 ? Held
+            : Maintenance;
+        var (mode, health) = use == Held ? (Relayed, [RelayCheck])
+            : Health(service, checks, wasChecked: backend is not null && FollowsChecks(backend));
         var digest = SHA256.HashData(Encoding.UTF8.GetBytes($"{first.Weight}\n{string.Join('\n', mode == Unchecked ? [] : health!)}"));
         var labels = Labels(first, checks is [var only] ? only.State : null);
-        labels[ConsulLabels.Applied] = $"{mode} {(inMaintenance ? Maintenance : "active")} {Convert.ToHexStringLower(digest, 0, 6)}";
-        if (backend is not null && BackendUpdates.RegistrationLabels(backend).ToHashSet().SetEquals(labels))
+        labels[ConsulLabels.Applied] = $"{mode} {use} {Convert.ToHexStringLower(digest, 0, 6)}";
+        if (backend is not null && BackendUpdates.RegistrationLabels(backend).ToHashSet().SetEquals(labels)
+            && (use != Held || backend.StoredState is EndpointState.Starting or EndpointState.Draining or EndpointState.Maintenance))
             return null;
         EndpointState? state = (backend?.StoredState, Applied(backend)) switch
         {
-            _ when inMaintenance => EndpointState.Maintenance,
+            _ when use != Active => use == Held ? EndpointState.Starting : EndpointState.Maintenance,
             (null, _) when mode != Unchecked || service.Health is not null => EndpointState.Starting,
             (EndpointState.Maintenance, [_, Maintenance, _]) => BackendUpdates.AfterMaintenance(snapshot, backend!),
             // Clients such as Nomad register an instance first, and its checks afterwards.
@@ -81,7 +91,7 @@ internal static class BackendPlan
     {
         if (checks is [{ Definition: { Type: not CheckDefinition.Ttl, BackendCheck: { } words } }])
             return (Probed, ConsulChecks.IsMetBy(words, service.Health) ? ["none"] : words);
-        // An operator's check applies to every backend. The check of the instance that created the service does not.
+        // An instance without checks gets the service's check if an operator has set it, but not if another instance has.
         var needsRelay = service.Health is null ? wasChecked : service.Labels.ContainsKey(ConsulLabels.Created);
         return checks.Count > 0 || needsRelay ? (Relayed, [RelayCheck]) : (Unchecked, wasChecked ? ["none"] : null);
     }

@@ -18,13 +18,8 @@ internal sealed class RegistrationEdit(ImmutableDictionary<string, LocalRegistra
     {
         Authorize(service);
         var before = Find(service.ServiceId);
-        if (service.EndpointId is not null)
-        {
-            // A process that restarts in its container often comes back with new IDs.
-            All = All.RemoveRange(All.Values.Select(one => one.Service).Where(one => one.ServiceId != service.ServiceId
-                && (one.EndpointId, one.Name, one.Port) == (service.EndpointId, service.Name, service.Port)).Select(one => one.ServiceId));
-            replaceChecks |= checks.Count == 1 && before?.Checks is [{ Definition: not null }];
-        }
+        // Earlier releases kept one check for a container, so its clients do not ask for this.
+        replaceChecks |= service.EndpointId is not null && checks.Count == 1 && before?.Checks is [{ Definition: not null }];
         if (before?.Service.Address == service.Address)
             service = service with { Resolved = before.Service.Resolved };
         // Results and targets of checks hold for one container, or for the host.

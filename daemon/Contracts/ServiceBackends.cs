@@ -17,7 +17,9 @@ public sealed class ServiceBackends
         (Service, All) = (service, all);
         var passing = all.Count(backend => backend is { Remote: null, IsCandidate: true, IsPassing: true });
         var failing = all.Count(backend => backend is { Remote: null, IsCandidate: true, IsFailing: true });
-        var panic = Panic.On(passing, failing, service.Health?.PanicPercent ?? 0);
+        // Consul has no panic mode, and a check that came from there may be all that tells a primary from a replica.
+        var panic = Panic.On(passing, failing, service.Health?.PanicPercent ?? 0)
+            && (service.Health?.PanicPercent > 0 || !service.Labels.ContainsKey(ConsulLabels.Service));
         // A peer in panic mode is no better than this cluster's own failing backends.
         if (panic || passing == 0)
             ActiveRemote = all.Find(backend => backend is { Remote: { } remote, IsCandidate: true } && !(panic && remote.Panic))?.Remote;

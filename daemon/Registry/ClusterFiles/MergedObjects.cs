@@ -8,7 +8,10 @@ namespace OverlayNet.Daemon.Registry;
 /// </summary>
 internal sealed class MergedObjects
 {
+    private const string IPv6Suffix = "6";
+
     private readonly Snapshot _snapshot;
+    private readonly HashSet<string> _withoutIPv6 = [];
 
     // An object keeps its position, by which errors refer to it. One that was merged into another leaves an empty entry.
     private readonly List<WantedObject> _objects;
@@ -50,23 +53,38 @@ internal sealed class MergedObjects
 
     private void Add(WantedObject item, int position)
     {
-        if (item.Network is { } network && !_objects.Exists(other => other.Network?.Name == network.Name))
-            _objects[position] = _snapshot.Networks.Values.FirstOrDefault(known => known.Name == network.Name) is { } existing
-                ? new WantedObject { Network = WantedObjects.Of(existing) }
-                : item;
+        if (item.Network is { } network)
+            AddNetwork(network, position);
         if (item.Service is not { } service)
             return;
         service = service with { Network = _snapshot.Find(Kinds.Network, service.Network).Value?.Name ?? service.Network };
-        var (wanted, places) = (new Pool(service, position), Places(service));
-        // An import by an earlier release has the same backends, and no tags.
+        if (_withoutIPv6.Contains(service.Network) && BackendSpecs.Parse(service.Backends).Any(backend => backend.Host.Contains(':')))
+            service = service with { Network = service.Network + IPv6Suffix };
+        var wanted = new Pool(service, position);
+        // If all its instances get other tags, a service keeps its name and its VIP.
         var pool = _pools.Find(one => one.Key == wanted.Key && one.Tags.SetEquals(wanted.Tags))
             ?? _pools.Find(one => one.Key == wanted.Key && one.Service.Name == service.Name && one.Added.Count == 0
-                && Places(one.Service) is { Count: > 0 } had && had.IsSubsetOf(places) && !HasContainers(one.Service));
+                && one.Service.Backends is [_, ..] && IsReplaced(one.Service, service));
         var result = pool is null ? WithFreeName(wanted) : Combine(pool.Service, service);
         if (pool is null)
             _pools.Add(pool = wanted);
-        pool.Added.UnionWith(places);
+        pool.Added.UnionWith(Replaces(service));
         _objects[pool.Position ??= position] = new WantedObject { Service = pool.Service = result };
+    }
+
+    /// <summary>An existing network cannot get an IPv6 subnet, so IPv6 backends then go to a second one.</summary>
+    private void AddNetwork(NetworkCreateRequest network, int position)
+    {
+        var existing = _snapshot.Networks.Values.FirstOrDefault(known => known.Name == network.Name);
+        if (existing is { Subnet6: null } && network.Subnet6 is not null)
+        {
+            _withoutIPv6.Add(network.Name);
+            AddNetwork(network with { Name = network.Name + IPv6Suffix }, position);
+        }
+        else if (!_objects.Exists(other => other.Network?.Name == network.Name))
+        {
+            _objects[position] = new WantedObject { Network = existing is null ? network : WantedObjects.Of(existing) };
+        }
     }
 
     private ServiceCreateRequest WithFreeName(Pool pool)
@@ -85,13 +103,15 @@ internal sealed class MergedObjects
     {
         var (old, added) = (BackendSpecs.Parse(before.Backends), BackendSpecs.Parse(wanted.Backends));
         var (oldCheck, newCheck, health) = (CheckOf(before), CheckOf(wanted), before.Health);
-        if (old.Count + added.Count == 0 || (Places(before).IsSubsetOf(Places(wanted)) && !HasContainers(before)))
+        if (old.Count + added.Count == 0 || IsReplaced(before, wanted))
             health = wanted.Health;
         else if (newCheck is not null && oldCheck?.Words.SequenceEqual(newCheck.Words) != true)
             added = [.. added.Select(backend => backend with { Checks = backend.Checks ?? [newCheck] })];
         else if (newCheck is null && oldCheck is not null && added.Any(backend => backend.Checks is null) && !HasContainers(before))
             (old, health) = ([.. old.Select(backend => backend with { Checks = backend.Checks ?? [oldCheck] })], null);
-        var backends = old.Concat(added).GroupBy(backend => backend.Place(), (_, versions) => versions.Last().Spec());
+        var replaced = Replaces(wanted);
+        var backends = old.Where(backend => !replaced.Contains(Identity(backend)) || replaced.Contains(backend.Place())).Concat(added)
+            .GroupBy(backend => backend.Place(), (_, versions) => versions.Last().Spec());
         var labels = (wanted.Labels ?? []).UnionBy((before.Labels ?? []).Where(label => label.Key != ConsulLabels.Tags), one => one.Key);
         return before with { Backends = [.. backends], Health = health, Ports = before.Ports ?? wanted.Ports, Labels = new(labels) };
     }
@@ -102,10 +122,10 @@ internal sealed class MergedObjects
         foreach (var siblings in _pools.GroupBy(pool => pool.Key).Where(same => same.Any(pool => pool.Added.Count > 0)))
         {
             var added = siblings.SelectMany(pool => pool.Added).ToHashSet();
-            foreach (var pool in siblings.Where(pool => Places(pool.Service).Except(pool.Added).Any(added.Contains)))
+            foreach (var pool in siblings.Where(pool => Identities(pool.Service).Except(pool.Added).Any(added.Contains)))
             {
                 var kept = BackendSpecs.Parse(pool.Service.Backends)
-                    .Where(backend => pool.Added.Contains(backend.Place()) || !added.Contains(backend.Place()));
+                    .Where(backend => pool.Added.Contains(Identity(backend)) || !added.Contains(Identity(backend)));
                 var item = new WantedObject { Service = pool.Service with { Backends = [.. kept.Select(backend => backend.Spec())] } };
                 if (pool.Position is { } position)
                     _objects[position] = item;
@@ -121,8 +141,18 @@ internal sealed class MergedObjects
     private static ExternalCheck? CheckOf(ServiceCreateRequest service) =>
         HealthSpecs.Parse(service.Health, null) is { } check ? new ExternalCheck(check, HealthWords.Of(check)!) : null;
 
-    private static HashSet<string> Places(ServiceCreateRequest service) =>
-        [.. BackendSpecs.Parse(service.Backends).Select(backend => backend.Place())];
+    private bool IsReplaced(ServiceCreateRequest before, ServiceCreateRequest wanted) =>
+        Replaces(wanted).IsSupersetOf(Identities(before)) && !HasContainers(before);
+
+    /// <summary>An ID is unique on its host. A backend from an earlier release has none.</summary>
+    private static string Identity(ExternalBackend backend) =>
+        backend.Labels?.GetValueOrDefault(ConsulLabels.Id) is { } id ? $"{backend.Host} {id}" : backend.Place();
+
+    private static IEnumerable<string> Identities(ServiceCreateRequest service) => BackendSpecs.Parse(service.Backends).Select(Identity);
+
+    /// <summary>The identities of the backends that a service's backends take the place of.</summary>
+    private static HashSet<string> Replaces(ServiceCreateRequest service) =>
+        [.. BackendSpecs.Parse(service.Backends).SelectMany(backend => new[] { Identity(backend), backend.Place() })];
 
     private sealed class Pool(ServiceCreateRequest service, int? position)
     {
@@ -131,7 +161,7 @@ internal sealed class MergedObjects
         /// <summary>Null: the request does not change it.</summary>
         public int? Position { get; set; } = position;
 
-        /// <summary>The places of the backends that the request merges into it.</summary>
+        /// <summary>What the backends that the request merges into it replace.</summary>
         public HashSet<string> Added { get; } = [];
 
         public (string Network, string Name) Key { get; } =

@@ -54,6 +54,42 @@ public sealed class CatalogBackendTests
     }
 
     [Fact]
+    public void The_instances_of_one_container_do_not_affect_each_other()
+    {
+        using var cluster = Cluster.Start(1, 4, ConsulClient.Settings);
+        var (node, agent) = (cluster.Nodes[0], new ConsulClient(cluster.Nodes[0].Netns));
+        node.Cli("network", "create", "app");
+        var (server, client) = (cluster.Attach("server", node, "app"), cluster.Attach("client", node, "app"));
+        server.Serve(80);
+        void Register(string name, string id, string check = "") =>
+            agent.Register($"{{'Name':'{name}','ID':'{id}','Address':'{server.Address}','Port':80,'Check':{{{check}}}}}");
+        void Expect(string web, string admin) => Assert.All([("web", web), ("admin", admin)], one =>
+        {
+            agent.Until($"{one.Item1}?passing", one.Item2);
+            Wait.Until($"the VIP of {one} agrees", () => client.Exec("curl", "-sm", "3", one.Item1).Code == (one.Item2.Length > 0 ? 0 : 7),
+                seen: () => node.Cli("endpoint", "inspect", "server").Output);
+        });
+
+        Register("web", "w", "'TCP':'localhost:80','Interval':'1s'");
+        Register("admin", "stale", "'TTL':'10m'");
+        Register("admin", "a", "'TTL':'10m','Status':'passing'");
+        Assert.Equal("a:80 stale:80", agent.Instances("admin"));
+        Expect("w:80", "a:80");
+        agent.Put("service/maintenance/w?enable=true");
+        Expect("", "a:80");
+        agent.Put("service/maintenance/w?enable=false");
+        Expect("w:80", "a:80");
+        agent.Put("service/deregister/stale");
+        agent.Put("service/maintenance/w?enable=true");
+        agent.Put("service/maintenance/a?enable=true");
+        agent.Put("service/deregister/w");
+        Register("web", "w");
+        Expect("w:80", "");
+        agent.Put("service/maintenance/a?enable=false");
+        Expect("w:80", "a:80");
+    }
+
+    [Fact]
     public void A_container_that_an_earlier_release_registered_is_still_managed()
     {
         using var cluster = Cluster.Start(1, 4, ConsulClient.Settings);
@@ -91,9 +127,11 @@ public sealed class CatalogBackendTests
         agent.Until("db?passing", "primary:5431 replica:5432");
         Assert.Equal("1 1 5431 c00002fe.addr.dc1.consul.", agent.Dig("primary.db.service.consul", "SRV"));
         Assert.Equal(4, agent.Get("health/checks/db").AsArray().Count);
-        var answers = cluster.Attach("client", node, "lan").Ask("http://db-primary:5431/", 6);
+        var client = cluster.Attach("client", node, "lan");
+        var answers = client.Ask("http://db-primary:5431/", 6);
         Assert.Equal(6, answers.Count(answer => answer.StartsWith("5431", StringComparison.Ordinal)));
         role.Kill();
         agent.Until("db?passing", "replica:5432");
+        Wait.Until("the VIP refuses", () => client.Exec("curl", "-sm", "3", "http://db-primary:5431/").Code == 7);
     }
 }

@@ -56,7 +56,10 @@ public sealed class ConsulDifferentialTests
     private (string Path, object? Body) Next(ConsulClient consul)
     {
         string? Any(IEnumerable<string> ids) => ids.ToArray() is [_, ..] some ? One(some) : null;
-        var id = Any(consul.Get("agent/services").AsObject().Select(one => one.Key));
+        var services = consul.Get("agent/services").AsObject();
+        var (id, name, newId, replace) = (Any(services.Select(one => one.Key)), One(Names), One([.. Ids, null]), One(true, false));
+        // In Consul 1.7.3, a check that stays keeps its instance's old name and tags.
+        var kept = replace ? null : services[newId ?? name];
         var check = Any(consul.Get("agent/checks").AsObject().Select(one => one.Key).Where(key => key[0] != '_'));
         return _random.Next(14) switch
         {
@@ -68,13 +71,13 @@ public sealed class ConsulDifferentialTests
             4 when check is not null => ($"check/deregister/{Escape(check)}", null),
             >= 5 and <= 8 when check is not null => ($"check/{One("pass", "pass", "warn", "fail")}/{Escape(check)}?note=n", null),
             9 when check is not null => ($"check/update/{Escape(check)}", new { Status = One(Statuses), Output = "o" }),
-            _ => ($"service/register{One("", "?replace-existing-checks=true")}", new
+            _ => ($"service/register{(replace ? "?replace-existing-checks=true" : "")}", new
             {
-                Name = One(Names),
-                ID = One([.. Ids, null]),
+                Name = (string?)kept?["Service"] ?? name,
+                ID = (string?)kept?["ID"] ?? newId,
                 Address = One(Addresses),
                 Port = _random.Next(1, 60000),
-                Tags = Tags.Where(_ => One(true, false)).ToList(),
+                Tags = kept?["Tags"].Deserialize<List<string>>() ?? Tags.Where(_ => One(true, false)).ToList(),
                 Meta = One(null, new Dictionary<string, string> { ["version"] = One(Tags), ["Version"] = "2" }),
                 Weights = One(null, new { Passing = _random.Next(8), Warning = _random.Next(3) }),
                 TaggedAddresses = One(null, null, new { wan = new { address = "203.0.113.1", port = 443 } }),
@@ -131,7 +134,7 @@ public sealed class ConsulDifferentialTests
     {
         bool IsCompared(JsonObject fields, string key) => !Ignored.Contains(key) && key != "consul"
             && !(key == "ID" && fields.ContainsKey("Node")) && !(key == "Datacenter" && fields.ContainsKey("Port"))
-            && !(path == "agent/checks" ? key is "ServiceName" or "ServiceTags" : key == "Output");
+            && !(key == "Output" && path != "agent/checks");
         var parts = node switch
         {
             JsonObject fields => fields.Where(field => IsCompared(fields, field.Key))

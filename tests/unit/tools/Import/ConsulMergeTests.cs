@@ -31,6 +31,18 @@ public sealed class ConsulMergeTests : ImportFixture
     }
 
     [Fact]
+    public async Task An_instance_is_known_by_its_host_and_ID_in_either_family()
+    {
+        await Apply(await Host(1, "blue"));
+        await Apply(await Host(1, "blue", "port = 81"));
+        await Apply(await Host(1, "admin", "port = 81 id = \"other\""));
+        await Apply(await Host(2, "blue", "address = \"2001:db8::2\""));
+
+        Assert.Equal(["db/1:81", "other:81", "db/2:80"],
+            new ConsulCatalog(Registry.Current).Flat("db", []).Select(one => $"{one.ServiceID}:{one.ServicePort}"));
+    }
+
+    [Fact]
     public async Task A_promoted_replica_leaves_its_old_service()
     {
         await Apply($"{await Host(1, "replica")}---\n{await Host(2, "replica")}");

@@ -76,6 +76,7 @@ public abstract class ImportFixture : IAsyncLifetime
         var request = new ApplyRequest
         {
             Set = file.Set,
+            Merge = file.Merged,
             Prune = file.Set is not null,
             Objects = [.. file.Objects.Select(item => item.Wanted)]
         };

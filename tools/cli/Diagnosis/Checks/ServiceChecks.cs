@@ -105,7 +105,7 @@ internal static class ServiceChecks
                     RuntimeStateChecks.Detail(backend)));
             var remedy = $"run 'overlaynet service backends {service.Name}' to see the health check results; then start the servers, " +
                 "or correct the health check with 'overlaynet service update'";
-            if (failed.Count == members.Count && backends.InPanic)
+            if (failed.Count == members.Count && (backends.InPanic || backends.ActiveRemote is null))
                 yield return Diagnosed.Error("service.down", service.Name,
                     $"service {service.Name} is down{since}: " + (members.Count == 1
                         ? "its only backend fails its health check"

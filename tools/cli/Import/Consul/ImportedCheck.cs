@@ -40,7 +40,8 @@ internal sealed partial record ImportedCheck(string Kind, List<(string Key, stri
             : null;
         if (problem is not null)
         {
-            into.Note(check.Place, $"this check is not imported, because {problem}", RegisterInstead);
+            into.Note(check.Place, $"this check is not imported, because {problem}, so the instance gets traffic even if it would fail",
+                RegisterInstead);
             return null;
         }
         if (address is not null && host != address)
