@@ -23,6 +23,7 @@ internal static class OwnObservations
                 from vip in vips
                 where vip.Instance is { Fenced: null, Holds: false } backup && backup.HearsHolder(BootClock.Now)
                 select vip.Id),
+            BrokenPaths = Sorted(agent.Health.Paths.Broken),
             FailingBackends = Sorted(
                 from backend in snapshot.Externals
                 where backend.IsPassing && agent.Health.Standing(backend.Id) is { Passing: false }

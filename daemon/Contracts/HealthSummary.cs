@@ -100,8 +100,14 @@ public sealed record NodeObservations
     /// <summary>Ids of the external backends that count as healthy, but fail this node's checks.</summary>
     public IReadOnlyList<string>? FailingBackends { get; init; }
 
+    /// <summary>The overlay paths to other nodes that do not work, by <see cref="PathTo"/>.</summary>
+    public IReadOnlyList<string>? BrokenPaths { get; init; }
+
+    /// <summary>Encrypted networks share one tunnel between two nodes, and the others share another.</summary>
+    public static string PathTo(string nodeId, Network network) => $"{(network.Encrypted ? "wireguard" : "vxlan")} {nodeId}";
+
     public bool Equals(NodeObservations? other) => Starting == other?.Starting && AreEqual(FailedParts, other.FailedParts)
-        && AreEqual(HeldVips, other.HeldVips) && AreEqual(HeardVips, other.HeardVips)
+        && AreEqual(HeldVips, other.HeldVips) && AreEqual(HeardVips, other.HeardVips) && AreEqual(BrokenPaths, other.BrokenPaths)
         && AreEqual(UnreachablePeerNodes, other.UnreachablePeerNodes) && AreEqual(FailingBackends, other.FailingBackends);
 
     public override int GetHashCode() => Starting.GetHashCode();

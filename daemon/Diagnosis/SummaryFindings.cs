@@ -35,6 +35,7 @@ internal static class SummaryFindings
 
     private static string RemedyOf(HealthEntry entry) => entry.Kind switch
     {
+        HealthEntry.Service when entry.Check == Registry.ServiceHealth.PathCheck => "run 'overlaynet doctor' on those nodes",
         HealthEntry.Service => $"see 'overlaynet service backends --network {entry.Network} {entry.Name}' and 'overlaynet events " +
             "--cluster'; then start the servers, or remove the service if it is no longer needed",
         HealthEntry.Vip when entry.Check == "vip.service" =>

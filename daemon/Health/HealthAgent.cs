@@ -50,6 +50,7 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
         _logger = loggers.CreateLogger<HealthAgent>();
         _processes = new ServerWatch(id => _prober!.ProcessEnded(id), id => _prober!.Touch(id), time);
         _prober = new HealthProber(time, loggers.CreateLogger<HealthProber>()) { IsWatched = _processes.IsWatched };
+        Paths = new OverlayProber(nodeId, () => follower.Committed, time);
         _prober.Changed += Wake;
         _prober.Passed += _processes.Look;
         // What the kernel does not have yet is not probed: it would fail for no fault of the endpoint.
@@ -59,6 +60,8 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
     /// <summary>An application has reported on the backend with this id.</summary>
     public event Action<string, CheckWord>? Reported;
 
+    public OverlayProber Paths { get; }
+
     public IEnumerable<Task> Start(CancellationToken cancellation)
     {
         _prober.Start();
@@ -66,6 +69,7 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
         return
         [
             Supervisor.LoopAsync("process search", _processes.RunAsync, cancellation, _time),
+            Supervisor.LoopAsync("overlay paths", Paths.RunAsync, cancellation, _time),
             Supervisor.LoopAsync("health reports", ReportAsync, cancellation, _time),
             Supervisor.LoopAsync("probes asked for", FollowTasksAsync, cancellation, _time),
             Supervisor.LoopAsync("draining flows", CountFlowsAsync, cancellation, _time),

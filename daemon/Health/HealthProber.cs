@@ -302,6 +302,11 @@ internal sealed partial class HealthProber : IDisposable
         {
             result = await RunAsync(plan, timeout.Token);
         }
+        catch (OperationCanceledException) when (plan is { Reach: true, Own: true } && NetworkNamespace.Exists(plan.TaskNetns))
+        {
+            // Without a check, a container is healthy while it is attached. Its firewall may admit only its clients.
+            result = ProbeResult.Pass;
+        }
         catch (OperationCanceledException)
         {
             result = ProbeResult.NoAnswer($"no answer within {plan.Check.TimeoutMs} ms");

@@ -9,16 +9,18 @@ internal sealed class LiveNodes(IReadOnlyDictionary<string, NodeObservations?> b
     private readonly IReadOnlyDictionary<string, NodeObservations?> _byId = byId;
 
     private ILookup<string, string> CutOff => field ??= _byId
-        .SelectMany(node => (node.Value?.UnreachablePeerNodes ?? []).Union(node.Value?.FailingBackends ?? []),
-            (node, target) => (Target: target, Node: node.Key))
+        .SelectMany(node => (node.Value?.UnreachablePeerNodes ?? []).Union(node.Value?.FailingBackends ?? [])
+            .Union(node.Value?.BrokenPaths ?? []), (node, target) => (Target: target, Node: node.Key))
         .ToLookup(pair => pair.Target, pair => pair.Node);
+
+    public bool HasBrokenPaths { get; } = byId.Values.Any(observed => observed?.BrokenPaths is not null);
 
     public bool Has(Node node) => _byId.ContainsKey(node.Id);
 
     public NodeObservations? ObservedBy(Node node) => _byId.GetValueOrDefault(node.Id);
 
-    /// <summary>The ids of the nodes that cannot reach a peer's node or an external backend.</summary>
-    public IEnumerable<string> CutOffFrom(string backendId) => CutOff[backendId];
+    /// <summary>The ids of the nodes that cannot reach a peer's node or an external backend, or use a path.</summary>
+    public IEnumerable<string> CutOffFrom(string id) => CutOff[id];
 
     /// <summary>False only if every node that reports its routes has none.</summary>
     public bool Reaches(Peer peer, PeerNode node) => CutOffFrom(PeerBackends.IdOf(peer, node)).Count() is var failing

@@ -6,6 +6,7 @@ namespace OverlayNet.Daemon.Registry;
 /// <summary>The health of a service, from its backends and its last record. Pure.</summary>
 internal static class ServiceHealth
 {
+    public const string PathCheck = "service.path";
     private const string DownCheck = "service.down", BackendCheck = "service.backend";
     private const int MaxStartMinutes = 2, MaxStartMs = MaxStartMinutes * 60_000;
 
@@ -18,11 +19,8 @@ internal static class ServiceHealth
             return OfImport(snapshot, backends, remote, live, hasServed: last is not null) with { LastBackend = last };
         }
         var own = OfOwnBackends(snapshot, backends.Own, nowUnixMs);
-        if (own.State == HealthState.Ok && backends.Own.Eligible.FirstOrDefault(one => live.CutOffFrom(one.Id).Any()) is { } partial)
-        {
-            var nodes = List(live.CutOffFrom(partial.Id).Select(id => snapshot.Nodes.GetValueOrDefault(id)?.Name ?? id));
-            own = Degraded($"backend {partial.Name} fails its check from {nodes}", BackendCheck) with { LastBackend = own.LastBackend };
-        }
+        if (own.State == HealthState.Ok && OfClients(snapshot, backends.Own, live) is { } cutOff)
+            own = cutOff with { LastBackend = own.LastBackend };
         if (backends.ActiveRemote is not { } active)
         {
             // Without backends of its own, a service depends on the peers that it fails over to.
@@ -65,6 +63,22 @@ internal static class ServiceHealth
             : backends.Unresolved.Any() ? NotReady(Unresolved(backends))
             : Idle(backends.All.Count > 0 ? "all backends are drained" : "no backends: it is new or was drained");
         return found with { LastBackend = last };
+    }
+
+    /// <returns>Null: no node is known to be cut off from a backend that it would use.</returns>
+    private static Assessment? OfClients(Snapshot snapshot, ServiceBackends backends, LiveNodes live)
+    {
+        string Names(IEnumerable<string> ids) => List(ids.Distinct().Select(id => snapshot.Nodes.GetValueOrDefault(id)?.Name ?? id));
+        if (backends.Eligible.Where(one => live.CutOffFrom(one.Id).Any()).MinBy(one => one.Id, StringComparer.Ordinal) is { } external)
+            return Degraded($"backend {external.Name} fails its check from {Names(live.CutOffFrom(external.Id))}", BackendCheck);
+        if (!live.HasBrokenPaths || !snapshot.Networks.TryGetValue(backends.Service.NetworkId, out var network))
+            return null;
+        var broken = (from server in backends.Eligible.Select(backend => backend.Endpoint.NodeId).Distinct()
+                      from client in live.CutOffFrom(NodeObservations.PathTo(server, network))
+                      where snapshot.NodeEndpoint(client, network.Id) is not null
+                      select (Client: client, Server: server)).ToList();
+        return broken.Count == 0 ? null : Degraded($"the overlay does not work from {Names(broken.Select(path => path.Client))} " +
+            $"to its backends on {Names(broken.Select(path => path.Server))}", PathCheck);
     }
 
     private static Assessment OfCandidates(Snapshot snapshot, ServiceBackends backends, long now)

@@ -27,7 +27,9 @@ internal static class SummaryPlan
     {
         var (snapshot, live) = input;
         var areNodesSame = earlier?.Snapshot.Nodes == snapshot.Nodes && live.IsSameAs(earlier.Live);
-        var services = earlier is null ? snapshot.Services.Values : ChangedServices(snapshot, earlier.Snapshot, areNodesSame);
+        var services = earlier is null || (!areNodesSame && (live.HasBrokenPaths || earlier.Live.HasBrokenPaths))
+            ? snapshot.Services.Values
+            : ChangedServices(snapshot, earlier.Snapshot, areNodesSame);
         foreach (var service in services)
             yield return (HealthEntry.Service, service.Id, ServiceHealth.Of(snapshot, service, live, now));
 

@@ -169,6 +169,9 @@ public sealed class KernelEvidenceTests(GalleryCluster world)
     {
         ["egress is limited to web ports"] = f => f.Chain(1, "filter", "forward",
             "ct state established,related accept; oifname eth0 tcp dport { 80, 443 } accept; oifname eth0 drop"),
+        ["a floating VIP admits one port"] = f => f.Chain(1, "filter", "input",
+            $"ip daddr {GalleryCluster.FloatingAddress} tcp dport 8443 accept; ip daddr {GalleryCluster.FloatingAddress} drop"),
+        ["a backend may start no flows"] = f => f.Chain(f.World.Backends[0].Netns, "inet", "filter", "output", "ct state new reject"),
         ["egress is limited to UDP"] = f => f.Chain(1, "filter", "forward",
             "ip daddr 198.51.100.1 udp dport { 123, 5060 } accept; oifname eth0 ct state new drop"),
         ["a range of ports is opened on demand"] = f =>

@@ -9,6 +9,28 @@ public sealed class HealthSummaryTests
     private const string Listen = "metrics.listen: 0.0.0.0:7376";
 
     [Fact]
+    public void A_blocked_overlay_degrades_a_service_and_a_backends_own_allowlist_does_not()
+    {
+        using var cluster = Cluster.Start(2);
+        var (manager, worker) = (cluster.Nodes[0], cluster.Nodes[1]);
+        manager.Cli("network", "create", "app");
+        manager.Cli("service", "create", "--network", "app", "--port", "80", "web");
+        var (backend, client) = (cluster.AddBackend("web1", worker, "app", "web"), cluster.Attach("client", manager, "app"));
+        Commands.In(backend.Netns, "iptables-nft", $"-A INPUT -p tcp ! -s {client.Address} -j DROP".Split(' ')).Succeeded();
+
+        Commands.In(worker.Netns, "iptables-nft", "-t raw -A PREROUTING -p udp --dport 4789 -j DROP".Split(' ')).Succeeded();
+        Wait.Until("the path is reported", () => manager.TryCli("status").Output.Contains("the overlay does not"), TimeSpan.FromMinutes(1));
+        cluster.Nodes.UntilHealth("service web", "degraded", "from node1 to its backends on node2");
+        Commands.In(worker.Netns, "iptables-nft", "-t", "raw", "-F").Succeeded();
+        cluster.Nodes.UntilHealth("service web", "ok");
+
+        worker.Kill();
+        cluster.Nodes.Take(1).UntilHealth("service web", "down");
+        worker.Start();
+        cluster.Nodes.UntilHealth("service web", "ok");
+    }
+
+    [Fact]
     public void An_external_backend_is_judged_by_the_nodes_of_its_clients()
     {
         using var cluster = Cluster.Start(3);

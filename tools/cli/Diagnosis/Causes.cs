@@ -21,7 +21,7 @@ internal static class Causes
     public static bool MayBeExplained(Finding finding) =>
         finding.Check is "vxlan.path" or "outside.lost" or "node.silent" or "node.lag" or "registry.lag" or "desired-state.overlay"
             or "endpoint.ghost" or "endpoint.lookup" or "api.path" or "vxlan.mtu" or "vxlan.checksum" or "published.filtered"
-            or "client.connect" or "vip.gateway"
+            or "client.connect" or "vip.gateway" or "service.path"
             || (finding.Check is "link.down" or "link.missing" && IsTunnel(finding));
 
     private static bool Explains(Finding cause, Finding symptom) => symptom.Check switch
@@ -30,6 +30,7 @@ internal static class Causes
         "vxlan.path" => cause.Check == "vxlan.port"
             || (cause.Check is "firewall.vxlan" or "firewall.tunnel" or "host.rp-filter" or "host.route"
                 && Names(cause, NodeOf(symptom))),
+        "service.path" => cause.Check is "vxlan.path" or "vxlan.port" or "firewall.vxlan" or "firewall.tunnel",
         "api.path" => cause.Check is "host.rp-filter" or "host.route" && Names(cause, NodeOf(symptom)),
         "vxlan.mtu" or "vxlan.checksum" => cause.Check == "vxlan.loss" && NodeOf(cause) == NodeOf(symptom),
         "published.filtered" => cause.Check is "node.silent" or "host.route" && Names(symptom, cause.Object),

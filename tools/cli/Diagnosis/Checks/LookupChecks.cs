@@ -60,7 +60,8 @@ internal static class LookupChecks
             $"as {user}: {(verdict is { IsAnswered: false } ? verdict.Evidence : result.Problem)}",
             verdict?.Cause?.Remedy ?? "check the container's resolv.conf and routes, and any dns finding of 'overlaynet doctor'")
             // A server that only answers may have a firewall that lets nothing else out.
-            .WarningIf((isForwarded && verdict?.Cause is null) || verdict is { Cause.IsCatchAll: true, Leg.Place.Length: > 0 });
+            .WarningIf((isForwarded && verdict?.Cause is null) || (verdict is { Cause: { IsRule: true } rule, Leg.Place.Length: > 0 }
+                && !rule.Text.Contains("port 53 ", StringComparison.Ordinal)));
     }
 
     /// <summary>A search domain that is tried before a full name, and has an address for every name.</summary>

@@ -20,7 +20,8 @@ internal static partial class Allowlist
         RulesetWalk.Stops(rules, dropped, hook) is null
             ? Mentions(rules, rule, SourceMatch()) || rules.OperatorRules.Any(one => MarkBySource().IsMatch(TextOf(one)))
                 || (uplinks.Count > 0 && InputMatch().IsMatch(rule.Text))
-            : uplinks.Prepend(dropped.Input).Any(input => AdmitsOtherClients(rules, dropped with { Input = input }, inner, hook));
+            : uplinks.Prepend(dropped.Input).Any(input => AdmitsOtherClients(rules, dropped with { Input = input }, inner, hook))
+                || (dropped.Protocol is FilteredPacket.Icmp or FilteredPacket.Icmp6 && AdmitsPorts(rules, dropped, hook));
 
     /// <summary>For a packet that the kernel was seen to drop.</summary>
     public static bool IsForDestinations(Ruleset rules, Refusal rule, FilteredPacket dropped, string hook) =>
@@ -35,8 +36,7 @@ internal static partial class Allowlist
     /// <remarks>A list of IPv4 destinations that is followed by a rule for both families closes IPv6 on purpose, and vice versa.</remarks>
     public static bool AdmitsOtherDestinations(Ruleset rules, FilteredPacket dropped, params string[] hooks)
     {
-        var ports = Values(rules).Select(value => value.ValueKind == JsonValueKind.Number && value.TryGetUInt16(out var port) ? port : 0)
-            .Where(port => port > 0).Prepend(Https).Distinct().Take(MaxPorts).ToList();
+        var ports = Ports(rules);
         var other = FilteredPacket.Outside(!dropped.IPv6);
         // With nothing but DNS, containers have no egress.
         return (from family in new[] { dropped, dropped with { Source = other, Destination = other, Protocol = FilteredPacket.Tcp } }
@@ -50,6 +50,18 @@ internal static partial class Allowlist
                 select packet with { Destination = address, DestinationPort = port })
             .Any(packet => RulesetWalk.Stops(rules, packet, hooks) is null);
     }
+
+    private static bool AdmitsPorts(Ruleset rules, FilteredPacket ping, string hook) =>
+        (from port in Ports(rules)
+         from protocol in new[] { FilteredPacket.Tcp, FilteredPacket.Udp }
+         select ping with { Protocol = protocol, SourcePort = FilteredPacket.AnyPort, DestinationPort = port })
+        .Any(packet => AdmitsOtherClients(rules, packet, [], hook));
+
+    private static List<int> Ports(Ruleset rules) =>
+    [
+        .. Values(rules).Select(value => value.ValueKind == JsonValueKind.Number && value.TryGetUInt16(out var port) ? port : 0)
+            .Where(port => port > 0).Prepend(Https).Distinct().Take(MaxPorts),
+    ];
 
     // A simulation that does not reproduce the drop says nothing about other packets. Then any list in the same table may admit them.
     private static bool Mentions(Ruleset rules, Refusal rule, Regex match) =>
