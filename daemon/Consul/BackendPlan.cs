@@ -89,7 +89,9 @@ internal static class BackendPlan
     /// <returns>The backend's own check; null: it stays as it is.</returns>
     private static (string Mode, List<string>? Words) Health(Service service, List<LocalCheck> checks, bool wasChecked)
     {
-        if (checks is [{ Definition: { Type: not CheckDefinition.Ttl, BackendCheck: { } words } }])
+        // A backend's own check waits at most one interval, which is too short for a slow page.
+        if (checks is [{ Definition: { Type: not CheckDefinition.Ttl, BackendCheck: { } words } only }]
+            && (only.Timeout <= only.Interval || only.Type is CheckDefinition.Tcp or CheckDefinition.Udp))
             return (Probed, ConsulChecks.IsMetBy(words, service.Health) ? ["none"] : words);
         // An instance without checks gets the service's check if an operator has set it, but not if another instance has.
         var needsRelay = service.Health is null ? wasChecked : service.Labels.ContainsKey(ConsulLabels.Created);

@@ -96,7 +96,12 @@ internal sealed class CheckRequest(Snapshot snapshot, bool scripts, bool isTrust
         try
         {
             var words = ConsulChecks.Spec(body);
-            HealthSpecs.Parse(words, null);
+            var check = HealthSpecs.Parse(words, null)!;
+            if (check.Kind != CheckKind.Ttl && Duration(body, "Timeout") is null)
+                words.Add($"timeout={Names.Text(Math.Min(check.IntervalMs, (long)DefaultTimeout.TotalMilliseconds))}ms");
+            // 429 is a warning, which still gets traffic.
+            if (check.Kind is CheckKind.Http or CheckKind.Https)
+                words.Add("status=200-399,429");
             return words;
         }
         catch (Exception e) when (e is ConsulException or RegistryException)

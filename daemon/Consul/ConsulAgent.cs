@@ -135,7 +135,7 @@ internal sealed class ConsulAgent(ConsulCall call)
     /// <summary>Only a manager may create a service. Without one, the container is in the catalog but behind no VIP.</summary>
     private async Task CreateServiceAsync(Registration instance, Endpoint container, List<LocalCheck> checks)
     {
-        if (Current.Nodes.GetValueOrDefault(instance.NodeId)?.Role != NodeRole.Manager
+        if (Current.Nodes.GetValueOrDefault(instance.NodeId)?.Role != NodeRole.Manager || Agent.Follower.Stale
             || RegisteredContainers.Namesake(Current, instance, container) is not null)
             return;
         try
@@ -150,9 +150,9 @@ internal sealed class ConsulAgent(ConsulCall call)
             }, Cancel);
             await Agent.Follower.WaitForAsync(revision, Cancel);
         }
-        catch (RegistryException e) when (e.Error.Field == "name")
+        catch (RegistryException e) when (e.Error.Field == "name" || e.Status >= StatusCodes.Status500InternalServerError)
         {
-            // Consul allows more names than a service can have, and another request may have created it meanwhile.
+            // The name is not valid for a service, another request has created it meanwhile, or the managers have no quorum.
         }
     }
 }

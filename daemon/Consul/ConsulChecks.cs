@@ -80,6 +80,7 @@ internal static class ConsulChecks
             return false;
         bool Says(string setting) => spec.Any(word => word.StartsWith(setting, StringComparison.Ordinal));
         return (!(Says("interval=") || asked.Kind == CheckKind.Ttl) || asked.IntervalMs == check.IntervalMs)
+            && (!Says("status=") || asked.Status == check.Status)
             && (!Says("timeout=") || asked.TimeoutMs == check.TimeoutMs)
             && (!Says("successes=") || asked.Successes == check.Successes)
             && (!Says("failures=") || asked.Failures == check.Failures);

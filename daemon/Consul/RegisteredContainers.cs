@@ -20,6 +20,9 @@ internal static class RegisteredContainers
     /// <summary>The service whose VIP may lead to the instance: it has the same name, and forwards to the instance's port.</summary>
     public static Service? ServiceOf(Snapshot snapshot, Registration one) =>
         EndpointOf(snapshot, one) is { } container && Namesake(snapshot, one, container) is { Peering: not { Imported: true } } service
+        // An imported service stands for one set of tags, such as a primary's.
+        && (!service.Labels.ContainsKey(ConsulLabels.Service)
+            || one.Tags.ToHashSet().SetEquals(ConsulLabels.ReadTags(service.Labels.GetValueOrDefault(ConsulLabels.Tags))))
         && (one.Port == 0 || service.Ports.Count == 0
             || service.Ports.Any(port => port.Target <= one.Port && one.Port < port.Target + port.Count)) ? service : null;
 

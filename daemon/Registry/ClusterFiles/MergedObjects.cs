@@ -61,10 +61,11 @@ internal sealed class MergedObjects
         if (_withoutIPv6.Contains(service.Network) && BackendSpecs.Parse(service.Backends).Any(backend => backend.Host.Contains(':')))
             service = service with { Network = service.Network + IPv6Suffix };
         var wanted = new Pool(service, position);
-        // If all its instances get other tags, a service keeps its name and its VIP.
+        // An import by an earlier release has the same backends, and none of the labels.
         var pool = _pools.Find(one => one.Key == wanted.Key && one.Tags.SetEquals(wanted.Tags))
             ?? _pools.Find(one => one.Key == wanted.Key && one.Service.Name == service.Name && one.Added.Count == 0
-                && one.Service.Backends is [_, ..] && IsReplaced(one.Service, service));
+                && one.Service.Labels?.ContainsKey(ConsulLabels.Service) != true && one.Service.Backends is [_, ..]
+                && IsReplaced(one.Service, service));
         var result = pool is null ? WithFreeName(wanted) : Combine(pool.Service, service);
         if (pool is null)
             _pools.Add(pool = wanted);

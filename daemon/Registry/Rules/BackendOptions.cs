@@ -56,7 +56,7 @@ internal static class BackendOptions
                 ? found[prefix.Length..]
                 : null;
         var (id, name) = (Take("check-id="), Take("check-name="));
-        return HealthSpecs.Parse(words, null) is { } check && HealthTargets.NeedsPort(check.Kind)
+        return HealthSpecs.Parse(words, null, allowLongTimeout: true) is { } check && HealthTargets.NeedsPort(check.Kind)
             ? new ExternalCheck(check, HealthWords.Of(check)!, id, name)
             : throw malformed("an external backend takes only network checks, such as check=tcp or check=http:/ready");
     }

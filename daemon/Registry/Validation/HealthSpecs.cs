@@ -25,9 +25,10 @@ public static class HealthSpecs
     /// <summary>Reads a check, or changes one.</summary>
     /// <param name="words">A check followed by settings, settings alone, or <c>none</c>; null: no change.</param>
     /// <param name="before">What settings alone change; null: nothing is there to be changed.</param>
+    /// <param name="allowLongTimeout">The timeout may exceed the interval. A slow check then delays the next one.</param>
     /// <returns>Null: no check.</returns>
     /// <exception cref="RegistryException">400: names the word and what is wrong with it.</exception>
-    public static HealthCheck? Parse(IReadOnlyList<string>? words, HealthCheck? before)
+    public static HealthCheck? Parse(IReadOnlyList<string>? words, HealthCheck? before, bool allowLongTimeout = false)
     {
         if (words is null || words.Count == 0)
             return before;
@@ -48,7 +49,7 @@ public static class HealthSpecs
         }
         for (var i = first; i < words.Count; i++)
             check = Set(check!, words[i]);
-        if (check is not null && check.TimeoutMs > check.IntervalMs && check.Kind != CheckKind.Ttl)
+        if (check is not null && check.TimeoutMs > check.IntervalMs && check.Kind != CheckKind.Ttl && !allowLongTimeout)
             throw Wrong($"timeout={check.TimeoutMs}ms", $"the timeout is longer than the interval of {check.IntervalMs} ms",
                 "lengthen the interval, or shorten the timeout");
         return check;

@@ -112,12 +112,14 @@ public sealed class CatalogBackendTests
     {
         using var cluster = Cluster.Start(1, 4, ConsulClient.Settings);
         var (node, agent, file) = (cluster.Nodes[0], new ConsulClient(cluster.Nodes[0].Netns), $"{cluster.Directory}/db");
-        BackgroundProcess Serve(string port) => BackgroundProcess.In(cluster.Outside, Tree.Library("echo_server.py"), port, port, "0.0.0.0");
+        BackgroundProcess Serve(string port) =>
+            BackgroundProcess.In(cluster.Outside, Tree.Library("echo_server.py"), port, port, "0.0.0.0");
         using BackgroundProcess primary = Serve("5431"), replica = Serve("5432"), role = Serve("8008");
         foreach (var (tag, port, second) in new[] { ("primary", 5431, 8008), ("replica", 5432, 5432) })
         {
             File.WriteAllText($"{file}.hcl", $$"""
-                service { name = "db" id = "{{tag}}" port = {{port}} tags = ["{{tag}}"] check { tcp = "localhost:{{port}}" interval = "1s" } }
+                service { name = "db" id = "{{tag}}" port = {{port}} tags = ["{{tag}}"]
+                          check { tcp = "localhost:{{port}}" interval = "1s" } }
                 check { name = "role" service_id = "{{tag}}" http = "http://localhost:{{second}}/" interval = "1s" }
                 """);
             File.WriteAllText($"{file}.yaml", node.Cli("import", "consul", "--address", "192.0.2.254", $"{file}.hcl").Output);

@@ -29,7 +29,8 @@ public sealed class ConsulDifferentialTests
     {
         _random = new Random(seed);
         using var cluster = Cluster.Start(2, 4, ConsulClient.Settings);
-        var (ours, theirs) = (new ConsulClient(cluster.Nodes[1].Netns), new ConsulClient(cluster.AddContainer("c", cluster.Nodes[0]).Netns));
+        var (ours, theirs) =
+            (new ConsulClient(cluster.Nodes[1].Netns), new ConsulClient(cluster.AddContainer("c", cluster.Nodes[0]).Netns));
         Commands.In(theirs.Netns, "sh", "-c", "ip link set lo up && ip addr add 192.0.2.2/32 dev lo").Succeeded();
         using var consul = BackgroundProcess.In(theirs.Netns, $"{ConsulClient.Programs}/consul", "agent", "-dev", "-node", "node2", "-bind",
             "192.0.2.2", "-hcl", "disable_update_check = true").Says("Synced node info");
@@ -109,10 +110,12 @@ public sealed class ConsulDifferentialTests
         ];
         string[] queries =
         [
-            "node2.node.consul A", "node2.node.dc1.consul AAAA", "none.node.consul A", "c6336407.addr.dc1.consul A", "a.service.no.consul A",
+            "node2.node.consul A", "node2.node.dc1.consul AAAA", "none.node.consul A", "c6336407.addr.dc1.consul A",
+                "a.service.no.consul A",
             .. Names.SelectMany(name => new[]
             {
-                $"{name}.service.consul A", $"{name}.service.dc1.consul AAAA", $"{name}.service.consul SRV", $"blue.{name}.service.consul A",
+                $"{name}.service.consul A", $"{name}.service.dc1.consul AAAA", $"{name}.service.consul SRV",
+                    $"blue.{name}.service.consul A",
                 $"a.b.{name}.service.dc1.consul SRV", $"_{name}._tcp.service.consul SRV", $"_{name}._v1.consul SRV",
             }),
         ];

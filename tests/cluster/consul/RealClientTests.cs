@@ -26,7 +26,8 @@ public sealed class RealClientTests : IDisposable
         using var nomad = StartNomad();
         using var traefik = Start(Edge, "traefik", "--global.checknewversion=false", "--entrypoints.web.address=127.0.0.1:8000",
             "--providers.consulcatalog.exposedbydefault=false", "--providers.consulcatalog.watch=true");
-        using var prometheus = Start(Edge, "prometheus", $"--storage.tsdb.path={_cluster.Directory}/tsdb", "--config.file=" + Write("prom.yml",
+        using var prometheus =
+            Start(Edge, "prometheus", $"--storage.tsdb.path={_cluster.Directory}/tsdb", "--config.file=" + Write("prom.yml",
             "scrape_configs: [{job_name: web, scrape_interval: 1s, consul_sd_configs: [{tags: [scrape], refresh_interval: 1s}]}]"));
         string Page() => Commands.In(Edge.Netns, "curl", "-sm", "5", "-H", "Host: web.example", "127.0.0.1:8000/metrics").Text;
         string Targets() => string.Join(' ', JsonNode.Parse(Commands.In(Edge.Netns, "curl", "-s", "127.0.0.1:9090/api/v1/targets").Text)!
@@ -58,7 +59,8 @@ public sealed class RealClientTests : IDisposable
     public void The_consul_command_works()
     {
         string Consul(params string[] arguments) => Run(Edge, "consul", arguments).Succeeded().Text;
-        var file = Write("api.hcl", """service { name = "api" id = "a/1" port = 80 tags = ["v1"] check { ttl = "1h" status = "passing" } }""");
+        var file =
+            Write("api.hcl", """service { name = "api" id = "a/1" port = 80 tags = ["v1"] check { ttl = "1h" status = "passing" } }""");
 
         Consul("services", "register", file);
 

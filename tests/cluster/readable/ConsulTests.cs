@@ -151,7 +151,8 @@ public sealed class ConsulTests(ReadableCluster readable)
         Assert.StartsWith("Address:", Refusal(manager, "/v1/agent/service/register", "-X", "PUT", "-d",
             "{\"Name\":\"x\",\"Address\":\"10.30.0.250\"}").Text, StringComparison.Ordinal);
         Assert.Equal(400, Refusal(manager, "/v1/agent/service/register", "-X", "PUT", "-d", "{").Status);
-        Assert.Equal(403, Refusal(worker, "/v1/agent/service/register", "-X", "PUT", "-d", """{"Name":"x","Address":"203.0.113.1"}""").Status);
+        Assert.Equal(403,
+            Refusal(worker, "/v1/agent/service/register", "-X", "PUT", "-d", """{"Name":"x","Address":"203.0.113.1"}""").Status);
 
         using var alone = Cluster.Lay(1);
         alone.Nodes[0].Configure("consul.listen: 127.0.0.1:8500");

@@ -23,7 +23,7 @@ public sealed class ConsulAndSwarmImportTests
             health-timeout: 2s
             health-failures: 2
             health-successes: 1
-            health-options: ["header=X-A: 1"]
+            health-options: ["header=X-A: 1", "status=200-399,429"]
             labels: {consul.service: api, consul.tags: "v1,team=blue"}
           api:
             network: lan

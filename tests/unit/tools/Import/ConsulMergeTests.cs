@@ -5,7 +5,7 @@ namespace OverlayNet.UnitTests.Tools.Import;
 /// <summary>Consul definitions of several hosts, imported and applied in turn or together.</summary>
 public sealed class ConsulMergeTests : ImportFixture
 {
-    private const string Http = "check { http = \"http://localhost:80/a,b%20\" interval = \"5s\" }";
+    private const string Http = "check { http = \"http://localhost:80/a,b%20\" interval = \"10s\" }";
 
     private IEnumerable<string> Pools => Registry.Current.Services.Values.OrderBy(service => service.Name)
         .Select(service => $"{service.Name}:{string.Concat(service.Backends.Select(backend => backend.Host[^1]))}");
@@ -28,6 +28,18 @@ public sealed class ConsulMergeTests : ImportFixture
             Assert.Equal([$"db/1 {first} 1", $"db/2 {second} 2"], new ConsulCatalog(Registry.Current).Flat("db", [])
                 .Select(instance => $"{instance.ServiceID} {Assert.Single(instance.ServiceTags)} {instance.ServiceMeta["host"]}"));
         }
+    }
+
+    [Fact]
+    public async Task A_service_keeps_its_role_through_a_failover_and_a_check_keeps_Consuls_timeout()
+    {
+        await Apply(await Host(1, "rw"));
+        await Apply(await Host(1, "ro"));
+        await Apply(await Host(2, "rw", Http.Replace("10s", "2s")));
+
+        Assert.Equal(["db:2", "db-ro:1"], Pools);
+        var check = Registry.Current.Externals.SelectMany(backend => backend.Checks).Single().Check;
+        Assert.Equal((2000, 10_000, "200-399,429"), (check.IntervalMs, check.TimeoutMs, check.Status));
     }
 
     [Fact]
@@ -78,7 +90,7 @@ public sealed class ConsulMergeTests : ImportFixture
             new ConsulCatalog(Registry.Current).ChecksOf("db").Select(one => $"{one.CheckID} {one.Status}"));
     }
 
-    private async Task<string> Host(int number, string tag, string more = "") => (await Import("consul", "--address", $"198.51.100.{number}",
-        Write("db.hcl", $$"""service { name = "db" id = "db/{{number}}" port = 80 tags = ["{{tag}}"] meta { host = "{{number}}" } {{more}} }""")))
+    private async Task<string> Host(int n, string tag, string more = "") => (await Import("consul", "--address", $"198.51.100.{n}",
+        Write("db.hcl", $$"""service { name = "db" id = "db/{{n}}" port = 80 tags = ["{{tag}}"] meta { host = "{{n}}" } {{more}} }""")))
         .Output;
 }

@@ -156,7 +156,9 @@ internal sealed class ConsulImport(Imported into, string? network)
             into.Note(pool[0].Definition.Place, $"'{pool[0].Name}' has several health checks, but containers share their service's one",
                 "the first check is used");
         return ofContainers.FirstOrDefault()
-            ?? (pool[0].Checks is [{ Id: null, Name: null } only] && pool.TrueForAll(one => one.HasOnly(only)) ? only : null);
+            ?? (pool[0].Checks is [{ Id: null, Name: null, FitsService: true } only] && pool.TrueForAll(one => one.HasOnly(only))
+                ? only
+                : null);
     }
 
     /// <param name="Address">Null: containers are to take its place.</param>

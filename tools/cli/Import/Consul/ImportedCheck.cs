@@ -12,13 +12,16 @@ namespace OverlayNet.Tools.Import.Consul;
 internal sealed partial record ImportedCheck(string Kind, List<(string Key, string Value)> Timing, List<string> Options, string? Id,
     string? Name)
 {
-    public const string RegisterInstead = "to keep it, make the host a node and run 'consul services register FILE' there";
+    public const string RegisterInstead = "to keep it, make the host a node and run 'consul services register FILE' instead of importing";
 
     // The first is Consul's default.
     private static readonly TimeSpan DefaultTime = TimeSpan.FromSeconds(10), MinTime = TimeSpan.FromMilliseconds(50),
         MaxTime = TimeSpan.FromHours(1);
 
     private static readonly string[] Unsupported = ["grpcusetls", "tcpusetls", "body"];
+
+    /// <summary>A service's check can have its timeout.</summary>
+    public bool FitsService { get; init; }
 
     /// <summary>As a service's check.</summary>
     public IEnumerable<Setting?> Settings => [new("health", Kind), .. Timing.Select(one => new Setting($"health-{one.Key}", one.Value)),
@@ -47,13 +50,17 @@ internal sealed partial record ImportedCheck(string Kind, List<(string Key, stri
         if (address is not null && host != address)
             into.Note(check.Place, $"this check of {host} will connect to {address} from other hosts",
                 $"make sure that the server answers it there, or else, {RegisterInstead}");
+        var interval = Duration(check, "interval", MaxTime, into);
+        // Only a backend's own check may outlast its interval, and only a server's answer takes that long.
+        var waitsForAnswer = (Text(check, "http") ?? Text(check, "grpc")) is not null;
+        var timeout = Duration(check, "timeout", address is not null && waitsForAnswer ? MaxTime : interval, into);
         if (!isTtl)
-        {
-            var interval = Duration(check, "interval", MaxTime, into);
-            timing.AddRange(("interval", Format(interval)), ("timeout", Format(Duration(check, "timeout", interval, into))));
-        }
+            timing.AddRange(("interval", Format(interval)), ("timeout", Format(timeout)));
         timing.AddRange(("failures", Count(check, "failuresbeforecritical")), ("successes", Count(check, "successbeforepassing")));
-        return new(kind ?? $"ttl:{Text(check, "ttl")}", timing, options, Text(check, "checkid") ?? Text(check, "id"), Text(check, "name"));
+        return new(kind ?? $"ttl:{Text(check, "ttl")}", timing, options, Text(check, "checkid") ?? Text(check, "id"), Text(check, "name"))
+        {
+            FitsService = timeout <= interval,
+        };
     }
 
     private static (string? Kind, string? Host) KindOf(MapNode check, string? port, List<string> options, Imported into)
@@ -86,9 +93,8 @@ internal sealed partial record ImportedCheck(string Kind, List<(string Key, stri
             foreach (var value in (values is ListNode list ? list.Items : [values]).OfType<TextNode>())
                 yield return key.Equals("Host", StringComparison.OrdinalIgnoreCase) ? $"host={value.Text}" : $"header={key}: {value.Text}";
         }
-        // Consul follows redirects. A backend's check does not, and accepts them by default.
-        if (Text(check, "disableredirects") == "true")
-            yield return "status=200-299";
+        // Consul follows redirects, which a backend's check can only accept. 429 is a warning, which still gets traffic.
+        yield return Text(check, "disableredirects") == "true" ? "status=200-299,429" : "status=200-399,429";
     }
 
     private static TimeSpan Duration(MapNode check, string key, TimeSpan max, Imported into)
