@@ -23,6 +23,10 @@ internal static class OwnObservations
                 from vip in vips
                 where vip.Instance is { Fenced: null, Holds: false } backup && backup.HearsHolder(BootClock.Now)
                 select vip.Id),
+            SilentVips = Sorted(
+                from vip in vips
+                where vip.Instance is { Fenced: not null, Holds: false } standby && standby.HasStoppedHearing(BootClock.Now)
+                select vip.Id),
             BrokenPaths = Sorted(agent.Health.Paths.Broken),
             FailingBackends = Sorted(
                 from backend in snapshot.Externals

@@ -94,6 +94,9 @@ public sealed record NodeObservations
     /// <summary>Ids of the plain floating VIPs for which it hears another VRRP master.</summary>
     public IReadOnlyList<string>? HeardVips { get; init; }
 
+    /// <summary>Ids of the fenced floating VIPs whose advertisements it used to hear, and no longer does.</summary>
+    public IReadOnlyList<string>? SilentVips { get; init; }
+
     /// <summary>The nodes of peer clusters that it has no route to, by <see cref="PeerBackends.IdOf"/>.</summary>
     public IReadOnlyList<string>? UnreachablePeerNodes { get; init; }
 
@@ -108,7 +111,8 @@ public sealed record NodeObservations
 
     public bool Equals(NodeObservations? other) => Starting == other?.Starting && AreEqual(FailedParts, other.FailedParts)
         && AreEqual(HeldVips, other.HeldVips) && AreEqual(HeardVips, other.HeardVips) && AreEqual(BrokenPaths, other.BrokenPaths)
-        && AreEqual(UnreachablePeerNodes, other.UnreachablePeerNodes) && AreEqual(FailingBackends, other.FailingBackends);
+        && AreEqual(UnreachablePeerNodes, other.UnreachablePeerNodes) && AreEqual(FailingBackends, other.FailingBackends)
+        && AreEqual(SilentVips, other.SilentVips);
 
     public override int GetHashCode() => Starting.GetHashCode();
 

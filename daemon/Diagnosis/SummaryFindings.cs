@@ -35,9 +35,10 @@ internal static class SummaryFindings
 
     private static string RemedyOf(HealthEntry entry) => entry.Kind switch
     {
-        HealthEntry.Service when entry.Check == Registry.ServiceHealth.PathCheck => "run 'overlaynet doctor' on those nodes",
+        _ when entry.Check == Registry.ServiceHealth.PathCheck => "run 'overlaynet doctor' on those nodes",
         HealthEntry.Service => $"see 'overlaynet service backends --network {entry.Network} {entry.Name}' and 'overlaynet events " +
             "--cluster'; then start the servers, or remove the service if it is no longer needed",
+        _ when entry.Check == "vip.silent" => "check the switch ports and VLANs of its nodes, and that VRRP passes between them",
         HealthEntry.Vip when entry.Check == "vip.service" =>
             $"repair that service, or forward to another service or port with 'overlaynet vip update {entry.Name}'",
         HealthEntry.Vip => $"run 'overlaynet vip explain {entry.Name}' on each of its nodes, and fix the cause that it names",

@@ -138,6 +138,11 @@ internal sealed class FloatingVipInstance : IDisposable
     /// <summary>Whether a master is heard that has our addresses, and not just our VRID.</summary>
     public bool HearsHolder(TimeSpan now) => MasterAdvertisement(now) is { } heard && Routers()[0].Config.SharesAddressWith(heard);
 
+    /// <summary>A fenced floating VIP also works on a network that never passes VRRP, so only a new silence shows a fault.</summary>
+    public bool HasStoppedHearing(TimeSpan now) => Routers().SelectMany(router => router.Heard.Values).MaxBy(heard => heard.At) is { } last
+        && TimeSpan.FromSeconds(10) + (4 * VrrpTimers.FromCentiseconds(last.Advertisement.IntervalCs)) is var timeout
+        && now - last.At > timeout && now - Fenced?.Node.LastTransitionAt > timeout;
+
     private VrrpAdvertisement? MasterAdvertisement(TimeSpan now)
     {
         var router = Routers()[0];

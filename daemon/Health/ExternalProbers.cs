@@ -18,7 +18,9 @@ internal static class ExternalProbers
     public static IEnumerable<Node> Of(Snapshot snapshot, Backend server)
     {
         var ready = snapshot.DataNodes.Where(node => node.State == NodeState.Ready).ToList();
-        var clients = ready.FindAll(node => snapshot.NodeEndpoint(node.Id, server.Endpoint.NetworkId) is not null);
+        var isPublished = snapshot.Services.TryGetValue(server.ServiceId ?? "", out var service)
+            && Planners.LocalNetworks.IsPublished(snapshot, service);
+        var clients = ready.FindAll(node => isPublished || snapshot.NodeEndpoint(node.Id, server.Endpoint.NetworkId) is not null);
         return (clients.Count > 0 && NewCapabilities.OlderNode(snapshot, HealthSummary.Feature) is null ? clients : ready)
             .OrderBy(node => CheckSchedule.First($"{server.Id}/{node.Id}", TimeSpan.FromDays(1)))
             .ThenBy(node => node.Id, StringComparer.Ordinal).Take(Count);

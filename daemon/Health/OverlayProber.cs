@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
 
@@ -38,21 +39,28 @@ internal sealed class OverlayProber(string nodeId, Func<Snapshot> current, TimeP
     /// <summary>For each node with backends, one shared network with encryption and one without, in random order.</summary>
     private IEnumerable<Path> Paths(Snapshot snapshot)
     {
-        List<Endpoint> own = snapshot.Nodes.TryGetValue(nodeId, out var self)
-            ? [.. snapshot.EndpointsOf(self).Where(endpoint => endpoint.Kind == EndpointKind.Node)]
-            : [];
+        var networks = LocalNetworks.WithIngress(snapshot, nodeId).ToList();
+        var ingress = new Lazy<IngressAddresses>(() => new(snapshot.Nodes.Keys));
         return (from node in snapshot.DataNodes.Shuffle()
                 where node.Id != nodeId && node.State == NodeState.Ready && snapshot.EndpointsOf(node).Any(one => one.ServiceId is not null)
-                from source in own
-                let target = snapshot.NodeEndpoint(node.Id, source.NetworkId)
-                let network = snapshot.Networks.GetValueOrDefault(source.NetworkId)
-                where target is not null && network is not null
-                select new Path(NodeObservations.PathTo(node.Id, network), network, source, target)).DistinctBy(path => path.Id);
+                from network in networks
+                select PathTo(node, network)).OfType<Path>().DistinctBy(path => path.Id);
+
+        // Without a container in a network, a node uses its ingress address, as its host's clients and published ports do.
+        Path? PathTo(Node node, Network network)
+        {
+            if (snapshot.NodeEndpoint(node.Id, network.Id) is not { } target)
+                return null;
+            var (id, v6) = (NodeObservations.PathTo(node.Id, network), network.Subnet4 is null);
+            return snapshot.NodeEndpoint(nodeId, network.Id) is { } own
+                ? new(id, network, own.Address4 ?? own.Address6!, target.Address4 ?? target.Address6!)
+                : HostAccess.SettingOf(node) is null ? null : new(id, network, ingress.Value.Of(nodeId, v6), ingress.Value.Of(node.Id, v6));
+        }
     }
 
     private async Task<bool> FailsAsync(Path path, CancellationToken stop)
     {
-        var (source, target) = (path.Source.Address4 ?? path.Source.Address6!, path.Target.Address4 ?? path.Target.Address6!);
+        var (source, target) = (path.Source, path.Target);
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stop);
         timeout.CancelAfter(Timeout);
         try
@@ -79,5 +87,5 @@ internal sealed class OverlayProber(string nodeId, Func<Snapshot> current, TimeP
         return netns.Run(() => new Socket(family, SocketType.Stream, ProtocolType.Tcp));
     }
 
-    private sealed record Path(string Id, Network Network, Endpoint Source, Endpoint Target);
+    private sealed record Path(string Id, Network Network, IPAddress Source, IPAddress Target);
 }

@@ -1,7 +1,4 @@
-using System.Buffers.Binary;
 using System.Net;
-using System.Security.Cryptography;
-using System.Text;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
@@ -23,39 +20,16 @@ public static class IngressNodes
     /// </summary>
     public const string Feature = "ingress";
 
-    // 240.0.0.0/4 is nobody's (RFC 1112 section 4); these addresses never leave the networks' own namespaces. Its upper half is for
-    // other data centres (PeerPlanner).
-    private const uint First = 0xf0000000, Last = 0x07ffffff;
-    private static readonly byte[] Prefix6 = ObjectNames.IngressNodes6.BaseAddress.GetAddressBytes();
-
     public static bool IsOne(Snapshot snapshot, string nodeId) =>
         snapshot.Nodes.TryGetValue(nodeId, out var node) && IsOne(node);
 
     /// <summary>By the node's id.</summary>
     public static IReadOnlyDictionary<string, IngressNode> Of(Snapshot snapshot)
     {
-        var nodes = new Dictionary<string, IngressNode>();
-        var taken = new HashSet<uint> { 0, Last };
-        // All nodes count, so that one that learns it later takes nobody's place.
-        foreach (var node in snapshot.Nodes.Values.OrderBy(node => node.Id, StringComparer.Ordinal))
-        {
-            var number = BinaryPrimitives.ReadUInt32BigEndian(SHA256.HashData(Encoding.UTF8.GetBytes(node.Id))) & Last;
-            while (!taken.Add(number))
-                number = (number + 1) & Last;
-            if (IsOne(node))
-                nodes[node.Id] = At(number);
-        }
-        return nodes;
+        var all = new IngressAddresses(snapshot.Nodes.Keys);
+        return snapshot.Nodes.Values.Where(IsOne).Select(node => node.Id).Order(StringComparer.Ordinal)
+            .ToDictionary(id => id, id => new IngressNode(all.Of(id, v6: false), all.Of(id, v6: true), new MacAddress(all.MacOf(id))));
     }
 
     private static bool IsOne(Node node) => !node.Witness && node.Features.Contains(Feature);
-
-    private static IngressNode At(uint number)
-    {
-        Span<byte> four = stackalloc byte[4];
-        BinaryPrimitives.WriteUInt32BigEndian(four, First | number);
-        byte[] six = [.. Prefix6];
-        BinaryPrimitives.WriteUInt32BigEndian(six.AsSpan(12), number);
-        return new IngressNode(new IPAddress(four), new IPAddress(six), new MacAddress(ObjectNames.IngressMacs | number));
-    }
 }

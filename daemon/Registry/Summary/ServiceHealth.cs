@@ -76,6 +76,8 @@ internal static class ServiceHealth
         var broken = (from server in backends.Eligible.Select(backend => backend.Endpoint.NodeId).Distinct()
                       from client in live.CutOffFrom(NodeObservations.PathTo(server, network))
                       where snapshot.NodeEndpoint(client, network.Id) is not null
+                          || backends.Service.PublishedReach() == PublishMode.Ingress
+                          || (snapshot.Nodes.TryGetValue(client, out var host) && HostAccess.Covers(host, network))
                       select (Client: client, Server: server)).ToList();
         return broken.Count == 0 ? null : Degraded($"the overlay does not work from {Names(broken.Select(path => path.Client))} " +
             $"to its backends on {Names(broken.Select(path => path.Server))}", PathCheck);

@@ -22,7 +22,7 @@ internal static class VipHealth
         if (holders.Count > 1 && vip.Mode == FloatingVipMode.Vrrp)
             return Degraded($"held by several nodes (split brain): {List(holders.Select(node => node.Name))}", "vip.two-owners");
         if (holders.Count > 0)
-            return WithoutService(snapshot, vip, holders[0].Name)
+            return WithoutService(snapshot, vip, holders[0].Name) ?? CutOff(snapshot, vip, holders[0], live)
                 ?? OfHeld(vip, holders[0], members, VipOwnership.Of(vip, members, lease), live);
         if (members.Any(node => live.ObservedBy(node)?.HeardVips?.Contains(vip.Id) == true))
             return WithoutService(snapshot, vip, "another VRRP router") ?? Ok("held by a VRRP router that does not report to the managers");
@@ -62,6 +62,14 @@ internal static class VipHealth
                 service => snapshot.BackendsOf(service).ServedFamilies is [var only] && !vip.HasFamily(only));
     }
 
+    private static Assessment? CutOff(Snapshot snapshot, FloatingVip vip, Node holder, LiveNodes live) =>
+        (from service in vip.ServiceIds().Select(snapshot.Services.GetValueOrDefault).OfType<Service>()
+         where live.ObservedBy(holder)?.BrokenPaths is { } broken && snapshot.BackendsOf(service).Eligible.Any(backend =>
+             broken.Contains(NodeObservations.PathTo(backend.Endpoint.NodeId, snapshot.Networks[service.NetworkId])))
+         select service.Name).ToList() is [_, ..] services
+            ? Degraded($"held by {holder.Name}, which cannot reach backends of {List(services)}", ServiceHealth.PathCheck)
+            : null;
+
     private static Assessment OfHeld(FloatingVip vip, Node holder, IReadOnlyList<Node> members, VipOwnership ownership, LiveNodes live)
     {
         if (ownership.TakeoverFailures is [var failure, ..])
@@ -69,6 +77,9 @@ internal static class VipHealth
         if (ownership.Unconverted is [var unconverted, ..])
             return Degraded(unconverted.ToString(), "vip.unconverted");
         var standbys = members.Where(node => node.Id != holder.Id && node.Availability != NodeAvailability.Drain).ToList();
+        if (standbys.FindAll(node => IsEligible(vip, node, live)) is [_, ..] listening
+            && listening.TrueForAll(node => live.ObservedBy(node)?.SilentVips?.Contains(vip.Id) == true))
+            return Degraded($"held by {holder.Name}, but its other nodes no longer hear it on its network", "vip.silent");
         return standbys.Count == 0 || standbys.Exists(node => IsEligible(vip, node, live)) ? Ok($"held by {holder.Name}")
             : Degraded($"held by {holder.Name}, but {List(standbys.Select(node => node.Name))} cannot take over", "vip.no-standby");
     }

@@ -200,6 +200,23 @@ public sealed class KernelEvidenceTests(GalleryCluster world)
             "ct state established,related accept; ip daddr 198.51.100.1 tcp dport { 80, 443 } accept; oifname eth0 reject"),
         ["a backend may only reply"] = f => f.Chain(f.World.Backends[0].Netns, "inet", "filter", "output",
             "ct state established,related accept; meta l4proto icmpv6 accept; drop"),
+        ["a busy server has a queue"] = f =>
+        {
+            f.Service("busy", "--port", "80");
+            f.Backend("busy1", "busy", node: 3).Start("python3", "-uc", """
+                import socket, threading, time
+                server = socket.create_server(("::", 80), family=socket.AF_INET6, dualstack_ipv6=True)
+                def client():
+                    while True:
+                        socket.create_connection(("127.0.0.1", 80)).recv(1)
+                for _ in range(25):
+                    threading.Thread(target=client).start()
+                print("busy")
+                while True:
+                    server.accept()[0].close()
+                    time.sleep(0.02)
+                """).Says("busy");
+        },
         ["a server never closes its connections"] = f =>
         {
             f.Service("quiet", "--port", "80");

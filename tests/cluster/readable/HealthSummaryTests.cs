@@ -9,6 +9,32 @@ public sealed class HealthSummaryTests
     private const string Listen = "metrics.listen: 0.0.0.0:7376";
 
     [Fact]
+    public void A_holder_without_containers_that_is_cut_off_from_its_backends_or_its_network_is_reported()
+    {
+        using var cluster = Cluster.Start(2);
+        var (holder, worker) = (cluster.Nodes[0], cluster.Nodes[1]);
+        holder.Cli("network", "create", "app");
+        holder.Cli("service", "create", "--network", "app", "--port", "80", "web");
+        cluster.AddBackend("web1", worker, "app", "web");
+        holder.Cli("vip create --address 192.0.2.100/24 --interface eth0 --vrid 9 --priority node1=200 --priority node2=100".Split(' ')
+            .Concat(["--service", "web", "--port", "80", "front"]));
+        cluster.Nodes.UntilHealth("vip front", "ok", "node1");
+        Assert.DoesNotContain("vxlan", holder.TryCli("doctor", "--only", "paths").Succeeded().Output, StringComparison.Ordinal);
+        void Drop(string match) =>
+            Commands.In(worker.Netns, "sh", "-c", $"iptables-nft -t raw -F; iptables-nft -t raw -A PREROUTING {match}")
+            .Succeeded();
+
+        Drop("-p udp --dport 4789 -j DROP");
+        Assert.Matches(@"(?s)error: vxlan.path app to node2.*4789.*\[node2\]", holder.TryCli("doctor", "--only", "paths").Output);
+        Wait.Until("the path is reported", () => holder.TryCli("status").Output.Contains("the overlay does not"), TimeSpan.FromMinutes(1));
+        cluster.Nodes.UntilHealth("vip front", "degraded", "cannot reach backends of web");
+        Drop("-p 112 -j DROP");
+        cluster.Nodes.UntilHealth("vip front", "degraded", "no longer hear it");
+        Drop("-j ACCEPT");
+        cluster.Nodes.UntilHealth("vip front", "ok");
+    }
+
+    [Fact]
     public void A_blocked_overlay_degrades_a_service_and_a_backends_own_allowlist_does_not()
     {
         using var cluster = Cluster.Start(2);

@@ -21,7 +21,7 @@ internal static class Causes
     public static bool MayBeExplained(Finding finding) =>
         finding.Check is "vxlan.path" or "outside.lost" or "node.silent" or "node.lag" or "registry.lag" or "desired-state.overlay"
             or "endpoint.ghost" or "endpoint.lookup" or "api.path" or "vxlan.mtu" or "vxlan.checksum" or "published.filtered"
-            or "client.connect" or "vip.gateway" or "service.path"
+            or "client.connect" or "vip.gateway" or "service.path" or "vip.silent"
             || (finding.Check is "link.down" or "link.missing" && IsTunnel(finding));
 
     private static bool Explains(Finding cause, Finding symptom) => symptom.Check switch
@@ -45,6 +45,7 @@ internal static class Causes
             && cause.Object == symptom.Object),
         "client.connect" => cause.Check == "vxlan.loss"
             || (cause.Check is "endpoint.route" or "link.down" or "link.unplugged" && cause.Object == symptom.Object),
+        "vip.silent" => cause.Check == "firewall.vrrp" || (cause.Check == "vip.unreachable" && cause.Object == symptom.Object),
         "vip.gateway" => cause.Check is "vip.unreachable" or "vip.two-owners" && cause.Object == symptom.Object,
         "outside.lost" => cause is { Check: "host.sysctl" or "firewall.forward" or "nat.missing", Severity: "error" },
         _ => false,

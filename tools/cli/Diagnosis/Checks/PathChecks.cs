@@ -72,7 +72,7 @@ internal sealed class PathChecks(CheckupInput input)
         var (verdict, counts, underlay) = (default(ProbeVerdict)!, default(PathReport), false);
         SideBySide.Run(
             () => verdict = FollowOnce(path),
-            () => counts = isReachable.Value
+            () => counts = isReachable.Value && path.View.Own is not null
                 ? input.Way(node, path.View.Network.Name, path.To.AddressFamily == AddressFamily.InterNetworkV6 ? 6 : 4)
                 : null,
             () => underlay = isReachable.Value

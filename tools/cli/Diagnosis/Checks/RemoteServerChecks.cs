@@ -16,6 +16,9 @@ internal static class RemoteServerChecks
     private const string Check = "backend.stuck";
     private static readonly TimeSpan Timeout = TimeSpan.FromMilliseconds(400);
 
+    // A busy server has a queue too, so the repeated probe waits longer for its turn.
+    private static readonly TimeSpan QueueTimeout = TimeSpan.FromSeconds(2);
+
     /// <param name="backends">Those that have accepted a connection.</param>
     public static IReadOnlyList<(Service Service, Diagnosed Found)> Run(CheckupInput input, IEnumerable<BackendAttempt> backends) =>
     [
@@ -44,7 +47,8 @@ internal static class RemoteServerChecks
             if (BoundedConnect.To(socket, new IPEndPoint(probe.Destination, probe.Port), Timeout) is { } error)
                 return error == SocketError.TimedOut ? SendOutcome.TimedOut : SendOutcome.Failed;
             socket.Shutdown(SocketShutdown.Send);
-            return socket.Poll(Timeout, SelectMode.SelectRead) ? SendOutcome.Answered : SendOutcome.TimedOut;
+            return socket.Poll(probe.Mark == 0 ? Timeout : QueueTimeout, SelectMode.SelectRead) ? SendOutcome.Answered
+                : SendOutcome.TimedOut;
         }
         catch (SocketException)
         {

@@ -151,7 +151,7 @@ internal static class ServiceChecks
                     $"{name} was not tested: its firewall admits only some clients to port {Text.Number(port)}", verdict.Evidence,
                     $"if that is intended, test an allowed client with 'overlaynet trace CONTAINER {service.Name}'");
             if (endpoint.Kind == EndpointKind.External && !refused && verdict is { HasLeftHost: true })
-                return Diagnosed.Error("backend.silent", endpoint.Name,
+                return Diagnosed.Warning("backend.silent", endpoint.Name,
                     $"{name} does not answer this node, so connections from here to service {service.Name} fail", verdict.Evidence,
                     "check that the server runs, and that its firewall admits this node if the service has clients here");
             var drain = $"until then, stop new connections with 'overlaynet endpoint drain {endpoint.Name}'";
