@@ -67,15 +67,17 @@ public sealed class DifferentialTests(ITestOutputHelper output)
 
         foreach (var ((ours, theirs), file) in cases)
         {
-            // Neighbour discovery never stops. The outer header's ID tells the packets apart, whatever the snap length.
-            var ignored = Frames(bed.PathOf("reference"), "not (tcp or icmp)").ToHashSet();
-            var expected = Frames(bed.PathOf("reference"), $"(tcp or icmp) and {theirs}");
+            // Neighbour discovery and the nodes' path probes never stop, and the captures start and end at different times.
+            const string traffic = "(tcp or icmp) and not tcp.port == 9";
+            // The outer header's ID tells the packets apart, whatever the snap length.
+            var ignored = Frames(bed.PathOf("reference"), $"not ({traffic})").ToHashSet();
+            var expected = Frames(bed.PathOf("reference"), $"{traffic} and {theirs}");
             output.WriteLine($"{ours}: {expected.Count} packets");
             Assert.Equal(expected, Frames(file, "frame.interface_name == \"underlay\"").Where(frame => !ignored.Contains(frame)));
             Assert.Contains(" 0 errors, 0 warnings", bed.Manager.Cli("capture", "--quiet", "--read", file).Error, StringComparison.Ordinal);
             var filtered = bed.PathOf("filtered");
             bed.Manager.Cli("capture", "--quiet", "--read", bed.PathOf("reference"), "--filter", ours, "--write", filtered);
-            Assert.Equal(expected, Frames(filtered, "tcp or icmp"));
+            Assert.Equal(expected, Frames(filtered, traffic));
         }
 
         // By a test that no term makes, because libpcap refuses an expression that can never be true.
