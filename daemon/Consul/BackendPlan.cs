@@ -62,9 +62,9 @@ internal static class BackendPlan
     private static FurtherServiceRequest? Change(Snapshot snapshot, Service service, List<LocalRegistration> instances)
     {
         var (first, checks) = (instances[0].Service, ChecksOf(instances));
-        var backend = RegisteredContainers.BackendOf(snapshot, first);
+        var (container, backend) = (snapshot.Endpoints[first.EndpointId!], RegisteredContainers.BackendOf(snapshot, first));
         var use = !instances.TrueForAll(one => one.Checks.Any(check => check.Definition is null)) ? Active
-            : backend?.Id == first.EndpointId && backend!.Endpoint.Served().Count() > 1 ? Held
+            : container.ServiceId == service.Id && container.Served().Count() > 1 ? Held
             : Maintenance;
         var (mode, health) = use == Held ? (Relayed, [RelayCheck])
             : Health(service, checks, wasChecked: backend is not null && FollowsChecks(backend));
@@ -76,9 +76,12 @@ internal static class BackendPlan
             return null;
         EndpointState? state = (backend?.StoredState, Applied(backend)) switch
         {
+            // Only the operator ends a drain. A further service has a state of its own, which the drain hides.
+            _ when container.State == EndpointState.Draining && (container.ServiceId ?? service.Id) == service.Id => null,
             _ when use != Active => use == Held ? EndpointState.Starting : EndpointState.Maintenance,
             (null, _) when mode != Unchecked || service.Health is not null => EndpointState.Starting,
-            (EndpointState.Maintenance, [_, Maintenance, _]) => BackendUpdates.AfterMaintenance(snapshot, backend!),
+            (EndpointState.Maintenance or EndpointState.Draining, [_, Maintenance, _]) =>
+                BackendUpdates.AfterMaintenance(snapshot, backend!),
             // Clients such as Nomad register an instance first, and its checks afterwards.
             (EndpointState.Healthy, [Unchecked, ..]) when mode != Unchecked => EndpointState.Starting,
             _ => null,

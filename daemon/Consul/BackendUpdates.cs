@@ -21,8 +21,9 @@ internal static class BackendUpdates
     public static EndpointUpdateRequest Leave(Backend backend)
     {
         var labels = backend.Id == backend.Endpoint.Id ? OtherLabels(backend.Endpoint) : null;
+        EndpointState? state = backend.StoredState == EndpointState.Draining ? null : EndpointState.Healthy;
         // Managers of release 6af670d know no further services.
-        return backend.Endpoint.Served().Count() == 1 ? new() { Service = "", Labels = labels, State = EndpointState.Healthy }
+        return backend.Endpoint.Served().Count() == 1 ? new() { Service = "", Labels = labels, State = state }
             : new() { Further = new FurtherServiceRequest { Service = backend.ServiceId!, Leave = true }, Labels = labels };
     }
 

@@ -146,7 +146,7 @@ internal sealed class ConsulAgent(ConsulCall call)
                 Network = container.NetworkId,
                 Ports = instance.Port == 0 ? null : [Names.Text(instance.Port)],
                 Health = checks is [var only] ? only.Definition!.BackendCheck : null,
-                Labels = new() { [ConsulLabels.Created] = "true" },
+                Labels = new() { [ConsulLabels.Created] = ConsulLabels.RolesOf(instance.Tags) },
             }, Cancel);
             await Agent.Follower.WaitForAsync(revision, Cancel);
         }

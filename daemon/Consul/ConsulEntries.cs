@@ -95,9 +95,13 @@ internal sealed class ConsulEntries(Snapshot snapshot)
             CreateIndex = Math.Max(1, container?.CreatedAtUnixMs ?? 0),
             ModifyIndex = Math.Max(1, Math.Max(container?.CreatedAtUnixMs ?? 0, backend?.StateSinceUnixMs ?? 0)),
         };
+        var own = one.Address.Length == 0 ? [node.Address] : literal.Length > 0 ? literal : one.Resolved;
+        var others = one.TaggedAddresses.Where(tagged => tagged.Tag is "lan_ipv4" or "lan_ipv6")
+            .Select(tagged => Prefixes.ParseAddress(tagged.Address)).OfType<IPAddress>()
+            .Concat(backend?.Addresses.Where(other => backend.Serves(other.AddressFamily)) ?? []);
         return Entry(node, described, BackendChecks.Of(snapshot, one, node, container, backend)) with
         {
-            Addresses = one.Address.Length == 0 ? [node.Address] : literal.Length > 0 ? literal : one.Resolved,
+            Addresses = [.. own, .. others.ExceptBy(own.Select(FamilyOf), FamilyOf)],
             Network = container is null ? null : described.Namespace,
         };
     }

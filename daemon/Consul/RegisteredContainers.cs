@@ -23,6 +23,7 @@ internal static class RegisteredContainers
         // An imported service stands for one set of tags, such as a primary's.
         && (!service.Labels.ContainsKey(ConsulLabels.Service)
             || one.Tags.ToHashSet().SetEquals(ConsulLabels.ReadTags(service.Labels.GetValueOrDefault(ConsulLabels.Tags))))
+        && (!service.Labels.TryGetValue(ConsulLabels.Created, out var roles) || roles == ConsulLabels.RolesOf(one.Tags))
         && (one.Port == 0 || service.Ports.Count == 0
             || service.Ports.Any(port => port.Target <= one.Port && one.Port < port.Target + port.Count)) ? service : null;
 

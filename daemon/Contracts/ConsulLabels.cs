@@ -13,11 +13,22 @@ public static class ConsulLabels
     /// <summary>On a service: its name in the catalog, which several services may share.</summary>
     public const string Service = "consul.service";
 
-    /// <summary>On a service: the first registration of a container created it.</summary>
+    /// <summary>On a service: the first registration of a container created it. The value is its <see cref="RolesOf"/>.</summary>
     public const string Created = "consul.created";
 
     /// <summary>On a backend that follows a registration: what was last applied to it, as words.</summary>
     public const string Applied = "consul.applied";
+
+    /// <summary>A key of metadata: the host from which an instance with another address was imported.</summary>
+    public const string ImportedFrom = "imported-from";
+
+    private static readonly HashSet<string> Roles = new(StringComparer.OrdinalIgnoreCase)
+        { "primary", "master", "leader", "active", "writer", "replica", "slave", "follower", "standby", "secondary", "reader" };
+
+    /// <summary>Whether a tag commonly marks instances that cannot stand in for the others.</summary>
+    public static bool IsRole(string tag) => Roles.Contains(tag.StartsWith("role=", StringComparison.Ordinal) ? tag[5..] : tag);
+
+    public static string RolesOf(IEnumerable<string> tags) => string.Join(',', tags.Where(IsRole).Distinct().Order(StringComparer.Ordinal));
 
     /// <summary>Tags in one label: <c>v1,blue</c>, or a JSON list if a tag is empty or has a comma.</summary>
     public static string WriteTags(IReadOnlyList<string> tags)

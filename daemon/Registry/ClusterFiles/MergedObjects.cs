@@ -147,7 +147,9 @@ internal sealed class MergedObjects
 
     /// <summary>An ID is unique on its host. A backend from an earlier release has none.</summary>
     private static string Identity(ExternalBackend backend) =>
-        backend.Labels?.GetValueOrDefault(ConsulLabels.Id) is { } id ? $"{backend.Host} {id}" : backend.Place();
+        backend.Labels?.GetValueOrDefault(ConsulLabels.Id) is { } id
+            ? $"{backend.Labels.GetValueOrDefault(ConsulLabels.Meta + ConsulLabels.ImportedFrom, backend.Host)} {id}"
+            : backend.Place();
 
     private static IEnumerable<string> Identities(ServiceCreateRequest service) => BackendSpecs.Parse(service.Backends).Select(Identity);
 

@@ -84,6 +84,31 @@ public sealed class RegistrationTests
         Assert.Equal(joins, BackendPlan.Of(cluster, NodeA, [Register($"{{'Name':'web','Address':'10.96.0.20','Tags':[{tags}]}}")]).Any());
     }
 
+    [Theory]
+    [InlineData("'primary','v2'", true)]
+    [InlineData("'replica'", false)]
+    public void A_container_joins_a_created_service_only_with_its_role(string tags, bool joins)
+    {
+        var labels = new Dictionary<string, string> { [ConsulLabels.Created] = ConsulLabels.RolesOf(["v1", "primary"]) };
+        var cluster = With([Endpoint("one", NodeA, 20) with { ServiceId = null }], services: [Service() with { Labels = labels }]);
+
+        Assert.Equal(joins, BackendPlan.Of(cluster, NodeA, [Register($"{{'Name':'web','Address':'10.96.0.20','Tags':[{tags}]}}")]).Any());
+    }
+
+    [Fact]
+    public void Neither_maintenance_nor_deregistration_ends_a_drain()
+    {
+        var cluster = With([Endpoint("one", NodeA, 20, EndpointState.Draining)]);
+        var instance = Register("{'Name':'web','Address':'10.96.0.20'}").With(new(new("m", "", "maintenance", "critical"), null));
+
+        Assert.Null(BackendPlan.Of(cluster, NodeA, [instance]).Single().Update.State);
+        Assert.Null(BackendUpdates.Leave(cluster.FindBackend("one")!).State);
+    }
+
+    [Fact]
+    public void A_tagged_address_gives_the_other_family() => Assert.Equal([new AddressRecord(IPAddress.Parse("2001:db8::1"))],
+        Ask(Register("{'Name':'db','TaggedAddresses':{'lan_ipv6':{'Address':'2001:db8::1'}}}"), "db.service", RrType.AAAA).Records);
+
     [Fact]
     public void An_unresolved_host_name_is_an_alias_and_internal_networks_get_no_hosts()
     {

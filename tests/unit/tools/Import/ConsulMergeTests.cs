@@ -31,6 +31,15 @@ public sealed class ConsulMergeTests : ImportFixture
     }
 
     [Fact]
+    public async Task Equal_IDs_of_two_hosts_behind_one_address_add_up()
+    {
+        foreach (var host in new[] { 1, 2, 1 })
+            await Apply(await Host(host, "v1", $"id = \"db\" address = \"198.51.100.9\" port = 8{host}"));
+
+        Assert.Equal(["db:99"], Pools);
+    }
+
+    [Fact]
     public async Task A_service_keeps_its_role_through_a_failover_and_a_check_keeps_Consuls_timeout()
     {
         await Apply(await Host(1, "rw"));

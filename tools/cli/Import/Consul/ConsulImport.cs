@@ -11,10 +11,6 @@ internal sealed class ConsulImport(Imported into, string? network)
 {
     private const string OwnNetwork = "lan";
 
-    // Hosts may be imported one by one, and the first must not take the plain name for a replica.
-    private static readonly HashSet<string> Roles = new(StringComparer.OrdinalIgnoreCase)
-        { "primary", "master", "leader", "active", "writer", "replica", "slave", "follower", "standby", "secondary", "reader" };
-
     private static readonly (string Key, string Instead)[] NotImported =
     [
         ("connect", "clients connect directly to backends, without a sidecar"),
@@ -122,7 +118,8 @@ internal sealed class ConsulImport(Imported into, string? network)
     private void AddService(List<Instance> pool, List<string> commonTags)
     {
         var first = pool[0];
-        var own = first.Tags.FindAll(tag => Roles.Contains(tag.Split('=')[^1]) || !commonTags.Contains(tag));
+        // Hosts may be imported one by one, and the first must not take the plain name for a replica.
+        var own = first.Tags.FindAll(tag => ConsulLabels.IsRole(tag) || !commonTags.Contains(tag));
         var name = into.Name("services", string.Join(' ', [first.Name, .. own]), underscores: true);
         if (own.Count > 0)
             into.Note(first.Definition.Place, $"instances of '{first.Name}' with the tags {string.Join(", ", own)} become service '{name}'",
@@ -176,6 +173,7 @@ internal sealed class ConsulImport(Imported into, string? network)
             .. List(Definition, "weights").OfType<MapNode>().Select(weights => Text(weights, "passing"))
                 .Where(weight => weight is not (null or "1")).Select(weight => $"weight={weight}"),
             $"id={Id}", .. Meta.Select(field => $"meta={field.Key}={field.Value}"),
+            .. Host is null || Host == Address ? [] : new[] { $"meta={ConsulLabels.ImportedFrom}={Host}" },
             .. HasOnly(shared) ? [] : Checks.SelectMany(check => check.Words),
         ]);
     }
