@@ -41,11 +41,9 @@ class HealthSummary(Check):
             return
         entries = {(entry['kind'], entry['name']): entry for entry in summaries[MANAGER]['entries']}
         yield from (f'expected ok: {entry}' for node in model.managers if (entry := entries['manager', node_name(node)])['state'] != 'ok')
-        # The only lasting fault of a node in this model is a failing track that leaves a floating VIP without a holder.
-        has_unheld = any(entries['vip', name]['state'] == 'down' for name in model.floating_vips)
+        # The check `convergence` decides which parts may have failed.
         for node, status in statuses.items():
-            failed = [part['name'] for part in status['parts'] if not part['ok']]
-            expected = 'degraded' if has_unheld and failed == ['floating vips'] else 'ok'
+            expected = 'ok' if all(part['ok'] for part in status['parts']) else 'degraded'
             if (entry := entries['node', node_name(node)])['state'] != expected:
                 yield f'expected {expected}: {entry}'
         for name, service in model.services.items():
