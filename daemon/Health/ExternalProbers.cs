@@ -21,8 +21,12 @@ internal static class ExternalProbers
         var isPublished = snapshot.Services.TryGetValue(server.ServiceId ?? "", out var service)
             && Planners.LocalNetworks.IsPublished(snapshot, service);
         var clients = ready.FindAll(node => isPublished || snapshot.NodeEndpoint(node.Id, server.Endpoint.NetworkId) is not null);
-        return (clients.Count > 0 && NewCapabilities.OlderNode(snapshot, HealthSummary.Feature) is null ? clients : ready)
-            .OrderBy(node => CheckSchedule.First($"{server.Id}/{node.Id}", TimeSpan.FromDays(1)))
+        var isUpgraded = NewCapabilities.OlderNode(snapshot, HealthSummary.Feature) is null;
+        // All clients of a floating VIP depend on its holder's path, so its likely holders come first.
+        var vips = snapshot.Vips.Values.Where(vip => isUpgraded && vip.ServiceIds().Contains(server.ServiceId)).ToList();
+        return (clients.Count > 0 && isUpgraded ? clients : ready)
+            .OrderByDescending(node => vips.Max(vip => (int?)vip.PriorityOf(node)))
+            .ThenBy(node => CheckSchedule.First($"{server.Id}/{node.Id}", TimeSpan.FromDays(1)))
             .ThenBy(node => node.Id, StringComparer.Ordinal).Take(Count);
     }
 

@@ -311,6 +311,10 @@ internal sealed partial class HealthProber : IDisposable
         {
             result = ProbeResult.NoAnswer($"no answer within {plan.Check.TimeoutMs} ms");
         }
+        catch (SocketException e) when (plan.Netns == "" && e.SocketErrorCode is SocketError.InvalidArgument or SocketError.AccessDenied)
+        {
+            result = ProbeResult.NoAnswer($"a blackhole or prohibit route on this node covers the backend ({e.Message})");
+        }
         catch (SocketException e)
         {
             result = ProbeResult.Of(e) ?? LocalFault(plan, e);

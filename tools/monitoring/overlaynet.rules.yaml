@@ -47,9 +47,11 @@ groups:
         annotations:
           summary: 'Node {{ $labels.node }} has sent no heartbeat for {{ $value | humanizeDuration }}.'
           runbook_url: docs/runbooks/node-silent.md
+      - record: overlaynet:service_down_since
+        expr: 'max by (network, service) (overlaynet_service_health_since_timestamp_seconds and on (instance, network, service) overlaynet_service_health{state="down"} unless on (instance) overlaynet:health_outdated)'
       - alert: OverlayNetServiceDown
-        # The second half is for clusters whose managers run a release without the health summary.
-        expr: 'max by (network, service) (overlaynet_service_health{state="down"} unless on (instance) overlaynet:health_outdated) or (max by (network, service) (overlaynet_service_endpoints_serving) == 0 and max by (network, service) (overlaynet_service_endpoints) > 0 unless on (network, service) (overlaynet_service_health{state!="unknown"} or overlaynet_service_health_since_timestamp_seconds))'
+        # The first part is for a crash loop, whose outages are each too short. The last is for clusters whose managers run a release without the health summary.
+        expr: 'changes(overlaynet:service_down_since[5m]) >= 3 or max by (network, service) (overlaynet_service_health{state="down"} unless on (instance) overlaynet:health_outdated) or (max by (network, service) (overlaynet_service_endpoints_serving) == 0 and max by (network, service) (overlaynet_service_endpoints) > 0 unless on (network, service) (overlaynet_service_health{state!="unknown"} or overlaynet_service_health_since_timestamp_seconds))'
         for: 30s
         labels: {severity: critical}
         annotations:

@@ -64,8 +64,8 @@ internal static class VipHealth
 
     private static Assessment? CutOff(Snapshot snapshot, FloatingVip vip, Node holder, LiveNodes live) =>
         (from service in vip.ServiceIds().Select(snapshot.Services.GetValueOrDefault).OfType<Service>()
-         where live.ObservedBy(holder)?.BrokenPaths is { } broken && snapshot.BackendsOf(service).Eligible.Any(backend =>
-             broken.Contains(NodeObservations.PathTo(backend.Endpoint.NodeId, snapshot.Networks[service.NetworkId])))
+         where snapshot.BackendsOf(service).Own.Eligible.Any(backend => live.CutOffFrom(backend.Node is not { } node ? backend.Id
+             : NodeObservations.PathTo(node.Id, snapshot.Networks[service.NetworkId])).Contains(holder.Id))
          select service.Name).ToList() is [_, ..] services
             ? Degraded($"held by {holder.Name}, which cannot reach backends of {List(services)}", ServiceHealth.PathCheck)
             : null;

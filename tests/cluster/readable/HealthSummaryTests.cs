@@ -9,6 +9,22 @@ public sealed class HealthSummaryTests
     private const string Listen = "metrics.listen: 0.0.0.0:7376";
 
     [Fact]
+    public void A_floating_VIP_whose_holder_cannot_reach_an_external_backend_is_degraded()
+    {
+        using var cluster = Cluster.Start(4);
+        var manager = cluster.Nodes[0];
+        using var server = BackgroundProcess.In(cluster.Outside, Tree.Library("echo_server.py"), "db", "80", Cluster.OutsideAddress);
+        manager.Cli("network", "create", "app");
+        manager.Cli("service", "create", "--network", "app", "--backend", $"{Cluster.OutsideAddress}:80,check=tcp,interval=1s", "db");
+        manager.Cli("vip create --address 192.0.2.100/24 --interface eth0 --vrid 9 --priority node4=200 --service db -p 80 v".Split(' '));
+        cluster.Nodes.UntilHealth("vip v", "ok", "node4");
+
+        Commands.In(cluster.Nodes[3].Netns, "ip", "route", "add", "blackhole", Cluster.OutsideAddress).Succeeded();
+
+        cluster.Nodes.UntilHealth("vip v", "degraded", "cannot reach backends of db");
+    }
+
+    [Fact]
     public void A_holder_without_containers_that_is_cut_off_from_its_backends_or_its_network_is_reported()
     {
         using var cluster = Cluster.Start(2);

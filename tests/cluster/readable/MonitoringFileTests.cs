@@ -87,6 +87,14 @@ public sealed partial class MonitoringFileTests(ReadableCluster readable)
         samples.Select(sample => sample.Split(' ')).Select(words => $"{{series: \"overlaynet_{words[0]}\", values: '{words[1]}+0x60'}}"),
         "alertname", $"OverlayNet{alert}", alert == "" ? 0 : 1);
 
+    [Theory]
+    [InlineData("1 2 3 4", 1)]
+    [InlineData("1 1 1 1", 0)]
+    public void A_service_that_keeps_going_down_raises_an_alert_also_while_it_is_up(string since, int count) => AssertFiring(
+        ["{series: \"overlaynet_service_health{state='down'}\", values: '_x56 1 1 1 1 stale'}",
+            $"{{series: overlaynet_service_health_since_timestamp_seconds, values: '_x56 {since} stale'}}"],
+        "alertname", "OverlayNetServiceDown", count);
+
     [Fact]
     public void A_floating_VIPs_first_alarm_raises_an_alert() =>
         AssertFiring(["{series: overlaynet_vip_alarms_total, values: '_x57 1+0x3'}"], "alertname", "OverlayNetVipAlarm", 1);

@@ -150,10 +150,11 @@ internal static class ServiceChecks
                 return Diagnosed.Warning("backend.filtered", endpoint.Name,
                     $"{name} was not tested: its firewall admits only some clients to port {Text.Number(port)}", verdict.Evidence,
                     $"if that is intended, test an allowed client with 'overlaynet trace CONTAINER {service.Name}'");
-            if (endpoint.Kind == EndpointKind.External && !refused && verdict is { HasLeftHost: true })
-                return Diagnosed.Warning("backend.silent", endpoint.Name,
+            if (endpoint.Kind == EndpointKind.External && !refused && verdict is { IsAnswered: false })
+                return Diagnosed.Error("backend.silent", endpoint.Name,
                     $"{name} does not answer this node, so connections from here to service {service.Name} fail", verdict.Evidence,
-                    "check that the server runs, and that its firewall admits this node if the service has clients here");
+                    remedy ?? "check that the server runs, and that its firewall admits this node if the service has clients here")
+                    .WarningIf(verdict.HasLeftHost);
             var drain = $"until then, stop new connections with 'overlaynet endpoint drain {endpoint.Name}'";
             return verdict is { IsAnswered: true } ? null : Diagnosed.Error(refused ? "backend.refused" : "backend.silent", endpoint.Name,
                 $"{name} {(refused ? "refuses connections on" : "does not answer at")} {address} port {Text.Number(port)}: {share}",
