@@ -45,7 +45,7 @@ internal sealed record LocalCheck(RegisteredCheck State, CheckDefinition? Defini
         text.Length <= MaxOutput ? text : text[..(char.IsLowSurrogate(text[MaxOutput]) ? MaxOutput - 1 : MaxOutput)];
 }
 
-/// <summary>What a check does. Compared by reference: a check that is registered again starts again.</summary>
+/// <summary>What a check does. Compared by reference: each has its own loop.</summary>
 internal sealed class CheckDefinition
 {
     public const string Ttl = "ttl", Http = "http", Tcp = "tcp", Udp = "udp", Grpc = "grpc", Script = "script";

@@ -39,6 +39,9 @@ internal sealed class RegistrationEdit(ImmutableDictionary<string, LocalRegistra
         {
             var state = check.State with { Status = before.State.Status, Output = before.State.Output };
             check = check with { State = state, StatusSince = before.StatusSince };
+            // Some clients register again every few seconds, which must not restart the check and its counts.
+            if (Find(serviceId)?.Find(state.Id)?.Definition is { } running && Json(running) == Json(check.Definition!))
+                check = check with { Definition = running };
             RemoveCheck(check.State.Id);
         }
         Put(Require(serviceId).With(check));
@@ -71,6 +74,8 @@ internal sealed class RegistrationEdit(ImmutableDictionary<string, LocalRegistra
             Authorize(found.Service);
         return found;
     }
+
+    private static string Json(CheckDefinition check) => JsonSerializer.Serialize(check, LocalRegistrationJson.Default.CheckDefinition);
 
     private LocalRegistration Require(string serviceId) => Find(serviceId) ?? throw ConsulException.UnknownService(serviceId);
 

@@ -84,6 +84,9 @@ internal sealed class MergedObjects
         }
         else if (!_objects.Exists(other => other.Network?.Name == network.Name))
         {
+            // Later imports may have IPv4 backends.
+            if (existing is null && network is { Subnet6: not null, Subnet: null })
+                network = network with { Subnet = SubnetAllocation.NextSubnet(_snapshot).ToString() };
             _objects[position] = new WantedObject { Network = existing is null ? network : WantedObjects.Of(existing) };
         }
     }

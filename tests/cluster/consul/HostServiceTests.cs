@@ -77,6 +77,11 @@ public sealed class HostServiceTests
 
         Wait.Until("every check has its status", () => agent.Get("health/checks/api").AsArray().Select(check => (string?)check!["Status"])
             .SequenceEqual(checks.Select(check => check.Status)), seen: () => agent.Get("agent/checks").ToJsonString());
+        Wait.Until("failures add up, however often the check is registered again", () =>
+        {
+            agent.Register("{'Name':'dead','Check':{'TCP':':9','Interval':'1s','Status':'passing','FailuresBeforeCritical':4}}");
+            return agent.Instances("dead?passing") == "";
+        });
         Assert.DoesNotContain("hunter2", agent.Get("health/checks/api").ToJsonString(), StringComparison.Ordinal);
     }
 

@@ -31,6 +31,15 @@ public sealed class ConsulMergeTests : ImportFixture
     }
 
     [Fact]
+    public async Task An_IPv4_host_can_follow_an_IPv6_host()
+    {
+        await Apply(await Host(1, "v1", "address = \"2001:db8::1\""));
+        await Apply(await Host(2, "v1"));
+
+        Assert.Equal(["db:12"], Pools);
+    }
+
+    [Fact]
     public async Task Equal_IDs_of_two_hosts_behind_one_address_add_up()
     {
         foreach (var host in new[] { 1, 2, 1 })

@@ -38,7 +38,8 @@ internal sealed partial record ImportedCheck(string Kind, List<(string Key, stri
         var (options, timing) = (new List<string>(), new List<(string, string)>());
         var (kind, host) = KindOf(check, port, options, into);
         var isTtl = kind is null && address is null && Text(check, "ttl") is not null;
-        var problem = kind is null ? (isTtl ? null : "it needs an agent on the service's host")
+        var problem = kind is null && Text(check, "http") is not null ? "its URL is invalid or has credentials"
+            : kind is null ? (isTtl ? null : "it needs an agent on the service's host")
             : Unsupported.FirstOrDefault(key => Text(check, key) is not (null or "false")) is { } key ? $"'{key}' is not supported"
             : null;
         if (problem is not null)
