@@ -90,7 +90,7 @@ internal sealed class ConsulAgent(ConsulCall call)
     {
         if (FindCheck(id) is not var (serviceId, check))
         {
-            Backends.Report(Backends.RequireCheck(id), status, output);
+            await Backends.ReportAsync(Backends.RequireCheck(id), status, output);
             return;
         }
         if (check.Type != CheckDefinition.Ttl)

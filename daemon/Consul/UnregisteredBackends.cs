@@ -61,11 +61,16 @@ internal sealed class UnregisteredBackends(NodeAgent agent, CancellationToken ca
             .Where(label => !label.Key.StartsWith(ConsulLabels.Check, StringComparison.Ordinal)).ToDictionary(),
     }));
 
-    public void Report(Backend backend, string status, string? output) => agent.Health.Say(backend.Id, new CheckWord
+    public async Task ReportAsync(Backend backend, string status, string? output)
     {
-        Status = status switch { RegisteredCheck.Passing => "pass", RegisteredCheck.Warning => "warn", _ => "fail" },
-        Note = output,
-    });
+        // A backend's check starts once the node has applied the cluster state, which a heartbeat after a restart can precede.
+        await agent.Reconciler.ApplyThroughAsync(agent.Follower.Committed.Revision).WaitAsync(ApplyTimeout, cancel);
+        agent.Health.Say(backend.Id, new CheckWord
+        {
+            Status = status switch { RegisteredCheck.Passing => "pass", RegisteredCheck.Warning => "warn", _ => "fail" },
+            Note = output,
+        });
+    }
 
     private async Task UpdateAsync(Backend backend, EndpointUpdateRequest request)
     {

@@ -99,6 +99,9 @@ internal sealed partial class HealthAgent : IHealthViews, IDisposable
         var servers = _follower.Current.FindBackend(reference) is { } one && one.Id != endpoint.Id
             ? [one]
             : _follower.Current.BackendsOf(endpoint).ToList();
+        // A first report may come between an apply and the planning of its checks.
+        if (_reconciler.AppliedRevision > 0 && servers.TrueForAll(server => _prober.Standing(server.Id) is null))
+            Replan();
         if (servers.Count(
             server => _prober.Say(server.Id, outcome,
                 word.Note ?? (word.Status == "fail" ? "the application reported a failure" : ""))) == 0)
