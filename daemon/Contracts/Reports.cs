@@ -112,6 +112,9 @@ public sealed record ServiceStatus
     public int Healthy { get; init; }
     public int Failing { get; init; }
     public int Total { get; init; }
+
+    /// <summary>Backends that pass their checks, and are neither drained nor at weight 0.</summary>
+    public int InService { get; init; }
 }
 
 /// <summary>One finding of the doctor.</summary>

@@ -139,6 +139,7 @@ public sealed class ServiceBackends
         Healthy = Healthy,
         Failing = Count(backend => backend.IsFailing),
         Total = Total,
+        InService = Count(backend => backend is { IsCandidate: true, IsPassing: true }),
     };
 
     private bool IsUsable(Backend backend) =>

@@ -31,7 +31,8 @@ function ownChecks() {
 
 const backendsInService = checks => ({ id, status, health, peering }) => {
   const unchecked = health || peering?.imported ? 0 : status.total - (checks.get(id) ?? 0);
-  return list(`${status.healthy} of ${status.total}`, unchecked > 0 && `${unchecked < status.total ? `${unchecked} ` : ''}unchecked`);
+  return list(`${status.inService} of ${status.total}`,
+    unchecked > 0 && `${unchecked < status.total ? `${unchecked} ` : ''}unchecked`);
 };
 
 function checkResult(backend) {
@@ -50,7 +51,7 @@ function findings(all) {
 function servicesWithStatus() {
   const status = new Map(cluster.status.services.map(service => [`${service.network}/${service.name}`, service]));
   return cluster.snapshot.services.map(service =>
-    ({ ...service, status: status.get(`${find(service.networkId).name}/${service.name}`) ?? { healthy: 0, total: 0 } }));
+    ({ ...service, status: status.get(`${find(service.networkId).name}/${service.name}`) ?? { inService: 0, total: 0 } }));
 }
 
 export function overview() {

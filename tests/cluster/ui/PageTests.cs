@@ -120,9 +120,11 @@ public sealed class PageTests
             AssertFits();
         }
         manager.Cli("service", "create", "--network", "app", "--port", "80", "zone");
-        cluster.Attach("plain", manager, "app", "zone");
+        var plain = cluster.Attach("plain", manager, "app", "zone");
         cluster.Attach("own", manager, "app", "zone", "--health", "tcp");
-        browser.Until("tr", "zone.* of 2, 1 unchecked");
+        browser.Until("tr", "zone.*1 of 2, 1 unchecked");
+        manager.Cli("endpoint", "set-weight", plain.Name, "0");
+        browser.Until("tr", "zone.*0 of 2, 1 unchecked");
         Commands.Run("sh", "-c", $"kill -STOP {worker.Pid}").Succeeded();
         browser.Until("#trouble", "does not answer");
         Commands.Run("sh", "-c", $"kill -CONT {worker.Pid}").Succeeded();
