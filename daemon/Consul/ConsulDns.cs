@@ -11,6 +11,7 @@ namespace OverlayNet.Daemon.Consul;
 internal sealed class ConsulDns(Snapshot snapshot, IPeerRoutes? routes = null)
 {
     public const string Domain = "consul";
+    private const int MaxFollowed = 32;
     private static readonly ZoneAnswer NoName = new(Rcode.NxDomain, []), NoData = new(Rcode.NoError, []);
 
     // Only names that have instances, so that clients cannot fill it.
@@ -18,7 +19,14 @@ internal sealed class ConsulDns(Snapshot snapshot, IPeerRoutes? routes = null)
 
     public bool IsFor(Snapshot other, IPeerRoutes? otherRoutes) => other == snapshot && ReferenceEquals(otherRoutes, routes);
 
-    public ZoneAnswer Answer(ZoneQuery query)
+    /// <returns>The labels of a host name below <c>consul</c>; null: it is in another domain.</returns>
+    public static string[]? LabelsOf(string name) =>
+        name.ToLowerInvariant().TrimEnd('.').Split('.') is [_, .., Domain] labels ? labels[..^1] : null;
+
+    public ZoneAnswer Answer(ZoneQuery query) => Answer(query, []);
+
+    /// <param name="followed">The instance addresses below <c>consul</c> that this query has resolved, or is resolving.</param>
+    private ZoneAnswer Answer(ZoneQuery query, Dictionary<string, IPAddress[]> followed)
     {
         var labels = query.Labels;
         var at = Array.FindLastIndex(labels, label => label is "service" or "node" or "addr");
@@ -35,8 +43,9 @@ internal sealed class ConsulDns(Snapshot snapshot, IPeerRoutes? routes = null)
         {
             // A resolver that minimises its queries takes NXDOMAIN to mean that nothing exists below (RFC 8020).
             (_, []) or ("service", [['_', ..]]) => NoData,
-            ("service", [['_', .. var service], ['_', .. var tag]]) => Service(query, dc, service, tag is "tcp" or "udp" ? "" : tag),
-            ("service", [.. var tag, var service]) => Service(query, dc, service, string.Join('.', tag)),
+            ("service", [['_', .. var service], ['_', .. var tag]]) =>
+                Service(query, dc, service, tag is "tcp" or "udp" ? "" : tag, followed),
+            ("service", [.. var tag, var service]) => Service(query, dc, service, string.Join('.', tag), followed),
             ("node", _) when new ConsulCatalog(snapshot, dc, null, routes).Find(string.Join('.', name)) is { } node =>
                 Addresses(query, [node.Address]),
             ("addr", [{ Length: 8 or 32 } hex]) when hex.All(char.IsAsciiHexDigit) => Addresses(query, [new(Convert.FromHexString(hex))]),
@@ -44,7 +53,7 @@ internal sealed class ConsulDns(Snapshot snapshot, IPeerRoutes? routes = null)
         };
     }
 
-    private ZoneAnswer Service(ZoneQuery query, string? dc, string name, string tag)
+    private ZoneAnswer Service(ZoneQuery query, string? dc, string name, string tag, Dictionary<string, IPAddress[]> followed)
     {
         var found = Instances(dc, name).Where(entry => entry.Checks.All(check => check.Status != RegisteredCheck.Critical)
             && entry.Service.Weights.Passing > 0 && (tag.Length == 0 || entry.Service.Tags.Contains(tag, StringComparer.OrdinalIgnoreCase))
@@ -52,11 +61,26 @@ internal sealed class ConsulDns(Snapshot snapshot, IPeerRoutes? routes = null)
         if (found.Count == 0)
             return (name, tag) == (Domain, "") ? Addresses(query, snapshot.Managers.Where(node => node.State == NodeState.Ready)
                 .Select(node => node.Address)) : NoName;
+        found = found.ConvertAll(entry => WithAddresses(entry, query, followed));
         if (query.Type == RrType.SRV)
             return new(Rcode.NoError, [.. found.Select(ToRecord).OfType<ServiceRecord>().DistinctBy(one => (one.Target, one.Port))]);
         return found.TrueForAll(entry => entry.Addresses.Count == 0) && ServiceRequest.IsHostName(found[0].Service.Address)
             ? new(Rcode.NoError, [new AliasRecord(found[0].Service.Address)])
             : Addresses(query, found.SelectMany(entry => entry.Addresses));
+    }
+
+    /// <summary>Resolves an instance address such as <c>db1.node.consul</c>, which the host's resolver need not know.</summary>
+    private ConsulEntry WithAddresses(ConsulEntry entry, ZoneQuery query, Dictionary<string, IPAddress[]> followed)
+    {
+        var name = entry.Service.Address;
+        if (entry.Addresses.Count > 0 || LabelsOf(name) is not { } labels)
+            return entry;
+        if (followed.Count < MaxFollowed && followed.TryAdd(name, []))
+        {
+            var records = Answer(query with { Labels = labels, Type = RrType.ANY }, followed).Records;
+            followed[name] = [.. records.OfType<AddressRecord>().Select(record => record.Address)];
+        }
+        return entry with { Addresses = followed.GetValueOrDefault(name, []) };
     }
 
     private List<ConsulEntry> Instances(string? dc, string name) => _instances.TryGetValue((dc, name), out var known) ? known

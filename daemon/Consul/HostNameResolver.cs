@@ -19,7 +19,8 @@ internal sealed class HostNameResolver(RegistrationStore store, Func<IPAddress> 
             var changed = store.Changed;
             foreach (var old in _known.Where(one => time.GetElapsedTime(one.Value.At) >= Period).ToList())
                 _known.Remove(old.Key);
-            var names = store.All.Values.Select(one => one.Service.Address).Where(ServiceRequest.IsHostName).Except(_known.Keys).ToList();
+            var names = store.All.Values.Select(one => one.Service.Address)
+                .Where(name => ServiceRequest.IsHostName(name) && ConsulDns.LabelsOf(name) is null).Except(_known.Keys).ToList();
             foreach (var (name, addresses) in names.Zip(await Task.WhenAll(names.Select(name => ResolveAsync(name, stop)))))
                 _known[name] = (time.GetTimestamp(), addresses);
             if (_known.Count > 0)

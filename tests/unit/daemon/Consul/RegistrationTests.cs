@@ -119,6 +119,19 @@ public sealed class RegistrationTests
         Assert.Equal(Rcode.NoError, Ask(instance, "service.dc1", RrType.A).Rcode);
     }
 
+    [Fact]
+    public void An_address_in_the_consul_domain_is_resolved_from_the_catalog()
+    {
+        var instance = Register("{'Name':'db','Address':'C0000207.addr.dc1.Consul.'}");
+
+        Assert.Equal([new AddressRecord(IPAddress.Parse("192.0.2.7"))], Ask(instance, "db.service", RrType.A).Records);
+        Assert.Empty(Ask(instance, "db.service", RrType.AAAA).Records);
+    }
+
+    [Fact]
+    public void An_address_that_names_its_own_service_is_not_followed_forever() => Assert.Equal([new AliasRecord("db.service.consul")],
+        Ask(Register("{'Name':'db','Address':'db.service.consul'}"), "db.service", RrType.A).Records);
+
     private ZoneAnswer Ask(LocalRegistration instance, string name, RrType type, bool isInternal = false) =>
         new ConsulDns(_cluster.WithRegistrations(NodeA, [instance.ToContract()])).Answer(new(name.Split('.'), type, null, isInternal));
 
