@@ -343,6 +343,7 @@ public sealed class ChecksTests
     [InlineData("10.10.0.3:443", "10.10.0.3", "10.10.0.3", 443)]
     [InlineData("fd00:10::3", "fd00:10::3", "fd00:10::3", 0)]
     [InlineData("[fd00:10::3]:80", "fd00:10::3", "fd00:10::3", 80)]
+    [InlineData("[::ffff:10.10.0.3]:80", "::ffff:10.10.0.3", "10.10.0.3", 80)]
     public void Targets_are_read(string text, string name, string? address, int port)
     {
         var target = TraceTarget.Parse(text);
