@@ -2,6 +2,7 @@ using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.ClusterTests.Overlay;
+using OverlayNet.GuestTests.Framework;
 using OverlayNet.Kernel.WireGuard;
 using OverlayNet.Overlay;
 using OverlayNet.Vip;
@@ -14,6 +15,7 @@ namespace OverlayNet.GuestTests;
 /// What the host's kernel may lack, in one short test. It drives the overlay and the balancer directly: on an emulated processor, daemons
 /// run into their own timeouts.
 /// </summary>
+[Collection(GuestKernel.Stock)]
 public sealed class SmokeTests
 {
     private const int TunnelPort = 7374, Client = 10, Server = 11, Vip = 100;

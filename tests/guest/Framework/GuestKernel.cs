@@ -7,11 +7,14 @@ namespace OverlayNet.GuestTests.Framework;
 /// <param name="Emulated">Debian's kernel under QEMU, five to eight times slower than User-Mode Linux.</param>
 public sealed record GuestKernel(bool Emulated)
 {
-    /// <summary>Name of the trait by which a test says what it needs: <see cref="Speed"/>.</summary>
+    /// <summary>Name of the trait by which a test says what it needs: <see cref="Speed"/> or <see cref="Stock"/>.</summary>
     public const string Needs = "Needs";
 
     /// <summary>The test runs daemons or makes thousands of connections, which run into timeouts on an emulated processor.</summary>
     public const string Speed = "Speed";
+
+    /// <summary>The test needs Debian's kernel, which has tracepoints and BTF. Also names the classes that share one boot.</summary>
+    public const string Stock = "Stock";
 
     private const string Remedy = "'sudo tools/guest-kernel build' provides one";
 
@@ -24,7 +27,10 @@ public sealed record GuestKernel(bool Emulated)
     }
 
     /// <returns>Why this kernel cannot run the test, and how to get one that can; null: it can.</returns>
-    internal string? SkipReason(ITestCase test) => Emulated && test.Traits.GetValueOrDefault(Needs)?.Contains(Speed) == true
-        ? $"needs a faster guest kernel than the emulated one; {Remedy}"
-        : null;
+    internal string? SkipReason(ITestCase test) => test.Traits.GetValueOrDefault(Needs) switch
+    {
+        { } needs when Emulated && needs.Contains(Speed) => $"needs a faster guest kernel than the emulated one; {Remedy}",
+        { } needs when !Emulated && needs.Contains(Stock) => "needs Debian's kernel; set OVERLAYNET_GUEST_KERNEL=qemu",
+        _ => null,
+    };
 }
