@@ -54,6 +54,10 @@ public sealed class KernelEvidenceTests(GalleryCluster world)
         ["a leftover rule takes a published port"] = (
             f => f.Publish().Chain(1, "nat", "prerouting priority -110", "tcp dport 8080 dnat ip to 198.51.100.1:81"),
             @"error published.port 8080.*tested from node2.*redirected to .*198.51.100.1:81 at hook prerouting by chain .* inet site"),
+        ["a rule drops a port that has another number after NAT"] = (
+            f => f.Publish("80:80").ServeOnFloatingVip().Chain(1, "filter", "prerouting priority 0", "ip daddr != 192.0.2.0/24 " +
+                "ct original ip daddr 192.0.2.101 drop"),
+            "error vip.unreachable front.*accepts 'meta l4proto 6 ct original proto-dst 80'"),
         ["a rule of iptables-legacy redirects egress"] = (
             f => f.Iptables(1, "iptables-legacy -t nat", "PREROUTING -i oe+ -j DNAT --to 192.0.2.77"),
             @"error outside.lost app.*redirected to .*192.0.2.77 at hook prerouting.*iptables-legacy -t nat -D PREROUTING"),

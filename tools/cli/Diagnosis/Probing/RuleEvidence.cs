@@ -33,7 +33,7 @@ internal sealed partial class RuleEvidence(ProbeNamespace place, NetworkNamespac
             [] => null,
             [var rule] => Dropped(rule, unfinished, steps[0], isReply),
             var several => new ProbeCause($"dropped at hook {unfinished.Hook} by one of: {string.Join("; ", several)}",
-                $"insert a rule that accepts '{Match(unfinished, isReply)}' before them")
+                $"insert a rule that accepts '{Match(unfinished, steps[0], isReply)}' before them")
             { IsRule = true },
         };
     }
@@ -89,7 +89,7 @@ internal sealed partial class RuleEvidence(ProbeNamespace place, NetworkNamespac
         if (Ruleset.IsOurTable(rule.Table))
             return new ProbeCause($"{text}, as {LegReader.Describe(step.Packet.Flow)}",
                 "OverlayNet refuses this packet on purpose: compare its addresses and port with the configuration, and look for NAT");
-        var match = Match(step, isReply);
+        var match = Match(step, first, isReply);
         return new ProbeCause(text, Command(rule, place.IsHost && step.Hook == "forward" ? rule.ForwardRemedy(match) : rule.Remedy(match)))
         {
             IsRule = true,
@@ -118,13 +118,16 @@ internal sealed partial class RuleEvidence(ProbeNamespace place, NetworkNamespac
     }
 
     /// <summary>The traffic that the probe stands for, in nft's words.</summary>
-    private string Match(TraceStep step, bool isReply)
+    private string Match(TraceStep step, TraceStep first, bool isReply)
     {
         var (flow, input, output) = step.Packet;
         var isToServer = !isReply || flow.DestinationPort < flow.SourcePort;
         var port = isToServer ? $"dport {Text.Number(flow.DestinationPort)}" : $"sport {Text.Number(flow.SourcePort)}";
         return ObjectNames.IsTransit(flow.Source) && input != 0 ? $"iifname \"{reading.NameOf(input)}\""
             : ObjectNames.IsTransit(flow.Destination) && output != 0 ? $"oifname \"{reading.NameOf(output)}\""
+            // The port after NAT is internal, and may change.
+            : !isReply && !flow.IsIcmp && flow.DestinationPort != first.Packet.Flow.DestinationPort
+                ? $"meta l4proto {Text.Number(flow.Protocol)} ct original proto-dst {Text.Number(first.Packet.Flow.DestinationPort)}"
             : flow.Protocol switch
             {
                 FilteredPacket.Tcp => $"tcp {port}",
