@@ -15,9 +15,11 @@ namespace OverlayNet.Daemon.Health;
 internal sealed class OverlayProber(string nodeId, Func<Snapshot> current, TimeProvider time)
 {
     // The other node's kernel refuses a connection to the discard port, which is answer enough.
-    private const int Port = 9, MaxSample = 16, FailuresToReport = 5;
-    private static readonly TimeSpan Period = TimeSpan.FromSeconds(10), RetryPause = TimeSpan.FromSeconds(1),
-        Timeout = TimeSpan.FromSeconds(2);
+    private const int Port = 9, MaxSample = 16, FailuresToReport = 8;
+
+    // With its one retransmission, a broken path is tested every second, so that a repair shows soon.
+    private static readonly TimeSpan Period = TimeSpan.FromSeconds(10), RetryPause = TimeSpan.FromSeconds(0.5),
+        Timeout = TimeSpan.FromSeconds(1.5);
 
     private volatile ImmutableDictionary<string, int> _failures = ImmutableDictionary<string, int>.Empty;
 

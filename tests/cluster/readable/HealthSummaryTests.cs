@@ -63,7 +63,9 @@ public sealed class HealthSummaryTests
         Commands.In(worker.Netns, "iptables-nft", "-t raw -A PREROUTING -p udp --dport 4789 -j DROP".Split(' ')).Succeeded();
         Wait.Until("the path is reported", () => manager.TryCli("status").Output.Contains("the overlay does not"), TimeSpan.FromMinutes(1));
         cluster.Nodes.UntilHealth("service web", "degraded", "from node1 to its backends on node2");
+        Wait.Until("it is a finding", () => manager.TryCli("doctor", "--quick").Output.Contains("service.path"));
         Commands.In(worker.Netns, "iptables-nft", "-t", "raw", "-F").Succeeded();
+        Assert.DoesNotContain(".path", manager.TryCli("doctor").Output, StringComparison.Ordinal);
         cluster.Nodes.UntilHealth("service web", "ok");
 
         worker.Kill();

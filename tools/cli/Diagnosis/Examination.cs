@@ -15,6 +15,9 @@ internal sealed record Examined(IReadOnlyList<string> Checked, IReadOnlyList<Dia
 /// <param name="tell">Is told each finding as soon as it is sure; what users meet comes first.</param>
 internal sealed class Examination(NodeReading first, Func<NodeReading?> again, Action<Diagnosed>? tell = null)
 {
+    /// <summary>A repaired path leaves the health summary after the next probe, heartbeat and update of the summary.</summary>
+    private static readonly TimeSpan MaxSummaryLag = TimeSpan.FromSeconds(4);
+
     private readonly object _gate = new();
     private readonly List<Diagnosed> _found = [], _waiting = [];
     private readonly HashSet<(string, string)> _told = [];
@@ -24,6 +27,7 @@ internal sealed class Examination(NodeReading first, Func<NodeReading?> again, A
     /// <param name="progress">Is told how many checks of how many are done.</param>
     public Examined Run(IReadOnlyCollection<string> only, Action<int, int>? progress = null)
     {
+        var started = TimeProvider.System.GetTimestamp();
         var stages = new List<DoctorStage>();
         IReadOnlyList<string> own = [];
         List<CheckupPart> parts = [.. Checkup.Select(only)];
@@ -75,13 +79,27 @@ internal sealed class Examination(NodeReading first, Func<NodeReading?> again, A
                 second.Value?.Dispose();
         }
         _found.AddRange(_waiting.Where(diagnosed => _found.All(known => Key(known) != Key(diagnosed))).DistinctBy(Key));
-        var ordered = Causes.Order(_found);
+        var ordered = WithoutRepairedPaths([.. Causes.Order(_found)], started);
         foreach (var diagnosed in ordered)
             Tell(diagnosed);
         return new Examined([.. parts.Where(part => part.Name != "own").Select(part => part.Name).Distinct(), .. own], ordered, stages);
     }
 
     private static (string, string) Key(Diagnosed diagnosed) => (diagnosed.Finding.Check, diagnosed.Finding.Object);
+
+    /// <summary>The summary may name a path that no probe of this run found broken, because an operator has just repaired it.</summary>
+    private List<Diagnosed> WithoutRepairedPaths(List<Diagnosed> found, long started)
+    {
+        while (found.Exists(IsFromSummary) && TimeProvider.System.GetElapsedTime(started) < MaxSummaryLag)
+        {
+            Thread.Sleep(Attempt.Moment / 2);
+            if (first.Input.Own() is { } report)
+                found.RemoveAll(one => IsFromSummary(one) && !report.Findings.Any(still => (still.Check, still.Object) == Key(one)));
+        }
+        return found;
+
+        static bool IsFromSummary(Diagnosed one) => one.Finding.Check is "service.path" or "vip.silent";
+    }
 
     private void Take(string part, List<Diagnosed> found)
     {
