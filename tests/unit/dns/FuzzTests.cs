@@ -249,7 +249,9 @@ internal static class Fuzzing
         }
     }
 
-    private static int Descriptors() => Directory.GetFiles("/proc/self/fd").Length;
+    // The runtime opens assemblies and symbols when it first needs them, such as for a socket error's stack trace, and keeps them open.
+    private static int Descriptors() =>
+        Directory.GetFiles("/proc/self/fd").Count(path => Path.GetExtension(new FileInfo(path).LinkTarget) is not (".dll" or ".pdb"));
 
     /// <summary>A client's socket and what it sent lately, by id.</summary>
     private sealed class FuzzClient : IDisposable
