@@ -27,10 +27,12 @@ internal interface INodeControl : ILocalNode
     ManagerPart RequireManager();
 
     /// <summary>Makes this node the first of a new cluster.</summary>
-    Task InitAsync(InitRequest request, CancellationToken cancellation);
+    /// <returns>False: there was nothing to do.</returns>
+    Task<bool> InitAsync(InitRequest request, CancellationToken cancellation);
 
     /// <summary>Joins a cluster through one of its managers.</summary>
-    Task JoinAsync(JoinClusterRequest request, CancellationToken cancellation);
+    /// <returns>False: there was nothing to do.</returns>
+    Task<bool> JoinAsync(JoinClusterRequest request, CancellationToken cancellation);
 
     /// <summary>Ends the membership and takes everything of it out of the kernel and off the disk. What speaks against it is said before
     /// anything is changed.</summary>

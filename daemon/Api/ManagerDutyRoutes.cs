@@ -35,6 +35,12 @@ internal static class ManagerDutyRoutes
                     "send the request from the manager that is joining");
             await call.AnswerAsync(await call.Part.Store.AddMemberAsync(request, call.Aborted), Default.StoreJoinResponse);
         }, Default.StoreJoinRequest, Default.StoreJoinResponse),
+        new(Post, "/v1/tokens/role", Access.Read, "Internal: look up the role of a join token without using it", async call =>
+        {
+            var request = await call.BodyAsync(OverlayNetJson.Default.TokenRoleRequest, strict: false);
+            var verdict = await call.Secrets.JudgeAsync(request.Token, call.Aborted);
+            await call.AnswerAsync(new TokenRoleResponse(verdict.Role), OverlayNetJson.Default.TokenRoleResponse);
+        }, OverlayNetJson.Default.TokenRoleRequest, OverlayNetJson.Default.TokenRoleResponse, Quiet: true),
         new(Get, "/v1/managers/events", Access.Read, "List this manager's events, one JSON object per line",
             call => EventStream.AnswerAsync(call, call.Part.Events),
             null, OverlayNetJson.Default.ClusterEvent, ContentType: "application/x-ndjson",

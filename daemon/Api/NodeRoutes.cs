@@ -27,15 +27,15 @@ internal static class NodeRoutes
         {
             var request = await call.BodyAsync(Default.InitRequest, strict: true);
             OwnAddress.Check(request.Address);
-            await daemon.InitAsync(request, call.Aborted);
-            await call.AnswerAsync(daemon.Status(), Default.StatusReport);
+            var changed = await daemon.InitAsync(request, call.Aborted);
+            await call.AnswerAsync(daemon.Status() with { Changed = changed }, Default.StatusReport);
         }, Default.InitRequest, Default.StatusReport),
         new(Post, "/v1/cluster/join", Access.Local, "Join a cluster through one of its managers", async call =>
         {
             var request = await call.BodyAsync(Default.JoinClusterRequest, strict: true);
             OwnAddress.Check(request.Address);
-            await daemon.JoinAsync(request, call.Aborted);
-            await call.AnswerAsync(daemon.Status(), Default.StatusReport);
+            var changed = await daemon.JoinAsync(request, call.Aborted);
+            await call.AnswerAsync(daemon.Status() with { Changed = changed }, Default.StatusReport);
         }, Default.JoinClusterRequest, Default.StatusReport),
         new(Post, "/v1/leave", Access.Local, "Leave the cluster and remove its networks and state from this host", async call =>
         {

@@ -52,7 +52,9 @@ public static class ConfigurationLoader
                 ?? throw Unknown($"--{flag}", "--" + flag, [.. OptionKeys.All.Select(o => "--" + Dashed(o.Key))]);
             Set(options, option.Key, value, "--" + flag);
         }
-        return options;
+        return options is { JoinToken: not null, JoinTokenFile: not null }
+            ? throw new ConfigurationException("join.token and join.tokenFile are both set; remove one of the two")
+            : options;
     }
 
     /// <summary>The documentation of all keys, for --help.</summary>
@@ -73,7 +75,7 @@ public static class ConfigurationLoader
         }
         catch (FormatException e)
         {
-            throw new ConfigurationException($"{where}: '{value}' is not valid: {e.Message}");
+            throw new ConfigurationException($"{where}: {(option.IsSecret ? "the value" : $"'{value}'")} is not valid: {e.Message}");
         }
     }
 

@@ -30,6 +30,9 @@ public sealed class DaemonOptions
 
     /// <summary>The underlay address; null: the one the default route leaves from.</summary>
     public IPAddress? NodeAddress { get; set; }
+
+    /// <summary>The address that a 1:1 NAT translates to <see cref="NodeAddress"/>; null: there is no NAT.</summary>
+    public IPAddress? AdvertiseAddress { get; set; }
     public string Dc { get => GivenDc ?? "dc1"; set => GivenDc = value; }
 
     /// <summary>Null: <see cref="Dc"/> is not set, so a node that joins gets the cluster's.</summary>
@@ -89,6 +92,12 @@ public sealed class DaemonOptions
 
     /// <summary>Where to look for the managers when none of the known ones answers.</summary>
     public IReadOnlyList<HostPort> Managers { get; set; } = [];
+
+    /// <summary>For a join request that has no token. A secret: never log or display it.</summary>
+    public string? JoinToken { get; set; }
+
+    /// <summary>A file with that token, which is read for each join request.</summary>
+    public string? JoinTokenFile { get; set; }
     public TimeSpan HeartbeatInterval { get; set; } = TimeSpan.FromSeconds(1);
     public TimeSpan UnmanagedAfter { get; set; } = TimeSpan.FromSeconds(30);
 

@@ -9,7 +9,11 @@ namespace OverlayNet.Daemon.Configuration;
 
 /// <summary>One setting: its key in the file (also <c>--section-key</c> and <c>OVERLAYNET_SECTION_KEY</c>), what it means, and how its text
 /// is read.</summary>
-public sealed record OptionKey(string Key, string Meaning, Action<DaemonOptions, string> Set);
+public sealed record OptionKey(string Key, string Meaning, Action<DaemonOptions, string> Set)
+{
+    /// <summary>Messages leave the value out.</summary>
+    public bool IsSecret { get; init; }
+}
 
 /// <summary>The one table of settings, for the file, the environment, the flags and the documentation.</summary>
 public static class OptionKeys
@@ -21,6 +25,8 @@ public static class OptionKeys
         new("node.name", "this node's name, one DNS label; default: the first label of the hostname", (o, v) => o.NodeName = Label(v)),
         new("node.address", "IP address at which other nodes reach this node; default: the source address of the default route",
             (o, v) => o.NodeAddress = Address(v)),
+        new("node.advertiseAddress", "the address that other nodes use to reach this node, when a 1:1 NAT translates it to " +
+            "node.address; default: none", (o, v) => o.AdvertiseAddress = Address(v)),
         new("node.dc", "name of this node's data centre, one DNS label, read at init and join; default: the cluster's, or dc1 at init",
             (o, v) => o.Dc = Label(v)),
         new("cluster.domain", "DNS domain of the cluster, read only by 'overlaynet init'; default: overlay.internal",
@@ -71,9 +77,15 @@ public static class OptionKeys
         new("manager.etcdPeerPort", "TCP peer port of the managers' etcd, the same on every manager; default: 7380",
             (o, v) => o.EtcdPeerPort = Port(v)),
         new("managers", "further addresses or DNS names, as HOST or HOST:PORT, at which this node looks for the managers when none of " +
-            "those that it knows answers; any node of the cluster will do; default: none",
+            "those that it knows answers; any node of the cluster will do; also the default HOST of 'overlaynet join'; default: none",
             (o, v) => o.Managers = [.. List(v).Select(host => HostPort.Parse(host)
                 ?? throw new FormatException("expected addresses or DNS names, such as [192.0.2.1, managers.example.com:7373]"))]),
+        new("join.token", "join token that 'overlaynet join' uses if it is given none; default: none",
+            (o, v) => o.JoinToken = v.Length == 0 ? null : JoinToken.Parse(v.Trim())?.ToString()
+                ?? throw new FormatException("copy the whole token that 'overlaynet token show --quiet worker' prints on a manager"))
+            { IsSecret = true },
+        new("join.tokenFile", "path of a file with the join token, instead of join.token; default: none",
+            (o, v) => o.JoinTokenFile = Absolute(v)),
         Duration("manager.deadAfter", "time after which an unreachable manager is removed from etcd, provided that three voters remain",
             "1h", new("10s", "1d"), (o, v) => o.ManagerDeadAfter = v),
         new("store", "external etcd that stores the cluster state, as etcd://HOST:PORT,HOST:PORT,..., the same on every manager; " +

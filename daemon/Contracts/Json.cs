@@ -62,6 +62,8 @@ namespace OverlayNet.Contracts;
 [JsonSerializable(typeof(JoinClusterRequest))]
 [JsonSerializable(typeof(TokenBody))]
 [JsonSerializable(typeof(TokenCreateRequest))]
+[JsonSerializable(typeof(TokenRoleRequest))]
+[JsonSerializable(typeof(TokenRoleResponse))]
 [JsonSerializable(typeof(TokenInfo))]
 [JsonSerializable(typeof(List<TokenInfo>))]
 [JsonSerializable(typeof(AuthorityReport))]

@@ -14,6 +14,10 @@ public sealed record StatusReport
     public string? NodeId { get; init; }
     public string? NodeName { get; init; }
 
+    /// <summary>Only in the response to init and join. False: the request had ifNeeded, and there was nothing to do.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public bool? Changed { get; init; }
+
     /// <summary>Ids of the endpoints that are gone from this node, and whose removal waits for a manager; null: none.</summary>
     public IReadOnlyList<string>? PendingRemovals { get; init; }
     public NodeRole? Role { get; init; }

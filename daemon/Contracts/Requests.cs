@@ -302,22 +302,36 @@ public sealed record InitRequest
     public string? Dc { get; init; }
     public string? ClusterDomain { get; init; }
     public int ApiPort { get; set; } = 7373;
+
+    /// <summary>Succeed without a change if the node is already the member that the request describes.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IfNeeded { get; init; }
 }
 
 /// <summary>From the CLI to a daemon that is not yet a member.</summary>
 public sealed record JoinClusterRequest
 {
-    public required string Token { get; init; }
+    /// <summary>Null: the daemon's join.token or join.tokenFile setting.</summary>
+    public string? Token { get; init; }
 
-    /// <summary>A manager, host or host:port (IPv6 hosts in brackets).</summary>
-    public required string Host { get; init; }
+    /// <summary>A manager, host or host:port (IPv6 hosts in brackets); null: those in the daemon's managers setting.</summary>
+    public string? Host { get; init; }
     public IPAddress? Address { get; init; }
     public string? NodeName { get; init; }
 
     /// <summary>Join as a manager that only votes; needs a manager token.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Witness { get; init; }
+
+    /// <summary>Succeed without a change if the node is already the member that the request describes.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IfNeeded { get; init; }
 }
+
+public sealed record TokenRoleRequest(string Token);
+
+/// <param name="Role">Null: the cluster does not accept the token.</param>
+public sealed record TokenRoleResponse(NodeRole? Role = null);
 
 /// <summary>A further join token, which ends by itself.</summary>
 public sealed record TokenCreateRequest

@@ -165,12 +165,12 @@ internal sealed partial class Member : IAsyncDisposable
     }
 
     /// <summary>Gets a new certificate and the managers' addresses with a token, as the same node. Nothing else is touched.</summary>
-    public async Task RejoinAsync(JoinClusterRequest request, CancellationToken cancel)
+    public async Task RejoinAsync(JoinClusterRequest request, string token, string host, CancellationToken cancel)
     {
         var membership = Identity.Membership;
         if (Agent.Registry.Session is { IsCopy: true } || (request.Witness && !Agent.IsWitness))
             throw JoinClient.AlreadyMember(membership);
-        if (JoinToken.Parse(request.Token) is null)
+        if (JoinToken.Parse(token) is null)
             throw Refuse.Conflict("already-member", "token", null,
                 $"this node is already a member of cluster {membership.ClusterId}, and the value is not a join token",
                 "to join that cluster again, copy the whole token that 'overlaynet token show' prints on a manager");
@@ -178,7 +178,7 @@ internal sealed partial class Member : IAsyncDisposable
         await _identityGate.WaitAsync(cancel);
         try
         {
-            _certificates.Rejoined(await JoinClient.JoinAsync(_options.State, request.Token, request.Host, new JoinDetails
+            _certificates.Rejoined(await JoinClient.JoinAsync(_options.State, token, host, new JoinDetails
             {
                 NodeName = membership.NodeName,
                 Address = membership.Address,
@@ -195,7 +195,7 @@ internal sealed partial class Member : IAsyncDisposable
         Agent.Membership = Identity.Membership;
         _directory.PointTo(Identity.Membership.Managers);
         Agent.Heartbeat.Wake();
-        _events.Append("node", "rejoin", membership.NodeName, $"joined the cluster again through {request.Host}");
+        _events.Append("node", "rejoin", membership.NodeName, $"joined the cluster again through {host}");
         // So that the operator's next command finds the node connected, and in its role.
         bool IsSettled() => IsConnected
             && Agent.Follower.Committed.Nodes.GetValueOrDefault(membership.NodeId)?.Role == Agent.Membership.Role

@@ -120,11 +120,16 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     public FirewallReport Firewall() =>
         FirewallNeeds.Of(options, _member?.Agent.Membership.Address ?? options.NodeAddress, Known, _member?.Agent.IsWitness == true);
 
-    public async Task InitAsync(InitRequest request, CancellationToken cancellation)
+    public async Task<bool> InitAsync(InitRequest request, CancellationToken cancellation)
     {
         await _membershipGate.WaitAsync(cancellation);
         try
         {
+            if (request.IfNeeded && _member is { } member)
+            {
+                await new ExistingMembership(member, time).CheckAsync(request, cancellation);
+                return false;
+            }
             ThrowIfMember();
             IRegistryStore store = ExternalStore.IsUsed(options)
                 ? await CreateExternalAsync(cancellation)
@@ -147,11 +152,12 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
             if (store is SqliteStore embedded)
             {
                 await StartMemberAsync(identity, embedded);
-                return;
+                return true;
             }
             await store.DisposeAsync();
             await StartMemberAsync(identity, null);
             await _member!.Manager!.Ready.WaitAsync(ManagerPatience, time, cancellation);
+            return true;
         }
         finally
         {
@@ -171,27 +177,32 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         }
     }
 
-    public async Task JoinAsync(JoinClusterRequest request, CancellationToken cancellation)
+    public async Task<bool> JoinAsync(JoinClusterRequest request, CancellationToken cancellation)
     {
         await _membershipGate.WaitAsync(cancellation);
         try
         {
+            var target = new JoinTarget(request, options);
             if (_member is { } member)
             {
-                await member.RejoinAsync(request, cancellation);
-                return;
+                if (request.IfNeeded && await new ExistingMembership(member, time).SatisfiesAsync(request, target, cancellation))
+                    return false;
+                await target.JoinAsync((token, host) => member.RejoinAsync(request, token, host, cancellation));
+                return true;
             }
-            var identity = await JoinClient.JoinAsync(options.State, request.Token, request.Host, new JoinDetails
+            var details = new JoinDetails
             {
                 NodeName = request.NodeName ?? options.NodeName,
                 Address = request.Address ?? options.NodeAddress,
                 ApiPort = options.ApiPort,
                 Dc = options.GivenDc,
                 Witness = request.Witness,
-            }, cancellation);
-            await StartMemberAsync(identity, null);
+            };
+            await target.JoinAsync(async (token, host) =>
+                await StartMemberAsync(await JoinClient.JoinAsync(options.State, token, host, details, cancellation), null));
             if (_member?.Manager is { } manager)
                 await manager.Ready.WaitAsync(ManagerPatience, time, cancellation);
+            return true;
         }
         catch (TimeoutException)
         {

@@ -42,12 +42,7 @@ public static class JoinClient
     public static async Task<NodeIdentity> JoinAsync(
         string stateDirectory, string token, string host, JoinDetails details, CancellationToken cancel = default)
     {
-        if (JoinToken.Parse(token) is not { } parsed)
-            throw Refuse.Invalid("token-invalid", "token", null, "the value is not a join token, or is incomplete",
-                "copy the whole token that 'overlaynet token show worker' prints on a manager");
-        if (HostPort.Parse(host) is not { } manager)
-            throw Refuse.Invalid("invalid-host", "host", host, "expected the form HOST, HOST:PORT or [IPv6]:PORT",
-                "give the manager's address, such as 192.0.2.1 or 192.0.2.1:7373");
+        var (parsed, manager) = (ParseToken(token), ParseHost(host));
         Names.Label("nodeName", details.NodeName);
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancel);
         timeout.CancelAfter(Patience);
@@ -109,6 +104,14 @@ public static class JoinClient
         }
     }
 
+    internal static JoinToken ParseToken(string token) => JoinToken.Parse(token)
+        ?? throw Refuse.Invalid("token-invalid", "token", null, "the value is not a join token, or is incomplete",
+            "copy the whole token that 'overlaynet token show worker' prints on a manager");
+
+    internal static HostPort ParseHost(string host) => HostPort.Parse(host)
+        ?? throw Refuse.Invalid("invalid-host", "host", host, "expected the form HOST, HOST:PORT or [IPv6]:PORT",
+            "give the manager's address, such as 192.0.2.1 or 192.0.2.1:7373");
+
     /// <summary>A busy manager may take its time for a handshake, and there is no other to turn to.</summary>
     private static SocketsHttpHandler Patient(SocketsHttpHandler handler)
     {
@@ -143,6 +146,10 @@ public static class JoinClient
     {
         using var http = new HttpClient(Patient(ClusterTls.CreateUnverifiedHandler()));
         using var response = await http.GetAsync(new Uri(manager.ToUri(), "/v1/ca"), cancel);
+        if (response.StatusCode is HttpStatusCode.NotFound or HttpStatusCode.ServiceUnavailable)
+            throw new HttpRequestException(response.StatusCode == HttpStatusCode.NotFound
+                ? "the host is a worker, or does not run OverlayNet"
+                : "the manager is starting, or has no quorum");
         var pem = await response.Content.ReadAsStringAsync(cancel);
         try
         {
@@ -180,7 +187,8 @@ public static class JoinClient
     }
 
     internal static RegistryException AlreadyMember(Membership member) => Refuse.Conflict("already-member", "node", member.NodeName,
-        $"this node is already a member of cluster {member.ClusterId}", "leave that cluster first: overlaynet leave");
+        $"this node is already a member of cluster {member.ClusterId}",
+        "leave that cluster first: overlaynet leave; to repeat a command that made the node a member, add --if-needed");
 
     private static async Task<JoinResponse> PostAsync(
         HostPort manager, X509Certificate2 authority, JoinRequest request, CancellationToken cancel)

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.CommandLine.Help;
+using OverlayNet.Contracts;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Commands;
@@ -131,7 +132,7 @@ internal static class CommandLine
 
     private static void Complain(TextWriter error, string message, string? remedy)
     {
-        error.WriteLine($"overlaynet: {message}");
+        error.WriteLine($"overlaynet: {TokenText.Redact(message)}");
         if (remedy is { Length: > 0 })
             error.WriteLine($"remedy: {remedy}");
     }

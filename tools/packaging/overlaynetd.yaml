@@ -15,6 +15,9 @@
 # IP address at which other nodes reach this node. Default: the source address of the default route.
 #node.address: 192.0.2.1
 
+# The address that other nodes use to reach this node, when a 1:1 NAT translates it to node.address. Default: none.
+#node.advertiseAddress: 203.0.113.1
+
 # Name of this node's data centre, one DNS label. It is part of fully qualified DNS names.
 #node.dc: dc1
 
@@ -81,7 +84,14 @@
 #manager.etcdPeerPort: 7380
 
 # Further addresses or DNS names at which to look for the managers when none of the known ones answers. Default: none.
+# 'overlaynet join' uses them if it is given no HOST.
 #managers: [managers.example.com]
+
+# File with the join token that 'overlaynet join' uses if it is given none. Default: none.
+#join.tokenFile: /etc/overlaynet/join-token
+
+# The token itself, instead of join.tokenFile. Make this file readable only by root first. Default: none.
+#join.token: ""
 
 # Managers only: time after which an unreachable manager is removed from etcd, provided that three voters remain.
 #manager.deadAfter: 1h

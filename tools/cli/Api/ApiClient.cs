@@ -187,7 +187,11 @@ internal sealed class ApiClient : IDisposable
         {
             if (JsonSerializer.Deserialize(body, OverlayNetJson.Default.ErrorBody) is { } error)
                 return new CommandFailure(code, error.Message, error.Remedy)
-                { Code = error.Code, IsUnknownRoute = error.Code == ErrorCodes.UnknownRoute };
+                {
+                    Code = error.Code,
+                    IsUnknownRoute = error.Code == ErrorCodes.UnknownRoute,
+                    IsUnavailable = response.StatusCode == HttpStatusCode.ServiceUnavailable,
+                };
         }
         catch (JsonException)
         {

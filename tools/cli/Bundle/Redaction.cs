@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using OverlayNet.Contracts;
 
 namespace OverlayNet.Tools.Bundle;
 
@@ -10,7 +11,7 @@ internal static partial class Redaction
     public static string Of(string text)
     {
         text = PrivateKey().Replace(text, Removed);
-        text = Token().Replace(text, Removed);
+        text = TokenText.Redact(text);
         text = JsonField().Replace(text, $"$1\"{Removed}\"");
         return YamlField().Replace(text, $"$1{Removed}");
     }
@@ -18,9 +19,6 @@ internal static partial class Redaction
     /// <summary>PEM (RFC 7468) of any kind of private key; also one that breaks off.</summary>
     [GeneratedRegex("-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----.*?(-----END [A-Z0-9 ]*PRIVATE KEY-----|\\z)", RegexOptions.Singleline)]
     private static partial Regex PrivateKey();
-
-    [GeneratedRegex("ONTKN-[0-9]+-[A-Za-z0-9]+-[A-Za-z0-9]+")]
-    private static partial Regex Token();
 
     [GeneratedRegex("(\"[^\"\\\\]*(?:password|passwd|secret|token|private|credential)[^\"\\\\]*\"\\s*:\\s*)\"(?:[^\"\\\\]|\\\\.)*\"",
         RegexOptions.IgnoreCase)]

@@ -24,21 +24,25 @@ internal static class InitCommand
         var port = Inputs.Number("--port", 1, 65535,
             "TCP port that other nodes use to reach this node's API; must match the daemon's listen.port setting. Default: " +
                 $"{Defaults.Init.ApiPort}.", "PORT");
+        var provisioning = new ProvisioningFlags("any external etcd");
         var command = new CliCommand("init", "Create a new cluster with this node as its first manager.", "init --address 192.0.2.1",
-            "init --address 192.0.2.1 --dc fra --domain corp.internal")
+            "init --address 192.0.2.1 --dc fra --domain corp.internal", "init --if-needed --wait")
         {
-            address, name, dc, domain, port,
+            address, name, dc, domain, port, provisioning.IfNeeded, provisioning.Wait, provisioning.Timeout,
         };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
-            var body = await api.PostAsync("/v1/init", new InitRequest
+            var request = new InitRequest
             {
                 Address = parsed.GetValue(address) is { } given ? IPAddress.Parse(given) : null,
                 NodeName = parsed.GetValue(name),
                 Dc = parsed.GetValue(dc),
                 ClusterDomain = parsed.GetValue(domain),
                 ApiPort = parsed.GetValue(port) ?? Defaults.Init.ApiPort,
-            }, OverlayNetJson.Default.InitRequest, cancellation);
+                IfNeeded = parsed.GetValue(provisioning.IfNeeded),
+            };
+            var body = await provisioning.SendAsync(parsed, api,
+                () => api.PostAsync("/v1/init", request, OverlayNetJson.Default.InitRequest, cancellation), cancellation);
             var output = parsed.InvocationConfiguration.Output;
             if (shell.WantsJson(parsed))
             {
@@ -46,6 +50,11 @@ internal static class InitCommand
                 return;
             }
             var status = ApiClient.Parse(body, OverlayNetJson.Default.StatusReport);
+            if (status.Changed == false)
+            {
+                output.WriteLine(JoinCommand.Unchanged(status));
+                return;
+            }
             output.WriteLine($"Cluster {status.ClusterId} initialised; node {status.NodeName} ({status.NodeId}) is its manager.");
             output.WriteLine("To add a node, print the join command on this manager with: overlaynet token show worker");
         });

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Api;
+using OverlayNet.Tools.Files;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
 
@@ -12,16 +13,15 @@ internal static class JoinCommand
 {
     public static Command Create(Shell shell)
     {
-        var token = new Option<string>("--token")
+        var token = Inputs.Text("--token",
+            "Join token, as printed by 'overlaynet token show' on a manager. Default: the join.token or join.tokenFile setting.", "TOKEN");
+        var tokenFile = Inputs.Text("--token-file",
+            "Read the join token from this file, or - for standard input, which keeps it out of the process list. Default: none.", "FILE");
+        var host = new Argument<string?>("HOST")
         {
-            Description = "Join token, as printed by 'overlaynet token show' on a manager.",
-            HelpName = "TOKEN",
-            Required = true,
-        };
-        var host = new Argument<string>("HOST")
-        {
+            Arity = ArgumentArity.ZeroOrOne,
             Description = $"Address or host name of a manager. Append :PORT if the port is not {Defaults.Init.ApiPort}; put an IPv6 " +
-                "address in brackets."
+                "address in brackets. Default: the managers setting.",
         };
         var address = Inputs.Address("--address",
             "IP address that other nodes use to reach this node. Default: the node.address setting, or the local address used to reach " +
@@ -33,34 +33,58 @@ internal static class JoinCommand
             Description = "Join as a manager that only votes, and carries no containers, published ports or floating VIPs. Needs a " +
                 "manager token and etcd. Like any manager, a witness holds the cluster's CA key.",
         };
+        var provisioning = new ProvisioningFlags("a manager");
         var command = new CliCommand("join",
             "Join this host to an existing cluster. A member gets a new certificate and new manager addresses, and keeps its containers.",
             "join --token ONTKN-… 192.0.2.1",
-            "join --token ONTKN-… --address 192.0.2.2 '[2001:db8::1]:7373'", "join --witness --token ONTKN-… 192.0.2.1")
+            "join --token ONTKN-… --address 192.0.2.2 '[2001:db8::1]:7373'", "join --witness --token ONTKN-… 192.0.2.1",
+            "join --if-needed --wait --token-file /etc/overlaynet/join-token 192.0.2.1")
         {
-            token, address, name, witness, host,
+            token, tokenFile, address, name, witness, provisioning.IfNeeded, provisioning.Wait, provisioning.Timeout, host,
         };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
-            var body = await api.PostAsync("/v1/cluster/join", new JoinClusterRequest
+            var request = new JoinClusterRequest
             {
-                Token = parsed.GetValue(token)!,
-                Host = parsed.GetValue(host)!,
+                Token = ReadToken(parsed.GetValue(token), parsed.GetValue(tokenFile)),
+                Host = parsed.GetValue(host),
                 Address = parsed.GetValue(address) is { } given ? IPAddress.Parse(given) : null,
                 NodeName = parsed.GetValue(name),
                 Witness = parsed.GetValue(witness),
-            }, OverlayNetJson.Default.JoinClusterRequest, cancellation);
+                IfNeeded = parsed.GetValue(provisioning.IfNeeded),
+            };
+            // The daemon tries each configured manager in turn.
+            if (request.Host is null)
+                api.Patiently();
+            var body = await provisioning.SendAsync(parsed, api,
+                () => api.PostAsync("/v1/cluster/join", request, OverlayNetJson.Default.JoinClusterRequest, cancellation), cancellation);
             var output = parsed.InvocationConfiguration.Output;
             var status = ApiClient.Parse(body, OverlayNetJson.Default.StatusReport);
             if (shell.WantsJson(parsed))
                 Shell.WriteJson(output, body);
+            else if (status.Changed == false)
+                output.WriteLine(Unchanged(status));
             else
                 output.WriteLine($"Node {status.NodeName} ({status.NodeId}) joined cluster {status.ClusterId} as " +
                     $"a {Text.Role(status.Role ?? NodeRole.Worker, status.Witness || parsed.GetValue(witness))}.");
-            if (parsed.GetValue(witness))
+            if (parsed.GetValue(witness) && status.Changed != false)
                 WarnOfWitness(parsed.InvocationConfiguration.Error, status);
         });
         return command;
+    }
+
+    public static string Unchanged(StatusReport status) => $"Node {status.NodeName} ({status.NodeId}) is already a " +
+        $"{Text.Role(status.Role ?? NodeRole.Worker, status.Witness)} of cluster {status.ClusterId}; nothing changed.";
+
+    private static string? ReadToken(string? token, string? file)
+    {
+        if (file is null)
+            return token;
+        if (token is not null)
+            throw new CommandFailure(ExitCodes.BadInput, "--token and --token-file cannot be combined", "give one of the two");
+        return (file == InputFiles.StandardInput || File.Exists(file)) && InputFiles.ReadOne(file).Trim() is { Length: > 0 } text ? text
+            : throw new CommandFailure(ExitCodes.BadInput, $"--token-file '{file}': the file is missing or empty",
+                "give a file with the token that 'overlaynet token show --quiet worker' prints on a manager");
     }
 
     private static void WarnOfWitness(TextWriter error, StatusReport status)

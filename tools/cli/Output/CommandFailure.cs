@@ -11,6 +11,9 @@ internal sealed class CommandFailure(int exitCode, string message, string? remed
     /// <summary>The daemon does not know the request at all: it is of another release.</summary>
     public bool IsUnknownRoute { get; init; }
 
+    /// <summary>A manager or its database is unavailable (HTTP 503), so the same request may succeed later.</summary>
+    public bool IsUnavailable { get; init; }
+
     /// <summary>The code of the daemon's refusal, if any.</summary>
     public string? Code { get; init; }
 }
