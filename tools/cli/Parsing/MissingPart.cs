@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Tools.Parsing;
 
@@ -27,7 +28,8 @@ internal static class MissingPart
     private static (string, string) Describe(string kind, string name)
     {
         var package = Packages.FirstOrDefault(known => Path.GetFileName(name).StartsWith(known.Part, StringComparison.Ordinal)).Package;
+        var command = package is null ? null : Distribution.OfThisHost().InstallCommand(package);
         return ($"the {kind} {name} is not installed",
-            package is null ? $"install the package that provides {name}" : $"install it: apt-get install {package}");
+            command is null ? $"install the package that provides {name}" : $"install it: {command}");
     }
 }

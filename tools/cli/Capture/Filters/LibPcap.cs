@@ -7,10 +7,15 @@ namespace OverlayNet.Tools.Capture.Filters;
 /// <summary>libpcap's calls (pcap/pcap.h, 1.9 or newer) that compile and run filters.</summary>
 internal static unsafe partial class LibPcap
 {
-    private const string Library = "libpcap.so.0.8";
+    private const string Library = "libpcap";
 
     // DLT_RAW of pcap/dlt.h on Linux. Files have another number for it, and the same for the other link types that are read here.
     private const int DltRaw = 12;
+
+    // Debian and its derivatives keep a historical soname. All others use upstream's.
+    private static readonly string[] Sonames = ["libpcap.so.0.8", "libpcap.so.1"];
+
+    static LibPcap() => NativeLibrary.SetDllImportResolver(typeof(LibPcap).Assembly, (name, _, _) => name == Library ? Load() : 0);
 
     /// <summary>libpcap's number for a link type of files.</summary>
     internal static int ToDataLink(LinkType link) => link == LinkType.Raw ? DltRaw : (int)link;
@@ -50,4 +55,14 @@ internal static unsafe partial class LibPcap
     internal static partial void Close(nint handle);
 
     internal static string ErrorOf(nint handle) => Marshal.PtrToStringUTF8((nint)GetError(handle)) ?? "";
+
+    private static nint Load()
+    {
+        foreach (var soname in Sonames)
+        {
+            if (NativeLibrary.TryLoad(soname, out var library))
+                return library;
+        }
+        throw new DllNotFoundException($"cannot load '{Library}' as {string.Join(" or ", Sonames)}");
+    }
 }
