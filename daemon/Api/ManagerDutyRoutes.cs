@@ -4,7 +4,6 @@ using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Daemon.Security;
-using OverlayNet.Kernel;
 using static OverlayNet.Contracts.ManagersJson;
 
 namespace OverlayNet.Daemon.Api;
@@ -71,12 +70,8 @@ internal static class ManagerDutyRoutes
         var node = Resolve.Node(call.Current, call.Route("ref"));
         if (role == NodeRole.Worker)
             await call.Part.CheckDemotionAsync(node, call.Aborted);
-        else if (!call.Part.Store.IsExternal && !Tool.Etcd.IsInstalled)
-            throw Refuse.Conflict("no-etcd", "node", node.Name,
-                "etcd is not installed on the current manager; with more than one manager, every manager runs etcd",
-                "install etcd on every manager: apt-get install etcd-server");
         else
-            await call.Part.CheckPromotionAsync(call.Aborted);
+            await call.Part.CheckPromotionAsync(node, call.Aborted);
         await call.AnswerAsync(await call.Registry.Nodes.SetRoleAsync(node.Id, role, call.By, call.Aborted), OverlayNetJson.Default.Node);
     }
 

@@ -186,6 +186,7 @@ internal sealed partial class Member : IAsyncDisposable
                 Dc = Agent.Follower.Committed.Nodes.GetValueOrDefault(membership.NodeId)?.Dc ?? membership.Dc,
                 Witness = Agent.IsWitness,
                 Previous = Identity,
+                RequireEtcd = new EtcdPreflight(_options, _time).RequireAsync,
             }, cancel));
         }
         finally
@@ -291,6 +292,7 @@ internal sealed partial class Member : IAsyncDisposable
         RemoteDiagnosisRoutes.Map(_remote, () => Services with { Starting = null }, Agent, _captures, _paths, _host, _probes);
         TrafficRoutes.Map(_remote, () => Services with { Starting = null }, Agent);
         NetworkUsers.Map(_remote, () => Services with { Starting = null }, () => Docker?.Users);
+        EtcdPreflightRoute.Map(_remote, new EtcdPreflight(_options, _time), _identity);
         await _remote.StartAsync();
     }
 

@@ -74,6 +74,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         foreach (var clash in PortClashes.Of(options))
             Log.PortClash(_logger, clash);
         ResolvConf.RepairModes();
+        await new EtcdPreflight(options, time).CleanUpAsync();
         if (NodeIdentity.Load(options.State) is { } identity)
             await StartMemberAsync(identity, null);
         else
@@ -197,6 +198,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
                 ApiPort = options.ApiPort,
                 Dc = options.GivenDc,
                 Witness = request.Witness,
+                RequireEtcd = new EtcdPreflight(options, time).RequireAsync,
             };
             await target.JoinAsync(async (token, host) =>
                 await StartMemberAsync(await JoinClient.JoinAsync(options.State, token, host, details, cancellation), null));

@@ -1,6 +1,3 @@
-using System.Net;
-using System.Net.Sockets;
-using System.Security.Cryptography;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Registry.Store.Etcd;
@@ -21,26 +18,23 @@ internal sealed class EtcdDataReader(Membership self, TimeProvider time)
     /// <exception cref="RegistryStoreException">The data is damaged.</exception>
     public async Task<BackupFile> ReadAsync(string dataPath, string copy, CancellationToken cancel)
     {
+        await EtcdProgram.RequireAsync();
         if (Directory.Exists(copy))
             Directory.Delete(copy, recursive: true);
         CopyDirectory(dataPath, copy);
-        var place = new EtcdPlace(copy, self.NodeId, IPAddress.Loopback, FreePort(), FreePort());
-        var (client, peer) = (place.ClientUrl, place.PeerUrl);
-        using var identity = ScratchIdentity(copy);
-        EtcdProcess.RequireInstalled();
+        using var scratch = new ScratchEtcd(copy, self.NodeId, time);
+        var (client, peer) = (scratch.Place.ClientUrl, scratch.Place.PeerUrl);
         using var process = Launcher.Start(Tool.Etcd,
             [
                 "--name", self.NodeId, "--data-dir", copy, "--listen-client-urls", client, "--advertise-client-urls", client,
                 "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", $"{self.NodeId}={peer}",
-                "--force-new-cluster", "--logger", "zap", "--log-level", "error", .. place.TlsFlags,
+                "--force-new-cluster", "--logger", "zap", "--log-level", "error", .. scratch.Place.TlsFlags,
             ], EtcdProcess.Variables);
         process.BeginErrorReadLine();
         process.BeginOutputReadLine();
         try
         {
-            return await ReadAloneAsync(
-                new EtcdClientOptions { Members = [new Uri(client)], Handler = () => ClusterTls.CreateHandler(identity), Time = time },
-                () => process.HasExited, cancel);
+            return await ReadAloneAsync(scratch.ClientOptions, () => process.HasExited, cancel);
         }
         finally
         {
@@ -48,16 +42,6 @@ internal sealed class EtcdDataReader(Membership self, TimeProvider time)
             await process.WaitForExitAsync(CancellationToken.None);
             Directory.Delete(copy, recursive: true);
         }
-    }
-
-    /// <summary>From a CA of its own: the node's certificate may have expired, and no other local user may read the copy.</summary>
-    private NodeIdentity ScratchIdentity(string directory)
-    {
-        using var authority = CertificateAuthority.Create(self.ClusterId, time);
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        var certificate = authority.Sign(NodeKeys.CreateRequest(key, self.NodeName),
-            new CertificateSubject(self.NodeId, NodeRole.Manager, self.ClusterId), self.NodeName, IPAddress.Loopback);
-        return NodeIdentity.Save(directory, self, certificate, key, authority.CertificatePem);
     }
 
     private async Task<BackupFile> ReadAloneAsync(EtcdClientOptions client, Func<bool> hasExited, CancellationToken cancel)
@@ -91,12 +75,5 @@ internal sealed class EtcdDataReader(Membership self, TimeProvider time)
             FileOps.CreateDirectory(Path.Combine(to, Path.GetRelativePath(from, directory)), FileOps.PrivateDirectory);
         foreach (var file in Directory.EnumerateFiles(from, "*", SearchOption.AllDirectories))
             File.Copy(file, Path.Combine(to, Path.GetRelativePath(from, file)));
-    }
-
-    private static int FreePort()
-    {
-        using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-        socket.Bind(new IPEndPoint(IPAddress.Loopback, 0));
-        return ((IPEndPoint)socket.LocalEndPoint!).Port;
     }
 }

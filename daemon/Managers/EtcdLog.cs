@@ -51,6 +51,7 @@ public sealed class EtcdLog(string path)
             var reason = stack.FirstOrDefault(line => line.StartsWith("panic: ", StringComparison.Ordinal)
                     || line.StartsWith("fatal error: ", StringComparison.Ordinal))
                 ?? lines.TakeLast(MaxShutdownLines).LastOrDefault(line => line.Contains("permanently removed", StringComparison.Ordinal)
+                    || line.StartsWith("flag provided but not defined", StringComparison.Ordinal)
                     || line.Contains("\"level\":\"fatal\"", StringComparison.Ordinal)) ?? lines.LastOrDefault() ?? "";
             reason = reason.Split("\"msg\":", 2)[^1].Split(",\"stacktrace\"")[0];
             return reason[..Math.Min(reason.Length, MaxReasonLength)];

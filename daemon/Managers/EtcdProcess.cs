@@ -45,6 +45,7 @@ public sealed class EtcdProcess(Func<EtcdPlace> currentPlace)
     private const string DataFlag = "--data-dir";
     private const int MaxCrashes = 3;
     private static readonly TimeSpan StopGrace = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(20), PollInterval = TimeSpan.FromMilliseconds(200);
 
     /// <summary>What every etcd gets in its environment: 3.4 refuses to start on arm64 without it.</summary>
     internal static readonly (string, string)[] Variables = [("ETCD_UNSUPPORTED_ARCH", "arm64")];
@@ -93,7 +94,7 @@ public sealed class EtcdProcess(Func<EtcdPlace> currentPlace)
 
     /// <summary>Starts it unless it runs. What a daemon that was killed has left running on other data of this manager's ends first: it has
     /// the ports.</summary>
-    /// <exception cref="RegistryStoreException">There is no etcd here.</exception>
+    /// <exception cref="RegistryStoreException">etcd is missing or too old.</exception>
     public async Task StartAsync(StoreRecord record)
     {
         var data = DataPath(record);
@@ -107,7 +108,7 @@ public sealed class EtcdProcess(Func<EtcdPlace> currentPlace)
             Remember(adopted);
             return;
         }
-        RequireInstalled();
+        await EtcdProgram.RequireAsync();
         var log = Path.Combine(currentPlace().State, LogFile);
         (_starts, _startedAt) = (_starts + 1, Stopwatch.GetTimestamp());
         FileOps.CreateDirectory(data, FileOps.PrivateDirectory);
@@ -116,11 +117,24 @@ public sealed class EtcdProcess(Func<EtcdPlace> currentPlace)
         Remember(Launcher.StartDetached(Tool.Etcd, Flags(record), log, Variables));
     }
 
-    /// <exception cref="RegistryStoreException">There is no etcd here.</exception>
-    internal static void RequireInstalled()
+    /// <exception cref="RegistryStoreException">etcd exited, or did not answer in time.</exception>
+    internal async Task WaitUntilServingAsync(EtcdClient client, TimeProvider time, CancellationToken cancel)
     {
-        if (!Tool.Etcd.IsInstalled)
-            throw new RegistryStoreException("etcd is not installed on this host; install it: apt-get install etcd-server");
+        var started = time.GetTimestamp();
+        while (true)
+        {
+            try
+            {
+                await client.StatusAsync(new Uri(currentPlace().ClientUrl), cancel);
+                return;
+            }
+            catch (GrpcException e) when (time.GetElapsedTime(started) < StartTimeout)
+            {
+                if (Running is null)
+                    throw new RegistryStoreException($"etcd exited: {Log.ExitReason()}", e);
+                await Task.Delay(PollInterval, time, cancel);
+            }
+        }
     }
 
     /// <summary>The CAs it trusts (<see cref="TrustBundle.Hash"/>): those there were when it was started, since it reads its own

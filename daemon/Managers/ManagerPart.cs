@@ -267,8 +267,13 @@ internal sealed partial class ManagerPart : IAsyncDisposable
                 "bring the unreachable managers back first; see 'overlaynet node ls --managers'");
     }
 
+    /// <exception cref="RegistryException">This manager or the node cannot run etcd.</exception>
+    public Task CheckPromotionAsync(Node node, CancellationToken cancel) => Store.IsExternal || node.Role == NodeRole.Manager
+        ? Task.CompletedTask
+        : Task.WhenAll(CheckConversionAsync(cancel), EtcdPreflightRoute.RequireAsync(node, _identity, cancel));
+
     /// <exception cref="RegistryException">The registry cannot be in etcd, which several managers need.</exception>
-    public async Task CheckPromotionAsync(CancellationToken cancel)
+    private async Task CheckConversionAsync(CancellationToken cancel)
     {
         if (Store.Switch?.Current is not SqliteStore sqlite)
             return;
@@ -277,6 +282,8 @@ internal sealed partial class ManagerPart : IAsyncDisposable
             throw Refuse.Conflict("too-large", "registry", null,
                 $"a second manager moves the cluster state into etcd, and an object is too large for etcd: {problem}",
                 "make that object smaller, or remove it");
+        var self = _identity.Current.Membership;
+        await new EtcdPreflight(_options, _time).RequireAsync(self.NodeName, self.Address, cancel);
     }
 
     private static string Summary(int voters, int reachable, int quorum, bool writable)
@@ -342,8 +349,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
         var federation = new PeerFollower(Registry, secrets, hold, NodeId, _time);
         Volatile.Write(ref _services,
             new ManagerApiServices(Registry, secrets,
-                new JoinService(Registry, secrets, _events, logger, acceptManagers: Store.IsExternal || Tool.Etcd.IsInstalled,
-                    needsEtcd: !Store.IsExternal))
+                new JoinService(Registry, secrets, _events, logger, CheckConversionAsync, needsEtcd: !Store.IsExternal))
             {
                 Part = this,
                 Audit = _audit,

@@ -18,7 +18,7 @@ internal sealed partial class ManagerStore
             return;
         var content = await sqlite.RangeAsync("", cancel: cancel);
         ThrowIfTooLarge(Puts(content.Items));
-        var record = NewCluster(StoreIdentity.Next(sqlite.Identity.Incarnation, _time.GetUtcNow()));
+        var record = StoreRecord.NewCluster(Place, StoreIdentity.Next(sqlite.Identity.Incarnation, _time.GetUtcNow()));
         Log.Step(_logger, "migrating the cluster state from SQLite to etcd: starting a single-member etcd cluster");
         await Process.StopAsync();
         RemoveData(except: null);
@@ -59,7 +59,7 @@ internal sealed partial class ManagerStore
     private async Task ReplaceClusterAsync(StoreRecord old, StoreIdentity identity, IReadOnlyList<Put> content, Action<string> step,
         CancellationToken cancel)
     {
-        var record = NewCluster(identity.Incarnation);
+        var record = StoreRecord.NewCluster(Place, identity.Incarnation);
         EtcdStore etcd;
         try
         {

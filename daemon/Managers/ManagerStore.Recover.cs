@@ -237,9 +237,11 @@ internal sealed partial class ManagerStore
                     .ReadAsync(Process.DataPath(record), Path.Combine(_options.State, "etcd-export"), cancel);
                 _failedRead = null;
             }
-            catch (RegistryStoreException e) when (Tool.Etcd.IsInstalled)
+            catch (RegistryStoreException e)
             {
-                _failedRead = new FailedRead(record.DataDirectory, e.Message, _time.GetTimestamp());
+                // A missing or outdated etcd says nothing about the data.
+                if (await EtcdProgram.ProblemAsync() is null)
+                    _failedRead = new FailedRead(record.DataDirectory, e.Message, _time.GetTimestamp());
                 throw;
             }
         }, cancel);

@@ -19,7 +19,7 @@ public delegate Task<StoreJoinResponse> StoreJoin(StoreJoinRequest request, Canc
 internal sealed partial class ManagerStore : IAsyncDisposable
 {
     public const string DatabaseFile = "registry.db";
-    private static readonly TimeSpan StartPatience = TimeSpan.FromSeconds(20), PromotePatience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan PromotePatience = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200);
     private readonly DaemonOptions _options;
     private readonly IdentityHolder _identity;
@@ -225,21 +225,6 @@ internal sealed partial class ManagerStore : IAsyncDisposable
     private SqliteStoreOptions SqliteOptions(string path) =>
         new() { Path = path, Time = _time, Logger = _loggers.CreateLogger<SqliteStore>() };
 
-    private static string NewToken() => Guid.NewGuid().ToString();
-
-    private StoreRecord NewCluster(long incarnation)
-    {
-        var token = NewToken();
-        return new StoreRecord
-        {
-            Token = token,
-            DataDirectory = $"etcd-{token[..8]}",
-            InitialCluster = $"{Place.Name}={Place.PeerUrl}",
-            InitialState = "new",
-            Incarnation = incarnation,
-        };
-    }
-
     /// <summary>Connects to the external etcd, or to this manager's running member.</summary>
     private async Task<EtcdStore> ConnectAsync(CancellationToken cancel)
     {
@@ -256,6 +241,7 @@ internal sealed partial class ManagerStore : IAsyncDisposable
     /// <summary>Becomes a new etcd member. The present data stays until another manager has agreed, and is then kept aside.</summary>
     private async Task JoinStoreAsync(CancellationToken cancel)
     {
+        await EtcdProgram.RequireAsync();
         await Process.StopAsync();
         var answer = await _join(new StoreJoinRequest
         {
@@ -305,21 +291,7 @@ internal sealed partial class ManagerStore : IAsyncDisposable
     private async Task ServesAsync(CancellationToken cancel)
     {
         using var owner = new OwnMember(this);
-        var started = _time.GetTimestamp();
-        while (true)
-        {
-            try
-            {
-                await owner.Client.StatusAsync(new Uri(Place.ClientUrl), cancel);
-                return;
-            }
-            catch (GrpcException e) when (_time.GetElapsedTime(started) < StartPatience)
-            {
-                if (Process.Running is null)
-                    throw new RegistryStoreException($"etcd exited: {Process.Log.ExitReason()}", e);
-                await Task.Delay(Pause, _time, cancel);
-            }
-        }
+        await Process.WaitUntilServingAsync(owner.Client, _time, cancel);
     }
 
     private async Task PromoteAsync(EtcdClient client, StoreRecord record, CancellationToken cancel)

@@ -23,6 +23,20 @@ public sealed record StoreRecord
 
     private const string FileName = "store.json";
 
+    /// <summary>The record of a new etcd cluster with one member.</summary>
+    public static StoreRecord NewCluster(EtcdPlace member, long incarnation)
+    {
+        var token = Guid.NewGuid().ToString();
+        return new StoreRecord
+        {
+            Token = token,
+            DataDirectory = $"etcd-{token[..8]}",
+            InitialCluster = $"{member.Name}={member.PeerUrl}",
+            InitialState = "new",
+            Incarnation = incarnation,
+        };
+    }
+
     /// <returns>Null: the registry is in SQLite.</returns>
     /// <exception cref="InvalidDataException">The file cannot be read.</exception>
     public static StoreRecord? Load(string stateDirectory)

@@ -25,12 +25,15 @@ public sealed record JoinDetails
 
     /// <summary>The identity of a member that joins again; null for a new node.</summary>
     public NodeIdentity? Previous { get; init; }
+
+    /// <summary>Given the node's name and address, throws a <see cref="RegistryException"/> if this host cannot run etcd.</summary>
+    public Func<string, IPAddress, CancellationToken, Task> RequireEtcd { get; init; } = (_, _, _) => Task.CompletedTask;
 }
 
 /// <summary>The joining node's side of a join.</summary>
 public static class JoinClient
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(15),
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(15), EtcdChecksTimeout = TimeSpan.FromSeconds(50),
         HandshakePatience = TimeSpan.FromSeconds(5), Pause = TimeSpan.FromMilliseconds(250);
 
     /// <summary>
@@ -61,12 +64,11 @@ public static class JoinClient
                 UnderlayMtu = details.UnderlayMtu,
                 Dc = details.Dc,
                 Csr = NodeKeys.CreateRequest(key, details.NodeName),
-                HasEtcd = Tool.Etcd.IsInstalled,
                 Witness = details.Witness,
             };
             if (details.Previous is not null)
                 request = request with { Previous = Rejoin.Prove(details.Previous.Certificate, request.Csr) };
-            var answer = await ShakeAsync(() => PostAsync(manager, authority, request, timeout.Token), timeout.Token);
+            var answer = await RequestAsync(manager, authority, request, details, timeout);
             Check(answer, key);
             if (details.Previous?.Membership is { } membership)
             {
@@ -111,6 +113,22 @@ public static class JoinClient
     internal static HostPort ParseHost(string host) => HostPort.Parse(host)
         ?? throw Refuse.Invalid("invalid-host", "host", host, "expected the form HOST, HOST:PORT or [IPv6]:PORT",
             "give the manager's address, such as 192.0.2.1 or 192.0.2.1:7373");
+
+    /// <summary>Only the manager knows the token's role and whether the store is external, so etcd is checked when it asks.</summary>
+    private static async Task<JoinResponse> RequestAsync(
+        HostPort manager, X509Certificate2 authority, JoinRequest request, JoinDetails details, CancellationTokenSource timeout)
+    {
+        try
+        {
+            return await ShakeAsync(() => PostAsync(manager, authority, request, timeout.Token), timeout.Token);
+        }
+        catch (RegistryException e) when (e.Error.Code == "no-etcd" && !request.HasEtcd)
+        {
+            timeout.CancelAfter(EtcdChecksTimeout);
+            await details.RequireEtcd(request.NodeName, request.Address, timeout.Token);
+            return await RequestAsync(manager, authority, request with { HasEtcd = true }, details, timeout);
+        }
+    }
 
     /// <summary>A busy manager may take its time for a handshake, and there is no other to turn to.</summary>
     private static SocketsHttpHandler Patient(SocketsHttpHandler handler)

@@ -8,10 +8,10 @@ namespace OverlayNet.Daemon.Security;
 
 /// <summary>The manager's side of a join.</summary>
 /// <param name="needsEtcd">Each manager runs a member of the store.</param>
-/// <param name="acceptManagers">False while the store is embedded: it has room for one manager.</param>
+/// <param name="checkStore">Throws a <see cref="RegistryException"/> if this manager's store cannot take another manager.</param>
 public sealed partial class JoinService(
-    ClusterRegistry registry, ClusterSecrets secrets, EventLog? events = null, ILogger? logger = null, bool acceptManagers = false,
-    bool needsEtcd = true)
+    ClusterRegistry registry, ClusterSecrets secrets, EventLog? events = null, ILogger? logger = null,
+    Func<CancellationToken, Task>? checkStore = null, bool needsEtcd = true)
 {
     /// <summary>Silence after which a node of the same name and address may be joined again.</summary>
     private static readonly TimeSpan SilentBefore = TimeSpan.FromSeconds(5);
@@ -34,15 +34,8 @@ public sealed partial class JoinService(
                 "use the token from 'overlaynet token show manager'");
         if (member is null && request.Witness)
             WitnessRules.CheckJoin(registry.Current, role, hasOwnStore: needsEtcd);
-        if (member is null && role == NodeRole.Manager && !acceptManagers)
-            throw Refuse.Conflict("one-manager", "token", "manager",
-                "cannot add another manager: etcd is not installed on the existing manager",
-                "install etcd on the existing manager (apt-get install etcd-server) and restart its daemon, " +
-                    "or join as a worker with the token from 'overlaynet token show worker'");
-        if (member is null && role == NodeRole.Manager && needsEtcd && !request.HasEtcd)
-            throw Refuse.Conflict("no-etcd", "token", "manager",
-                "etcd is not installed on the joining host, and every manager runs an etcd member",
-                "install etcd on the joining host: apt-get install etcd-server");
+        if (member is null && role == NodeRole.Manager && needsEtcd)
+            await CheckEtcdAsync(request, cancel);
         role = member?.Role ?? role;
         var node = member ?? new Node
         {
@@ -100,6 +93,26 @@ public sealed partial class JoinService(
             Ca = await secrets.TrustPemAsync(cancel),
             Managers = [.. current.Nodes.Values.Where(n => n.Role == NodeRole.Manager).Select(n => HostPort.Format(n.Address, n.ApiPort))],
         };
+    }
+
+    private async Task CheckEtcdAsync(JoinRequest request, CancellationToken cancel)
+    {
+        if (!request.HasEtcd)
+            throw Refuse.Conflict("no-etcd", "token", "manager",
+                "every manager runs an etcd member, and the joining host has not confirmed that it can",
+                "install etcd 3.4 or later on the joining host");
+        try
+        {
+            await (checkStore?.Invoke(cancel) ?? Task.CompletedTask);
+        }
+        catch (RegistryException e)
+        {
+            throw new RegistryException(e.Status, e.Error with
+            {
+                Code = "one-manager",
+                Remedy = $"{e.Error.Remedy}; or join as a worker with the token from 'overlaynet token show worker'",
+            });
+        }
     }
 
     /// <returns>The id of a member that joins again; null for a new node.</returns>

@@ -73,7 +73,9 @@ public sealed class ApiFixture : IAsyncDisposable
                 listen => listen.UseHttps(ClusterTls.CreateServer(new IdentityHolder(identity), (_, why) => refused.Enqueue(why))));
         });
         var app = builder.Build();
-        ManagerApi.Map(app, new ManagerApiServices(registry, secrets, new JoinService(registry, secrets, events)));
+        var join = new JoinService(registry, secrets, events,
+            checkStore: _ => throw Refuse.Conflict("no-etcd", "node", null, "this fixture has no etcd", "use a cluster test"));
+        ManagerApi.Map(app, new ManagerApiServices(registry, secrets, join));
         await app.StartAsync();
         return new ApiFixture(directory, store, registry, identity, events, app) { RefusedCertificates = refused };
     }
