@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization;
+
 namespace OverlayNet.Contracts;
 
 /// <summary>An object as the request that would make it; exactly one of its fields is given.</summary>
@@ -27,11 +29,14 @@ public sealed record ApplyRequest
     /// <summary>Remove what an earlier request of the same set made and this one does not name.</summary>
     public bool Prune { get; init; }
 
+    /// <summary>Add the objects that the request names, and that belong to no set, to its set.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Adopt { get; init; }
+
     /// <summary>Say what would be done, and do nothing.</summary>
     public bool DryRun { get; init; }
 
-    /// <summary>Refuse if an object that would be changed has been changed after this revision; null: whatever has been done
-    /// before.</summary>
+    /// <summary>Refuse if an object that would be changed was changed or removed after this revision; null: no check.</summary>
     public long? Revision { get; init; }
 }
 
@@ -47,6 +52,9 @@ public sealed record ApplyReport
 
     /// <summary>What the set has that the request does not name: kind and name.</summary>
     public List<string> Left { get; set; } = [];
+
+    /// <summary>With <see cref="ApplyRequest.Prune"/>, the objects of the request that belong to no set: kind and name.</summary>
+    public List<string> Unowned { get; set; } = [];
 
     /// <summary>What speaks against the request; with any, nothing has been changed.</summary>
     public List<ApplyProblem> Problems { get; set; } = [];
@@ -70,6 +78,17 @@ public sealed record ObjectChange
     /// <summary>Null: it is removed.</summary>
     public WantedObject? After { get; init; }
     public bool Done { get; init; }
+
+    /// <summary>It joins the request's set.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Adopted { get; init; }
+
+    /// <summary>How long it waits for an address that another floating VIP has released.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public int WaitSeconds { get; init; }
+
+    /// <summary>The name that it takes out of the cluster, by a removal or a rename; null: none.</summary>
+    public string? DroppedName() => After is null ? Name : Before?.Vip?.Name is { } old && old != Name ? old : null;
 }
 
 public sealed record ApplyProblem

@@ -164,7 +164,7 @@ public static class FloatingVipPlanner
     private static FloatingVip Fixed(FloatingVip vip) => new()
     {
         Id = vip.Id,
-        Name = vip.Name,
+        Name = "",
         // An address may change, the families are virtual routers each.
         Addresses = [.. vip.Addresses.Select(text => VirtualAddress.Parse(text).Address.AddressFamily.ToString()).Distinct()
             .Order(StringComparer.Ordinal)],

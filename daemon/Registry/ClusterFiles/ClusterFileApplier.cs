@@ -21,22 +21,31 @@ internal static class ClusterFileApplier
             throw Refuse.Invalid("missing-field", "set", null,
                 "--prune removes only objects that a file with the same name created, and this file has no name",
                 "add a name at the top of the file, such as 'name: shop'");
+        if (request is { Adopt: true, Set: null } or { Adopt: true, Merge: [_, ..] })
+            throw Refuse.Invalid("invalid-field", "adopt", "true", "only a file with a name and without 'merge: true' can adopt objects",
+                "add a name at the top of the file, such as 'name: shop', or leave out --adopt");
+        // Another manager may have acknowledged changes that this one has not received yet.
+        if (!await registry.Replica.ConfirmAsync(cancel) && request is { Revision: not null, DryRun: false })
+            throw Refuse.Unavailable("the managers have no quorum, so the revision cannot be checked");
         var trial = registry.Copy();
+        var reviewed = request.Revision is { } asOf ? new ReviewedRevision(trial.Replica.State.Copy(), asOf) : null;
         var revision = trial.Current.Revision;
         var unmerged = new List<ApplyProblem>();
         request = MergedObjects.Resolve(trial.Current, request, unmerged);
         if (unmerged.Count > 0)
             return new ApplyReport { Revision = revision, Problems = unmerged };
-        var steps = new ObjectSteps(request, by, checkPorts);
-        var removals = steps.Remove(trial.Current);
-        var (plan, unchanged, problems) = await TryAsync(trial, [.. steps.Make(), .. request.Prune ? removals : []], request.Revision,
-            by, cancel);
+        var steps = new ObjectSteps(request, trial.Current, by, checkPorts);
+        var (described, removals) = (steps.Make(), steps.Remove());
+        var (plan, unchanged, problems) = await TryAsync(trial, [.. described, .. request.Prune ? removals : []], reviewed, by, cancel);
         var report = new ApplyReport
         {
             Revision = revision,
             Unchanged = unchanged,
             Changes = [.. plan.Select(planned => planned.Change)],
             Left = request.Prune ? [] : [.. removals.Select(step => $"{step.Kind} {step.Name}")],
+            Unowned = request is { Prune: true, Merge: null }
+                ? [.. described.Where(step => step.Find(trial.Current) is { Set: null }).Select(step => $"{step.Kind} {step.Name}")]
+                : [],
             Problems = problems,
         };
         return problems.Count > 0 || request.DryRun ? report : await MakeAsync(registry, plan, report, cancel);
@@ -47,47 +56,73 @@ internal static class ClusterFileApplier
     /// place, and after everything else.
     /// </summary>
     private static async Task<(List<Planned> Plan, int Unchanged, List<ApplyProblem> Problems)> TryAsync(
-        ClusterRegistry trial, List<ObjectStep> steps, long? asOf, string by, CancellationToken cancel)
+        ClusterRegistry trial, List<ObjectStep> steps, ReviewedRevision? reviewed, string by, CancellationToken cancel)
     {
         var (plan, unchanged) = (new List<Planned>(), 0);
         var changed = new List<(ObjectStep Step, ErrorBody Error)>();
+        var (start, waits) = (trial.Current, new Dictionary<ObjectStep, int>());
         while (true)
         {
             var refused = new List<(ObjectStep Step, ErrorBody Error)>();
             foreach (var step in steps)
             {
                 var before = step.Find(trial.Current);
-                var changedAt = before is { } found ? trial.Replica.ChangedAt(found.Key) : 0;
                 try
                 {
                     await step.Change(trial, null, cancel);
                 }
                 catch (RegistryException e)
                 {
-                    refused.Add((step, e.Error));
+                    refused.Add((step, WithTwoStepRemedy(e.Error, start)));
                     continue;
                 }
                 var after = step.Find(trial.Current);
-                if (IsSame(before?.Object, after?.Object))
+                if (IsSame(before?.Object, after?.Object) && before?.Set == after?.Set)
                     unchanged++;
-                else if (changedAt > asOf)
-                    changed.Add((step, Refuse.Conflict("changed-meanwhile", step.Kind, step.Name,
-                        $"the object was changed by someone else after cluster state revision {Names.Text(asOf.Value)}",
-                        "review the changes again with --dry-run").Error));
+                else if (reviewed?.Conflict(step, before, after) is { } conflict)
+                    changed.Add((step, conflict));
                 else
-                    plan.Add(new Planned(step, ChangeOf(step, before?.Object, after?.Object)));
+                    plan.Add(new Planned(step, ChangeOf(step, before, after) with { WaitSeconds = waits.GetValueOrDefault(step) }));
             }
-            if (refused.Count == steps.Count && await TrySwapAsync(trial, refused, asOf, by, cancel) is { Count: > 0 } swapped)
+            var isStuck = refused.Count == steps.Count;
+            if (isStuck && await TrySwapAsync(trial, refused, reviewed?.Revision, by, cancel) is { Count: > 0 } swapped)
             {
                 plan.AddRange(swapped);
                 steps = [.. steps.Where(step => !swapped.Exists(planned => planned.Step.Object == step.Object))];
                 continue;
             }
-            if (refused.Count == 0 || refused.Count == steps.Count)
+            if (refused.Count == 0 || (isStuck && !await SkipQuarantinesAsync(trial, refused, waits, cancel)))
                 return (plan, unchanged, Problems([.. changed, .. refused]));
             steps = [.. refused.Select(refusal => refusal.Step)];
         }
     }
+
+    /// <summary>Ends on the copy the quarantines that <see cref="ChangeAsync"/> will wait for.</summary>
+    /// <returns>False: there are none.</returns>
+    private static async Task<bool> SkipQuarantinesAsync(
+        ClusterRegistry trial, List<(ObjectStep Step, ErrorBody Error)> refused, Dictionary<ObjectStep, int> waits,
+        CancellationToken cancel)
+    {
+        var skipped = false;
+        foreach (var (step, error) in refused)
+        {
+            if (await trial.Vips.Quarantine.WaitAsync(error, cancel) is { } seconds)
+                (waits[step], skipped) = (Math.Max(seconds, waits.GetValueOrDefault(step)), true);
+        }
+        return skipped;
+    }
+
+    /// <summary>Trying again does not help against a quarantine that the request itself would begin.</summary>
+    private static ErrorBody WithTwoStepRemedy(ErrorBody error, Snapshot start) => error.Code == VipQuarantine.ErrorCode
+        && start.Vips.Values.FirstOrDefault(vip => VipAddressClaims.AddressesOf(vip).Exists(one => $"{one}" == error.Value)) is { } owner
+            ? error with
+            {
+                Message = $"addresses '{error.Value}': the holder of floating VIP '{owner.Name}' may keep this address for minutes " +
+                    "after it is removed (store-loss: hold-all)",
+                Remedy = $"change only the name, or use two steps: remove the address from '{owner.Name}' or run " +
+                    $"'overlaynet vip rm {owner.Name}', then {error.Remedy}",
+            }
+            : error;
 
     /// <summary>Services that each want a port of another are updated in one transaction, which the first one's step makes.</summary>
     /// <returns>Empty: that does not help.</returns>
@@ -115,11 +150,18 @@ internal static class ClusterFileApplier
                     ? registry.Services.UpdateTogetherAsync(updates, by, token, revision)
                     : Task.FromResult(registry.Current.Revision),
             },
-            ChangeOf(step, step.Find(before)?.Object, step.Find(trial.Current)?.Object)));
+            ChangeOf(step, step.Find(before), step.Find(trial.Current))));
     }
 
-    private static ObjectChange ChangeOf(ObjectStep step, WantedObject? before, WantedObject? after) =>
-        new() { Kind = step.Kind, Name = step.Name, Network = step.Network, Before = before, After = after };
+    private static ObjectChange ChangeOf(ObjectStep step, FoundObject? before, FoundObject? after) => new()
+    {
+        Kind = step.Kind,
+        Name = step.Name,
+        Network = step.Network,
+        Before = before?.Object,
+        After = after?.Object,
+        Adopted = before is { Set: null } && after is { Set: not null },
+    };
 
     /// <summary>Without those that only follow from another: a service on a network that is refused itself.</summary>
     private static List<ApplyProblem> Problems(List<(ObjectStep Step, ErrorBody Error)> refused) =>
@@ -148,7 +190,7 @@ internal static class ClusterFileApplier
                         "review the changes with --dry-run, then repeat the command");
                 // VIPs of one group are changed with each other: what we have written ourselves is no news.
                 var asOf = step.Group is { } name ? groups.GetValueOrDefault(name, report.Revision) : report.Revision;
-                var revision = await step.Change(registry, asOf, cancel);
+                var revision = await ChangeAsync(registry, step, asOf, cancel);
                 if (step.Group is { } group)
                     groups[group] = revision;
                 done.Add(change with { Done = true });
@@ -160,6 +202,22 @@ internal static class ClusterFileApplier
             }
         }
         return report with { Changes = [.. done, .. plan.Skip(done.Count).Select(planned => planned.Change)], Stopped = stopped };
+    }
+
+    private static async Task<long> ChangeAsync(ClusterRegistry registry, ObjectStep step, long asOf, CancellationToken cancel)
+    {
+        while (true)
+        {
+            try
+            {
+                return await step.Change(registry, asOf, cancel);
+            }
+            catch (RegistryException e)
+            {
+                if (await registry.Vips.Quarantine.WaitAsync(e.Error, cancel) is null)
+                    throw;
+            }
+        }
     }
 
     private static bool IsSame(WantedObject? before, WantedObject? after) =>

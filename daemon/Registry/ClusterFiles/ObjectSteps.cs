@@ -2,6 +2,10 @@ using OverlayNet.Contracts;
 
 namespace OverlayNet.Daemon.Registry;
 
+/// <summary>An object as a registry has it.</summary>
+/// <param name="Set">The name of the cluster files that own it; null: none do.</param>
+internal sealed record FoundObject(string Key, WantedObject Object, string? Set);
+
 /// <summary>One object that is to be as a request says, or to go.</summary>
 /// <param name="Object">Its place in the request; null: it is to go.</param>
 /// <param name="Find">The object as a registry has it, and its key; null: it has none.</param>
@@ -9,7 +13,7 @@ namespace OverlayNet.Daemon.Registry;
 /// change.</param>
 internal sealed record ObjectStep(
     string Kind, string Name, string? Network, int? Object,
-    Func<Snapshot, (string Key, WantedObject Object)?> Find, Func<ClusterRegistry, long?, CancellationToken, Task<long>> Change)
+    Func<Snapshot, FoundObject?> Find, Func<ClusterRegistry, long?, CancellationToken, Task<long>> Change)
 {
     /// <summary>VIPs that move together change together.</summary>
     public string? Group { get; init; }
@@ -20,9 +24,20 @@ internal sealed record ObjectStep(
 
 /// <summary>The steps of a request, in the order in which nothing is used before it is there or gone while it is in use.</summary>
 /// <param name="checkPorts">Refuses ports that something else on the host holds; beside them, those that the service has.</param>
-internal sealed class ObjectSteps(ApplyRequest request, string by,
+/// <param name="start">The registry before the first step.</param>
+internal sealed class ObjectSteps(ApplyRequest request, Snapshot start, string by,
     Action<IReadOnlyList<ServicePort>, IReadOnlyList<ServicePort>> checkPorts)
 {
+    /// <summary>The set's floating VIPs that the request does not name.</summary>
+    private List<FloatingVip> DroppedVips => field ??=
+    [
+        .. start.Vips.Values.Where(vip => IsOurs(vip.Labels)).ExceptBy(request.Objects.Select(item => item.Vip?.Name), vip => vip.Name)
+            .OrderBy(vip => vip.Name, StringComparer.Ordinal),
+    ];
+
+    private Dictionary<string, FloatingVip> Renames => field ??= !request.Prune ? [] : VipRenames.Find(
+        request.Objects.Select(item => item.Vip).OfType<VipCreateRequest>().Where(vip => Vip(start, vip.Name) is null), DroppedVips);
+
     public List<ObjectStep> Make() =>
     [
         .. request.Objects.Select((item, place) => item.Network is { } network ? Make(network, place) : null).OfType<ObjectStep>(),
@@ -31,29 +46,25 @@ internal sealed class ObjectSteps(ApplyRequest request, string by,
     ];
 
     /// <summary>What earlier requests of the same set made and this one does not name, last made first.</summary>
-    public List<ObjectStep> Remove(Snapshot snapshot)
+    public List<ObjectStep> Remove()
     {
-        if (request.Set is not { } set)
-            return [];
-        bool IsOurs(IReadOnlyDictionary<string, string> labels) => labels.GetValueOrDefault(ApplyRequest.SetLabel) == set;
-        string NetworkOf(Service service) => snapshot.Networks[service.NetworkId].Name;
+        string NetworkOf(Service service) => start.Networks[service.NetworkId].Name;
         var networks = request.Objects.Select(item => item.Network?.Name).ToHashSet();
-        var services = request.Objects.Select(item => (item.Service?.Network, item.Service?.Name)).ToHashSet();
-        var vips = request.Objects.Select(item => item.Vip?.Name).ToHashSet();
+        var services = request.Objects.Select(item => item.Service).OfType<ServiceCreateRequest>()
+            .Select(service => (start.Find(Kinds.Network, service.Network).Value?.Id, service.Name)).ToHashSet();
         return
         [
-            .. snapshot.Vips.Values.Where(vip => IsOurs(vip.Labels) && !vips.Contains(vip.Name)).OrderBy(vip => vip.Name,
-                StringComparer.Ordinal)
+            .. DroppedVips.Except(Renames.Values)
                 .Select(vip => new ObjectStep(Kinds.Vip, vip.Name, null, null, now => FindVip(now, vip.Name),
                     async (registry, asOf, cancel) => (await registry.Vips.RemoveAsync(vip.Id, by, cancel, asOf)).Revision) {
                         Group = vip.SyncGroup }),
-            .. snapshot.Services.Values.Where(service => IsOurs(service.Labels) && !services.Contains((NetworkOf(service), service.Name)))
+            .. start.Services.Values.Where(service => IsOurs(service.Labels) && !services.Contains((service.NetworkId, service.Name)))
                 .OrderBy(service => service.Name, StringComparer.Ordinal)
                 .Select(service => new ObjectStep(Kinds.Service, service.Name, NetworkOf(service), null,
                     now => FindService(now, NetworkOf(service), service.Name),
                     async (registry, asOf, cancel) =>
                         (await registry.Services.RemoveAsync(service.Id, null, false, by, cancel, asOf)).Revision)),
-            .. snapshot.Networks.Values.Where(network => IsOurs(network.Labels) && !networks.Contains(network.Name))
+            .. start.Networks.Values.Where(network => IsOurs(network.Labels) && !networks.Contains(network.Name))
                 .OrderBy(network => network.Name, StringComparer.Ordinal)
                 .Select(network => new ObjectStep(Kinds.Network, network.Name, null, null, now => FindNetwork(now, network.Name),
                     async (registry, asOf, cancel) => (await registry.Networks.RemoveAsync(network.Id, by, cancel, asOf)).Revision)),
@@ -73,8 +84,7 @@ internal sealed class ObjectSteps(ApplyRequest request, string by,
                 throw Refuse.Conflict("encrypted-differs", "encrypted", "false",
                     "the network is encrypted, and applying a file cannot turn encryption off",
                     $"write 'encrypted: true', or run 'overlaynet network update --encrypted=false {network.Name}'");
-            var update = WantedObjects.WithDefaults(NetworkOptions.Set,
-                wanted with { Labels = WantedObjects.WithSet(wanted.Labels, null) });
+            var update = WantedObjects.WithDefaults(NetworkOptions.Set, wanted with { Labels = UpdatedLabels(wanted.Labels) });
             return (await registry.Networks.UpdateAsync(network.Id, update, by, cancel, asOf)).Revision;
         });
 
@@ -99,46 +109,70 @@ internal sealed class ObjectSteps(ApplyRequest request, string by,
                 : null,
     };
 
-    private static ServiceCreateRequest AsUpdate(ServiceCreateRequest wanted) =>
-        WantedObjects.WithDefaults(ServiceOptions.Set, wanted with { Labels = WantedObjects.WithSet(wanted.Labels, null) });
+    private ServiceCreateRequest AsUpdate(ServiceCreateRequest wanted) =>
+        WantedObjects.WithDefaults(ServiceOptions.Set, wanted with { Labels = UpdatedLabels(wanted.Labels) });
 
-    private ObjectStep Make(VipCreateRequest wanted, int place) =>
-        new(Kinds.Vip, wanted.Name, null, place, snapshot => FindVip(snapshot, wanted.Name), async (registry, asOf, cancel) =>
+    private ObjectStep Make(VipCreateRequest wanted, int place)
+    {
+        var renamed = Renames.GetValueOrDefault(wanted.Name);
+        FoundObject? Find(Snapshot now) => FindVip(now, wanted.Name) ?? (renamed is null ? null : FindVip(now, renamed.Name));
+        return new(Kinds.Vip, wanted.Name, null, place, Find, async (registry, asOf, cancel) =>
         {
-            if (Vip(registry.Current, wanted.Name) is not { } vip)
-                return (await registry.Vips.CreateAsync(wanted with { Labels = WantedObjects.WithSet(wanted.Labels, request.Set) }, by,
-                    cancel)).Revision;
-            CheckSet(Kinds.Vip, vip.Name, vip.Labels);
-            // A plain floating VIP can become fenced.
-            Unchangeable.Check(wanted.Mode == FloatingVipMode.Fenced ? vip with { Mode = wanted.Mode } : vip, wanted);
-            var update = wanted with { Labels = WantedObjects.WithSet(wanted.Labels, null), NotifyStates = wanted.NotifyStates ?? [] };
-            return (await registry.Vips.UpdateAsync(vip.Id, WantedObjects.WithDefaults(VipOptions.Set, update), by, cancel, asOf)).Revision;
+            if (renamed is not null)
+                return (await registry.Vips.RenameAsync(renamed, AsUpdate(wanted), by, asOf, cancel)).Revision;
+            if (Vip(registry.Current, wanted.Name) is { } vip)
+            {
+                CheckSet(Kinds.Vip, vip.Name, vip.Labels);
+                Unchangeable.Check(vip, wanted);
+                return (await registry.Vips.UpdateAsync(vip.Id, AsUpdate(wanted), by, cancel, asOf)).Revision;
+            }
+            if (!request.Prune && DroppedVips.Find(dropped => VipRenames.SharesAddress(dropped, wanted)) is { } old)
+                throw Refuse.Conflict("address-taken", "addresses", string.Join(", ", wanted.Addresses!),
+                    $"floating VIP '{old.Name}' is no longer in the applied files, but still has this address",
+                    $"add --prune to rename '{old.Name}', or choose another address");
+            return (await registry.Vips.CreateAsync(wanted with { Labels = WantedObjects.WithSet(wanted.Labels, request.Set) }, by,
+                cancel)).Revision;
         })
         {
             Group = wanted.SyncGroup,
         };
+    }
+
+    private VipCreateRequest AsUpdate(VipCreateRequest wanted) => WantedObjects.WithDefaults(VipOptions.Set,
+        wanted with { Labels = UpdatedLabels(wanted.Labels), NotifyStates = wanted.NotifyStates ?? [] });
+
+    /// <summary>Without the set's label, an update keeps the one that the object has.</summary>
+    private Dictionary<string, string> UpdatedLabels(Dictionary<string, string>? labels) =>
+        WantedObjects.WithSet(labels, request.Adopt ? request.Set : null);
+
+    private bool IsOurs(IReadOnlyDictionary<string, string> labels) => request.Set is not null && SetOf(labels) == request.Set;
+
+    private static string? SetOf(IReadOnlyDictionary<string, string> labels) =>
+        labels.GetValueOrDefault(ApplyRequest.SetLabel) is { Length: > 0 } set ? set : null;
 
     private void CheckSet(string kind, string name, IReadOnlyDictionary<string, string> labels)
     {
-        if (request.Set is { } set && labels.GetValueOrDefault(ApplyRequest.SetLabel) is { } other && other != set)
+        if (request.Set is { } set && SetOf(labels) is { } other && other != set)
             throw Refuse.Conflict("other-set", kind, name,
                 $"the object was created by a file with 'name: {other}', but this file has 'name: {set}'",
                 "remove the object from one of the files, or give both files the same name");
     }
 
-    private static (string, WantedObject)? FindNetwork(Snapshot snapshot, string name) =>
+    private static FoundObject? FindNetwork(Snapshot snapshot, string name) =>
         Network(snapshot, name) is { } network
-            ? (Kinds.Network.Key(network.Id), new WantedObject { Network = WantedObjects.Of(network) })
+            ? new(Kinds.Network.Key(network.Id), new WantedObject { Network = WantedObjects.Of(network) }, SetOf(network.Labels))
             : null;
 
-    private static (string, WantedObject)? FindService(Snapshot snapshot, string network, string name) =>
+    private static FoundObject? FindService(Snapshot snapshot, string network, string name) =>
         snapshot.Find(Kinds.Network, network).Value is { } on
             && snapshot.ServicesOf(on).FirstOrDefault(service => service.Name == name) is { } service
-            ? (Kinds.Service.Key(service.Id), new WantedObject { Service = WantedObjects.Of(snapshot, service) })
+            ? new(Kinds.Service.Key(service.Id), new WantedObject { Service = WantedObjects.Of(snapshot, service) }, SetOf(service.Labels))
             : null;
 
-    private static (string, WantedObject)? FindVip(Snapshot snapshot, string name) =>
-        Vip(snapshot, name) is { } vip ? (Kinds.Vip.Key(vip.Id), new WantedObject { Vip = WantedObjects.Of(snapshot, vip) }) : null;
+    private static FoundObject? FindVip(Snapshot snapshot, string name) =>
+        Vip(snapshot, name) is { } vip
+            ? new(Kinds.Vip.Key(vip.Id), new WantedObject { Vip = WantedObjects.Of(snapshot, vip) }, SetOf(vip.Labels))
+            : null;
 
     // By name alone: a reference may also be the beginning of an id.
     private static Network? Network(Snapshot snapshot, string name) =>

@@ -12,7 +12,9 @@ internal static class Unchangeable
 
     /// <inheritdoc cref="Check(Network, NetworkCreateRequest)"/>
     public static void Check(FloatingVip vip, VipCreateRequest request) =>
-        Check(VipOptions.Set, vip, VipOptions.Set.Store(VipOptions.Set.Defaults, request, isNew: true), request, "floating VIP",
+        // A plain floating VIP can become fenced.
+        Check(VipOptions.Set, request.Mode == FloatingVipMode.Fenced ? vip with { Mode = request.Mode } : vip,
+            VipOptions.Set.Store(VipOptions.Set.Defaults, request, isNew: true), request, "floating VIP",
             $"remove the floating VIP ('overlaynet vip rm {vip.Name}') and apply again; its addresses are unreachable for a few seconds");
 
     private static void Check<T>(OptionSet<T> options, T current, T wanted, object request, string kind, string remedy) where T : class

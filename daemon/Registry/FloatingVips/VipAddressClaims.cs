@@ -49,7 +49,7 @@ internal static class VipAddressClaims
                 "choose another address, or remove that floating VIP first");
         // By the moment it is known whose rest it is: another VIP may have had the address since.
         if (restsUntil > draft.NowUnixMs && vip.GivenUp.GetValueOrDefault(address.ToString()) != restsUntil)
-            throw Refuse.Conflict("address-rests", "addresses", address.ToString(),
+            throw Refuse.Conflict(VipQuarantine.ErrorCode, "addresses", address.ToString(),
                 "the address was released recently and is quarantined, because its last holder may still be using it",
                 string.Create(CultureInfo.InvariantCulture, $"try again in {Math.Ceiling((restsUntil - draft.NowUnixMs) / 1000.0):0} s"));
         draft.GuardUnchanged(Keys.VipAddress(address));

@@ -9,6 +9,8 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
 {
     private const int MinSilenceSeconds = 5;
 
+    internal VipQuarantine Quarantine { get; } = new(core);
+
     public async Task<Written<FloatingVip>> CreateAsync(VipCreateRequest request, string by = "local",
         CancellationToken cancel = default)
     {
@@ -27,6 +29,23 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
         var id = Resolve.Vip(core.Current, reference).Id;
         var written = await core.WriteAsync(draft => Plan(draft, draft.Require(Kinds.Vip, id, reference, asOf), spec), cancel);
         core.Record(Kinds.Vip, "update", written.Value.Name, by, written.Revision, string.Join(", ", written.Value.Addresses));
+        return written;
+    }
+
+    /// <summary>Updates a floating VIP and gives it another name. It keeps its id, and so its lease and its holder.</summary>
+    internal async Task<Written<FloatingVip>> RenameAsync(FloatingVip vip, VipCreateRequest wanted, string by, long? asOf,
+        CancellationToken cancel)
+    {
+        var name = Names.Label("name", wanted.Name);
+        var written = await core.WriteAsync(draft =>
+        {
+            var before = draft.Require(Kinds.Vip, vip.Id, vip.Name, asOf);
+            var renamed = before with { Name = name };
+            ClaimName(draft, renamed);
+            draft.Release(Keys.VipName(before.Name));
+            return Plan(draft, renamed, wanted);
+        }, cancel);
+        core.Record(Kinds.Vip, "update", name, by, written.Revision, $"renamed from {vip.Name}");
         return written;
     }
 
@@ -85,13 +104,17 @@ public sealed class VipRegistry(RegistryCore core, Func<string, int, bool> isSil
 
     private static void ClaimNew(Draft draft, FloatingVip vip)
     {
-        var snapshot = draft.Snapshot;
-        if (snapshot.Find(Kinds.Vip, vip.Name).Candidates.Any(other => other.Name == vip.Name))
-            throw Refuse.Conflict("name-taken", "name", vip.Name, "a floating VIP with this name already exists", "choose another name");
+        ClaimName(draft, vip);
         ClaimVrid(draft, vip);
         foreach (var address in VipAddressClaims.AddressesOf(vip))
             VipAddressClaims.ClaimAddress(draft, vip, address);
-        CheckGroup(snapshot, vip);
+        CheckGroup(draft.Snapshot, vip);
+    }
+
+    private static void ClaimName(Draft draft, FloatingVip vip)
+    {
+        if (draft.Snapshot.Find(Kinds.Vip, vip.Name).Candidates.Any(other => other.Name == vip.Name))
+            throw Refuse.Conflict("name-taken", "name", vip.Name, "a floating VIP with this name already exists", "choose another name");
         draft.Claim(Keys.VipName(vip.Name), vip.Id);
     }
 

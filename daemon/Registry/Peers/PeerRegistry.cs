@@ -39,7 +39,7 @@ public sealed class PeerRegistry(RegistryCore core, ServiceRegistry serviceRegis
         var written = await core.WriteAsync(
             draft =>
             {
-                var before = PeeringRules.Named(draft.Snapshot, name);
+                var before = draft.Require(Kinds.Peer, PeeringRules.Named(draft.Snapshot, name).Id, name);
                 var after = change(before);
                 if (after.SecretHash == before.SecretHash)
                 {
@@ -62,7 +62,7 @@ public sealed class PeerRegistry(RegistryCore core, ServiceRegistry serviceRegis
         var written = await core.WriteAsync(
             draft =>
             {
-                var peer = PeeringRules.Named(draft.Snapshot, name);
+                var peer = draft.Require(Kinds.Peer, PeeringRules.Named(draft.Snapshot, name).Id, name);
                 draft.Delete(Kinds.Peer.Key(peer.Id));
                 draft.Release(Keys.PeerSecret(peer.Id));
                 draft.Release(Keys.PeerSiteChange(peer.Id));

@@ -36,6 +36,9 @@ internal static class NewCapabilities
     /// <summary>Among <see cref="Node.Features"/>: the node's daemon knows <see cref="NewServiceSettings"/>.</summary>
     public const string PublishingFeature = "publishing";
 
+    /// <summary>Among <see cref="Node.Features"/>: the node's daemon honours If-Match, which came in the same release.</summary>
+    public const string IfMatchFeature = PublishingFeature;
+
     /// <summary>Each with its field in requests, and the option that ends its use.</summary>
     private static readonly (string Name, string Field, string Remedy, Func<Service, bool> Uses, string[] Stores)[] NewServiceSettings =
     [

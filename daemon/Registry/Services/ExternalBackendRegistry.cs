@@ -68,6 +68,7 @@ public sealed class ExternalBackendRegistry(RegistryCore core)
                 if (draft.Snapshot.FindBackend(found.Id)?.Endpoint is not { } server
                     || !draft.Snapshot.Services.TryGetValue(server.ServiceId!, out var service))
                     throw Refuse.NotFound(Kinds.Endpoint, reference);
+                draft.CheckPrecondition(Kinds.Service.Key(service.Id), server);
                 draft.Put(
                     service with
                     {

@@ -30,6 +30,8 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
     /// <inheritdoc cref="ClusterRegistryOptions.IsRolledBack"/>
     public bool IsRolledBack { get; init; }
 
+    public Precondition? CheckedPrecondition { get; private set; }
+
     public bool IsEmpty => _puts.Count == 0 && _deletes.Count == 0;
 
     /// <summary>The nodes, peers, networks, services, endpoints and floating VIPs that it would store.</summary>
@@ -73,7 +75,19 @@ internal sealed class Draft(RegistryState state, long nowUnixMs, TimeSpan quaran
         State.Key(kind.Key(id)).Mod > asOf
             ? throw Refuse.Conflict("changed-meanwhile", kind, reference, "someone else changed the object while this command was running",
                 "review the changes with --dry-run, then repeat the command")
-            : Snapshot.All(kind).GetValueOrDefault(id) ?? throw Refuse.NotFound(kind, reference);
+            : CheckPrecondition(kind.Key(id), Snapshot.All(kind).GetValueOrDefault(id) ?? throw Refuse.NotFound(kind, reference));
+
+    /// <summary>Makes the transaction depend on the request's If-Match, if it has one.</summary>
+    /// <param name="key">Where the object is stored.</param>
+    public T CheckPrecondition<T>(string key, T value) where T : class
+    {
+        if (Precondition.For<T>() is not { } precondition)
+            return value;
+        precondition.Check(value);
+        GuardUnchanged(key);
+        CheckedPrecondition = precondition;
+        return value;
+    }
 
     /// <summary>A guard on a key that is not among the objects in memory.</summary>
     public void Guard(Guard guard) => _guards[guard.Key] = guard;

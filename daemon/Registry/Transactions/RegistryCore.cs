@@ -118,12 +118,20 @@ public sealed class RegistryCore
                         PeerPathPolicy.Check(draft, peer);
                     }
                     DepartingBackends.Record(draft);
+                    RemovedNames.Record(draft);
                 }
                 catch (RegistryException e) when (perhaps is { } removed && e.Status == StatusCodes.Status404NotFound)
                 {
                     // What an attempt with an unknown result was to remove is gone: that attempt was it.
                     draft.ReleasePending();
                     return removed with { Revision = Replica.State.Revision };
+                }
+                catch (RegistryException e) when (perhaps is not null && e.Status == StatusCodes.Status412PreconditionFailed)
+                {
+                    // 412 would promise that the request changed nothing.
+                    draft.ReleasePending();
+                    throw Refuse.Unavailable("the cluster database did not confirm the write, and the object has changed",
+                        "read the object to see whether the change was made");
                 }
                 catch
                 {
@@ -153,7 +161,10 @@ public sealed class RegistryCore
                 await Replica.ReachAsync(incarnation, revision, cancel);
                 ChangeTags.Describe(Traces.Current, value);
                 if (result.Outcome == CommitOutcome.Committed)
+                {
+                    draft.CheckedPrecondition?.End();
                     return new Written<T>(value, revision);
+                }
                 if (result.Outcome == CommitOutcome.Unknown)
                     perhaps = new Written<T>(value, revision);
             }

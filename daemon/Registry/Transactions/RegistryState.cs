@@ -18,6 +18,7 @@ internal sealed class RegistryState
 {
     private readonly Dictionary<string, KeyRevisions> _keys = new(StringComparer.Ordinal);
     private readonly Dictionary<string, long> _gone = new(StringComparer.Ordinal);
+    private readonly HashSet<string> _removedNames = new(StringComparer.Ordinal);
     private readonly Dictionary<string, AddressTable> _addresses = new(StringComparer.Ordinal);
 
     public Snapshot Snapshot { get; private set; } = Snapshot.Empty;
@@ -48,6 +49,9 @@ internal sealed class RegistryState
 
     /// <summary>Keys of objects that were deleted, and when, in UNIX milliseconds.</summary>
     public IReadOnlyDictionary<string, long> Gone => _gone;
+
+    /// <summary>See <see cref="RemovedNames"/>.</summary>
+    public IReadOnlyCollection<string> RemovedNameKeys => _removedNames;
 
     public KeyRevisions Key(string key) => _keys.GetValueOrDefault(key);
 
@@ -87,6 +91,7 @@ internal sealed class RegistryState
             copy._gone.Add(key, when);
         foreach (var (network, table) in _addresses)
             copy._addresses.Add(network, table.Copy());
+        copy._removedNames.UnionWith(_removedNames);
         VipAddresses.CopyTo(copy.VipAddresses);
         return copy;
     }
@@ -96,6 +101,7 @@ internal sealed class RegistryState
     {
         _keys.Clear();
         _gone.Clear();
+        _removedNames.Clear();
         foreach (var table in _addresses.Values)
             table.Entries.Clear();
         LastVni = 0;
@@ -185,6 +191,10 @@ internal sealed class RegistryState
             _keys.Remove(change.Key);
         else
             _keys[change.Key] = new KeyRevisions(change.Value.CreateRevision, change.Value.ModRevision);
+        if (change.Value is null)
+            _removedNames.Remove(change.Key);
+        else if (change.Key.StartsWith(RemovedNames.Prefix, StringComparison.Ordinal))
+            _removedNames.Add(change.Key);
         if (change.Key.StartsWith(Keys.GonePrefix, StringComparison.Ordinal))
         {
             if (change.Value is null)

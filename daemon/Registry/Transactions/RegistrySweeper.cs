@@ -22,6 +22,9 @@ internal sealed partial class RegistrySweeper(RegistryCore core)
                 while ((await core.WriteAsync(ForgetFreed, stop)).Value == RegistryCore.MaxChunk)
                 {
                 }
+                while ((await core.WriteAsync(RemovedNames.ForgetOldest, stop)).Value == RegistryCore.MaxChunk)
+                {
+                }
                 while ((await core.WriteAsync(ForgetGone, stop)).Value == MaxForgotten)
                 {
                 }

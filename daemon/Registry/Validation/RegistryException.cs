@@ -35,6 +35,10 @@ internal static class Refuse
         StatusCodes.Status409Conflict, ErrorCodes.Ambiguous, kind, reference,
             $"the name or id matches more than one {kind}: {string.Join(", ", candidates)}", remedy);
 
+    public static RegistryException PreconditionFailed(string tags) => Make(
+        StatusCodes.Status412PreconditionFailed, "precondition-failed", "If-Match", tags,
+        "the object has changed, or this is not its ETag", "read the object again, review it, and send the ETag of that response");
+
     public static RegistryException NodeUnknown(string nodeId) => Make(
         StatusCodes.Status410Gone, "node-unknown", "node", nodeId, "the node is not (or no longer) a member of this cluster",
         "run 'overlaynet leave' on that node, then join it again");
