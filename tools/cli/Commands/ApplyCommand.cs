@@ -30,26 +30,32 @@ internal static class ApplyCommand
         {
             Description = "Remove objects that an earlier apply with the same 'name:' created and that are no longer in the files."
         };
+        var adopt = new Option<bool>("--adopt")
+        {
+            Description = "Take ownership of existing objects that the files describe and no file owns, so that --prune can remove " +
+                "them later."
+        };
         var revision = new Option<long?>("--revision")
         {
-            Description = "Apply only if the affected objects have not changed since this revision, which --dry-run prints. Default: no " +
-                "revision check.",
+            Description = "Apply only if the affected objects were not changed or removed since this revision, which --dry-run prints. " +
+                "Default: no revision check.",
             HelpName = "N"
         };
         var command = new CliCommand(
             "apply", "Create or update networks, services and floating VIPs to match YAML or JSON files.",
             "apply --dry-run -f cluster.yaml", "apply -f cluster.yaml", "apply --prune -f cluster.d", "apply -f -")
         {
-            files, dry, prune, revision,
+            files, dry, prune, adopt, revision,
         };
         command.SetAction(async (parsed, cancellation) =>
         {
             var sections = FileSection.All(parsed.RootCommandResult.Command);
             var described = new ClusterFile(sections);
-            foreach (var (file, text) in InputFiles.Read(parsed.GetValue(files)!, Endings))
+            var inputs = InputFiles.Read(parsed.GetValue(files)!, Endings);
+            foreach (var (file, text) in inputs)
                 described.Read(file, text);
             Refuse(parsed, described.Problems);
-            var skipped = new SkippedClusterFiles(parsed.GetValue(files)!, Endings, sections);
+            var skipped = new SkippedClusterFiles(parsed.GetValue(files)!, inputs, Endings, sections, parsed.GetValue(prune));
             foreach (var folder in skipped.Folders(described.Set))
                 parsed.InvocationConfiguration.Error.WriteLine($"warning: subfolder {folder} is not read; to apply it, add -f {folder}");
             using var api = shell.Connect(parsed);
@@ -59,6 +65,7 @@ internal static class ApplyCommand
                 Objects = [.. described.Objects.Select(item => item.Wanted)],
                 Merge = described.Merged.Count > 0 ? described.Merged : null,
                 Prune = parsed.GetValue(prune),
+                Adopt = parsed.GetValue(adopt),
                 DryRun = parsed.GetValue(dry),
                 Revision = parsed.GetValue(revision),
             };
@@ -82,7 +89,7 @@ internal static class ApplyCommand
         return command;
     }
 
-    /// <summary>Asks for a dry run, and refuses if it removes what a file in a subfolder describes.</summary>
+    /// <summary>Asks for a dry run, and refuses if it removes what a skipped file describes.</summary>
     /// <returns>The request, bound to the revision that was checked.</returns>
     private static async Task<ApplyRequest> CheckRemovalsAsync(ParseResult parsed, ApiClient api, ApplyRequest request,
         SkippedClusterFiles skipped, CancellationToken cancellation)
@@ -124,6 +131,8 @@ internal static class ApplyCommand
             Difference.Write(output, change);
         foreach (var left in report.Left)
             output.WriteLine($"  {left} is no longer in the applied files; add --prune to remove it");
+        foreach (var unowned in report.Unowned)
+            output.WriteLine($"  {unowned} is not owned by these files, so --prune will never remove it; add --adopt to change that");
         if (report.Stopped is { } stopped)
         {
             var open = report.Changes.Where(change => !change.Done).Select(change => $"{change.Kind} {change.Name}").ToList();

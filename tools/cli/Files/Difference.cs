@@ -13,6 +13,13 @@ internal static class Difference
         output.WriteLine($"{sign} {change.Kind} {change.Name}{(change.Network is { } network ? $" on {network}" : "")}");
         if (change.After is null)
             return;
+        if (change.DroppedName() is { } old)
+            output.WriteLine($"    name: {old} -> {change.Name}");
+        if (change.Adopted)
+            output.WriteLine("    (adopted: --prune removes it when it leaves the files)");
+        if (change.WaitSeconds > 0)
+            output.WriteLine($"    (waits {Text.Number(change.WaitSeconds)} s for the previous holder's lease to end; " +
+                "the address is unreachable meanwhile)");
         var (before, after) = (Settings(change.Before), Settings(change.After));
         foreach (var (key, text) in after)
         {

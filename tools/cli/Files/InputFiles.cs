@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 using OverlayNet.Tools.Output;
 
 namespace OverlayNet.Tools.Files;
@@ -45,6 +46,10 @@ internal static class InputFiles
         catch (Exception e) when (e is FileNotFoundException or DirectoryNotFoundException)
         {
             throw new CommandFailure(ExitCodes.BadInput, $"there is no file {file}", "give a file, a folder, or - for standard input");
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new CommandFailure(ExitCodes.BadInput, $"{file} cannot be read: {e.Reason()}", "make the file readable");
         }
     }
 

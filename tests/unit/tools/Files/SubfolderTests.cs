@@ -49,8 +49,10 @@ public sealed class SubfolderTests : IAsyncLifetime
     [Theory]
     [InlineData(".git/web.yaml", Web)]
     [InlineData("..data/web.yaml", Web)]
-    [InlineData("edge/.web.yaml", Web)]
-    [InlineData("docs/web.md", Web)]
+    [InlineData("main.yaml~", Web)]
+    [InlineData("main.yaml.orig", Web)]
+    [InlineData("retired.yaml", "# Nothing is left.\n")]
+    [InlineData("docs/web.md", "An example\n```\n" + Web + "```\n")]
     [InlineData("staging/web.yaml", "name: staging\n" + Web)]
     [InlineData("kubernetes/web.yaml", "kind: Service\nmetadata: {name: web}\n")]
     [InlineData("compose/db.yaml", "services:\n  db: {image: postgres}\n")]
@@ -61,6 +63,54 @@ public sealed class SubfolderTests : IAsyncLifetime
         var (code, _, error) = await ApplyAsync("--prune");
 
         Assert.Equal((0, "", false), (code, error, HasWeb));
+    }
+
+    [Theory]
+    [InlineData(".web.yaml", Web, "is hidden")]
+    [InlineData("edge/.web.yaml", Web, "is hidden")]
+    [InlineData(".old/web.yaml", Web, "is in a subfolder")]
+    [InlineData("edge/WEB.YAML", Web, "is in a subfolder")]
+    [InlineData("web.yaml.bak", Web, "does not end in")]
+    [InlineData("web.ymal", Web, "does not end in")]
+    [InlineData("web", Web, "does not end in")]
+    [InlineData("web.yaml", "", "is empty")]
+    [InlineData("web.yaml", " \n", "is empty")]
+    public async Task Prune_is_refused_whatever_the_reason_for_skipping_a_file(string name, string text, string reason)
+    {
+        var file = Write(name, text);
+
+        var (code, _, error) = await ApplyAsync("--prune");
+
+        Assert.Equal((2, true), (code, HasWeb));
+        Assert.Contains($"{file}: ", error, StringComparison.Ordinal);
+        Assert.Contains(reason, error, StringComparison.Ordinal);
+        Assert.Equal(0, (await ApplyAsync()).Code);
+    }
+
+    [Theory]
+    [InlineData("web.yaml", "nothing")]
+    [InlineData("web.yaml", "web.yaml")]
+    [InlineData("edge/web.yaml", "nothing")]
+    [InlineData("mounted", "nothing")]
+    public async Task A_broken_link_stops_a_removal(string name, string target)
+    {
+        Directory.CreateDirectory(Path.Combine(Folder, "edge"));
+        File.CreateSymbolicLink(Path.Combine(Folder, name), target);
+
+        var (code, _, error) = await ApplyAsync("--prune");
+
+        Assert.Equal((2, true), (code, HasWeb));
+        Assert.Contains(Path.Combine(Folder, name), error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_floating_VIP_of_a_skipped_file_is_not_renamed()
+    {
+        const string settings = ": {address: 192.0.2.100/24, vrid: 51, interface: eth0}\n";
+        Assert.Equal(0, (await ApplyAsync("-f", Write("edge/vip.yaml", "vips:\n  front" + settings))).Code);
+        Write("vip.yaml", "vips:\n  other" + settings);
+
+        Assert.Contains("would remove vip 'front'", (await ApplyAsync("--prune")).Error, StringComparison.Ordinal);
     }
 
     [Fact]
