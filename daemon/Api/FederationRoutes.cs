@@ -27,11 +27,11 @@ internal static class FederationRoutes
             Inviting(async (call, invitations) => await call.AnswerAsync(
                 await invitations.AddAsync(await call.BodyAsync(Default.PeerAddRequest, strict: true), call.By, call.Aborted),
                 OverlayNetJson.Default.Peer)), Default.PeerAddRequest, OverlayNetJson.Default.Peer),
+        new("GET", "/v1/peering/peers/{name}", Access.Read, "Show a peer cluster",
+            call => call.AnswerAsync(PeeringRules.Named(call.Current, call.Route("name")), OverlayNetJson.Default.Peer),
+            null, OverlayNetJson.Default.Peer),
         new("PATCH", "/v1/peering/peers/{name}", Access.Manage, "Change a peer cluster's addresses, access level or secret",
-            Inviting(async (call, invitations) => await call.AnswerAsync(
-                await invitations.UpdateAsync(call.Route("name"), await call.BodyAsync(Default.PeerUpdateRequest, strict: true), call.By,
-                    call.Aborted),
-                OverlayNetJson.Default.Peer)), Default.PeerUpdateRequest, OverlayNetJson.Default.Peer),
+            Inviting(UpdatePeerAsync), Default.PeerUpdateRequest, OverlayNetJson.Default.Peer),
         new(Delete, "/v1/peering/peers/{name}", Access.Manage, "Remove a peer cluster", async call => await call.AnswerAsync(
             await call.Registry.Peers.RemoveAsync(call.Route("name"), call.By, call.Aborted), OverlayNetJson.Default.Peer),
             null, OverlayNetJson.Default.Peer),
@@ -59,6 +59,15 @@ internal static class FederationRoutes
     /// <summary>Before a request that names what a peer exports: that may have been exported a moment ago.</summary>
     public static Task RefreshAsync(ApiCall call, string? import, string? failover) =>
         import + failover != "" && call.Manager.Federation is { } peers ? peers.RefreshAsync(call.Aborted) : Task.CompletedTask;
+
+    private static async Task UpdatePeerAsync(ApiCall call, PeerInvitations invitations)
+    {
+        var request = await call.BodyAsync(Default.PeerUpdateRequest, strict: true);
+        if (request.Token is not null && Precondition.For<Peer>() is not null)
+            throw ConditionalRequest.Unsupported("a token changes the other cluster before this one", "send the token without If-Match");
+        await call.AnswerAsync(await invitations.UpdateAsync(call.Route("name"), request, call.By, call.Aborted),
+            OverlayNetJson.Default.Peer);
+    }
 
     private static Func<ApiCall, Task> Inviting(Func<ApiCall, PeerInvitations, Task> handle) => async call =>
     {

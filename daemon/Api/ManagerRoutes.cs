@@ -16,7 +16,7 @@ internal static class ManagerRoutes
 
     public static IReadOnlyList<ApiRoute> All { get; } =
     [
-        new(Get, "/v1/networks", Access.Read, "List networks", ListNetworksAsync, null, Default.ListNetwork),
+        new(Get, "/v1/networks", Access.Read, "List networks", ListNetworksAsync, null, Default.ListNetwork, Query: [LabelFilter.Parameter]),
         new(Post, "/v1/networks", Access.Manage, "Create a network", CreateNetworkAsync,
             Default.NetworkCreateRequest, Default.Network, StatusCodes.Status201Created),
         new(Post, "/v1/networks/prune", Access.Manage, "Remove all networks without endpoints or services, and list them",
@@ -31,7 +31,8 @@ internal static class ManagerRoutes
             PropagationAsync, null, Default.PropagationReport, Quiet: true,
             Query: [new("revision", "cluster state revision to wait for; default: the current revision")]),
 
-        new(Get, "/v1/services", Access.Read, "List services", ListServicesAsync, null, Default.ListService, Query: [InNetwork]),
+        new(Get, "/v1/services", Access.Read, "List services", ListServicesAsync, null, Default.ListService,
+            Query: [InNetwork, LabelFilter.Parameter]),
         new(Post, "/v1/services", Access.Manage, "Create a service", CreateServiceAsync,
             Default.ServiceCreateRequest, Default.Service, StatusCodes.Status201Created),
         new(Get, "/v1/services/{ref}", Access.Read, "Show a service",
@@ -52,7 +53,7 @@ internal static class ManagerRoutes
 
         new(Get, "/v1/endpoints", Access.Read, "List endpoints", ListEndpointsAsync, null, Default.ListEndpoint,
             Query: [new("network", "only this network, by name or id"), new("service", "only this service, by name or id"),
-                new("node", "only this node, by name or id")]),
+                new("node", "only this node, by name or id"), LabelFilter.Parameter]),
         new(Post, "/v1/endpoints", Access.OwnNode, "Create an endpoint and allocate its addresses", CreateEndpointAsync,
             Default.EndpointCreateRequest, Default.Endpoint, StatusCodes.Status201Created),
         new(Get, "/v1/endpoints/{ref}", Access.Read, "Show an endpoint",
@@ -62,7 +63,7 @@ internal static class ManagerRoutes
         new(Delete, "/v1/endpoints/{ref}", Access.OwnNode, "Remove an endpoint and free its addresses", RemoveEndpointAsync,
             null, Default.Endpoint, Query: [InNetwork]),
 
-        new(Get, "/v1/nodes", Access.Read, "List nodes", ListNodesAsync, null, Default.ListNode),
+        new(Get, "/v1/nodes", Access.Read, "List nodes", ListNodesAsync, null, Default.ListNode, Query: [LabelFilter.Parameter]),
         new(Get, "/v1/nodes/{ref}", Access.Read, "Show a node",
             call => call.AnswerAsync(Resolve.Node(call.Current, call.Route("ref")), Default.Node), null, Default.Node),
         new(Patch, "/v1/nodes/{ref}", Access.Manage, "Change a node's availability or labels", UpdateNodeAsync,
@@ -120,7 +121,8 @@ internal static class ManagerRoutes
     ];
 
     private static Task ListNetworksAsync(ApiCall call) =>
-        call.AnswerAsync([.. call.Current.Networks.Values.OrderBy(n => n.Name, StringComparer.Ordinal)], Default.ListNetwork);
+        call.AnswerAsync([.. call.Current.Networks.Values.WithLabels(call, n => n.Labels).OrderBy(n => n.Name, StringComparer.Ordinal)],
+            Default.ListNetwork);
 
     private static async Task CreateNetworkAsync(ApiCall call)
     {
@@ -168,7 +170,8 @@ internal static class ManagerRoutes
         var services = call.Query("network") is { } network
             ? call.Current.ServicesOf(Resolve.Network(call.Current, network))
             : call.Current.Services.Values;
-        return call.AnswerAsync([.. services.OrderBy(s => s.Name, StringComparer.Ordinal)], Default.ListService);
+        return call.AnswerAsync([.. services.WithLabels(call, s => s.Labels).OrderBy(s => s.Name, StringComparer.Ordinal)],
+            Default.ListService);
     }
 
     private static async Task CreateServiceAsync(ApiCall call)
@@ -224,7 +227,7 @@ internal static class ManagerRoutes
             : network is not null ? current.EndpointsOf(network)
             : current.Endpoints.Values;
         return call.AnswerAsync(
-            [.. endpoints.Where(e => node is null || e.NodeId == node.Id)
+            [.. endpoints.Where(e => node is null || e.NodeId == node.Id).WithLabels(call, e => e.Labels)
                 .OrderBy(e => e.Name, StringComparer.Ordinal).ThenBy(e => e.Id, StringComparer.Ordinal)],
             Default.ListEndpoint);
     }
@@ -263,7 +266,8 @@ internal static class ManagerRoutes
     }
 
     private static Task ListNodesAsync(ApiCall call) =>
-        call.AnswerAsync([.. call.Current.Nodes.Values.OrderBy(n => n.Name, StringComparer.Ordinal)], Default.ListNode);
+        call.AnswerAsync([.. call.Current.Nodes.Values.WithLabels(call, n => n.Labels).OrderBy(n => n.Name, StringComparer.Ordinal)],
+            Default.ListNode);
 
     private static async Task UpdateNodeAsync(ApiCall call)
     {

@@ -24,7 +24,7 @@ internal static partial class OpenApiDocument
     public static JsonObject Build(IEnumerable<ApiRoute> routes)
     {
         var paths = new JsonObject();
-        var schemas = new JsonObject { ["ErrorBody"] = Schema(OverlayNetJson.Default.ErrorBody) };
+        var schemas = new JsonObject();
         foreach (var route in routes)
         {
             if (paths[route.Path] is not JsonObject path)
@@ -46,38 +46,36 @@ internal static partial class OpenApiDocument
             ["components"] = new JsonObject
             {
                 ["schemas"] = schemas,
-                ["securitySchemes"] = new JsonObject { ["clusterCertificate"] = new JsonObject { ["type"] = "mutualTLS" } },
+                ["securitySchemes"] = new JsonObject
+                {
+                    ["clusterCertificate"] = OfType("mutualTLS"),
+                    ["peerSecret"] = new JsonObject { ["type"] = "http", ["scheme"] = Security.PeerSecrets.Scheme },
+                },
             },
         };
     }
 
     private static JsonObject Operation(ApiRoute route, JsonObject schemas)
     {
-        var parameters = new JsonArray();
-        foreach (Match match in PathParameter().Matches(route.Path))
-            parameters.Add((JsonNode)Parameter(match.Groups[1].Value, "path", match.Groups[1].Value == "ref" ? "name or id" : "id"));
-        foreach (var (name, meaning, _) in route.Query)
-            parameters.Add((JsonNode)Parameter(name, "query", meaning));
         var operation = new JsonObject
         {
+            ["operationId"] = OperationIds.Of(route),
+            ["tags"] = new JsonArray(OperationIds.TagOf(route)),
             ["summary"] = route.Summary,
-            ["description"] = route.Access switch
+            ["description"] = $"{route.Summary}. " + route.Access switch
             {
                 Access.Anyone => "No client certificate is required.",
                 Access.Read => "Allowed for every node of the cluster.",
                 Access.Local => "Allowed only on the node's local Unix socket.",
                 Access.OwnNode => "Allowed for managers and on the local Unix socket. A worker may act only on its own node.",
-                _ => "Allowed for managers and on the local Unix socket.",
+                Access.Peer => "Allowed only for the managers of a peer cluster.",
+                _ => "Allowed for managers and on a manager's local Unix socket.",
             },
-            ["parameters"] = parameters,
-            ["responses"] = new JsonObject
-            {
-                [Registry.Names.Text(route.Success)] = Content("Done", route.ContentType, Reference(route.Response, schemas)),
-                ["default"] = Content("Refused", "application/json", new JsonObject { ["$ref"] = "#/components/schemas/ErrorBody" }),
-            },
-            ["security"] = route.Access == Access.Anyone
+            ["parameters"] = new JsonArray([.. Parameters(route)]),
+            ["responses"] = Responses(route, schemas),
+            ["security"] = route.Access is Access.Anyone or Access.Local
                 ? new JsonArray()
-                : new JsonArray(new JsonObject { ["clusterCertificate"] = new JsonArray() }),
+                : new JsonArray(new JsonObject { [route.Access == Access.Peer ? "peerSecret" : "clusterCertificate"] = new JsonArray() }),
         };
         if (route.Request is not null)
         {
@@ -90,13 +88,53 @@ internal static partial class OpenApiDocument
         return operation;
     }
 
-    private static JsonObject Parameter(string name, string place, string meaning) => new()
+    private static IEnumerable<JsonObject> Parameters(ApiRoute route)
+    {
+        foreach (var name in PathParameter().Matches(route.Path).Select(match => match.Groups[1].Value))
+        {
+            yield return Parameter(name, "path", OfType("string"), name switch
+            {
+                "ref" => "the object's name, its id, or the first four or more characters of its id",
+                "set" => "the floating VIP's id, or group-NAME for a sync group",
+                _ => $"the object's {name}",
+            });
+        }
+        foreach (var (name, meaning, isFlag, isList) in route.Query)
+            yield return Parameter(name, "query", isList ? ArrayOf(OfType("string")) : OfType(isFlag ? "boolean" : "string"), meaning);
+        if (route.AcceptsIfMatch)
+            yield return Parameter("If-Match", "header", OfType("string"), "fail with status 412 unless the object has one of these ETags");
+    }
+
+    private static JsonObject Responses(ApiRoute route, JsonObject schemas)
+    {
+        var success = route.Success == StatusCodes.Status204NoContent
+            ? new JsonObject { ["description"] = "The request succeeded. The response has no body." }
+            : Content("The request succeeded.", route.ContentType, Reference(route.Response, schemas));
+        var headers = success["headers"] = new JsonObject { ["Warning"] = Header("names a query parameter that had no effect") };
+        if (ConditionalRequest.HasTag(route.Response?.Type) && route.Method != "DELETE")
+            headers["ETag"] = Header("the object's version, for If-Match");
+        var responses = new JsonObject { [Registry.Names.Text(route.Success)] = success };
+        if (route.AcceptsIfMatch)
+            responses["412"] = Error("The object does not match If-Match. Nothing was changed.");
+        responses["default"] = Error("The request failed. The body has a stable code, a message and a remedy.");
+        return responses;
+
+        JsonObject Error(string meaning) => Content(meaning, "application/json", Reference(OverlayNetJson.Default.ErrorBody, schemas));
+    }
+
+    private static JsonObject OfType(string type) => new() { ["type"] = type };
+
+    private static JsonObject ArrayOf(JsonNode? items) => new() { ["type"] = "array", ["items"] = items };
+
+    private static JsonObject Header(string meaning) => new() { ["description"] = meaning, ["schema"] = OfType("string") };
+
+    private static JsonObject Parameter(string name, string place, JsonObject schema, string meaning) => new()
     {
         ["name"] = name,
         ["in"] = place,
         ["required"] = place == "path",
         ["description"] = meaning,
-        ["schema"] = new JsonObject { ["type"] = "string" },
+        ["schema"] = schema,
     };
 
     private static JsonObject Content(string description, string contentType, JsonNode? schema) => new()
@@ -110,11 +148,7 @@ internal static partial class OpenApiDocument
         if (type is null)
             return null;
         if (type is { Kind: JsonTypeInfoKind.Enumerable, ElementType: { } element })
-            return new JsonObject
-            {
-                ["type"] = "array",
-                ["items"] = Reference(OverlayNetJson.Default.GetTypeInfo(element), schemas),
-            };
+            return ArrayOf(element == typeof(string) ? OfType("string") : Reference(type.Options.GetTypeInfo(element), schemas));
         var name = type.Type.Name;
         if (!schemas.ContainsKey(name))
             schemas[name] = Schema(type);
@@ -151,6 +185,10 @@ internal static partial class OpenApiDocument
             return new JsonObject { ["type"] = new JsonArray("string", "null"), ["description"] = "IPv4 or IPv6 address" };
         if (type == typeof(IPNetwork))
             return new JsonObject { ["type"] = new JsonArray("string", "null"), ["description"] = "prefix in CIDR form" };
+        // The exporter leaves out the items of a list whose elements have their own converter.
+        if (context.TypeInfo is { Kind: JsonTypeInfoKind.Enumerable, ElementType: var element } && schema["$ref"] is null
+            && (element == typeof(IPAddress) || element == typeof(IPNetwork)))
+            schema["items"] = OfType("string");
         return schema;
     }
 

@@ -15,7 +15,7 @@ internal static class ReadableRoutes
         new(Get, "/metrics", Access.Local, "Return this node's metrics in Prometheus text format",
             call => MetricsAsync(call.Context, daemon), ContentType: Exposition.ContentType),
         new(Get, "/v1/sd/prometheus", Access.Local, "List service backends as targets for Prometheus HTTP service discovery",
-            call => TargetsAsync(call.Context, daemon),
+            call => TargetsAsync(call.Context, daemon), null, ReadableJson.Default.ListTargetGroup,
             Query: [new("service", "only this service, by name"), new("network", "only on this network, by name"),
                 new("port", "port name or number; default: the prometheus.port label, or else the service's first TCP port")]),
     ];

@@ -14,8 +14,9 @@ internal static class VipRoutes
     public static IReadOnlyList<ApiRoute> All { get; } =
     [
         new("GET", "/v1/vips", Access.Read, "List floating VIPs",
-            call => call.AnswerAsync([.. call.Current.Vips.Values.OrderBy(vip => vip.Name, StringComparer.Ordinal)],
-                Default.ListFloatingVip), null, Default.ListFloatingVip),
+            call => call.AnswerAsync(
+                [.. call.Current.Vips.Values.WithLabels(call, vip => vip.Labels).OrderBy(vip => vip.Name, StringComparer.Ordinal)],
+                Default.ListFloatingVip), null, Default.ListFloatingVip, Query: [LabelFilter.Parameter]),
         new("POST", "/v1/vips", Access.Manage, "Create a floating VIP", CreateAsync, Default.VipCreateRequest, Default.FloatingVip,
             StatusCodes.Status201Created),
         new("GET", "/v1/vips/{ref}", Access.Read, "Show a floating VIP",

@@ -81,15 +81,16 @@ internal static class LocalApi
                 request.Content = body.Length > 0 ? new ByteArrayContent(body) : null;
                 if (context.Request.Headers[Protocol.DcHeader] is [{ } dc, ..])
                     request.Headers.Add(Protocol.DcHeader, dc);
+                ConditionalRequest.Forward(context.Request, request, member.Services.Current);
                 return request;
             },
             context.RequestAborted, wait);
         context.Response.StatusCode = (int)response.StatusCode;
         context.Response.ContentType = response.Content.Headers.ContentType?.ToString();
-        foreach (var name in (string[])[Protocol.RevisionHeader, Protocol.ReadHeader])
+        foreach (var name in (string[])[Protocol.RevisionHeader, Protocol.ReadHeader, "ETag", "Warning"])
         {
             if (response.Headers.TryGetValues(name, out var values))
-                context.Response.Headers[name] = values.First();
+                context.Response.Headers.Append(name, values.ToArray());
         }
         await response.Content.CopyToAsync(context.Response.Body, context.RequestAborted);
     }

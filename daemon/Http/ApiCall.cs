@@ -96,6 +96,7 @@ internal sealed class ApiCall(HttpContext context, ApiServices services, CallerI
         response.StatusCode = status;
         response.ContentType = "application/json";
         var json = JsonSerializer.SerializeToUtf8Bytes(value, type);
+        ConditionalRequest.Tag<T>(response, json);
         response.ContentLength = json.Length;
         return response.Body.WriteAsync(json).AsTask();
     }

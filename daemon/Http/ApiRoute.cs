@@ -26,7 +26,7 @@ internal enum Access
 
 /// <param name="Path">In ASP.NET Core's and OpenAPI's common form: <c>/v1/networks/{ref}</c>.</param>
 /// <param name="Quiet">Too frequent for the audit log, and no news: signs of life.</param>
-/// <param name="Query">The query parameters that it accepts; any other is refused.</param>
+/// <param name="Query">The query parameters that it accepts; see <see cref="QueryValidation"/> for any other.</param>
 /// <param name="Request">Null: no body.</param>
 /// <param name="Response">Null: not JSON of one type.</param>
 internal sealed record ApiRoute(
@@ -55,6 +55,10 @@ internal sealed record ApiRoute(
         (_, Access.Read or Access.Manage, ["networks" or "services" or "endpoints", ..])
         or ("PATCH", _, ["endpoints" or "nodes", _])
         or ("GET", Access.Read, ["nodes" or "managers"] or ["nodes", _]);
+
+    /// <summary>It reads one object, or changes it in a transaction that checks the request's precondition.</summary>
+    public bool AcceptsIfMatch => ConditionalRequest.HasTag(Response?.Type)
+        && (Method != "POST" || Path.StartsWith("/v1/nodes/{ref}/", StringComparison.Ordinal));
 
     private static readonly string[] Untraced =
         ["/heartbeat", "/health", "/vip-leases", "/managers", "/assert", "/certificate", "/v1/init", "/join", "/leave", "/restore",

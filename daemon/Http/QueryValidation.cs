@@ -4,14 +4,15 @@ using OverlayNet.Daemon.Registry;
 namespace OverlayNet.Daemon.Http;
 
 /// <summary>
-/// Refuses a query that its route would not honour, before the request is handled or forwarded. An ignored parameter is dangerous:
-/// <c>DELETE ...?dry-run=true</c> would delete.
+/// Checks a query before its request is handled or forwarded. An unknown parameter is dropped with a warning, unless it was meant to
+/// limit the request: <c>DELETE ...?dry-run=true</c> must not delete.
 /// </summary>
 internal static class QueryValidation
 {
-    private const string DryRun = "dry-run";
+    private const int MaxWarnings = 10, MaxNameLength = 64;
+    private static readonly string[] DryRuns = ["dry-run"], Selectors = ["label", "labels", "labelselector", "filter", "filters"];
 
-    /// <exception cref="RegistryException">400: a parameter is unknown or repeated, or a flag is neither true nor false.</exception>
+    /// <exception cref="RegistryException">400: a parameter cannot be ignored or is repeated, or a flag is no boolean.</exception>
     public static void Check(ApiRoute route, ApiCall call)
     {
         var request = call.Context.Request;
@@ -19,32 +20,62 @@ internal static class QueryValidation
         {
             // ASP.NET Core looks parameters up without regard to case.
             var parameter = route.Query.FirstOrDefault(known => known.Name.Equals(name, StringComparison.OrdinalIgnoreCase));
-            // As with fields of a body: a newer node must be able to read from this one during an upgrade.
-            if (parameter is null && route.Method == "GET" && call.IsOfNewerNode)
-                continue;
             if (parameter is null)
-                throw Refuse.Invalid("unknown-parameter", "query", name, $"{route.Method} {route.Path} has no such query parameter",
-                    Remedy(route, name));
-            if (values.Count > 1)
+            {
+                Drop(call.Context, name, "unknown");
+                if (RemedyIfUnsafe(route, call, name) is { } remedy)
+                    throw Refuse.Invalid("unknown-parameter", "query", name, $"{route.Method} {route.Path} has no such query parameter",
+                        remedy);
+            }
+            else if (values.Count > 1 && !parameter.IsList)
+            {
                 throw Refuse.Invalid("invalid-query", parameter.Name, values.ToString(), "the query parameter is repeated", "give it once");
-            if (!parameter.IsFlag || values.ToString() is "true" or "false")
-                continue;
-            var isOn = Booleans.Parse(values) ?? throw Refuse.Invalid("invalid-query", parameter.Name, values.ToString(),
-                "it is neither true nor false", $"write ?{parameter.Name}=true or ?{parameter.Name}=false");
-            // The request may be forwarded to a manager of an earlier release, which takes every word but "true" for false.
-            request.QueryString = QueryString.Create(request.Query.Where(other => other.Key != name)).Add(name, Booleans.Format(isOn));
+            }
+            else if (parameter.IsFlag && values.ToString() is not ("true" or "false"))
+            {
+                var isOn = Booleans.Parse(values) ?? throw Refuse.Invalid("invalid-query", parameter.Name, values.ToString(),
+                    "it is neither true nor false", $"write ?{parameter.Name}=true or ?{parameter.Name}=false");
+                // The request may be forwarded to a manager of an earlier release, which takes every word but "true" for false.
+                request.QueryString = Without(request, name).Add(name, Booleans.Format(isOn));
+            }
+            else if (values is [""] && !parameter.IsList)
+            {
+                Drop(call.Context, name, "empty");
+            }
         }
     }
 
-    private static string Remedy(ApiRoute route, string unknown)
+    /// <summary>Removes a parameter, so that the warning also holds for a node that the request is forwarded to.</summary>
+    private static void Drop(HttpContext context, string name, string why)
     {
-        var names = route.Query.Select(parameter => parameter.Name).ToList();
-        if (NearestWord.Of(unknown, names) is { } meant)
+        if (context.Response.Headers.Warning.Count == MaxWarnings)
+            throw Refuse.Invalid("invalid-query", "query", name, $"more than {MaxWarnings} query parameters are unknown or empty",
+                "remove them; GET /v1/openapi.json lists the parameters of each route");
+        context.Request.QueryString = Without(context.Request, name);
+        // RFC 7234 section 5.5, as Kubernetes uses it. A header can hold only printable ASCII.
+        var shown = Uri.EscapeDataString(name[..Math.Min(name.Length, MaxNameLength)]);
+        context.Response.Headers.Append("Warning", $"299 - \"{why} query parameter '{shown}' has no effect\"");
+    }
+
+    private static QueryString Without(HttpRequest request, string name) =>
+        QueryString.Create(request.Query.Where(other => other.Key != name));
+
+    /// <returns>Null: the request can go on without the parameter.</returns>
+    private static string? RemedyIfUnsafe(ApiRoute route, ApiCall call, string unknown)
+    {
+        // Clients write lists and maps as label[]= and label[tier]=.
+        var word = string.Concat(unknown.Split('[')[0].Where(char.IsLetterOrDigit)).ToLowerInvariant();
+        var (isDryRun, isSelector) = (NearestWord.Of(word, DryRuns) is not null, Selectors.Contains(word));
+        var isWrite = route.Method != "GET";
+        if ((isWrite || isSelector) && NearestWord.Of(word, route.Query.Select(parameter => parameter.Name)) is { } meant)
             return $"did you mean ?{meant}=";
-        if (NearestWord.Of(unknown, [DryRun]) is not null)
+        if (isDryRun)
             return "nothing was changed; for a dry run use GET /v1/KIND/{ref}/removal, or \"dryRun\":true in the body of POST /v1/apply";
-        return names.Count == 0
-            ? "remove the parameter; this route takes none"
-            : $"remove the parameter; this route takes {string.Join(", ", names)}";
+        if (isSelector)
+            return "nothing was changed; list the objects with GET /v1/KIND?label=KEY=VALUE, then send a request for each";
+        if (route.Request?.Properties.FirstOrDefault(one => one.Name.Equals(word, StringComparison.OrdinalIgnoreCase)) is { } field)
+            return $"nothing was changed; give \"{field.Name}\" in the body";
+        // A daemon reads no warnings.
+        return isWrite && call.IsOfNewerNode ? "upgrade this node" : null;
     }
 }

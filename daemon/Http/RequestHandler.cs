@@ -1,3 +1,4 @@
+using Microsoft.AspNetCore.Http.Features;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Security;
@@ -104,6 +105,7 @@ internal static partial class RequestHandler
         Authorize(route, call);
         AgentGeneration.Check(route, call);
         QueryValidation.Check(route, call);
+        var precondition = ConditionalRequest.Parse(route, context.Request);
         if (route is { Method: not "GET", Request: null })
             await RequestBody.RequireNoneAsync(context.Request, call.Aborted);
         if (context.Request.Headers[Protocol.DcHeader] is [{ } dc, ..] && !IsOwn(services.Current, dc))
@@ -111,6 +113,10 @@ internal static partial class RequestHandler
             if (!route.CrossesDataCentres || caller.Kind == CallerKind.Peer)
                 throw Refuse.Invalid("not-across", "dc", dc, "this request cannot be forwarded to another data centre",
                     "run the command on a node in that data centre");
+            // A peer of an earlier release would ignore these.
+            if (precondition is not null || call.Context.Request.Query.ContainsKey("label"))
+                throw Refuse.Invalid("not-across", "dc", dc, "If-Match and ?label= cannot be forwarded to another data centre",
+                    "send the request to a node in that data centre");
             if (caller.Kind == CallerKind.Worker && route.Method != "GET")
                 throw Refuse.Forbidden(call.By, "a worker cannot make changes in another data centre", "run the command on a manager");
             // On a worker the route itself passes it on, to a manager.
@@ -120,7 +126,9 @@ internal static partial class RequestHandler
         if (caller.Peer is not null && route is { Method: not "GET", Access: not Access.Peer } && services.AdmitPeerChange is { } admit)
             await admit(caller.Peer, call.Aborted);
         await MarkReadAsync(context, route, services);
-        await (caller.Peer is { } asking ? PeerRequestScope.RunAsync(asking.Name, () => route.Handle(call)) : route.Handle(call));
+        await (caller.Peer is { } asking ? PeerRequestScope.RunAsync(asking.Name, RunAsync) : RunAsync());
+
+        Task RunAsync() => precondition is null ? route.Handle(call) : ConditionalRequest.HandleAsync(route, call, precondition);
     }
 
     private static bool IsOwn(Snapshot snapshot, string dc) =>
@@ -143,7 +151,7 @@ internal static partial class RequestHandler
         var revision = context.Response.Headers[Protocol.RevisionHeader] is [{ } text, ..] && long.TryParse(text, out var written)
             ? written
             : 0;
-        audit.Append("audit", route.Method, context.Request.Path + context.Request.QueryString,
+        audit.Append("audit", route.Method, context.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget,
             $"{Names.Text(status)}{(code.Length > 0 ? $" {code}" : "")} by {by} from {context.Connection.RemoteIpAddress?.ToString() ?? "local"}", revision);
     }
 

@@ -92,6 +92,8 @@ internal static partial class UiServer
         {
             using var answer = await daemon.GetAsync(path + context.Request.QueryString, HttpCompletionOption.ResponseHeadersRead, aborted);
             (response.StatusCode, response.ContentType) = ((int)answer.StatusCode, "application/json");
+            if (answer.Headers.TryGetValues("Warning", out var warnings))
+                response.Headers.Warning = warnings.ToArray();
             if (path == "snapshot")
                 await response.WriteAsync(VrrpPassword().Replace(await answer.Content.ReadAsStringAsync(aborted), "$1"), aborted);
             else

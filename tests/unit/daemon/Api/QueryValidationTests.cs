@@ -7,11 +7,11 @@ using OverlayNet.Daemon.Http;
 
 namespace OverlayNet.UnitTests.Daemon.Api;
 
-/// <summary>A query parameter is honoured or refused, never ignored.</summary>
+/// <summary>A query parameter is honoured, refused, or named in a warning.</summary>
 public sealed class QueryValidationTests
 {
     [Fact]
-    public async Task Every_route_refuses_a_parameter_that_it_does_not_declare()
+    public async Task Every_route_refuses_a_dry_run_that_it_does_not_declare()
     {
         await using var api = await StartAsync();
         var revision = api.Registry.Current.Revision;
@@ -30,7 +30,16 @@ public sealed class QueryValidationTests
     [Theory]
     [InlineData("DELETE", "/v1/services/web?dry-run=true", "unknown-parameter", "/removal")]
     [InlineData("DELETE", "/v1/services/web?force=true&dryRun", "unknown-parameter", "/removal")]
-    [InlineData("DELETE", "/v1/services/web?colour=red", "unknown-parameter", "takes network, force")]
+    [InlineData("DELETE", "/v1/services/web?netwrok=spare", "unknown-parameter", "did you mean ?network=")]
+    [InlineData("DELETE", "/v1/services/web?DRY.RUN=1", "unknown-parameter", "/removal")]
+    [InlineData("POST", "/v1/networks/prune?label=a", "unknown-parameter", "?label=KEY=VALUE")]
+    [InlineData("POST", "/v1/networks/prune?label[tier]=a", "unknown-parameter", "?label=KEY=VALUE")]
+    [InlineData("POST", "/v1/networks/prune?filters={}", "unknown-parameter", "?label=KEY=VALUE")]
+    [InlineData("POST", "/v1/apply?revision=1", "unknown-parameter", "in the body")]
+    [InlineData("GET", "/v1/networks?labelSelector=a", "unknown-parameter", "?label=")]
+    [InlineData("GET", "/v1/networks?label=", "invalid-query", "?label=KEY")]
+    [InlineData("GET", "/v1/networks?label=a!=b", "invalid-query", "?label=KEY")]
+    [InlineData("GET", "/v1/networks?a&b&c&d&e&f&g&h&i&j&k", "invalid-query", "remove them")]
     [InlineData("DELETE", "/v1/services/web?force=2", "invalid-query", "?force=true")]
     [InlineData("DELETE", "/v1/services/web?network=net&network=spare", "invalid-query", "once")]
     [InlineData("POST", "/v1/networks/prune?dry-run=true", "unknown-parameter", "nothing was changed")]
@@ -78,6 +87,22 @@ public sealed class QueryValidationTests
         var (_, error) = await ApiFixture.TryAsync(api.Local, "DELETE", "/v1/services/web", body);
 
         Assert.Equal((code, code is null), (error?.Code, api.Registry.Current.Services.Count == 0));
+    }
+
+    [Theory]
+    [InlineData("GET", "/v1/services?colour=red&colour=blue", "unknown query parameter 'colour'")]
+    [InlineData("DELETE", "/v1/services/web?colour=red", "unknown query parameter 'colour'")]
+    [InlineData("GET", "/v1/services?%0D%0A%22%C3%A9", "unknown query parameter '%0D%0A%22%C3%A9'")]
+    [InlineData("GET", "/v1/services?network=", "empty query parameter 'network'")]
+    public async Task Other_parameters_get_a_warning(string method, string path, string warning)
+    {
+        await using var api = await StartAsync();
+        using var request = new HttpRequestMessage(new HttpMethod(method), path);
+
+        using var response = await api.Local.SendAsync(request);
+
+        Assert.Equal(HttpStatusCode.OK, response.StatusCode);
+        Assert.Equal($"\"{warning} has no effect\"", Assert.Single(response.Headers.Warning).Text);
     }
 
     [Fact]
