@@ -37,7 +37,7 @@ internal static class ConsulChecks
     /// <returns>A line for the shell; null: it is not a script check.</returns>
     public static string? CommandOf(JsonObject check, string kind) => !Scripts.Contains(kind) ? null
         : kind == "Script" ? Text(check, kind)
-        : $"exec {string.Join(' ', Texts(check, kind).Select(Quoted))}";
+        : $"exec {string.Join(' ', Texts(check, kind).Select(PosixShell.Quote))}";
 
     /// <exception cref="ConsulException">400: a backend's own check cannot do the same.</exception>
     public static List<string> Spec(JsonObject check)
@@ -108,8 +108,6 @@ internal static class ConsulChecks
     private static string Milliseconds(TimeSpan duration) => $"{Names.Text((long)duration.TotalMilliseconds)}ms";
 
     // Our checks are lines for a shell, Consul's are a program and its arguments.
-    private static string Quoted(string argument) => $"'{argument.Replace("'", "'\\''", StringComparison.Ordinal)}'";
-
     private static string Port(string field, string target) =>
         target.LastIndexOf(':') is >= 0 and var colon ? target[(colon + 1)..]
             : throw Bad($"{field}: '{target}' must have the form HOST:PORT");

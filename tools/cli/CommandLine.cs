@@ -6,6 +6,7 @@ using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Commands;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
+using OverlayNet.Tools.Remote;
 
 namespace OverlayNet.Tools;
 
@@ -38,12 +39,19 @@ internal static class CommandLine
         };
         try
         {
+            if (!isQuestion && root.Options.OfType<HostOption>().Single().RemoteIn(parsed) is { } remote)
+                RemoteCommands.Check(parsed, remote);
             return await parsed.InvokeAsync(configuration, cancellation);
         }
         catch (CommandFailure failure)
         {
             Complain(error, failure.Message, failure.Remedy);
             return failure.ExitCode;
+        }
+        catch (DaemonUnreachable failure) when (failure.IsRemote)
+        {
+            Complain(error, failure.Message, "log in to that node and run 'overlaynet status', which works without the daemon");
+            return ExitCodes.Failed;
         }
         catch (DaemonUnreachable failure)
         {
@@ -81,6 +89,7 @@ internal static class CommandLine
             "Manage VXLAN overlay networks, DNS, load-balanced services and floating VIPs for containers on Linux hosts.")
         {
             shell.Socket,
+            shell.Host,
             shell.Json,
             InitCommand.Create(shell),
             JoinCommand.Create(shell),
@@ -110,6 +119,7 @@ internal static class CommandLine
             CaptureCommand.Create(shell),
             TraceCommand.Create(shell),
             ProbeAgentCommand.Create(shell),
+            DialStdioCommand.Create(shell),
             TopCommand.Create(shell),
             UiCommand.Create(shell),
             BundleCommand.Create(shell),

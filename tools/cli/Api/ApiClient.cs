@@ -6,6 +6,7 @@ using System.Text.Json.Serialization.Metadata;
 using OverlayNet.Contracts;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Remote;
 
 namespace OverlayNet.Tools.Api;
 
@@ -16,24 +17,32 @@ internal sealed class DaemonUnreachable(string socket, string reason) : Exceptio
 
     /// <summary>It took the request and says nothing: it runs, and hangs or is busy.</summary>
     public bool IsSilent { get; init; }
+
+    /// <summary>The daemon is on another host, so this host's kernel and files say nothing about it.</summary>
+    public bool IsRemote { get; init; }
 }
 
-/// <summary>The daemon's HTTP API over its unix socket.</summary>
+/// <summary>The daemon's HTTP API over its unix socket, on this host or through ssh.</summary>
 internal sealed class ApiClient : IDisposable
 {
     // Longer than any request of ours takes: a hung daemon must not hang its clients for good.
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
     private readonly HttpClient _http;
     private readonly string _socket;
+    private readonly bool _isRemote;
     private TimeSpan _patience;
     private bool _saidStale;
 
     /// <param name="dc">The peer that requests are for; null: this cluster.</param>
-    public ApiClient(string socket, TimeSpan? timeout = null, string? dc = null)
+    /// <param name="remote">The node to connect to instead of the socket; null: none.</param>
+    public ApiClient(string socket, TimeSpan? timeout = null, string? dc = null, SshHost? remote = null)
     {
-        _socket = socket;
+        (_socket, _isRemote) = (remote?.Url ?? socket, remote is not null);
         _patience = timeout ?? Timeout;
-        _http = new HttpClient(UnixHttp.Handler(socket))
+        var handler = UnixHttp.Handler(socket);
+        if (remote is not null)
+            handler.ConnectCallback = (_, cancellation) => SshConnection.OpenAsync(remote, cancellation);
+        _http = new HttpClient(handler)
         {
             BaseAddress = new Uri("http://overlaynet"),
             Timeout = System.Threading.Timeout.InfiniteTimeSpan,
@@ -88,7 +97,7 @@ internal sealed class ApiClient : IDisposable
             }
             catch (Exception e) when (e is IOException or HttpRequestException)
             {
-                throw new DaemonUnreachable(_socket, "the connection closed in the middle of the response");
+                throw new DaemonUnreachable(_socket, "the connection closed in the middle of the response") { IsRemote = _isRemote };
             }
             if (line is null)
                 yield break;
@@ -148,13 +157,17 @@ internal sealed class ApiClient : IDisposable
             throw new CommandFailure(ExitCodes.Failed, $"cannot open the daemon's socket {_socket}: permission denied",
                 "run the command as root, for example with sudo");
         }
+        catch (HttpRequestException e) when (e.InnerException is CommandFailure or DaemonUnreachable)
+        {
+            throw e.InnerException;
+        }
         catch (HttpRequestException e)
         {
-            throw new DaemonUnreachable(_socket, Reason(e));
+            throw new DaemonUnreachable(_socket, Reason(e.InnerException ?? e)) { IsRemote = _isRemote };
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
-            throw new DaemonUnreachable(_socket, $"no answer within {_patience.TotalSeconds:0} s") { IsSilent = true };
+            throw new DaemonUnreachable(_socket, $"no answer within {_patience.TotalSeconds:0} s") { IsSilent = true, IsRemote = _isRemote };
         }
         if (response.IsSuccessStatusCode)
         {
@@ -171,7 +184,7 @@ internal sealed class ApiClient : IDisposable
             throw await RefusalAsync(response, cancellation);
     }
 
-    private static string Reason(HttpRequestException e) => (e.InnerException ?? e) switch
+    public static string Reason(Exception failure) => failure switch
     {
         SocketException { SocketErrorCode: SocketError.AddressNotAvailable } => "no such socket",
         SocketException { SocketErrorCode: SocketError.ConnectionRefused } => "connection refused",

@@ -241,6 +241,9 @@ internal static class Objects
     {
         try
         {
+            // ssh might ask for a passphrase in the middle of the line that is being typed.
+            if (shell.Host.RemoteIn(context.ParseResult) is not null)
+                return [];
             using var api = new ApiClient(context.ParseResult.GetValue(shell.Socket)!, CompletionTimeout);
             using var list = JsonDocument.Parse(api.GetAsync(listPath, CancellationToken.None).GetAwaiter().GetResult());
             return [.. list.RootElement.EnumerateArray().Select(item => new CompletionItem(item.GetProperty("name").GetString()!))];

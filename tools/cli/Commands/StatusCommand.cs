@@ -40,7 +40,7 @@ internal static class StatusCommand
             {
                 body = await api.GetAsync("/v1/status", cancellation);
             }
-            catch (DaemonUnreachable failure)
+            catch (DaemonUnreachable failure) when (!failure.IsRemote)
             {
                 body = JsonSerializer.SerializeToUtf8Bytes(KernelAndDisk.Look(parsed.GetValue(state)!).ToStatus(failure.Message),
                     OverlayNetJson.Default.StatusReport);

@@ -16,17 +16,17 @@ internal static class DataCentres
 
     /// <param name="asJson">The answers are one object, by the names of the data centres.</param>
     /// <returns>The exit code: 0 if any has answered.</returns>
-    public static async Task<int> ReadAllAsync(ParseResult parsed, string socket, bool asJson,
+    public static async Task<int> ReadAllAsync(ParseResult parsed, Func<string?, ApiClient> connect, bool asJson,
         Func<ParseResult, ApiClient, CancellationToken, Task> read, CancellationToken cancellation)
     {
-        using var here = new ApiClient(socket);
+        using var here = connect(null);
         var own = (await here.GetAsync("/v1/nodes", OverlayNetJson.Default.ListNode, cancellation))[0].Dc;
         var peers = await here.GetAsync(PeersPath, FederationJson.Default.ListPeerReport, cancellation);
         var (invocation, answers) = (parsed.InvocationConfiguration, new Dictionary<string, string>());
         var output = invocation.Output;
         foreach (var name in peers.Select(peer => peer.Name).Prepend(null))
         {
-            using var api = new ApiClient(socket, dc: name);
+            using var api = connect(name);
             using var text = new StringWriter();
             invocation.Output = text;
             try

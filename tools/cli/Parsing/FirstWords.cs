@@ -10,7 +10,7 @@ internal static class FirstWords
     {
         var at = 0;
         while (at < words.Count && words[at].StartsWith('-'))
-            at += words[at] == "--socket" ? 2 : 1;
+            at += words[at] is "--socket" or "--host" or "-H" ? 2 : 1;
         if (at >= words.Count)
             return words;
         var (before, word, rest) = (words.Take(at), words[at], words.Skip(at + 1).ToList());

@@ -3,6 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
+using OverlayNet.Tools.Remote;
 
 namespace OverlayNet.Tools.Parsing;
 
@@ -12,13 +13,21 @@ internal sealed class Shell
     public const string DefaultSocket = "/run/overlaynet/overlaynet.sock";
     public const string SocketVariable = "OVERLAYNET_SOCKET";
 
+    public Shell()
+    {
+        Host = new HostOption(Socket);
+        Socket.DefaultValueFactory = result => Host.LocalSocket(result)
+            ?? (Environment.GetEnvironmentVariable(SocketVariable) is { Length: > 0 } path ? path : DefaultSocket);
+    }
+
     public Option<string> Socket { get; } = new("--socket")
     {
         Description = $"Path of the daemon's Unix socket. Default: ${SocketVariable} if set, otherwise {DefaultSocket}.",
         HelpName = "PATH",
         Recursive = true,
-        DefaultValueFactory = _ => Environment.GetEnvironmentVariable(SocketVariable) is { Length: > 0 } path ? path : DefaultSocket,
     };
+
+    public HostOption Host { get; }
 
     public Option<bool> Json { get; } = new("--json")
     {
@@ -43,7 +52,7 @@ internal sealed class Shell
 
     public ApiClient Connect(ParseResult parsed, TimeSpan? timeout = null) =>
         parsed.GetValue(Dc) is var dc && dc is not (DataCentres.All or "")
-        ? new(parsed.GetValue(Socket)!, timeout, dc)
+        ? new(parsed.GetValue(Socket)!, timeout, dc, Host.RemoteIn(parsed))
         : throw new CommandFailure(ExitCodes.BadInput, $"--dc '{dc}': this command can run in only one data centre at a time",
             "give one of the peer names that 'overlaynet peer ls' lists");
 
@@ -56,7 +65,8 @@ internal sealed class Shell
         command.SetAction(async (parsed, cancellation) =>
         {
             if (parsed.GetValue(Dc) == DataCentres.All && DataCentres.IsRead(command))
-                return await DataCentres.ReadAllAsync(parsed, parsed.GetValue(Socket)!, WantsJson(parsed), action, cancellation);
+                return await DataCentres.ReadAllAsync(parsed, dc => new(parsed.GetValue(Socket)!, null, dc, Host.RemoteIn(parsed)),
+                    WantsJson(parsed), action, cancellation);
             using var api = Connect(parsed);
             await action(parsed, api, cancellation);
             return ExitCodes.Ok;
