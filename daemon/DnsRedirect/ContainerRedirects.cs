@@ -16,7 +16,7 @@ namespace OverlayNet.Daemon.DnsRedirect;
 internal sealed class ContainerRedirects : IDisposable
 {
     private static readonly TimeSpan SettleTimeout = TimeSpan.FromSeconds(4);
-    private readonly bool _hasNodeUpstreams;
+    private readonly Func<bool> _hasNodeUpstreams;
     private readonly TimeProvider _time;
     private readonly BackgroundCloser _closer = new();
     private readonly MountWatch _mounts;
@@ -27,7 +27,7 @@ internal sealed class ContainerRedirects : IDisposable
     private volatile Dictionary<(string NetworkId, IPAddress Address), Redirect> _byAddress = [];
 
     /// <param name="hasNodeUpstreams">See <see cref="Sandbox.OpenResolver"/>.</param>
-    public ContainerRedirects(bool hasNodeUpstreams, TimeProvider time)
+    public ContainerRedirects(Func<bool> hasNodeUpstreams, TimeProvider time)
     {
         (_hasNodeUpstreams, _time) = (hasNodeUpstreams, time);
         // A container's process starts moments after Docker mounts its namespace, and the reconciler may be busy for longer than that.
@@ -120,10 +120,10 @@ internal sealed class ContainerRedirects : IDisposable
                 || !await redirect.Settled.Task.WaitAsync(SettleTimeout, _time))
                 return null;
             // Docker reports a container's --dns just after its process has started.
-            if (_hasNodeUpstreams || redirect.Wanted.IsInternal)
+            if (_hasNodeUpstreams() || redirect.Wanted.IsInternal)
                 await redirect.Inspection.WaitAsync();
             using var sandbox = Sandbox.Open(redirect.Wanted);
-            return sandbox?.OpenResolver(type, _hasNodeUpstreams);
+            return sandbox?.OpenResolver(type, _hasNodeUpstreams());
         }
         catch (Exception e) when (e is TimeoutException or KernelException or SocketException)
         {

@@ -11,7 +11,7 @@ namespace OverlayNet.Daemon.DnsRedirect;
 internal sealed class DnsRedirects(DaemonOptions options, TimeProvider time, ILogger logger) : IDisposable
 {
     private readonly ContainerRedirects _containers =
-        new(hasNodeUpstreams: options is not { Upstreams.Count: 0, DomainUpstreams.Count: 0, HasResolvConf: false }, time);
+        new(hasNodeUpstreams: () => options is not { Upstreams.Count: 0, DomainUpstreams.Count: 0, HasResolvConf: false }, time);
 
     private readonly NetworkRedirects _networks = new(time, logger);
     private readonly RedirectSelection _selection = new();

@@ -21,6 +21,9 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
     private PlanBasis _basis = new(Snapshot.Empty, new HashSet<string>());
     private (IReadOnlyDictionary<string, Node>? Source, List<DnsNode> Planned) _nodes = (null, []);
 
+    /// <summary>Replaced when the configuration is reloaded.</summary>
+    public DnsForwardConfig Forward { get; set; } = forward;
+
     /// <param name="now">Weights of endpoints that start slowly depend on it.</param>
     /// <param name="suppressed">This node's endpoints that are known to be gone although the registry still has them; null: none.</param>
     public DnsConfig Plan(Snapshot snapshot, bool synced, DateTimeOffset now, IReadOnlySet<string>? suppressed = null,
@@ -52,7 +55,7 @@ public sealed class DnsPlanner(string nodeId, DnsForwardConfig forward, IReadOnl
             Nodes = PlanNodes(snapshot),
             Sources = PlanSources(snapshot),
             FixedAddresses = fixedAddresses,
-            Forward = forward,
+            Forward = Forward,
         };
     }
 

@@ -204,4 +204,8 @@ public sealed record DnsForwardConfig
 
 /// <param name="Domain">For example <c>corp.example</c>, without a trailing dot.</param>
 /// <param name="Upstreams">Asked in this order.</param>
-public sealed record DnsDomainUpstreams(string Domain, IReadOnlyList<IPEndPoint> Upstreams);
+public sealed record DnsDomainUpstreams(string Domain, IReadOnlyList<IPEndPoint> Upstreams)
+{
+    /// <exception cref="FormatException">The text is not a domain name.</exception>
+    public static void CheckDomain(string domain) => Wire.DnsName.Encode(domain);
+}
