@@ -83,7 +83,7 @@ link add br0 type bridge mcast_snooping 0
 link set br0 up
 BATCH
     cluster_plug "$prefix" out 254 fe || return 1
-    ip -n "${prefix}out" -batch - <<BATCH || return 1
+    cluster_ip "${prefix}out" <<BATCH || return 1
 addr add 198.51.100.1/32 dev lo
 addr add 2001:db8:51::1/128 dev lo nodad
 BATCH
@@ -99,10 +99,15 @@ cluster_plug_node() {
     local dir=$1 n=$2 mac=${3:-} prefix
     prefix=$(cluster_prefix "$dir")
     cluster_plug "$prefix" "n$n" "$n" "$n" "$mac" || return 1
-    ip -n "${prefix}n$n" -batch - <<BATCH
+    cluster_ip "${prefix}n$n" <<BATCH
 route add default via 192.0.2.254
 route add default via 2001:db8:2::fe
 BATCH
+}
+
+# Runs ip's commands from standard input in a new namespace; those for IPv6 only if the kernel was booted with it.
+cluster_ip() {
+    if grep -qE 'ipv6\.disable(_ipv6)?=1' /proc/cmdline; then grep -v ::; else cat; fi | ip -n "$1" -batch -
 }
 
 # A namespace with eth0 on the underlay's switch.
@@ -110,13 +115,13 @@ cluster_plug() {
     local prefix=$1 name=$2 host4=$3 host6=$4 mac=${5:-}
     ip netns add "$prefix$name" || return 1
     # Router advertisements and address detection have no place on a wire of our own, and cost a second each.
-    ip netns exec "$prefix$name" sysctl -q -w net.ipv6.conf.default.accept_dad=0 net.ipv6.conf.default.accept_ra=0 || return 1
+    ip netns exec "$prefix$name" sysctl -e -q -w net.ipv6.conf.default.accept_dad=0 net.ipv6.conf.default.accept_ra=0 || return 1
     ip -n "${prefix}lan" -batch - <<BATCH || return 1
 link add $name type veth peer name eth0 ${mac:+address $mac} netns $prefix$name
 link set $name master br0
 link set $name up
 BATCH
-    ip -n "$prefix$name" -batch - <<BATCH
+    cluster_ip "$prefix$name" <<BATCH
 link set lo up
 addr add 192.0.2.$host4/24 dev eth0
 addr add 2001:db8:2::$host6/64 dev eth0 nodad

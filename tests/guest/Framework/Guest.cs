@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Reflection;
 using OverlayNet.ClusterTests.Harness;
 using OverlayNet.TestRunner.Host;
 
@@ -14,7 +15,13 @@ internal static class Guest
 
     /// <summary>Boots the guest, runs the methods and hands over every line they report when it comes.</summary>
     /// <returns>What the guest itself printed.</returns>
-    internal static string Run(IEnumerable<string> methods, Action<TestEvent> report)
+    internal static string Run(IEnumerable<string> methods, Action<TestEvent> report) =>
+        string.Join('\n', methods.GroupBy(KernelArgumentOf).Select(same => Boot(same.Key, same, report)));
+
+    private static string KernelArgumentOf(string method) =>
+        Type.GetType(method[..method.LastIndexOf('.')])?.GetCustomAttribute<KernelArgumentAttribute>()?.Argument ?? "";
+
+    private static string Boot(string kernelArgument, IEnumerable<string> methods, Action<TestEvent> report)
     {
         var share = Directory.CreateTempSubdirectory("overlaynet-guest-share.");
         try
@@ -29,7 +36,7 @@ internal static class Guest
                 WorkingDirectory = share.FullName,
             };
             foreach (var argument in (string[])[
-                "--timeout", SecondsLimit.ToString(), "--share", share.FullName, "--",
+                "--timeout", SecondsLimit.ToString(), "--share", share.FullName, "--append", kernelArgument, "--",
                 Environment.ProcessPath is { } host && Path.GetFileName(host) == "dotnet" ? host : "dotnet",
                 "exec", typeof(Guest).Assembly.Location, "run", list, results])
                 start.ArgumentList.Add(argument);
