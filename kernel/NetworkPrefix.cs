@@ -36,4 +36,14 @@ public static class NetworkPrefix
         upper[length / 8] |= (byte)(0x80 >> length % 8);
         return new[] { network.BaseAddress, new IPAddress(upper) }.SelectMany(half => Without(new IPNetwork(half, length + 1), addresses));
     }
+
+    /// <summary>
+    /// Whether a route this wide, such as a VPN's 10.0.0.0/8, 192.168.0.0/16 or fd00::/8, summarises address space rather than naming a
+    /// subnet that is in use.
+    /// </summary>
+    public static bool IsSummary(IPNetwork route) =>
+        route.PrefixLength <= 12 || (route.PrefixLength == 16 && route.BaseAddress.GetAddressBytes() is [192, 168, _, _]);
+
+    /// <summary>A default route, or one of the parts that VPN clients override it with: 0.0.0.0/1, 128.0.0.0/1, 2000::/3.</summary>
+    public static bool IsDefaultRoute(IPNetwork route) => route.PrefixLength < 8;
 }

@@ -116,8 +116,8 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
         using var inside = NetlinkSocket.Open(NetlinkProtocol.Route, container);
         if (new RouteLinks(inside).Get(port.Parent) is not { IsUp: true } peer)
             return (EndpointOutcome.Pending, null);
-        // When the network's MTU shrinks, as by encryption, larger packets would be dropped without a word.
-        if (peer.Mtu > mtu)
+        // The container follows the network's MTU, or larger packets would be dropped silently. One that chose a lower MTU keeps it.
+        if (peer.Mtu > mtu || peer.Mtu == port.Mtu)
             account.Send(network.Name, inside, [.. LinkDifference.Requests(peer, new LinkChange { Mtu = mtu })]);
         if (!account.DryRun)
             AddRoutesBesideRuntime(endpoint, inside, peer.Index, isSettled);
@@ -144,8 +144,17 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
         egress.FollowOtherLinks(inside, link, uplinks, isStale: requests.Count > 0);
     }
 
+    /// <summary>Concurrent attachments can all pass the daemon's check. They must not take the ports of the node's own links.</summary>
+    private void RequireFreePort()
+    {
+        if (network.Endpoints.Count > BridgePorts.MaxContainers
+            && _links.Dump().Count(link => link.Name.StartsWith(PortPrefix, StringComparison.Ordinal)) >= BridgePorts.MaxContainers)
+            throw new InvalidDataException($"{BridgePorts.Full}; {BridgePorts.Remedy}");
+    }
+
     private void MakePairForRuntime(LocalEndpoint endpoint, string name, Link bridge)
     {
+        RequireFreePort();
         using var host = NetworkNamespace.OpenHost();
         _links.Add(new VethSpec
         {
@@ -200,6 +209,7 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
 
     private void MakePair(LocalEndpoint endpoint, Link bridge, NetworkNamespace container, RouteLinks insideLinks)
     {
+        RequireFreePort();
         var taken = insideLinks.Dump().Select(link => link.Name).ToHashSet();
         _links.Add(new VethSpec
         {

@@ -48,11 +48,13 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
         }
         var forwarding = new HostForwarding(links, new RouteNetconf(route).Forwarding(), Sysctl.Read,
             NeedOf(HostForwarding.All4, egress.Exists(network => network.Subnet4 is not null)),
-            NeedOf(HostForwarding.All6, egress.Exists(network => network.Subnet6 is not null)));
+            NeedOf(HostForwarding.All6, config.HostUsesIPv6 && egress.Exists(network => network.Subnet6 is not null)));
         Write(account, forwarding.Disable);
         var dockerBridges = ReadIptables(nft).Tables.Concat(legacy).SelectMany(filter => filter.Table.DockerBridges());
         // Several daemons on one host share the routes, which the last one removes.
-        var replies = new ReplyRoutes(route, isWanted: egress.Count > 0 || links.Owners.Any(owner => owner != own));
+        var hasTransits = egress.Count > 0 || links.Owners.Any(owner => owner != own);
+        account.Send(Scope, route, HostRules.Difference(route, hasTransits));
+        var replies = new ReplyRoutes(route, hasTransits);
         Write(account, replies.Sysctls());
         if (!account.DryRun)
             account.Send(Scope, route, replies.Difference());
@@ -70,8 +72,6 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
         foreach (var change in sysctls.Plan(SysctlOwner,
             [.. config.Networks.Count > 0 ? NamespaceSysctls.NeighbourLimits : [], .. egress.Count > 0 ? NamespaceSysctls.HalfClosed : []]))
             account.Mend(Scope, $"{(change.Restores ? "restore" : "set")} {change.Name} = {change.Value}", () => sysctls.Apply(change));
-        if (config.Networks.Count == 0)
-            TransitReconciler.ForgetHostRules(account, host, Scope);
 
         HostForwarding.Need NeedOf(string sysctl, bool wanted) =>
             new(wanted, links.Owners.Any(owner => owner != own), sysctls.IsInherited(sysctl) && config.RestrictsInheritedForwarding);

@@ -52,7 +52,7 @@ internal static class IngressRoutes
                 wanted.Remove(present.Destination);
         }
         requests.AddRange(wanted.Values.Select(RouteRoutes.Replacing));
-        foreach (var family in new[] { AddressFamily.InterNetwork, AddressFamily.InterNetworkV6 })
+        foreach (var family in RouteRules.Families)
         {
             if (!rules.Any(rule => rule.Family == family && rule.Table == Table && rule.IncomingInterface == TransitReconciler.InsideName))
                 requests.Add(

@@ -10,6 +10,8 @@ internal static class NamespaceSysctls
     [
         // Ports of the bridge need no addresses of their own; the links that need IPv6 switch it on.
         ("net/ipv6/conf/default/disable_ipv6", "1"),
+        // For the resolver's address. The kernel argument ipv6.disable_ipv6=1 turns it off in every new namespace.
+        ("net/ipv6/conf/lo/disable_ipv6", "0"),
         // Bridged frames must not pass the netfilter of the IP layer: it costs, and it would drop what it takes for martians.
         ("net/bridge/bridge-nf-call-iptables", "0"),
         ("net/bridge/bridge-nf-call-ip6tables", "0"),

@@ -132,6 +132,8 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
         // Without a number its underlay is this very namespace, as when somebody made it by hand.
         if (present is { Vxlan: { Learning: false } seen, LinkNetnsId: not null }
             && seen.Vni == network.Vni && seen.Port == config.VxlanPort
+            // The kernel does not report the family of an unspecified local address.
+            && (!network.Encrypted || seen.UdpZeroChecksum6Tx != network.TunnelUsesIPv4)
             && (network.Encrypted ? present.LinkNetnsId == links.NetnsId(tunnel!) : config.UnderlayAddress.Equals(seen.Local)))
             return true;
         var settings = present.Vxlan is { } other ? $"VNI {other.Vni}, port {other.Port}, local {other.Local}" : $"kind {present.Kind}";
@@ -152,8 +154,8 @@ internal sealed class NetworkReconciler(Reconciliation account, OverlayConfig co
                 Vni = network.Vni,
                 Port = config.VxlanPort,
                 // In the tunnel the route chooses the source, which changes with the key; and WireGuard authenticates every packet.
-                Local = network.Encrypted ? IPAddress.IPv6Any : config.UnderlayAddress,
-                UdpZeroChecksum6Tx = network.Encrypted,
+                Local = !network.Encrypted ? config.UnderlayAddress : network.TunnelUsesIPv4 ? IPAddress.Any : IPAddress.IPv6Any,
+                UdpZeroChecksum6Tx = network is { Encrypted: true, TunnelUsesIPv4: false },
                 // Sent with a checksum in the clear: not every network passes UDP over IPv6 without (RFC 6936 section 4).
                 UdpZeroChecksum6Rx = true,
             },

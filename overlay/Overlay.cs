@@ -140,7 +140,8 @@ public sealed class Overlay(string? hostPath = null, TimeProvider? time = null, 
         var account = new Reconciliation(dryRun: false);
         using var host = OpenHost();
         var old = before.Networks.ToDictionary(network => network.Netns);
-        if (compare.Host || before.Tunnel != after.Tunnel)
+        if (compare.Host || before.Tunnel != after.Tunnel
+            || after.Networks.Any(network => network.Encrypted && network.Mtu != old.GetValueOrDefault(network.Netns)?.Mtu))
             MendTunnel(after, host, account);
         var desired = Accepted(after, account);
         // All of a network but its endpoints may concern the host, too.

@@ -43,6 +43,9 @@ public sealed record OverlayConfig
 
     /// <summary>False: the kernel has no netdev family of nftables, so containers can use each other's addresses.</summary>
     public bool FiltersAddresses { get; init; } = true;
+
+    /// <summary>False: IPv6 is disabled on the host's interfaces, and stays inside the networks.</summary>
+    public bool HostUsesIPv6 { get; init; } = true;
 }
 
 /// <summary>What the host's firewall needs to know about the cluster.</summary>
@@ -109,6 +112,9 @@ public sealed record OverlayNetwork
 
     /// <summary>Carried by the tunnel. Without one it is taken down rather than carried in the clear.</summary>
     public bool Encrypted { get; init; }
+
+    /// <summary>The VTEPs of this encrypted network are IPv4 addresses.</summary>
+    public bool TunnelUsesIPv4 { get; init; }
 
     /// <summary>One for each cluster that the network exports to or imports from.</summary>
     public IReadOnlyList<PeerLink> PeerLinks { get; init; } = [];

@@ -21,7 +21,7 @@ public sealed record NamespaceAppeared : OverlayEvent;
 /// <param name="LinksOnly">A link, an address or a route of the network: see <see cref="OverlayScope.Links"/>.</param>
 public sealed record OverlayChanged(string? Network, bool LinksOnly = false) : OverlayEvent;
 
-/// <summary>The host's firewall rules, forwarding settings or bridges changed (also by our own Apply).</summary>
+/// <summary>The host's firewall or routing rules, forwarding settings or bridges changed (also by our own Apply).</summary>
 public sealed record HostChanged : OverlayEvent;
 
 /// <summary>Another program's veth or address on the host has changed: a container may have joined or left a bridge.</summary>
@@ -62,7 +62,7 @@ public sealed class OverlayMonitor : IDisposable
         FileOps.CreateDirectory(NamedNamespaces.Directory, FileOps.PublicDirectory);
         using (var netns = hostPath is null ? NetworkNamespace.OpenHost() : NetworkNamespace.Open(hostPath))
         {
-            _host = new NetlinkMonitor(netns, RouteGroups.Links | RouteGroups.Addresses | RouteGroups.Forwarding, OnHost,
+            _host = new NetlinkMonitor(netns, RouteGroups.Links | RouteGroups.Addresses | RouteGroups.Forwarding | RouteGroups.Rules, OnHost,
                 () => Raise(new OverlayChanged(null)));
             _ruleset = netns.Run(() => ChangeListener.OfNfTables(() => Raise(new HostChanged())));
         }
@@ -183,7 +183,9 @@ public sealed class OverlayMonitor : IDisposable
                 break;
             // Every new link is announced with its forwarding setting. On a router that is 1, and nothing follows from it.
             case LinkForwarding { Interface: LinkForwarding.All } or LinkForwarding { Family: AddressFamily.InterNetwork, Value: not 1 }:
-            case Link { Kind: "bridge" }:
+            case Link { Kind: "bridge" } or RoutingRule:
+            // A network manager that configures the loopback interface removes addresses that it does not know.
+            case LinkAddress gone when notification.Removed && _config?.ResolverAddresses.Contains(gone.Address) == true:
                 Raise(new HostChanged());
                 return;
             case Link { Kind: "veth" } or LinkAddress:

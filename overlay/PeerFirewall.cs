@@ -19,6 +19,7 @@ internal static class PeerFirewall
             .With(NfChain.Base("input", "filter", NfHook.Input, NfPriority.Filter, NfVerdictCode.Drop),
             [
                 Rule("this cluster", e => e.From(tunnel.Prefix).Accept()),
+                Rule("WireGuard takes IPv4 only from this cluster", e => e.Family(ipv6: false).Accept()),
                 .. tunnel.Strangers.Select(other => Rule($"{other.Prefix} to port {other.Port}",
                     e => e.From(other.Prefix).UdpPort(other.Port).Accept())),
                 Rule("probes", e => e.MatchL4Protocol(Icmp6).Accept()),

@@ -78,6 +78,7 @@ internal sealed class ReplyRoutes
                    Interface = uplink.Index,
                    OnLink = uplink.Default.OnLink,
                    Table = MarkOf(uplink),
+                   Protocol = RouteTable.ByKernel,
                },
         ];
         var rules = _uplinks.SelectMany(RulesOf).Distinct().ToList();
@@ -94,7 +95,13 @@ internal sealed class ReplyRoutes
     /// <summary>As for a server on the host: the operator's table first, then the main table's specific routes, then the default.</summary>
     private static IEnumerable<RoutingRule> RulesOf(Uplink uplink)
     {
-        var rule = new RoutingRule { Family = uplink.Family, Priority = DefaultPriority, Mark = MarkOf(uplink) };
+        var rule = new RoutingRule
+        {
+            Family = uplink.Family,
+            Priority = DefaultPriority,
+            Mark = MarkOf(uplink),
+            Protocol = RouteTable.ByKernel,
+        };
         if (uplink.SourceTable is { } table)
             yield return rule with { Priority = SourcePriority, Source = TransitOf(uplink), Table = table };
         yield return rule with { Priority = SpecificPriority, Mark = Base, MarkMask = Mask, SuppressPrefixLength = 0 };

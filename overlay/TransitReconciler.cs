@@ -12,7 +12,7 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
 {
     internal const string InsideName = "up0";
 
-    private const uint LocalTable = 255, HostTable = 0x6f76, HostPriority = 28534;
+    private const uint LocalTable = 255;
 
     // The loopback interface's own route has 0; two routes of one prefix need two metrics.
     private const uint BehindLoopback = 10;
@@ -23,6 +23,8 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
     /// <summary>Name of the host's end: the node's short id and the VNI keep it apart from any other.</summary>
     internal static string OutsideName(OverlayConfig config, OverlayNetwork network) =>
         $"{OutsidePrefix}{config.NodeShortId}{network.Vni:x6}";
+
+    private bool CarriesIPv6 => network.Subnet6 is not null && config.HostUsesIPv6;
 
     /// <returns>The transit as it shall be; null when there is none. The inside addresses are the caller's to set.</returns>
     internal Transit? Run(NetlinkSocket socket, RouteLinks links)
@@ -53,9 +55,12 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
         }
         if (inside is null || hostLinks.Get(name) is not { } outside)
             return null;
-        account.Send(network.Name, socket, [.. LinkDifference.Requests(inside, new LinkChange { Up = true, Mtu = config.UnderlayMtu })]);
-        account.Send(network.Name, hostSocket,
-            [.. LinkDifference.Requests(outside, new LinkChange { Up = true, Mtu = config.UnderlayMtu, Alias = mark.ToString() })]);
+        var wanted = new LinkChange { Up = true, Mtu = Math.Max(config.UnderlayMtu, mtu) };
+        account.Send(network.Name, socket, [.. LinkDifference.Requests(inside, wanted)]);
+        account.Send(network.Name, hostSocket, [.. LinkDifference.Requests(outside, wanted with { Alias = mark.ToString() })]);
+        // The host may have IPv6 only on chosen interfaces.
+        if (network.Subnet6 is not null)
+            SetOnHost($"net/ipv6/conf/{name}/disable_ipv6", config.HostUsesIPv6 ? "0" : "1");
         var transit = new Transit(inside.Index, EnsureOutside(hostSocket, outside));
         EnsureHostRoutes(hostSocket, outside, transit);
         if (network.Ingress is not null || network.PublishesContainerPorts)
@@ -70,21 +75,17 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
         host.SetSysctl($"net/ipv4/conf/{name}/forwarding", "1");
     }
 
-    /// <summary>The last of the host's daemons without a network takes away what makes the host look for them.</summary>
-    internal static void ForgetHostRules(Reconciliation account, NetworkNamespace host, string scope)
+    private void SetOnHost(string sysctl, string value)
     {
-        using var socket = NetlinkSocket.Open(NetlinkProtocol.Route, host);
-        var rules = new RouteRules(socket).Dump().Where(rule => rule is { Table: HostTable, Priority: HostPriority }).ToList();
-        if (rules.Count > 0 && !new RouteRoutes(socket).Dump().Any(route => route.Table == HostTable))
-            account.Send(scope, socket, [.. rules.Select(RouteRules.Deleting)]);
+        if (host.Run(() => NamespaceSysctls.Different([(sysctl, value)])).Count > 0)
+            account.Mend(network.Name, $"set {sysctl} = {value} on the host", () => host.SetSysctl(sysctl, value));
     }
 
     /// <summary>The host's own clients reach published ports at its loopback addresses too: answers come back to those by this
     /// link.</summary>
     private void EnsureLoopback(NetlinkSocket hostSocket, Link outside)
     {
-        foreach (var (name, value) in host.Run(() => NamespaceSysctls.Different([($"net/ipv4/conf/{outside.Name}/route_localnet", "1")])))
-            account.Mend(network.Name, $"set {name} = {value} on the host", () => host.SetSysctl(name, value));
+        SetOnHost($"net/ipv4/conf/{outside.Name}/route_localnet", "1");
         var back = new Route
         {
             Destination = IPNetwork.Parse("::1/128"),
@@ -93,7 +94,7 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
             Type = RouteType.Local,
             Metric = BehindLoopback + (uint)outside.Index,
         };
-        if (network.Subnet6 is not null && !new RouteRoutes(hostSocket).Dump(outside.Index)
+        if (CarriesIPv6 && !new RouteRoutes(hostSocket).Dump(outside.Index)
             .Any(route => route.Table == LocalTable && route.Interface == back.Interface && route.Destination == back.Destination))
             account.Send(network.Name, hostSocket, [RouteRoutes.Adding(back)]);
     }
@@ -116,7 +117,7 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
                         Gateway = inside,
                         Interface = outside.Index,
                         Source = own,
-                        Table = HostTable,
+                        Table = HostRules.Table,
                         Mtu = mtu,
                     }));
             // Ports that somebody else forwards to a container here, as podman's -p does, come from outside: they find it by its own
@@ -125,15 +126,7 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
                 .Select(address => ToContainer(address, inside, outside)));
         }
         var present = new RouteRoutes(hostSocket).Dump(outside.Index);
-        var requests = RouteTable.Difference(routes, present, [outside.Index], HostTable);
-        if (routes.Count > 0)
-        {
-            var rules = new RouteRules(hostSocket).Dump();
-            requests.AddRange(new[] { AddressFamily.InterNetwork, AddressFamily.InterNetworkV6 }
-                .Where(family => !rules.Any(rule => rule.Family == family && rule.Table == HostTable))
-                .Select(family => RouteRules.Adding(
-                    new RoutingRule { Family = family, Priority = HostPriority, IncomingInterface = "lo", Table = HostTable })));
-        }
+        var requests = RouteTable.Difference(routes, present, [outside.Index], HostRules.Table);
         // Earlier releases had the subnet's in the main table, too.
         account.Send(network.Name, hostSocket, [.. requests, .. RouteTable.Difference(containers, present, [outside.Index])]);
     }
@@ -177,7 +170,7 @@ internal sealed class TransitReconciler(Reconciliation account, OverlayConfig co
         List<(IPAddress Inside, IPAddress Outside)> pairs = [];
         if (network.Subnet4 is not null)
             pairs.Add(TransitAddresses.Pair4(place));
-        if (network.Subnet6 is not null)
+        if (CarriesIPv6)
             pairs.Add(TransitAddresses.Pair6(place));
         var wanted = new AddressTable();
         // The IPv4 address keeps the place also where only IPv6 is used.

@@ -19,7 +19,10 @@ internal sealed class TunnelReconciler(Reconciliation account, OverlayConfig con
     // wireguard-go reads its device's MTU when the kernel announces a change, and offers no means to ask whether it has.
     private static readonly TimeSpan UserspaceMtuDelay = TimeSpan.FromMilliseconds(250);
     private readonly TunnelConfig _tunnel = config.Tunnel!;
-    private readonly int _mtu = OverlayMtu.OfTunnel(config.UnderlayAddress, config.UnderlayMtu);
+
+    // Where the underlay is too narrow for IPv6 or for a network, WireGuard's packets are fragmented.
+    private readonly int _mtu = config.Networks.Where(network => network.Encrypted).Select(network => OverlayMtu.TunnelFor(network.Mtu))
+        .Append(OverlayMtu.MinIPv6).Append(OverlayMtu.OfTunnel(config.UnderlayAddress, config.UnderlayMtu)).Max();
 
     /// <returns>False when the namespace is somebody else's, and must carry nothing.</returns>
     internal bool Run()
@@ -36,7 +39,11 @@ internal sealed class TunnelReconciler(Reconciliation account, OverlayConfig con
         if (_tunnel.Strangers.Count > 0 && !PeerFirewall.Tunnel(account, _tunnel, netns))
             return true;
         foreach (var (name, value) in netns.Run(() => NamespaceSysctls.Different(
-            [("net/ipv6/conf/default/disable_ipv6", "0"), ("net/ipv6/conf/all/forwarding", _tunnel.Forwards ? "1" : "0")])))
+            [
+                ("net/ipv6/conf/default/disable_ipv6", "0"), ("net/ipv6/conf/all/forwarding", _tunnel.Forwards ? "1" : "0"),
+                // Both are inherited from the host. The standby key's device only receives, which a strict filter would prevent.
+                ("net/ipv4/conf/all/rp_filter", "2"), ("net/ipv4/ip_forward", "0"),
+            ])))
             account.Mend(Scope, $"set {name} = {value}", () => netns.SetSysctl(name, value));
         var (addresses, routes, ours) = (new AddressTable(), new List<Route>(), new List<int>());
         foreach (var device in _tunnel.Devices)
@@ -47,7 +54,7 @@ internal sealed class TunnelReconciler(Reconciliation account, OverlayConfig con
                     return;
                 ours.Add(link.Index);
                 foreach (var address in device.Addresses)
-                    addresses.Want(link.Index, address, 128);
+                    addresses.Want(link.Index, address, NetworkPrefix.Only(address).PrefixLength);
                 routes.AddRange(device.Routes.Select(
                     route => new Route { Destination = route.Destination, Interface = link.Index, Source = route.Source }));
             });

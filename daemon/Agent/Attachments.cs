@@ -214,12 +214,12 @@ internal sealed partial class Attachments(
             await endpoints.AppliedAsync(endpoint, revision);
             Log.Attached(logger, endpoint.Id, endpoint.Name, request.Network, revision);
         }
-        var network = follower.Current.Networks[endpoint.NetworkId];
+        var network = HostIPv6.Usable(follower.Current.Networks[endpoint.NetworkId]);
         if (request.WriteResolvConf)
             ResolvConf.Write(request.Netns, endpoints.All, follower.Current, ReadHostSearch());
         return new AttachResponse
         {
-            Endpoint = endpoint,
+            Endpoint = HostIPv6.Usable(endpoint),
             Network = network,
             Dns = [.. new[] { network.Gateway4, network.Gateway6 }.OfType<IPAddress>()],
             ClusterDomain = follower.Current.ClusterDomain,

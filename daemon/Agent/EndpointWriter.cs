@@ -1,4 +1,5 @@
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.StateFiles;
 using OverlayNet.Daemon.Sync;
@@ -26,7 +27,10 @@ internal sealed partial class EndpointWriter(string nodeId, RegistryClient regis
     public async Task<(Endpoint Endpoint, long Revision)> CreateAsync(EndpointCreateRequest request, CancellationToken cancellation)
     {
         if (follower.Current.Nodes.TryGetValue(nodeId, out var node))
+        {
             WitnessRules.RefuseContainers(node);
+            HostCapacity.Check(follower.Current, node, request, HostIPv6.IsInKernel);
+        }
         var isRestart = registry.Session is not { IsCopy: true } && reserve.IsRestart(request);
         // A fixed address comes straight from the reserve, so that it belongs to this node at every moment.
         var isFixed = isRestart && (request.Ip ?? request.Ip6) is not null && HasAddresses(request);

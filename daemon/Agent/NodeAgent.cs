@@ -55,7 +55,6 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         _logger = loggers.CreateLogger<NodeAgent>();
         Membership = membership;
         Events = events;
-        _host = ReadHost();
         var removedPeers = new RemovedPeers(options.State);
         Follower = new SnapshotFollower(registry, new SnapshotFile(options.State, time, SnapshotFile.SpillPathOf(options.Socket)), time,
             loggers.CreateLogger<SnapshotFollower>(), new Reassertion(membership.NodeId, registry, removedPeers, events).AssertAsync);
@@ -63,6 +62,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         var traces = new AppliedTraces();
         Follower.Traced += message => traces.Heard(message, membership.NodeId);
         Follower.Load();
+        _host = ReadHost();
         Journal = new EndpointJournal(new JournalFiles(options.State, time), Follower, time);
         Journal.Resume();
         Sysctls = new HostSysctls(Path.Combine(options.State, SysctlsFile));
@@ -95,6 +95,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
             events.Append(kind, action, name, message, revision);
         PeerProber = new PeerProber(membership.NodeId, Follower, new(options.State), () => Reconciler!.Wake(), Tell, time);
         _dnsRedirects = new DnsRedirects(options, time, loggers.CreateLogger<DnsRedirects>());
+        IReadOnlyList<IPAddress> resolvers = [.. options.ResolverAddresses.Where(HostIPv6.IsUsable)];
         Plane = new DataPlane(
             _overlay,
             _balancers,
@@ -102,15 +103,17 @@ internal sealed partial class NodeAgent : IAsyncDisposable
                 Dns,
                 new DnsListeners(Dns, _keeper, _dnsRedirects, loggers.CreateLogger<DnsListeners>()),
                 new AnsweringDevices(_kernelAnswers, _keeper, loggers.CreateLogger<AnsweringDevices>()),
-                new HostResolverAddresses(options.ResolverAddresses),
+                new HostResolverAddresses(resolvers),
                 _dnsRedirects),
-            new DnsPlanner(membership.NodeId, Forwarding(options), options.ResolverAddresses, NamespaceKey.Of),
-            () => new NodeFacts(membership.NodeId, membership.Address, _host.Mtu, options.VxlanPort, options.ResolverAddresses)
+            new DnsPlanner(membership.NodeId, Forwarding(options), resolvers, NamespaceKey.Of),
+            () => new NodeFacts(membership.NodeId, membership.Address, _host.Mtu, options.VxlanPort, resolvers)
             {
                 Tunnel = TunnelKeys?.Current is { } keys
                     ? new TunnelFacts(keys.Active, keys.Standby, TunnelKeys.Userspace, registry.Session?.IsOurs != false)
                     : null,
                 NameServers = _host.NameServers,
+                HostUsesIPv6 = _host.UsesIPv6,
+                KernelHasIPv6 = HostIPv6.IsInKernel,
                 Ways = PeerProber.Ways,
                 Reused = Journal.Reused,
                 Uncommitted = UncommittedNetworks.Of(Journal.Created),
@@ -125,7 +128,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         if (Follower.Synced)
             Plane.Resume(Follower.Current);
         (TunnelKeys, var tunnel) = OpenTunnelKeys();
-        if (TunnelKeys is null)
+        if (TunnelKeys is null || !HostIPv6.IsInKernel)
             PeerProber.Disable();
         Features = [.. probed, .. inKernel, tunnel];
         SayFeatures();
@@ -179,6 +182,9 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     public IReadOnlyList<string> FailedParts { get; set; } = [];
 
     public bool IsWitness => Follower.Current.Nodes.GetValueOrDefault(Membership.NodeId)?.Witness == true;
+
+    /// <summary>The underlay's MTU on this host, in bytes.</summary>
+    public int HostMtu => _host.Mtu;
     public TimeProvider Time => _time;
     public EventLog Events { get; }
     public RegistryClient Registry { get; }
@@ -286,7 +292,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     }
 
     /// <summary>A network's MTU on this node, in bytes.</summary>
-    private int MtuOf(Network network) => network.Mtu > 0 ? network.Mtu : OverlayMtu.Of(Membership.Address, _host.Mtu, network.Encrypted);
+    public int MtuOf(Network network) => NetworkMtu.Of(Follower.Current, network, Membership.Address, _host.Mtu);
 
     private void Heard(OverlayEvent what)
     {
@@ -355,8 +361,9 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     {
         var host = ReadHost();
         var hasSameServers = host.NameServers.SequenceEqual(_host.NameServers);
+        var changesPlan = !hasSameServers || (host.Mtu, host.UsesIPv6) != (_host.Mtu, _host.UsesIPv6);
         _host = hasSameServers ? host with { NameServers = _host.NameServers } : host;
-        if (!hasSameServers)
+        if (changesPlan)
             Reconciler.Wake();
     }
 
@@ -364,7 +371,11 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     {
         _hostReadAt = _time.GetTimestamp();
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
-        return new HostState(HostFacts.MtuOf(socket, Membership.Address), HostFacts.Routes(socket),
+        var others = Follower.Current.DataNodes.Where(node => node.Id != Membership.NodeId).OrderBy(one => one.Id, StringComparer.Ordinal);
+        // Every node follows this MTU, so a link that is away for a moment must not change it.
+        var mtu = UnderlayMtu.Read(socket, Membership.Address, others.Select(node => node.Address))
+            ?? Follower.Current.Nodes.GetValueOrDefault(Membership.NodeId)?.UnderlayMtu ?? UnderlayMtu.Default;
+        return new HostState(mtu, HostIPv6.IsInUse(socket), HostFacts.Routes(socket, Membership.Address),
             HostFacts.NameServers(_options.ResolvConf, _options.Upstreams.Concat(_options.DomainUpstreams.SelectMany(one => one.Upstreams)),
                 _options.ResolverAddresses));
     }
@@ -429,7 +440,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         return secret;
     }
 
-    private sealed record HostState(int Mtu, IReadOnlyList<IPNetwork> Routes, IReadOnlyList<IPAddress> NameServers);
+    private sealed record HostState(int Mtu, bool UsesIPv6, IReadOnlyList<IPNetwork> Routes, IReadOnlyList<IPAddress> NameServers);
 
     private static partial class Log
     {

@@ -30,6 +30,7 @@ internal sealed partial class DataPlane(
 {
     private readonly PartRecord _overlayPart = new("overlay"), _vipPart = new("vip"), _dnsPart = new("dns");
     private Applied? _applied;
+    private IPv4View? _ipv4View;
     private readonly ComparisonRounds _rounds = new(time);
 
     // What failed or was damaged is not as remembered, and the next application compares it: everything, or these networks.
@@ -71,6 +72,7 @@ internal sealed partial class DataPlane(
     /// </summary>
     public void Resume(Snapshot snapshot)
     {
+        snapshot = Usable(snapshot);
         var config = dnsPlanner.Plan(snapshot, synced: true, time.GetUtcNow(), uncommitted: facts().Uncommitted, ways: facts().Ways);
         dns.Resume(config, AnsweredNetworks(snapshot, config, null, _ => true), dnsPlanner.PlanRedirects(snapshot));
     }
@@ -80,7 +82,7 @@ internal sealed partial class DataPlane(
         var spans = traces.BeginApply(snapshot.Revision, facts().NodeId);
         try
         {
-            return ApplyAll(snapshot, suppressed, comparison);
+            return ApplyAll(Usable(snapshot), suppressed, comparison);
         }
         finally
         {
@@ -153,6 +155,9 @@ internal sealed partial class DataPlane(
         };
     }
 
+    private Snapshot Usable(Snapshot snapshot) =>
+        facts() is { KernelHasIPv6: false } node ? (_ipv4View ??= new IPv4View(node.NodeId)).Of(snapshot) : snapshot;
+
     /// <summary>The tunnels of other nodes lead to the address that the registry has, which may change while the daemon runs.</summary>
     private NodeFacts FactsOf(Snapshot snapshot)
     {
@@ -176,6 +181,7 @@ internal sealed partial class DataPlane(
     /// <param name="suppressed">As in <see cref="Apply"/>.</param>
     public IReadOnlyList<(string Part, string Object, string Difference)> Observe(Snapshot snapshot, IReadOnlySet<string> suppressed)
     {
+        snapshot = Usable(snapshot);
         var node = FactsOf(snapshot);
         var differences = new List<(string, string, string)>();
         // What is due by time, such as the next step of a slow start, is desired only from the next application on.
@@ -245,7 +251,7 @@ internal sealed partial class DataPlane(
             pass.Troubled.Add(error.Network);
             Log.Failed(logger, "overlay", error.Network, error.What, error.Message);
             if (pass.Snapshot.Find(Kinds.Network, error.Network).Value is { } network)
-                pass.Errors[network.Id] = error.ToString();
+                pass.Errors.TryAdd(network.Id, error.ToString());
         }
         foreach (var (id, endpoint) in report.Endpoints)
         {

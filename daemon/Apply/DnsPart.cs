@@ -102,7 +102,7 @@ internal sealed class DnsPart(DnsServer server, DnsListeners listeners, Answerin
     [
         .. networks.SelectMany(
             network => network.Addresses.Select(address => new DnsListenAddress(network.NetworkId, network.Netns, address))),
-        .. config.FixedAddresses.Select(address => new DnsListenAddress(null, null, address)),
+        .. HostResolverAddresses.Usable(config.FixedAddresses).Select(address => new DnsListenAddress(null, null, address)),
         .. networks.Join(containers.SelectMany(container => container.Links).DistinctBy(link => link.NetworkId),
             network => network.NetworkId, link => link.NetworkId,
             (network, link) => new DnsListenAddress(network.NetworkId, network.Netns, link.Gateway, DnsPorts.Redirected)),

@@ -48,11 +48,15 @@ public sealed class Backend(Endpoint endpoint, Node? node = null, FurtherService
     /// <summary>Empty for an external backend.</summary>
     public string NodeName { get; init; } = node?.Name ?? endpoint.NodeId;
     public IPAddress? Address4 => endpoint.Address4;
-    public IPAddress? Address6 => endpoint.Address6;
+
+    /// <summary>Null also for a dual-stack container on a node without IPv6.</summary>
+    public IPAddress? Address6 => endpoint is { Address4: not null, Address6: not null } && node?.LacksIPv6() == true
+        ? null
+        : endpoint.Address6;
     public IEnumerable<IPAddress> Addresses => new[] { Address4, Address6 }.OfType<IPAddress>();
 
     /// <summary>The address for users that take only one, such as health checks. IPv4 is preferred.</summary>
-    public IPAddress? Address => MissingIpVersion == 4 ? Address6 : Address4 ?? Address6;
+    public IPAddress? Address => MissingIpVersion == 4 ? Address6 ?? Address4 : Address4 ?? Address6;
 
     /// <summary>4 or 6 if the container has an address of that version and listens only in the other; otherwise 0.</summary>
     public int MissingIpVersion => endpoint.MissingIpVersions is { } missing && node?.Features.Contains(FamiliesFeature) != false

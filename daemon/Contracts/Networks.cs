@@ -47,6 +47,10 @@ public sealed record Network
     /// <summary>MTU inside the network in bytes; 0: the underlay's less 50 (IPv4 underlay) or 70 (IPv6).</summary>
     public int Mtu { get; init; }
 
+    /// <summary>Never stored: this is what <see cref="IPv4Only"/> left of a dual-stack network.</summary>
+    [JsonIgnore]
+    public bool HasIPv6Elsewhere { get; set; }
+
     /// <summary>No way to the outside: no default route, no egress NAT.</summary>
     public bool Internal { get; init; }
     public bool AllowOverlap { get; init; }

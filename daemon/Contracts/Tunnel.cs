@@ -58,10 +58,6 @@ public static class TunnelAddresses
         return new IPNetwork(new IPAddress(octets), way is null ? 48 : 64);
     }
 
-    /// <summary>Where a network's frames for a node go. For a node without a key that is an address that nobody has.</summary>
-    public static IPAddress Vtep(string clusterId, Network network, Node node) =>
-        network.Encrypted ? Of(clusterId, node.Id, NodeTunnel.Of(node)?.Active.Generation ?? 0) : node.Address;
-
     private static byte[] Hash(string id) => SHA256.HashData(Encoding.UTF8.GetBytes(id));
 }
 

@@ -31,7 +31,7 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
             ("registry.lag", Lag),
             ("identity", () => IdentityFindings.Of(agent)),
             ("recovery", recovery.All),
-            ("host.underlay", Underlay),
+            ("host.underlay", () => HostFindings.Of(agent)),
             ("host.forwarding", Forwarding),
             (UpstreamFindings.Check, () => UpstreamFindings.Of(agent.Dns.Outages, agent.Dns.DumpUpstreams().Count, agent.Follower.Current)
                 .Concat(UpstreamFindings.OfRejecting(agent.Dns.RejectingUpstreams, agent.Dns.Outages))),
@@ -184,25 +184,6 @@ internal sealed class Doctor(NodeAgent agent, DaemonOptions options, TimeProvide
 
     private static string NamesOf(List<PendingChange> pending) => string.Join(", ", pending.Take(MaxNames).Select(entry => entry.Name)) +
         (pending.Count > MaxNames ? $" and {pending.Count - MaxNames} more" : "");
-
-    private IEnumerable<Finding> Underlay()
-    {
-        using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
-        var mtu = HostFacts.MtuOf(socket, agent.Membership.Address);
-        foreach (var network in agent.Follower.Current.Networks.Values.Where(
-            network => !agent.IsWitness && network.Mtu > OverlayMtu.Of(agent.Membership.Address, mtu, network.Encrypted)))
-        {
-            yield return new Finding
-            {
-                Severity = "error",
-                Check = "host.underlay",
-                Object = network.Name,
-                Message = $"the network's MTU {network.Mtu} plus the encapsulation overhead exceeds the underlay's MTU {mtu}",
-                Remedy = $"re-create the network without --mtu, or raise the underlay's MTU " +
-                    $"to {network.Mtu + mtu - OverlayMtu.Of(agent.Membership.Address, mtu, network.Encrypted)}",
-            };
-        }
-    }
 
     private IEnumerable<Finding> Forwarding()
     {

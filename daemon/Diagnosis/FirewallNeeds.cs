@@ -39,8 +39,6 @@ internal static class FirewallNeeds
         var addresses = new RouteAddresses(socket).Dump();
         var indexes = nodes.Select(node => HostFacts.AddressTowards(node.Address)).Append(address).OfType<IPAddress>().Distinct()
             .Select(source => addresses.Find(entry => entry.Address.Equals(source))?.Interface).Distinct().ToList();
-        return indexes is [{ } index] && new RouteLinks(socket).Get(index) is { } link && !link.Flags.HasFlag(LinkFlags.Loopback)
-            ? link.Name
-            : null;
+        return indexes is [{ } index] && new RouteLinks(socket).Get(index) is { CarriesTraffic: true } link ? link.Name : null;
     }
 }

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Dns;
 using OverlayNet.Kernel;
@@ -29,7 +30,8 @@ internal sealed class BridgeSandbox(RedirectedContainer container, NetworkNamesp
     {
         var links = OtherLinks();
         // The bridge's server forwards to the container's own.
-        IReadOnlyList<IPAddress> servers = ListeningServer() is { } listening ? [listening] : Container.OwnServers;
+        IReadOnlyList<IPAddress> servers = ListeningServer() is { } listening ? [listening]
+            : [.. Container.OwnServers.Where(HostIPv6.IsUsable)];
         var (addresses, reachesOutside) = (AddressesOf(links), HasDefaultRoute(links));
         // A bridge may have no name server, and the host's firewall may then drop the query instead of refusing it.
         var socket = servers.Count == 0 ? null : Netns.Run(() => servers.All(server => server.AddressFamily == AddressFamily.InterNetwork)

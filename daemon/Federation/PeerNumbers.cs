@@ -17,7 +17,7 @@ internal static class PeerNumbers
     {
         var services = snapshot.Services.Values.Where(service => PeeringRules.Concerns(service, peer.Name)).ToList();
         var networks = services.Select(service => service.NetworkId).Distinct().ToList();
-        var nodes = snapshot.Nodes.Values.Where(node => NodeTunnel.Of(node) is not null
+        var nodes = snapshot.Nodes.Values.Where(node => NodeTunnel.Of(node) is not null && !node.LacksIPv6()
             && (peer.NodeNumbers.ContainsKey(node.Id) || knowsPeering(node.Id))
             && (PeerWays.IsGateway(node) || networks.Any(id => LocalNetworks.IsOn(snapshot, node.Id, snapshot.Networks[id]))));
         var exported = services.Where(service => PeeringRules.Exports(service, peer.Name)).Select(service => service.Id);

@@ -112,7 +112,8 @@ internal sealed partial class FloatingVipRunner : IDisposable
     public void Start()
     {
         _heldAtStart = _footprint.RemoveStale();
-        _monitor = new NetlinkMonitor(null, RouteGroups.Links | RouteGroups.Routes | RouteGroups.Addresses, Notice, HostChanged);
+        _monitor = new NetlinkMonitor(null, RouteGroups.Links | RouteGroups.Routes | RouteGroups.Addresses | RouteGroups.Rules,
+            Notice, HostChanged);
         _listeners = [ChangeListener.OfNfTables(HostChanged), ChangeListener.OfTrafficControl(HostChanged)];
         Supervisor.Guard(Name, "", RemoveStaleTables);
         Supervisor.Guard(Name, "", _dispatcher.Prune);
@@ -171,10 +172,10 @@ internal sealed partial class FloatingVipRunner : IDisposable
         if (change is
             {
                 Removed: false, Subject: LinkAddress { Protocol: VrrpInterface.VirtualProtocol }
-            or Kernel.Netlink.Route { Protocol: VrrpInterface.VirtualProtocol }
+            or Kernel.Netlink.Route { Protocol: VrrpInterface.VirtualProtocol } or RoutingRule
             })
             return;
-        if (change.Subject is Kernel.Netlink.Route)
+        if (change.Subject is Kernel.Netlink.Route { Protocol: not VrrpInterface.VirtualProtocol })
             _wake.Set();
         else
             HostChanged();

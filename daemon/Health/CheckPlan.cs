@@ -51,7 +51,8 @@ public static class CheckPlan
     {
         var container = backend.Endpoint;
         if (snapshot.NodeEndpoint(nodeId, container.NetworkId) is not { } own
-            || snapshot.Networks.GetValueOrDefault(container.NetworkId) is not { } network || backend.Address is not { } address)
+            || snapshot.Networks.GetValueOrDefault(container.NetworkId) is not { } network || backend.Address is not { } address
+            || (address.Equals(backend.Address6) && snapshot.Nodes[nodeId].LacksIPv6()))
             return;
         var service = snapshot.Services.GetValueOrDefault(backend.ServiceId ?? "");
         var check = wanted ?? HealthTargets.Reach(service);

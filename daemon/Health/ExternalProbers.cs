@@ -17,7 +17,8 @@ internal static class ExternalProbers
     /// </remarks>
     public static IEnumerable<Node> Of(Snapshot snapshot, Backend server)
     {
-        var ready = snapshot.DataNodes.Where(node => node.State == NodeState.Ready).ToList();
+        var ready = snapshot.DataNodes.Where(node => node.State == NodeState.Ready
+            && (server.Address4 is not null || !node.LacksIPv6())).ToList();
         var isPublished = snapshot.Services.TryGetValue(server.ServiceId ?? "", out var service)
             && Planners.LocalNetworks.IsPublished(snapshot, service);
         var clients = ready.FindAll(node => isPublished || snapshot.NodeEndpoint(node.Id, server.Endpoint.NetworkId) is not null);

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using OverlayNet.Dns;
+using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Daemon.Machine;
@@ -9,16 +10,6 @@ namespace OverlayNet.Daemon.Machine;
 public static class HostFacts
 {
     private const uint MainTable = 254;
-    private const int DefaultMtu = 1500;
-
-    /// <summary>MTU of the interface that has the address, in bytes; 1500 when none has.</summary>
-    public static int MtuOf(NetlinkSocket socket, IPAddress address)
-    {
-        var index = new RouteAddresses(socket).Dump().FirstOrDefault(entry => entry.Address.Equals(address))?.Interface;
-        return index is { } known && new RouteLinks(socket).Get(known) is { } link
-            ? link.Mtu
-            : DefaultMtu;
-    }
 
     /// <summary>The address that the default route leaves from; null: there is no such route. Connecting a UDP socket sends
     /// nothing.</summary>
@@ -54,20 +45,28 @@ public static class HostFacts
         return new RouteAddresses(socket).Dump().Any(entry => entry.Address.Equals(address));
     }
 
-    /// <summary>Prefixes of the host's main table: defaults, link-local and multicast ones, and those our own links made, left
-    /// out.</summary>
-    public static IReadOnlyList<IPNetwork> Routes(NetlinkSocket socket)
+    /// <summary>
+    /// Prefixes of the host's main table, and the subnets in a VPN's own table. Defaults, link-local and multicast prefixes, and the routes
+    /// of our own links are left out.
+    /// </summary>
+    public static IReadOnlyList<IPNetwork> Routes(NetlinkSocket socket, IPAddress nodeAddress)
     {
         var ours = new RouteLinks(socket).Dump()
             .Where(link => link.Alias?.StartsWith("overlaynet:", StringComparison.Ordinal) == true)
             .Select(link => link.Index)
             .ToHashSet();
+        var vpnTables = new RouteRules(socket).Dump().Where(rule => rule.IsForAllTraffic).Select(rule => rule.Table).ToHashSet();
         return
         [
             .. new RouteRoutes(socket).Dump()
+                // A mesh VPN has a route for each of its machines, which come and go.
                 .Where(route => route.Table == MainTable
-                    && route.Type == RouteType.Unicast && route.Destination.PrefixLength > 0 && !ours.Contains(route.Interface))
+                    || (vpnTables.Contains(route.Table) && route.Destination != NetworkPrefix.Only(route.Destination.BaseAddress)))
+                .Where(route => route.Type == RouteType.Unicast && route.Destination.PrefixLength > 0 && !ours.Contains(route.Interface))
                 .Select(route => route.Destination)
+                // An address on lo or a point-to-point link has no route, and a summary that covers it would pass for its LAN.
+                .Concat(new RouteAddresses(socket).Dump().Where(entry => entry.Address.Equals(nodeAddress))
+                    .Select(entry => NetworkPrefix.Containing(entry.Address, entry.PrefixLength)))
                 .Where(prefix => !IsScoped(prefix.BaseAddress))
                 .Distinct()
                 .OrderBy(prefix => prefix.ToString(), StringComparer.Ordinal),

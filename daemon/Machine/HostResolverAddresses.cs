@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using OverlayNet.Contracts;
 using OverlayNet.Kernel.Netlink;
 
 namespace OverlayNet.Daemon.Machine;
@@ -13,6 +14,10 @@ internal sealed class HostResolverAddresses(IReadOnlyList<IPAddress> addresses)
     private const int Loopback = 1;
     private const byte OurProtocol = 0x6f;
 
+    /// <summary>Without the IPv6 addresses while IPv6 is disabled on the loopback link.</summary>
+    public static IEnumerable<IPAddress> Usable(IEnumerable<IPAddress> all) =>
+        all.Where(address => address.AddressFamily == AddressFamily.InterNetwork || HostIPv6.IsOnLoopback);
+
     /// <summary>Adds those that are missing.</summary>
     /// <exception cref="NetlinkException">The kernel refused.</exception>
     public void Ensure()
@@ -22,7 +27,7 @@ internal sealed class HostResolverAddresses(IReadOnlyList<IPAddress> addresses)
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
         var table = new RouteAddresses(socket);
         var present = table.Dump(Loopback).Select(entry => entry.Address).ToHashSet();
-        foreach (var address in addresses.Where(address => !present.Contains(address)))
+        foreach (var address in Usable(addresses).Where(address => !present.Contains(address)))
         {
             table.Replace(new LinkAddress
             {
@@ -39,7 +44,9 @@ internal sealed class HostResolverAddresses(IReadOnlyList<IPAddress> addresses)
     {
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
         var table = new RouteAddresses(socket);
-        foreach (var address in table.Dump().Where(entry => entry.Interface == Loopback && entry.Protocol == OurProtocol))
+        // An older kernel forgets the protocol. Nobody else uses the default addresses, but a configured one may be the operator's.
+        foreach (var address in table.Dump(Loopback).Where(entry => entry.Protocol == OurProtocol
+            || (addresses.Contains(entry.Address) && NodeResolver.DefaultAddresses.Contains(entry.Address))))
             table.Delete(address);
     }
 }

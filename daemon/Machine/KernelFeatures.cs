@@ -57,6 +57,11 @@ public static class KernelFeatures
             "floating VIPs lack takeover programs, interfaces per node and keepalived's scripts"));
         features.Add(new KernelFeature(NewCapabilities.AllPortsFeature, false, true, "service VIPs forward only the listed ports"));
         features.Add(new KernelFeature(NewCapabilities.AllAddressesFeature, false, true, "C libraries get one address of a dnsrr service"));
+        features.Add(new KernelFeature(NetworkMtu.Feature, false, true, "each node derives a network's MTU from its own host"));
+        features.Add(new KernelFeature(Vteps.Feature, false, true, "encrypted networks need IPv6 in every node's kernel"));
+        if (!HostIPv6.IsInKernel)
+            features.Add(new KernelFeature(IPv4Only.Feature, false, true, ""));
+        features.Add(new KernelFeature("netns-cookie", true, Tries(ReadCookie), "use Linux 5.14 or newer"));
         features.Add(new KernelFeature("nft", true, Tries(() => NetlinkSocket.Open(NetlinkProtocol.Netfilter).Dispose()),
             "load the kernel module nf_tables"));
         return features;
@@ -71,6 +76,12 @@ public static class KernelFeatures
         var userspace = !inKernel && mayUseUserspace && UserspaceWireGuard.IsInstalled;
         return (new KernelFeature(NodeTunnel.Feature, false, inKernel || userspace,
             "networks cannot be encrypted; load the kernel module wireguard, or see the setting tunnel.userspace"), userspace);
+    }
+
+    private static void ReadCookie()
+    {
+        using var host = NetworkNamespace.OpenHost();
+        NamespaceIdentity.Of(host);
     }
 
     private static void AddIngressChain()

@@ -102,7 +102,7 @@ public static class ResolvConf
             RemoveFile(path);
             return;
         }
-        var networks = owners.ConvertAll(endpoint => snapshot.Networks[endpoint.NetworkId]);
+        var networks = owners.ConvertAll(endpoint => HostIPv6.Usable(snapshot.Networks[endpoint.NetworkId]));
         var search = SearchList.Of(networks.Select(network => network.Name), snapshot.ClusterDomain, host);
         string[] lines =
         [

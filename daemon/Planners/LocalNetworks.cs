@@ -1,15 +1,13 @@
 using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Registry;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Planners;
 
 /// <summary>Which networks a node builds.</summary>
 public static class LocalNetworks
 {
-    // Routes this wide, such as a VPN's 10.0.0.0/8 or 0.0.0.0/1, summarise address space and name no subnet that is in use.
-    private const int MaxSummaryPrefix = 12;
-
     /// <summary>Those whose names it answers: where it has containers, or its host is a client.</summary>
     public static IEnumerable<Network> Of(Snapshot snapshot, string nodeId) =>
         snapshot.Networks.Values.Where(network => snapshot.NodeEndpoint(nodeId, network.Id) is not null
@@ -21,7 +19,8 @@ public static class LocalNetworks
 
     /// <summary>Whether the node has the network, and so may have clients of its services.</summary>
     public static bool Builds(Snapshot snapshot, string nodeId, Network network) =>
-        IsOn(snapshot, nodeId, network) || IsHostClient(snapshot, nodeId, network);
+        (IsOn(snapshot, nodeId, network) || IsHostClient(snapshot, nodeId, network))
+        && (network.Subnet4 is not null || snapshot.Nodes.GetValueOrDefault(nodeId)?.LacksIPv6() != true);
 
     /// <summary>Whether the host's processes reach the network's addresses. The host tells networks apart by address only.</summary>
     public static bool HasHostAccess(Snapshot snapshot, string nodeId, Network network)
@@ -38,7 +37,7 @@ public static class LocalNetworks
         // Without a container here, nobody has asked for a subnet that would hide one of the host's own.
         return !network.Internal && (snapshot.NodeEndpoint(nodeId, network.Id) is not null
             || (node is not null && HostAccess.Covers(node, network)
-                && !node.HostRoutes.Any(route => route.PrefixLength > MaxSummaryPrefix && Overlaps(network, route))))
+                && !node.HostRoutes.Any(route => !NetworkPrefix.IsSummary(route) && Overlaps(network, route))))
             && rivals.All(other => other.Superseded && !network.Superseded && (node is null || !HostAccess.Lists(node, other)));
     }
 

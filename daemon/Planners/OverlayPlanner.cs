@@ -30,6 +30,12 @@ public sealed record NodeFacts(string NodeId, IPAddress UnderlayAddress, int Und
 
     /// <inheritdoc cref="OverlayConfig.FiltersAddresses"/>
     public bool FiltersAddresses { get; init; } = true;
+
+    /// <inheritdoc cref="OverlayConfig.HostUsesIPv6"/>
+    public bool HostUsesIPv6 { get; init; } = true;
+
+    /// <summary>False: the planners get an <see cref="IPv4View"/>.</summary>
+    public bool KernelHasIPv6 { get; init; } = true;
 }
 
 /// <summary>From a snapshot to the networks one node is to have. Pure.</summary>
@@ -76,6 +82,7 @@ public static class OverlayPlanner
     {
         RestrictsInheritedForwarding = node.RestrictsInheritedForwarding,
         FiltersAddresses = node.FiltersAddresses,
+        HostUsesIPv6 = node.HostUsesIPv6,
         ClusterId = snapshot.ClusterId,
         NodeId = node.NodeId,
         NodeShortId = ObjectNames.ShortId(node.NodeId),
@@ -157,7 +164,7 @@ public static class OverlayPlanner
             : snapshot.ServicesOf(network).Where(service => LocalNetworks.IsPublished(snapshot, service)).Select(service => service.Id)
                 .ToHashSet();
         var endpoints = snapshot.EndpointsOf(network).OrderBy(endpoint => endpoint.Id, StringComparer.Ordinal);
-        var vteps = new Dictionary<string, IPAddress>();
+        var (all, vteps) = (new Vteps(snapshot.ClusterId, snapshot.Nodes.Values), new Dictionary<string, IPAddress>());
         return new OverlayNetwork
         {
             Name = network.Name,
@@ -179,9 +186,10 @@ public static class OverlayPlanner
             },
             VipMac = own is null ? null : VipMac,
             ExtraNeighbours = own is null ? [] : sameServices?.VipMac is not null ? sameServices.ExtraNeighbours : Vips(snapshot, network),
-            Mtu = network.Mtu,
+            Mtu = NetworkMtu.Of(snapshot, network, node.UnderlayAddress, node.UnderlayMtu),
             Internal = network.Internal,
             Encrypted = network.Encrypted,
+            TunnelUsesIPv4 = network.Encrypted && all.TunnelUsesIPv4,
             PeerLinks = PeerPlanner.Links(snapshot, node, network),
             HostAccess = hostAccess,
             Bypassed = BypassedNameServers.Of(snapshot, network, node.NameServers, sameServices?.Bypassed),
@@ -215,7 +223,7 @@ public static class OverlayPlanner
                     {
                         Mac = MacAddress.Parse(endpoint.Mac),
                         Vtep = Vtep(endpoint.NodeId),
-                        Addresses = [.. new[] { endpoint.Address4, endpoint.Address6 }.OfType<IPAddress>()],
+                        Addresses = [.. new Backend(endpoint, snapshot.Nodes[endpoint.NodeId]).Addresses],
                         By4 = endpoint.Address4 is null ? null : By(endpoint)?.Address4,
                         By6 = endpoint.Address6 is null ? null : By(endpoint)?.Address6,
                     }),
@@ -230,8 +238,7 @@ public static class OverlayPlanner
             ],
         };
 
-        IPAddress Vtep(string nodeId) => vteps.GetValueOrDefault(nodeId)
-            ?? (vteps[nodeId] = TunnelAddresses.Vtep(snapshot.ClusterId, network, snapshot.Nodes[nodeId]));
+        IPAddress Vtep(string nodeId) => vteps.GetValueOrDefault(nodeId) ?? (vteps[nodeId] = all.Of(network, snapshot.Nodes[nodeId]));
 
         // The host's connections take the same route as published ports, so they outlive the node's own address in the subnet.
         IngressNode? By(Endpoint endpoint) =>

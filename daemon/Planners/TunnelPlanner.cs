@@ -32,13 +32,18 @@ public static class TunnelPlanner
         var clusters = PeerWays.PeersOf(snapshot, node.NodeId).ConvertAll(peer => (Peer: peer, Routes: GatewayRoute.To(snapshot, peer)));
         if (node.Tunnel is not { } own || networks.Count + clusters.Count == 0)
             return null;
+        var vteps = new Vteps(snapshot.ClusterId, snapshot.Nodes.Values);
+        var usesIPv4 = vteps.TunnelUsesIPv4 && snapshot.Nodes.ContainsKey(node.NodeId);
+        if (!node.KernelHasIPv6 && !usesIPv4)
+            return null;
         var withAll = networks.Any(
             network => LocalNetworks.Publishes(snapshot, network) || LocalNetworks.HasHostClients(snapshot, network));
         var others = snapshot.Nodes.Values.Where(other => other.Id != node.NodeId && NodeTunnel.Of(other) is not null)
             .OrderBy(other => other.Id, StringComparer.Ordinal)
             .Select(other => new Far(snapshot.ClusterId, other.Id, other.Address, other.Tunnel!)).ToList();
         var reaches = others.Where(other => withAll || networks.Any(network => snapshot.NodeEndpoint(other.Id, network.Id) is not null))
-            .SelectMany(other => other.Itself(way: 0))
+            .SelectMany(other => other.Itself(way: 0).Concat(other.Tunnel.Keys().Where(_ => usesIPv4)
+                .Select(key => new Reach(other, key, new IPNetwork(vteps.InTunnel(other.Id, key.Generation), 32)))))
             .Concat(clusters.SelectMany(cluster => Across(cluster.Peer, cluster.Routes, node.NodeId, others)));
         var keys = new[] { own.Active, own.Standby }.OfType<OwnKey>().ToList();
         var ours = others.SelectMany(other => other.Tunnel.Keys()).Select(key => key.PublicKey).ToHashSet();
@@ -77,7 +82,14 @@ public static class TunnelPlanner
         {
             IPAddress Own(ushort number) => TunnelAddresses.Of(snapshot.ClusterId, node.NodeId, key.Public.Generation, number);
             var all = clusters.SelectMany(cluster => cluster.Routes, (cluster, route) => (cluster.Peer, Route: route)).ToList();
-            List<(IPNetwork, IPAddress)> routes = key == own.Active ? [(new IPNetwork(IPAddress.IPv6Any, 0), Own(0))] : [];
+            List<(IPNetwork, IPAddress)> routes = [];
+            List<IPAddress> addresses = usesIPv4 ? [vteps.InTunnel(node.NodeId, key.Public.Generation)] : [];
+            if (key == own.Active)
+                routes.AddRange(addresses.Select(address => (Vteps.TunnelRange4, address)));
+            if (key == own.Active && node.KernelHasIPv6)
+                routes.Add((new IPNetwork(IPAddress.IPv6Any, 0), Own(0)));
+            if (node.KernelHasIPv6)
+                addresses.AddRange(all.Select(one => one.Route.Number).Prepend((ushort)0).Distinct().Select(Own));
             foreach (var (peer, route) in all)
             {
                 // A gateway forwards in both directions with the key that the route is bound to.
@@ -88,7 +100,7 @@ public static class TunnelPlanner
                     routes.Add((TunnelAddresses.Prefix(snapshot.ClusterId, route.Number), Own(route.Number)));
             }
             return new TunnelDevice(ObjectNames.TunnelDevice(node.NodeId, key.Public.Generation), key.PrivateKey, key.Public.Port,
-                [.. all.Select(one => one.Route.Number).Prepend((ushort)0).Distinct().Select(Own)], [.. routes.Distinct()]);
+                addresses, [.. routes.Distinct()]);
         }
     }
 

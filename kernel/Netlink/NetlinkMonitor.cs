@@ -15,12 +15,13 @@ public enum RouteGroups
 
     /// <summary>The forwarding sysctls.</summary>
     Forwarding = 16,
+    Rules = 32,
 }
 
 /// <summary>One thing that changed in a namespace's network configuration.</summary>
 /// <param name="Removed">True when it went away, false when it is new or changed.</param>
 /// <param name="Subject">A <see cref="Link"/>, <see cref="LinkAddress"/>, <see cref="Neighbour"/>, <see cref="FdbEntry"/>,
-/// <see cref="Route"/> or <see cref="LinkForwarding"/>.</param>
+/// <see cref="Route"/>, <see cref="RoutingRule"/> or <see cref="LinkForwarding"/>.</param>
 public sealed record RouteNotification(bool Removed, object Subject);
 
 /// <summary>
@@ -31,7 +32,7 @@ public sealed class NetlinkMonitor : IDisposable
 {
     // RTNLGRP_* (linux/rtnetlink.h).
     private const uint GroupLink = 1, GroupNeighbour = 3, GroupAddress4 = 5, GroupRoute4 = 7, GroupAddress6 = 9, GroupRoute6 = 11,
-        GroupNetconf4 = 24, GroupNetconf6 = 25;
+        GroupNetconf4 = 24, GroupNetconf6 = 25, GroupRule4 = 8, GroupRule6 = 19;
     private const string Name = "netlink monitor";
     private readonly NetlinkSocket _socket;
     private readonly Action<RouteNotification> _changed;
@@ -69,6 +70,11 @@ public sealed class NetlinkMonitor : IDisposable
             {
                 socket.Join(GroupRoute4);
                 socket.Join(GroupRoute6);
+            }
+            if (groups.HasFlag(RouteGroups.Rules))
+            {
+                socket.Join(GroupRule4);
+                socket.Join(GroupRule6);
             }
             if (groups.HasFlag(RouteGroups.Forwarding))
             {
@@ -122,6 +128,7 @@ public sealed class NetlinkMonitor : IDisposable
 
     internal static RouteNotification? Parse(in NetlinkMessage message) => message.Type switch
     {
+        RouteMessageType.NewRule or RouteMessageType.DelRule => new(message.Type == RouteMessageType.DelRule, RouteRules.Parse(message)),
         // A port that leaves its bridge is announced as an AF_BRIDGE link deletion: the link itself lives on.
         RouteMessageType.NewLink or RouteMessageType.DelLink => new RouteNotification(
             message.Type == RouteMessageType.DelLink

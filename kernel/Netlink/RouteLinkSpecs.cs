@@ -31,6 +31,9 @@ public sealed record Link
 
     /// <summary>Bytes.</summary>
     public int Mtu { get; init; }
+
+    /// <summary>False for loopback and dummy interfaces, whose addresses are reached through other interfaces.</summary>
+    public bool CarriesTraffic => !Flags.HasFlag(LinkFlags.Loopback) && Kind != "dummy";
     public MacAddress? Mac { get; init; }
     public string? Alias { get; init; }
 

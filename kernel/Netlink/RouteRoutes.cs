@@ -67,20 +67,18 @@ public sealed class RouteRoutes(NetlinkSocket socket)
     private const byte TableCompat = 252;
     private const byte ScopeUniverse = 0, ScopeLink = 253, ScopeHost = 254;
 
+    // Asked for a family that it lacks, the kernel lists the routes of all others.
+    private static readonly int[] Families = Socket.OSSupportsIPv6 ? [Libc.AF_INET, Libc.AF_INET6] : [Libc.AF_INET];
+
     /// <summary>All routes of all tables; the exceptions the kernel learnt (path MTU) are left out.</summary>
     /// <exception cref="NetlinkException">The kernel refused.</exception>
     /// <param name="interface">Index of the link whose routes are wanted; 0: all.</param>
-    public List<Route> Dump(int @interface = 0)
-    {
-        var routes = Dump(Libc.AF_INET, @interface);
-        routes.AddRange(Dump(Libc.AF_INET6, @interface));
-        return routes;
-    }
+    public List<Route> Dump(int @interface = 0) => [.. Families.SelectMany(family => Dump(family, @interface))];
 
     /// <summary>The default routes of all tables. One with several next hops is listed once for each.</summary>
     /// <exception cref="NetlinkException">The kernel refused.</exception>
     /// <param name="wholeTables">Tables of which all routes are wanted too.</param>
-    public List<Route> Defaults(IReadOnlySet<uint> wholeTables) => [.. new[] { Libc.AF_INET, Libc.AF_INET6 }.SelectMany(family =>
+    public List<Route> Defaults(IReadOnlySet<uint> wholeTables) => [.. Families.SelectMany(family =>
     {
         var writer = new NetlinkMessageWriter(stackalloc byte[64]);
         writer.Begin(RouteMessageType.GetRoute, NetlinkFlags.Request);
@@ -93,7 +91,22 @@ public sealed class RouteRoutes(NetlinkSocket socket)
     /// <summary>The route that a packet takes, with policy rules applied, as <c>ip route get fibmatch</c> shows it.</summary>
     /// <param name="input">Index of the interface that it arrives on; 0: this host sends it.</param>
     /// <exception cref="NetlinkException">The packet cannot be routed.</exception>
-    public Route Lookup(FlowTuple flow, int input = 0, uint mark = 0)
+    public Route Lookup(FlowTuple flow, int input = 0, uint mark = 0) => Match(flow, input, mark)[0];
+
+    /// <summary>The same for a packet that this host sends, once for each next hop. None: the packet cannot be routed.</summary>
+    public List<Route> NextHopsOf(FlowTuple flow)
+    {
+        try
+        {
+            return Match(flow, input: 0, mark: 0);
+        }
+        catch (NetlinkException)
+        {
+            return [];
+        }
+    }
+
+    private List<Route> Match(FlowTuple flow, int input, uint mark)
     {
         var isIPv4 = flow.Destination.AddressFamily == AddressFamily.InterNetwork;
         var bits = (byte)(isIPv4 ? 32 : 128);
@@ -117,7 +130,7 @@ public sealed class RouteRoutes(NetlinkSocket socket)
             writer.U16BigEndian(AttrSourcePort, flow.SourcePort);
             writer.U16BigEndian(AttrDestinationPort, flow.DestinationPort);
         }
-        return socket.Get(ref writer, Parse, $"look up the route to {flow.Destination}");
+        return socket.Get(ref writer, NextHops, $"look up the route to {flow.Destination}");
     }
 
     /// <exception cref="NetlinkException">The kernel refused; EEXIST when there is one.</exception>

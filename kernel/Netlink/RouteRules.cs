@@ -57,6 +57,13 @@ public sealed record RoutingRule
     /// <summary>It also selects by TOS, tunnel ID, VRF or flow label.</summary>
     public bool HasOtherSelector { get; init; }
 
+    /// <summary>It sends all packets, or all without a mark, to a table of its own, as Tailscale's and wg-quick's rules do.</summary>
+    public bool IsForAllTraffic => IsInverted == Mark.HasValue && this is
+    {
+        Action: RuleAction.ToTable, Table: < 253 or > 255, Source: null, Destination: null, IncomingInterface: null,
+        OutgoingInterface: null, IpProtocol: null, SourcePorts: null, DestinationPorts: null, Users: null, HasOtherSelector: false,
+    };
+
     public override string ToString() =>
         $"{Priority}: from {Source?.ToString() ?? "all"} to {Destination?.ToString() ?? "all"} table {Table}";
 }
@@ -70,6 +77,10 @@ public sealed class RouteRules(NetlinkSocket socket)
         AttrDestinationPorts = 24, AttrDscp = 25, AttrFlowLabel = 26;
     private const uint InvertFlag = 2;
     private const int EAFNOSUPPORT = 97;
+
+    /// <summary>The address families that this kernel has.</summary>
+    public static IReadOnlyList<AddressFamily> Families { get; } =
+        Socket.OSSupportsIPv6 ? [AddressFamily.InterNetwork, AddressFamily.InterNetworkV6] : [AddressFamily.InterNetwork];
 
     /// <exception cref="NetlinkException">The kernel refused.</exception>
     public List<RoutingRule> Dump()

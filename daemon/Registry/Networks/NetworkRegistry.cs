@@ -104,7 +104,7 @@ public sealed class NetworkRegistry(RegistryCore core)
         }
         if (wanted.Encrypted)
             EncryptionRules.RequireTunnels(draft.Snapshot.DataNodes, "encrypted", "true", wanted.Subnet6 is not null);
-        CheckMtu(draft.Snapshot, wanted.Mtu, wanted.Encrypted);
+        CheckMtu(draft.Snapshot, wanted);
         NetworkOptions.Set.CheckRanges(wanted);
         var vni = ChooseVni(draft, wanted.Vni == 0 ? null : wanted.Vni);
         var gateway4 = subnet4 is null ? null : wanted.Gateway4 ?? Prefixes.At(subnet4.Value, 1);
@@ -173,13 +173,23 @@ public sealed class NetworkRegistry(RegistryCore core)
         throw Refuse.Conflict("vni-exhausted", "vni", null, "every VNI is taken", "remove networks that are no longer needed");
     }
 
-    private static void CheckMtu(Snapshot snapshot, int mtu, bool encrypted)
+    private static void CheckMtu(Snapshot snapshot, Network network)
     {
         foreach (var node in snapshot.DataNodes)
         {
-            var most = OverlayMtu.Of(node.Address, node.UnderlayMtu, encrypted);
-            if (mtu > most)
-                throw Refuse.Invalid("mtu-too-large", "mtu", Names.Text(mtu),
+            var most = OverlayMtu.Of(node.Address, node.UnderlayMtu, network.Encrypted);
+            if (network.Subnet6 is not null && most < OverlayMtu.MinIPv6)
+            {
+                // Linux fragments VXLAN over IPv4, but not over IPv6.
+                if (Prefixes.Bits(node.Address) == 128)
+                    throw Refuse.Invalid("mtu-too-small", "subnet6", network.Subnet6.ToString(),
+                        $"the MTU {node.UnderlayMtu} of node '{node.Name}' leaves {most} bytes inside VXLAN, but IPv6 needs 1280",
+                        $"leave --subnet6 out, raise that node's MTU to {node.UnderlayMtu + OverlayMtu.MinIPv6 - most}, " +
+                            "or give the nodes IPv4 addresses");
+                most = OverlayMtu.MinIPv6;
+            }
+            if (network.Mtu > most)
+                throw Refuse.Invalid("mtu-too-large", "mtu", Names.Text(network.Mtu),
                     $"node '{node.Name}' supports an MTU of at most {most} (its underlay MTU {node.UnderlayMtu} minus " +
                         "the encapsulation overhead)",
                     $"use {most} or less, or 0 to derive the MTU from the underlay");
@@ -191,7 +201,7 @@ public sealed class NetworkRegistry(RegistryCore core)
         var (nodes, value) = (draft.Snapshot.DataNodes, network.Encrypted ? "true" : "false");
         if (network.Encrypted)
             EncryptionRules.RequireTunnels(nodes, "encrypted", value, network.Subnet6 is not null);
-        CheckMtu(draft.Snapshot, network.Mtu, network.Encrypted);
+        CheckMtu(draft.Snapshot, network);
         if (nodes.FirstOrDefault(node => node.State != NodeState.Ready) is { } silent)
             throw Refuse.Conflict("node-not-ready", "encrypted", value,
                 $"node '{silent.Name}' is unreachable and would keep sending with the old encryption setting",

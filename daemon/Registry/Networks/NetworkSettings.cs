@@ -10,7 +10,6 @@ internal static class NetworkSettings
     public const int FirstAutomaticVni = 4096;
     public const int MaxVni = (1 << 24) - 1;
 
-    private const int MinMtu = 576;
     private const int MaxMtu = 65535;
 
     // A gateway, a node's own address and a container's have to fit.
@@ -38,7 +37,7 @@ internal static class NetworkSettings
         var subnet6 = request.Subnet6 is null ? (IPNetwork?)null : Subnet("subnet6", request.Subnet6, 128);
         if (request.Vni is < 1 or > MaxVni)
             throw Refuse.Invalid("invalid-vni", "vni", Names.Text(request.Vni.Value), "the value is out of range", $"use 1 to {MaxVni}");
-        var min = subnet6 is null ? MinMtu : OverlayMtu.MinIPv6;
+        var min = subnet6 is null ? OverlayMtu.MinIPv4 : OverlayMtu.MinIPv6;
         if (network.Mtu != 0 && (network.Mtu < min || network.Mtu > MaxMtu))
             throw Refuse.Invalid("invalid-mtu", "mtu", Names.Text(network.Mtu),
                 $"the MTU must be at least {min} for IPv{(subnet6 is null ? 4 : 6)}, and at most {MaxMtu}",

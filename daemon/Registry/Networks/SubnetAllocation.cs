@@ -1,5 +1,6 @@
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Daemon.Registry;
 
@@ -7,17 +8,21 @@ namespace OverlayNet.Daemon.Registry;
 /// Pure.</summary>
 internal static class SubnetAllocation
 {
-    public static bool IsFree(Snapshot snapshot, IPNetwork subnet) =>
-        FindOverlap(snapshot, subnet) is null && FindHostRoute(snapshot, subnet) is null && FindBackend(snapshot, subnet) is null
-        && FindNameServer(snapshot, subnet) is null;
+    /// <summary>
+    /// The subnets to assign automatically, best first. Those under a summary route come last, and from the end of the range, because
+    /// address plans fill from the start.
+    /// </summary>
+    public static IEnumerable<IPNetwork> FreeSubnets(Snapshot snapshot) =>
+        NetworkSettings.AutomaticSubnets().Where(subnet => FindHostRoute(snapshot, subnet, NetworkPrefix.IsDefaultRoute) is null)
+            .Concat(NetworkSettings.AutomaticSubnets().Reverse()
+                .Where(one => FindHostRoute(snapshot, one, NetworkPrefix.IsSummary) is null))
+            .Where(subnet => FindOverlap(snapshot, subnet) is null && FindBackend(snapshot, subnet) is null
+                && FindNameServer(snapshot, subnet) is null);
 
     public static IPNetwork NextSubnet(Snapshot snapshot)
     {
-        foreach (var subnet in NetworkSettings.AutomaticSubnets())
-        {
-            if (IsFree(snapshot, subnet))
-                return subnet;
-        }
+        if (FreeSubnets(snapshot).Take(1).ToList() is [var subnet])
+            return subnet;
         throw Refuse.Conflict("subnet-exhausted", "subnet", null,
             $"every /24 of {NetworkSettings.AutomaticRange} overlaps a network or a node's route", "give a subnet with --subnet");
     }
@@ -25,10 +30,11 @@ internal static class SubnetAllocation
     public static void CheckOverlap(Snapshot snapshot, IPNetwork subnet, bool allowOverlap)
     {
         var field = Prefixes.Bits(subnet.BaseAddress) == 32 ? "subnet" : "subnet6";
-        if (FindHostRoute(snapshot, subnet) is var (node, route))
+        if (FindHostRoute(snapshot, subnet, wider => allowOverlap || NetworkPrefix.IsSummary(wider)) is var (node, route))
             throw Refuse.Conflict("subnet-overlaps-host", field, subnet.ToString(),
                 $"the subnet overlaps the existing route {route} on node '{node.Name}'",
-                "choose a subnet that no node has a route to, or leave it out to have one assigned automatically");
+                "choose a subnet that no node has a route to, or leave it out to have one assigned automatically" +
+                (FindHostRoute(snapshot, subnet, _ => true) is null ? "; if that part of the route is unused, use --allow-overlap" : ""));
         if (FindBackend(snapshot, subnet) is { } backend)
             throw Refuse.Conflict("subnet-overlaps-backend", field, subnet.ToString(),
                 $"the subnet contains {backend.Name}, an external backend of service '{snapshot.Services[backend.ServiceId!].Name}'",
@@ -80,14 +86,19 @@ internal static class SubnetAllocation
         return null;
     }
 
-    private static (Node Node, IPNetwork Route)? FindHostRoute(Snapshot snapshot, IPNetwork subnet)
+    /// <summary>The most specific route to a node's own address is taken for its LAN, however wide it is.</summary>
+    private static bool IsLan(Node node, IPNetwork route) => route.Contains(node.Address)
+        && !node.HostRoutes.Any(other => other.PrefixLength > route.PrefixLength && other.Contains(node.Address));
+
+    /// <param name="mayCover">Whether a route that is wider than the subnet is no obstacle.</param>
+    private static (Node Node, IPNetwork Route)? FindHostRoute(Snapshot snapshot, IPNetwork subnet, Func<IPNetwork, bool> mayCover)
     {
         foreach (var node in snapshot.Nodes.Values)
         {
             foreach (var route in node.HostRoutes)
             {
-                // Defaults overlap everything and mean nothing here.
-                if (route.PrefixLength != 0 && Prefixes.Overlap(subnet, route))
+                if (!NetworkPrefix.IsDefaultRoute(route) && Prefixes.Overlap(subnet, route)
+                    && (route.PrefixLength >= subnet.PrefixLength || !mayCover(route) || IsLan(node, route)))
                     return (node, route);
             }
             var own = new IPNetwork(node.Address, Prefixes.Bits(node.Address));

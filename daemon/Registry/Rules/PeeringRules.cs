@@ -28,6 +28,10 @@ internal static class PeeringRules
         Limits.Check("peers", snapshot.Peers.Count + 1, Slots, "peers");
         Limits.Check("nodes", snapshot.Nodes.Count, MostNodes, "nodes in a cluster with peers");
         EncryptionRules.RequireTunnels(snapshot.DataNodes, "peer", name, withIp6: true);
+        if (snapshot.DataNodes.FirstOrDefault(node => node.LacksIPv6()) is { } lacking)
+            throw Refuse.Invalid("ipv6-disabled", "peer", name,
+                $"the tunnel between clusters uses IPv6 addresses, and IPv6 is disabled in the kernel of node '{lacking.Name}'",
+                "boot that host without ipv6.disable=1; IPv6 may stay disabled by sysctl");
     }
 
     public static bool AllowsLess(string allow, string than) =>

@@ -190,6 +190,14 @@ public sealed partial class Snapshot
         return new Snapshot(builder);
     }
 
+    /// <summary>A view of the registry for this node's own use.</summary>
+    internal Snapshot Edited(long revision, Action<Builder> edit)
+    {
+        var builder = new Builder(this) { Revision = revision, HistoryName = _historyName };
+        edit(builder);
+        return new Snapshot(builder);
+    }
+
     /// <summary>Letter case does not matter.</summary>
     public IEnumerable<Registration> RegistrationsNamed(string name) =>
         _byName.GetValueOrDefault(new NameKey(Kinds.Registration, "", name.ToLowerInvariant())).All.Select(id => Registrations[id]);

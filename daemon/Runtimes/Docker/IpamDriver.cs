@@ -187,9 +187,9 @@ internal sealed class IpamDriver(Attachments attachments, DockerEndpoints endpoi
 
     private IPNetwork NextFree(Snapshot snapshot)
     {
-        foreach (var subnet in NetworkSettings.AutomaticSubnets())
+        foreach (var subnet in SubnetAllocation.FreeSubnets(snapshot))
         {
-            if (!_offered.ContainsKey(subnet) && SubnetAllocation.IsFree(snapshot, subnet))
+            if (!_offered.ContainsKey(subnet))
                 return subnet;
         }
         throw Refuse.Conflict("subnet-exhausted", "subnet", null, $"every /24 subnet of {NetworkSettings.AutomaticRange} is in use",

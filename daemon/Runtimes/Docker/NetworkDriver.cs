@@ -2,6 +2,7 @@ using System.Net;
 using System.Text.Json;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Kernel;
 
@@ -96,7 +97,7 @@ internal sealed partial class NetworkDriver(
 
     public async Task<JoinEndpointResponse> JoinAsync(JoinEndpointRequest request)
     {
-        var network = Network(request.NetworkID);
+        var network = HostIPv6.Usable(Network(request.NetworkID));
         var endpoint = endpoints.Find(request.EndpointID)
             ?? throw Refuse.NotFound(Kinds.Endpoint, request.EndpointID, "the endpoint was removed while the container was starting",
                 "start the container again");

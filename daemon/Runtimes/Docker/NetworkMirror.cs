@@ -1,5 +1,6 @@
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Registry;
 
 namespace OverlayNet.Daemon.Runtimes.Docker;
@@ -273,6 +274,7 @@ internal sealed partial class NetworkMirror(
 
     private async Task<string?> TryCreateAsync(Network network, string name, CancellationToken cancellation)
     {
+        network = HostIPv6.Usable(network);
         List<DockerIpamConfig> pools = [new() { Subnet = network.Subnet4.ToString(), Gateway = network.Gateway4?.ToString() }];
         if (network.Subnet6 is { } subnet6)
             pools.Add(new DockerIpamConfig { Subnet = subnet6.ToString(), Gateway = network.Gateway6?.ToString() });

@@ -227,7 +227,7 @@ internal sealed class TraceRun(NodeView node, TraceProbing? probing, Func<string
                 hops.AddRange(
                     TraceWalk.Remote(backend.Endpoint, at, other, network, netns, outside, host,
                         hostRoutes.Lookup(new FlowTuple(self.Address, other.Address, FilteredPacket.Udp, 0, 0)), rules, self.Address,
-                        node.Snapshot.ClusterId));
+                        node.Vteps));
         }
         return new TracePath
         {

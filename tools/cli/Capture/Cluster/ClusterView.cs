@@ -13,7 +13,7 @@ internal sealed class ClusterView(RegistrySnapshot snapshot)
 
     /// <summary>By underlay address, and by address inside WireGuard.</summary>
     public ILookup<IPAddress, Node> NodesAt => field ??= snapshot.Nodes
-        .SelectMany(node => AddressesOf(node, snapshot.ClusterId), (node, address) => (address, node))
+        .SelectMany(AddressesOf, (node, address) => (address, node))
         .ToLookup(one => one.address, one => one.node);
 
     public ILookup<int, Network> NetworksByVni => field ??= snapshot.Networks.ToLookup(network => network.Vni);
@@ -39,8 +39,11 @@ internal sealed class ClusterView(RegistrySnapshot snapshot)
 
     private ILookup<string, Node> NodesById => field ??= snapshot.Nodes.ToLookup(node => node.Id);
 
-    public static IEnumerable<IPAddress> AddressesOf(Node node, string clusterId) =>
-        (node.Tunnel?.Keys() ?? []).Select(key => TunnelAddresses.Of(clusterId, node.Id, key.Generation)).Append(node.Address);
+    private Vteps Vteps => field ??= new(snapshot.ClusterId, snapshot.Nodes);
+
+    public IEnumerable<IPAddress> AddressesOf(Node node) => (node.Tunnel?.Keys() ?? []).Select(key => key.Generation)
+        .SelectMany(key => new[] { TunnelAddresses.Of(snapshot.ClusterId, node.Id, key), Vteps.InTunnel(node.Id, key) })
+        .Append(node.Address).Distinct();
 
     public static IEnumerable<IPAddress> AddressesOf(Endpoint endpoint) => new Backend(endpoint).Addresses;
 
@@ -61,6 +64,6 @@ internal sealed class ClusterView(RegistrySnapshot snapshot)
     /// <summary>The endpoint that has a MAC address, and where frames for it belong; null if there is none.</summary>
     public (Endpoint Endpoint, IPAddress Vtep)? OwnerOf(Network network, MacAddress mac) =>
         EndpointsByMac[(network.Id, mac)].FirstOrDefault() is { } endpoint && Node(endpoint.NodeId) is { } node
-            ? (endpoint, TunnelAddresses.Vtep(snapshot.ClusterId, network, node))
+            ? (endpoint, Vteps.Of(network, node))
             : null;
 }

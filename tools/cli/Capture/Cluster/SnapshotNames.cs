@@ -15,9 +15,10 @@ internal sealed class SnapshotNames : IPacketNames
         var vnis = snapshot.Networks.ToDictionary(network => network.Id, network => network.Vni);
         foreach (var network in snapshot.Networks)
             _networks[network.Vni] = network;
+        var view = new ClusterView(snapshot);
         foreach (var node in snapshot.Nodes)
         {
-            foreach (var address in ClusterView.AddressesOf(node, snapshot.ClusterId))
+            foreach (var address in view.AddressesOf(node))
                 _names[(address, null)] = node.Name;
         }
         foreach (var service in snapshot.Services)

@@ -26,7 +26,7 @@ internal static class ForwardingChecks
         foreach (var endpoint in network.Remote)
         {
             var node = nodes.First(known => known.Id == endpoint.NodeId);
-            var wanted = TunnelAddresses.Vtep(network.ClusterId, network.Network, node);
+            var wanted = network.Vteps.Of(network.Network, node);
             var mac = MacAddress.Parse(endpoint.Mac);
             var name = endpoint.Kind == EndpointKind.Node ? $"node {node.Name}" : endpoint.Name;
             macs.Add(mac);

@@ -1,3 +1,4 @@
+using System.Net;
 using OverlayNet.Contracts;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Capture.Decode;
@@ -100,7 +101,7 @@ internal static class HostChecks
         // IPv4 is turned on link by link: see LinkSettingChecks.
         const string name = "net/ipv6/conf/all/forwarding", dotted = "net.ipv6.conf.all.forwarding";
         var path = input.Node.Host.Path;
-        if (!input.Networks.Any(network => network.Network is { Internal: false, Subnet6: not null })
+        if (!input.Networks.Any(network => !network.Network.Internal && network.TransitFor(IPAddress.IPv6Any) is not null)
             || input.Node.Host.Run(() => Sysctl.Read(name)) != "0")
             yield break;
         yield return Diagnosed.Error("host.sysctl", dotted, $"{dotted} is 0, so containers have no IPv6 egress", null,

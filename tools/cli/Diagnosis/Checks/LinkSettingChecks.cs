@@ -68,7 +68,7 @@ internal static class LinkSettingChecks
     public static IEnumerable<Diagnosed> ReversePath(NamespaceReading host, Node self, IEnumerable<Node> nodes, Func<string, string?> read,
         Action<string, string> write, Func<Node, bool> answers)
     {
-        if (self.Address.AddressFamily != AddressFamily.InterNetwork || host.Having(self.Address) is not { } arrival)
+        if (self.Address.AddressFamily != AddressFamily.InterNetwork || host.Having(self.Address) is not { CarriesTraffic: true } arrival)
             yield break;
         var name = $"net/ipv4/conf/{arrival.Name}/rp_filter";
         var (all, own) = (read("net/ipv4/conf/all/rp_filter"), read(name));
@@ -97,7 +97,7 @@ internal static class LinkSettingChecks
     {
         var snapshot = input.Node.Snapshot;
         if ((snapshot.Vips.Count == 0 && !snapshot.Services.Any(service => service.Ports.Any(port => port.Published > 0)))
-            || input.Host.Having(self.Address) is not { } arrival || !IsStrict(arrival.Name, read))
+            || input.Host.Having(self.Address) is not { CarriesTraffic: true } arrival || !IsStrict(arrival.Name, read))
             yield break;
         var routes = input.Host.Routes.Where(route => route.Interface != arrival.Index
             && route.Gateway is { AddressFamily: AddressFamily.InterNetwork } gateway && !ObjectNames.IsTransit(gateway)).Take(3).ToList();

@@ -34,8 +34,7 @@ internal sealed record NetworkView
     /// <summary>Of the network's services.</summary>
     public IReadOnlyList<IPAddress> Vips { get; init; } = [];
 
-    /// <summary>Addresses in the tunnel follow from it.</summary>
-    public string ClusterId { get; init; } = "";
+    public Vteps Vteps { get; init; } = new("", []);
 
     /// <summary>This node's own address in the network, of a destination's IP version.</summary>
     public IPAddress? SourceFor(IPAddress destination) =>
@@ -58,7 +57,7 @@ internal sealed record NetworkView
         {
             Network = network,
             Netns = netns,
-            ClusterId = node.Snapshot.ClusterId,
+            Vteps = node.Vteps,
             Reading = NamespaceReading.Of(path),
             Rules = ReadRules(path),
             Own = endpoints.FirstOrDefault(endpoint => endpoint.Kind == EndpointKind.Node && endpoint.NodeId == node.NodeId),

@@ -57,6 +57,8 @@ internal static class RouteChecks
         const string move = "re-create the network with another --subnet";
         var link = input.Host.NameOf(route.Interface);
         var overlap = $"the network's subnet {subnet} overlaps the host's route {route.Destination} on {link}";
+        if (Kernel.NetworkPrefix.IsDefaultRoute(route.Destination))
+            return null;
         if (input.Networks.All(view => view.Network.Id != network.Id))
             return Diagnosed.Warning(Overlap, network.Name,
                 $"{overlap}; the network is encrypted, so this host cannot reach those addresses outside it", null,

@@ -37,13 +37,17 @@ internal sealed class NodeView : IDisposable
     private NodeView(string nodeId, RegistrySnapshot snapshot, StatusReport? status, DaemonCondition condition, string? why, int? pid,
         string state, NetworkNamespace host)
     {
-        (NodeId, Snapshot, Status, Condition, Why, Pid, State, Host) = (nodeId, snapshot, status, condition, why, pid, state, host);
+        (NodeId, Status, Condition, Why, Pid, State, Host) = (nodeId, status, condition, why, pid, state, host);
+        Snapshot = snapshot.UsableBy(nodeId);
+        Vteps = new Vteps(snapshot.ClusterId, snapshot.Nodes);
         Self = snapshot.Nodes.FirstOrDefault(node => node.Id == nodeId);
     }
 
     public string NodeId { get; }
 
     public RegistrySnapshot Snapshot { get; }
+
+    public Vteps Vteps { get; }
 
     /// <summary>Null when the daemon does not answer.</summary>
     public StatusReport? Status { get; }

@@ -203,7 +203,7 @@ internal static class TraceWalk
 
     /// <summary>From the network's namespace to a backend on another node.</summary>
     public static IEnumerable<TraceHop> Remote(Endpoint backend, IPAddress address, Node node, Network network, string netns,
-        NamespaceReading outside, NamespaceReading host, RouteLookup lookup, Ruleset? rules, IPAddress self, string clusterId)
+        NamespaceReading outside, NamespaceReading host, RouteLookup lookup, Ruleset? rules, IPAddress self, Vteps vteps)
     {
         var bridge = outside.Link(ObjectNames.Bridge);
         var tunnel = outside.Link(ObjectNames.Tunnel);
@@ -224,7 +224,7 @@ internal static class TraceWalk
                     $"within seconds)");
         var entries = outside.Fdb.Where(entry => entry.Mac.ToString() == backend.Mac).ToList();
         var vtep = entries.FirstOrDefault(entry => entry.Interface == tunnel.Index && entry.Vtep is not null)?.Vtep;
-        var wanted = TunnelAddresses.Vtep(clusterId, network, node);
+        var wanted = vteps.Of(network, node);
         var repair = $"bridge -n {netns} fdb replace {backend.Mac} dev {ObjectNames.Tunnel} dst {wanted} self permanent (the " +
             $"daemon does so within seconds)";
         yield return vtep is null ? Fault("fdb", backend.Name, $"there is no FDB entry for {backend.Mac} on {ObjectNames.Tunnel}", null,

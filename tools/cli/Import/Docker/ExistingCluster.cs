@@ -1,5 +1,6 @@
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Kernel;
 
 namespace OverlayNet.Tools.Import.Docker;
 
@@ -35,7 +36,7 @@ internal sealed class ExistingCluster(RegistrySnapshot? snapshot)
         foreach (var node in snapshot?.Nodes ?? [])
         {
             yield return (new IPNetwork(node.Address, node.Address.GetAddressBytes().Length * 8), $"the address of node '{node.Name}'");
-            foreach (var route in node.HostRoutes.Where(route => route.PrefixLength > 0))
+            foreach (var route in node.HostRoutes.Where(route => !NetworkPrefix.IsSummary(route)))
                 yield return (route, $"the route {route} on node '{node.Name}'");
             foreach (var server in node.NameServers)
                 yield return (new IPNetwork(server, server.GetAddressBytes().Length * 8),

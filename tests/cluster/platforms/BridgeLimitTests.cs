@@ -1,0 +1,34 @@
+using OverlayNet.ClusterTests.Harness;
+using static OverlayNet.ClusterTests.Firewall.Hosts;
+
+namespace OverlayNet.ClusterTests.Platforms;
+
+public sealed class BridgeLimitTests
+{
+    [Fact]
+    public void A_full_bridge_refuses_the_next_container_and_keeps_working()
+    {
+        using var cluster = Cluster.Start(1);
+        var node = cluster.Nodes[0];
+        node.Cli("network", "create", "--subnet", "10.10.0.0/20", "app");
+        node.Cli("service", "create", "--network", "app", "--port", "8080:80", "web");
+        cluster.AddBackend("web1", node, "app", "web");
+        var spare = cluster.Attach("spare", node, "app");
+        using var crowd = BackgroundProcess.InHost("sh", "-c",
+            "for i in $(seq 1017); do setpriv --pdeathsig KILL unshare --net sleep 1800 & echo $!; done; echo started; wait")
+            .Says("started");
+        Parallel.ForEach(crowd.Output.Split('\n').Take(1017), new ParallelOptions { MaxDegreeOfParallelism = 16 }, pid =>
+            Commands.Run("curl", "-sS", "--fail-with-body", "--unix-socket", node.Socket, "http://node/v1/attach", "-d",
+                $$"""{"network":"app","netns":"/proc/{{pid}}/ns/net"}""").Succeeded());
+        var late = cluster.AddContainer("late", node);
+
+        var refused = node.TryCli("attach", "--network", "app", "--netns", late.NetnsPath);
+
+        Assert.Equal(2, refused.Code);
+        Assert.Contains("1019 containers on the network, which is the port limit of a Linux bridge", refused.Error);
+        Assert.Equal("1023", Sh(node.NetworkNamespace("app"), "ip -o link show master br0 | wc -l"));
+        node.Cli("detach", spare.EndpointId);
+        late.Attach("app");
+        Assert.StartsWith("web1 ", Assert.Single(late.Ask("http://web/", 1)));
+    }
+}

@@ -1,0 +1,65 @@
+using OverlayNet.ClusterTests.Harness;
+using static OverlayNet.ClusterTests.Firewall.Hosts;
+
+namespace OverlayNet.ClusterTests.Platforms;
+
+/// <summary>systemd-networkd deletes the rules, routes and addresses that it does not know whenever it starts.</summary>
+public sealed class NetworkdTests
+{
+    [Fact]
+    public void Its_start_removes_nothing_that_containers_need_even_while_the_daemon_is_stopped()
+    {
+        using var cluster = Cluster.StartOn(2, HostProfile.PublicNic);
+        var node = cluster.Nodes[1];
+        Sh(node.Netns, "ip route add default via 192.0.2.254 metric 200");
+        using var job = new HostJob(cluster);
+        const string ours = "ip rule; ip -6 rule; ip route show table all | grep 'table [0-9]'";
+        var before = Sh(node.Netns, ours);
+        Assert.Contains("fwmark", before);
+        node.Stop();
+
+        using var networkd = StartNetworkd(node);
+
+        Assert.Equal(before, Sh(node.Netns, ours));
+        Sh(node.Netns, $"ping -c 1 -W 5 {job.Backends[0].Address}; ping -c 1 -W 5 {job.Backends[0].Address6}");
+    }
+
+    [Fact]
+    public void A_floating_VIP_keeps_its_holder_connections_routes_and_rules()
+    {
+        using var cluster = Cluster.Start(2);
+        var node = cluster.Nodes[1];
+        using var job = new HostJob(cluster);
+        cluster.Nodes[0].Cli("vip", "create", "--address", "192.0.2.100/24", "--vrid", "52", "--interface", "eth0", "--node", "node2",
+            "--route", "198.18.0.0/24,via=192.0.2.254", "--rule", "from:192.0.2.100/32,table=7", "front");
+        using var connection = EchoConnection.Open(cluster.Outside, "192.0.2.100", 8081);
+
+        using var networkd = StartNetworkd(node);
+
+        connection.AssertAlive();
+        Wait.Until("the route and the rule are there",
+            () => Sh(node.Netns, "ip route; ip rule") is var all && all.Contains("198.18.0.0/24") && all.Contains("lookup 7"));
+        job.AssertIPv4Works();
+        job.AssertHealthy();
+    }
+
+    /// <summary>Without systemd, its bus and udev, which it does not expect while /sys is read-only.</summary>
+    private static BackgroundProcess StartNetworkd(ClusterNode node)
+    {
+        Sh(node.Netns, "ip rule add from 198.18.9.9 table 9; ip route add 198.18.9.9 dev eth0");
+        var networkd = BackgroundProcess.In(node.Netns, "unshare", "--mount", "--propagation", "private", "sh", "-ec", $"""
+            mount -o remount,bind,ro /sys
+            mount -t tmpfs none /run
+            mkdir -p /run/systemd/network
+            cd /run/systemd/network
+            printf '[Match]\nName=eth0\n[Network]\nAddress={node.Address}/24\nAddress={node.Address6}/64\nIPv6AcceptRA=no\n' >00-a.network
+            printf '[Route]\nGateway=192.0.2.254\nMetric=200\n' >>00-a.network
+            printf '[Match]\nName=lo\n[Network]\nAddress=198.18.8.8/32\n' >00-b.network
+            exec /lib/systemd/systemd-networkd
+            """);
+        Wait.Until("networkd has removed what it does not know",
+            () => Sh(node.Netns, "ip rule; ip route") is var all && !all.Contains("198.18.9.9") && all.Contains("static metric 200"),
+            seen: () => networkd.Output + Sh(node.Netns, "ip rule; ip route"));
+        return networkd;
+    }
+}
