@@ -62,8 +62,8 @@ public sealed class OverlayMonitor : IDisposable
         FileOps.CreateDirectory(NamedNamespaces.Directory, FileOps.PublicDirectory);
         using (var netns = hostPath is null ? NetworkNamespace.OpenHost() : NetworkNamespace.Open(hostPath))
         {
-            _host = new NetlinkMonitor(netns, RouteGroups.Links | RouteGroups.Addresses | RouteGroups.Forwarding | RouteGroups.Rules, OnHost,
-                () => Raise(new OverlayChanged(null)));
+            _host = new NetlinkMonitor(netns, RouteGroups.Links | RouteGroups.Addresses | RouteGroups.Forwarding | RouteGroups.Rules,
+                OnHost, () => Raise(new OverlayChanged(null)));
             _ruleset = netns.Run(() => ChangeListener.OfNfTables(() => Raise(new HostChanged())));
         }
         _processes = new ProcessWatch(OnProcessEnded);

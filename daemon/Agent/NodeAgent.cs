@@ -112,6 +112,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
                     ? new TunnelFacts(keys.Active, keys.Standby, TunnelKeys.Userspace, registry.Session?.IsOurs != false)
                     : null,
                 NameServers = _host.NameServers,
+                LocalAddress = Membership.LocalAddress,
                 HostUsesIPv6 = _host.UsesIPv6,
                 KernelHasIPv6 = HostIPv6.IsInKernel,
                 Ways = PeerProber.Ways,
@@ -202,6 +203,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
 
     /// <summary>The setting <c>node.dc</c>; null: it is not set.</summary>
     public string? ConfiguredDc => _options.GivenDc;
+    public IPAddress? ConfiguredAdvertiseAddress => _options.AdvertiseAddress;
     public DnsServer Dns { get; }
     public HostSysctls Sysctls { get; }
     public IReadOnlyList<KernelFeature> Features { get; }
@@ -349,6 +351,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
             Observations = OwnObservations.Of(this, _time.GetElapsedTime(_startedAt)),
             Store = StoreState?.Invoke(),
             UnderlayMtu = _host.Mtu,
+            LocalAddress = Membership.LocalAddress,
             Features = [.. Features.Where(feature => feature.Present).Select(feature => feature.Name)],
             Version = Protocol.Release,
             ProtocolVersion = Protocol.Version,
@@ -373,9 +376,9 @@ internal sealed partial class NodeAgent : IAsyncDisposable
         using var socket = NetlinkSocket.Open(NetlinkProtocol.Route);
         var others = Follower.Current.DataNodes.Where(node => node.Id != Membership.NodeId).OrderBy(one => one.Id, StringComparer.Ordinal);
         // Every node follows this MTU, so a link that is away for a moment must not change it.
-        var mtu = UnderlayMtu.Read(socket, Membership.Address, others.Select(node => node.Address))
+        var mtu = UnderlayMtu.Read(socket, Membership.HostAddress, others.Select(node => node.Address))
             ?? Follower.Current.Nodes.GetValueOrDefault(Membership.NodeId)?.UnderlayMtu ?? UnderlayMtu.Default;
-        return new HostState(mtu, HostIPv6.IsInUse(socket), HostFacts.Routes(socket, Membership.Address),
+        return new HostState(mtu, HostIPv6.IsInUse(socket), HostFacts.Routes(socket, Membership.HostAddress),
             HostFacts.NameServers(_options.ResolvConf, _options.Upstreams.Concat(_options.DomainUpstreams.SelectMany(one => one.Upstreams)),
                 _options.ResolverAddresses));
     }

@@ -35,7 +35,12 @@ internal static class NodeRoutes
             var request = await call.BodyAsync(Default.JoinClusterRequest, strict: true);
             OwnAddress.Check(request.Address);
             var changed = await daemon.JoinAsync(request, call.Aborted);
-            await call.AnswerAsync(daemon.Status() with { Changed = changed }, Default.StatusReport);
+            var agent = daemon.RequireAgent();
+            // The first heartbeat tells the managers this host's MTU and routes, and its answer reveals a NAT.
+            await agent.Heartbeat.FirstAnswer.WaitAsync(TimeSpan.FromSeconds(changed ? 5 : 0), agent.Time, call.Aborted)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await call.AnswerAsync(daemon.Status() with { Changed = changed, Warning = HostFindings.Nat(agent).FirstOrDefault() },
+                Default.StatusReport);
         }, Default.JoinClusterRequest, Default.StatusReport),
         new(Post, "/v1/leave", Access.Local, "Leave the cluster and remove its networks and state from this host", async call =>
         {

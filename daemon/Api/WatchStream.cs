@@ -57,6 +57,9 @@ internal static class WatchStream
     {
         call.MayActFor(request.NodeId);
         var answer = await call.Registry.Heartbeats.ReceiveAsync(request, call.Aborted, call.From);
+        if (call.Context.Connection is { RemoteIpAddress: { } source } connection && !source.Equals(connection.LocalIpAddress)
+            && !source.Equals(call.Current.Nodes.GetValueOrDefault(request.NodeId)?.Address))
+            answer = answer with { SeenAddress = source };
         try
         {
             var trust = await call.Secrets.TrustAsync(call.Aborted);

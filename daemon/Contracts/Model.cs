@@ -109,6 +109,14 @@ public sealed record Node
     /// <summary>The underlay address: the VTEP and the address other nodes reach this one at.</summary>
     public required IPAddress Address { get; init; }
 
+    /// <summary>Behind a 1:1 NAT, the address that <see cref="Address"/> is translated to; otherwise null.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public IPAddress? LocalAddress { get; init; }
+
+    /// <summary>The node's address as its own host has it.</summary>
+    [JsonIgnore]
+    public IPAddress HostAddress => LocalAddress ?? Address;
+
     /// <summary>TCP port of this node's API for other nodes.</summary>
     public int ApiPort { get; set; } = 7373;
 

@@ -194,6 +194,9 @@ public sealed record HeartbeatRequest
     /// <inheritdoc cref="Node.Store"/>
     public string? Store { get; init; }
     public int UnderlayMtu { get; init; }
+
+    /// <inheritdoc cref="Node.LocalAddress"/>
+    public IPAddress? LocalAddress { get; init; }
     public IReadOnlyList<string>? Features { get; init; }
     public string Version { get; set; } = "";
 
@@ -219,6 +222,9 @@ public sealed record HeartbeatRequest
 /// <summary>One answer per heartbeat; a node that is not (or no longer) a member gets 410 and code <c>node-unknown</c>.</summary>
 public sealed record HeartbeatResponse
 {
+    /// <summary>The source address of the heartbeat, if it came from another host and not from the node's address.</summary>
+    public IPAddress? SeenAddress { get; init; }
+
     /// <summary>While the node takes its old key out of use: ids of the nodes that may still send to it. Null otherwise.</summary>
     public IReadOnlyList<string>? OnOldKey { get; init; }
     public long Revision { get; init; }
@@ -298,6 +304,9 @@ public sealed record InitRequest
 {
     /// <summary>This node's address on the underlay; null: the daemon's configured one, or what its default route leaves from.</summary>
     public IPAddress? Address { get; init; }
+
+    /// <summary>The public address behind a 1:1 NAT; null: the daemon's node.advertiseAddress setting.</summary>
+    public IPAddress? AdvertiseAddress { get; init; }
     public string? NodeName { get; init; }
     public string? Dc { get; init; }
     public string? ClusterDomain { get; init; }
@@ -317,6 +326,9 @@ public sealed record JoinClusterRequest
     /// <summary>A manager, host or host:port (IPv6 hosts in brackets); null: those in the daemon's managers setting.</summary>
     public string? Host { get; init; }
     public IPAddress? Address { get; init; }
+
+    /// <summary>The public address behind a 1:1 NAT; null: the daemon's node.advertiseAddress setting.</summary>
+    public IPAddress? AdvertiseAddress { get; init; }
     public string? NodeName { get; init; }
 
     /// <summary>Join as a manager that only votes; needs a manager token.</summary>

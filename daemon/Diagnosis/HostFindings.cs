@@ -8,7 +8,28 @@ namespace OverlayNet.Daemon.Diagnosis;
 /// <summary>What the cluster needs and this host cannot give.</summary>
 internal static class HostFindings
 {
-    public static IEnumerable<Finding> Of(NodeAgent agent) => agent.IsWitness ? [] : [.. Mtus(agent), .. Peerings(agent)];
+    public static IEnumerable<Finding> Of(NodeAgent agent) => agent.IsWitness ? [] : [.. Mtus(agent), .. Peerings(agent), .. Nat(agent)];
+
+    /// <summary>A host may send from any of its addresses, so only one that it does not have proves a translation.</summary>
+    public static IEnumerable<Finding> Nat(NodeAgent agent)
+    {
+        var self = agent.Membership;
+        if (agent.Heartbeat.SeenAddress is not { } seen || seen.AddressFamily != self.Address.AddressFamily
+            || (self.LocalAddress is null && HostFacts.Has(seen)))
+            yield break;
+        yield return new Finding
+        {
+            Severity = "warning",
+            Check = "host.nat",
+            Object = self.NodeName,
+            Message = $"the manager sees this node at {seen}, but the node advertises {self.Address}; " +
+                "other nodes exchange VXLAN packets only with the advertised address",
+            Remedy = HostFacts.Has(seen)
+                ? "there is no NAT between the two, so advertise public addresses on all nodes of this site or on none"
+                : $"if a 1:1 NAT gives this host that address, set 'node.advertiseAddress: {seen}' and restart the daemon; " +
+                    "behind any other NAT, connect the nodes by a VPN",
+        };
+    }
 
     private static IEnumerable<Finding> Mtus(NodeAgent agent) =>
         from network in agent.Follower.Current.Networks.Values

@@ -77,13 +77,24 @@ internal static class IdentityFindings
                 Remedy = $"remove the setting, or run 'overlaynet cluster rename-dc --from {dc} {agent.ConfiguredDc}' on a manager",
             };
         }
-        if (!HostFacts.Has(membership.Address))
+        if (agent.ConfiguredAdvertiseAddress is { } advertised && !advertised.Equals(membership.Address))
+        {
+            yield return new Finding
+            {
+                Severity = "warning",
+                Check = "host.nat",
+                Object = membership.NodeName,
+                Message = $"the setting node.advertiseAddress is {advertised}, but this node still advertises {membership.Address}",
+                Remedy = "use an address of the same IP version; demote a manager that runs etcd, and promote it once it has the address",
+            };
+        }
+        if (!HostFacts.Has(membership.HostAddress))
         {
             yield return new Finding
             {
                 Severity = "error",
                 Check = "host.underlay",
-                Object = membership.Address.ToString(),
+                Object = membership.HostAddress.ToString(),
                 Message = "no interface of this host has the node's underlay address, so VXLAN traffic from other nodes cannot arrive",
                 Remedy = membership.Role == NodeRole.Worker || agent.Follower.Current.Managers.Count() == 1
                     ? "add the address to an interface again, or set node.address to an address of this host and restart the daemon"

@@ -43,7 +43,7 @@ internal sealed partial class PromisePeers : IPromisePeers, IAsyncDisposable
         _vips = vips;
         var port = DaemonOptions.HoldAllPort(_identity.Current.Membership.ApiPort);
         var listener = WebHost.Build(_loggers, kestrel => kestrel.Listen(
-            _identity.Current.Membership.Address, port, listen => listen.UseHttps(ClusterTls.CreateServer(_identity))));
+            _identity.Current.Membership.HostAddress, port, listen => listen.UseHttps(ClusterTls.CreateServer(_identity))));
         listener.MapPost(Path, AnswerAsync);
         try
         {

@@ -23,7 +23,7 @@ internal sealed class ExistingMembership(Member member, TimeProvider time)
     /// <exception cref="RegistryException">409: the node differs from the request.</exception>
     public async Task CheckAsync(InitRequest request, CancellationToken cancel)
     {
-        Self.RefuseOther(request.NodeName, request.Address);
+        Self.RefuseOther(request.NodeName, request.Address, request.AdvertiseAddress);
         RefuseOther("dc", request.Dc, Self.Dc);
         RefuseOther("domain", request.ClusterDomain, Self.ClusterDomain);
         if (request.ApiPort != HostPort.DefaultPort)
@@ -42,7 +42,7 @@ internal sealed class ExistingMembership(Member member, TimeProvider time)
     {
         var token = target.ReadToken() is { } text ? JoinClient.ParseToken(text) : null;
         var hosts = target.Hosts.Select(JoinClient.ParseHost).ToList();
-        Self.RefuseOther(request.NodeName, request.Address);
+        Self.RefuseOther(request.NodeName, request.Address, request.AdvertiseAddress);
         if (request.Witness && !member.Agent.IsWitness)
             throw Refuse.Conflict("already-member", "witness", null, "this host is already a member of a cluster, and is not a witness",
                 "leave --witness out, or run 'overlaynet leave' first");

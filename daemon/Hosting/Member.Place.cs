@@ -19,8 +19,7 @@ internal sealed partial class Member
     private NodePlace LookAtHost()
     {
         var membership = _identity.Current.Membership;
-        var (name, address) = _place.Look(membership, HostAddresses(), TowardsOthers);
-        return Agent.Registry.Session!.Place = new NodePlace(name, address);
+        return Agent.Registry.Session!.Place = _place.Look(membership, HostAddresses(), TowardsOthers);
     }
 
     private async Task FollowPlaceAsync()
@@ -32,9 +31,11 @@ internal sealed partial class Member
         var isAlone = _manager?.Store is { Switch: not null, Etcd: null, IsExternal: false };
         if (isAlone && here.Address is { } address && !address.Equals(self.Address))
             self = (await Registry!.Nodes.RegisterAsync(self with { Address = address }, self.Name, _stop.Token)).Value;
-        if (self.Name == membership.NodeName && self.Address.Equals(membership.Address))
+        self = self with { LocalAddress = self.Address.Equals(here.Address) ? here.LocalAddress : membership.LocalAddress };
+        var isRegistered = self.Name == membership.NodeName && self.Address.Equals(membership.Address);
+        if (isRegistered && self.HostAddress.Equals(membership.HostAddress))
             _place.Settle(membership);
-        else if (isAlone || Agent.Registry.Session is { IsConfirmed: true })
+        else if (isAlone || isRegistered || Agent.Registry.Session is { IsConfirmed: true })
             await MoveAsync(self);
     }
 
@@ -47,7 +48,8 @@ internal sealed partial class Member
         {
             var certificate = _identity.Current.Certificate;
             using var key = certificate.GetECDsaPrivateKey()!;
-            _identity.Replace(NodeIdentity.Replace(_options.State, before with { NodeName = self.Name, Address = self.Address },
+            _identity.Replace(NodeIdentity.Replace(_options.State,
+                before with { NodeName = self.Name, Address = self.Address, LocalAddress = self.LocalAddress },
                 certificate.ExportCertificatePem(), key));
         }
         finally
@@ -58,7 +60,7 @@ internal sealed partial class Member
         Log.Moved(_loggers.CreateLogger<Member>(), self.Name, self.Address, before.NodeName, before.Address);
         _events.Append("node", "move", self.Name,
             $"node name or address changed from {before.NodeName} at {before.Address} to {self.Name} at {self.Address}");
-        if (self.Address.Equals(before.Address))
+        if (self.Address.Equals(before.Address) && self.HostAddress.Equals(before.HostAddress))
             return;
         Agent.Reconciler.Mend();
         await StopListenerAsync();
@@ -73,7 +75,7 @@ internal sealed partial class Member
         return !HasAddress() && await ClusterTls.MemberAtAsync(address, identity, _stop.Token) == identity.Membership.NodeId;
     }
 
-    private bool HasAddress() => HostFacts.Has(_identity.Current.Membership.Address);
+    private bool HasAddress() => HostFacts.Has(_identity.Current.Membership.HostAddress);
 
     private static IReadOnlyList<LinkAddress> HostAddresses()
     {

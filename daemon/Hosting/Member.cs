@@ -70,7 +70,7 @@ internal sealed partial class Member : IAsyncDisposable
         _directory = new ManagerDirectory(options, _identity, () => Agent!.Follower.Committed, time);
         var selector = new ManagerSelector(_directory.Managers, identity.Membership.NodeId, Own, time);
         var session = new OwnSession(options.State, time, loggers.CreateLogger<OwnSession>());
-        _place = new OwnPlace(options.State, options.NodeName, options.NodeAddress, time);
+        _place = new OwnPlace(options.State, options.NodeName, options.NodeAddress, time, options.AdvertiseAddress);
         var client = new RegistryClient(_http, selector, time, session) { Known = () => Agent!.Follower.Committed };
         Agent = new NodeAgent(options, identity.Membership, client, events, time, loggers, _identity,
             agent => options.ConsulListen is null ? null : new ConsulZone(agent));
@@ -174,14 +174,15 @@ internal sealed partial class Member : IAsyncDisposable
             throw Refuse.Conflict("already-member", "token", null,
                 $"this node is already a member of cluster {membership.ClusterId}, and the value is not a join token",
                 "to join that cluster again, copy the whole token that 'overlaynet token show' prints on a manager");
-        membership.RefuseOther(request.NodeName, request.Address);
+        membership.RefuseOther(request.NodeName, request.Address, request.AdvertiseAddress);
         await _identityGate.WaitAsync(cancel);
         try
         {
             _certificates.Rejoined(await JoinClient.JoinAsync(_options.State, token, host, new JoinDetails
             {
                 NodeName = membership.NodeName,
-                Address = membership.Address,
+                Address = membership.HostAddress,
+                AdvertiseAddress = membership.Address,
                 ApiPort = _options.ApiPort,
                 Dc = Agent.Follower.Committed.Nodes.GetValueOrDefault(membership.NodeId)?.Dc ?? membership.Dc,
                 Witness = Agent.IsWitness,
@@ -270,13 +271,13 @@ internal sealed partial class Member : IAsyncDisposable
                     ManagerApi.Map(remote, () => Services);
             });
             if (_notListening is not null)
-                Log.Listening(_loggers.CreateLogger<Member>(), _identity.Current.Membership.Address, _options.ApiPort);
+                Log.Listening(_loggers.CreateLogger<Member>(), _identity.Current.Membership.HostAddress, _options.ApiPort);
             _notListening = null;
         }
         catch (Exception e) when ((e is IOException or System.Net.Sockets.SocketException) && (_manager is null || !HasAddress()))
         {
             if (_notListening != e.Reason())
-                Log.NotListening(_loggers.CreateLogger<Member>(), _identity.Current.Membership.Address, _options.ApiPort, e.Reason());
+                Log.NotListening(_loggers.CreateLogger<Member>(), _identity.Current.Membership.HostAddress, _options.ApiPort, e.Reason());
             _notListening = e.Reason();
             await StopListenerAsync();
         }
@@ -285,7 +286,7 @@ internal sealed partial class Member : IAsyncDisposable
     private async Task ListenAsync(Action<WebApplication> map)
     {
         _remote = WebHost.Build(_loggers, kestrel => kestrel.Listen(
-            _identity.Current.Membership.Address, _options.ApiPort,
+            _identity.Current.Membership.HostAddress, _options.ApiPort,
             listen => new HandshakeQueue(_time).UseHttps(listen, ClusterTls.CreateServer(_identity, RefusedCertificate))));
         map(_remote);
         ManagersViewRoute.Map(_remote, Agent, _manager, _directory);

@@ -119,7 +119,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
             _member!.Recovery).Examine();
 
     public FirewallReport Firewall() =>
-        FirewallNeeds.Of(options, _member?.Agent.Membership.Address ?? options.NodeAddress, Known, _member?.Agent.IsWitness == true);
+        FirewallNeeds.Of(options, _member?.Agent.Membership.HostAddress ?? options.NodeAddress, Known, _member?.Agent.IsWitness == true);
 
     public async Task<bool> InitAsync(InitRequest request, CancellationToken cancellation)
     {
@@ -141,6 +141,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
                 identity = await ClusterInit.RunAsync(store, options.State, request with
                 {
                     Address = request.Address ?? options.NodeAddress ?? HostFacts.DefaultAddress(),
+                    AdvertiseAddress = request.AdvertiseAddress ?? options.AdvertiseAddress,
                     Dc = request.Dc ?? options.Dc,
                     ClusterDomain = request.ClusterDomain ?? options.ClusterDomain,
                 }, options.NodeName, null, time, cancellation, options.CertificateLife);
@@ -195,6 +196,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
             {
                 NodeName = request.NodeName ?? options.NodeName,
                 Address = request.Address ?? options.NodeAddress,
+                AdvertiseAddress = request.AdvertiseAddress ?? options.AdvertiseAddress,
                 ApiPort = options.ApiPort,
                 Dc = options.GivenDc,
                 Witness = request.Witness,

@@ -25,6 +25,7 @@ internal static class OwnAddress
         throw Refuse.Invalid("address-not-here", "address", address.ToString(),
             "no interface of this host has this address, so other nodes could not reach it",
             "give one of this host's addresses: " +
-                $"{string.Join(", ", own.Where(one => !IPAddress.IsLoopback(one) && !Local.Any(prefix => prefix.Contains(one))))}");
+                $"{string.Join(", ", own.Where(one => !IPAddress.IsLoopback(one) && !Local.Any(prefix => prefix.Contains(one))))}; " +
+                $"if a 1:1 NAT translates {address} to this host, use --advertise-address or the setting node.advertiseAddress for it");
     }
 }

@@ -18,7 +18,7 @@ internal static class EtcdPreflightRoute
         // The certificate alone decides: a node that has just joined has no registry yet to look the caller up in.
         var route = new ApiRoute("POST", Path, Access.Anyone, "Check that this node can run an etcd member", call =>
             call.Context.Connection.ClientCertificate is { } caller && CertificateSubject.Of(caller)?.Role == NodeRole.Manager
-                ? preflight.RequireAsync(identity.Current.Membership.NodeName, identity.Current.Membership.Address, call.Aborted)
+                ? preflight.RequireAsync(identity.Current.Membership.NodeName, identity.Current.Membership.HostAddress, call.Aborted)
                 : throw Refuse.Forbidden(call.By, "this request requires a manager's certificate", "send it from a manager"));
         app.MapMethods(route.Path, [route.Method], context => RequestHandler.HandleAsync(context, route, new ApiServices(null)));
     }

@@ -11,8 +11,12 @@ namespace OverlayNet.Daemon.Managers;
 /// <summary>Where a manager's etcd listens, and with which certificate.</summary>
 /// <param name="Name">The member's name: the node's id.</param>
 /// <param name="Quota">Bytes that its data may grow to.</param>
-public sealed record EtcdPlace(string State, string Name, IPAddress Address, int ClientPort, int PeerPort, long Quota = 4L << 30)
+public sealed record EtcdPlace(string State, string Name, IPAddress Address, int ClientPort, int PeerPort, long Quota = 4L << 30,
+    IPAddress? LocalAddress = null)
 {
+    /// <summary>With the address to listen on, which differs behind a 1:1 NAT.</summary>
+    public EtcdPlace OnHost() => this with { Address = LocalAddress ?? Address };
+
     public string ClientUrl => $"https://{HostPort.Format(Address, ClientPort)}";
 
     public string PeerUrl => $"https://{HostPort.Format(Address, PeerPort)}";
@@ -108,13 +112,13 @@ public sealed class EtcdProcess(Func<EtcdPlace> currentPlace)
             Remember(adopted);
             return;
         }
-        await EtcdProgram.RequireAsync();
+        var anySource = EtcdProgram.AnyPeerSourceFlag(await EtcdProgram.RequireAsync());
         var log = Path.Combine(currentPlace().State, LogFile);
         (_starts, _startedAt) = (_starts + 1, Stopwatch.GetTimestamp());
         FileOps.CreateDirectory(data, FileOps.PrivateDirectory);
         FileOps.Write(Path.Combine(currentPlace().State, TrustFile),
             TrustBundle.Hash(TrustBundle.Parse(File.ReadAllText(currentPlace().AuthorityFile))), FileOps.Private);
-        Remember(Launcher.StartDetached(Tool.Etcd, Flags(record), log, Variables));
+        Remember(Launcher.StartDetached(Tool.Etcd, Flags(record).Append(anySource), log, Variables));
     }
 
     /// <exception cref="RegistryStoreException">etcd exited, or did not answer in time.</exception>
@@ -167,8 +171,8 @@ public sealed class EtcdProcess(Func<EtcdPlace> currentPlace)
     [
         "--name", currentPlace().Name,
         DataFlag, DataPath(record),
-        "--listen-client-urls", currentPlace().ClientUrl, "--advertise-client-urls", currentPlace().ClientUrl,
-        "--listen-peer-urls", currentPlace().PeerUrl, "--initial-advertise-peer-urls", currentPlace().PeerUrl,
+        "--listen-client-urls", currentPlace().OnHost().ClientUrl, "--advertise-client-urls", currentPlace().ClientUrl,
+        "--listen-peer-urls", currentPlace().OnHost().PeerUrl, "--initial-advertise-peer-urls", currentPlace().PeerUrl,
         "--initial-cluster", record.InitialCluster, "--initial-cluster-state", record.InitialState, "--initial-cluster-token", record.Token,
         .. currentPlace().TlsFlags, "--pre-vote", "--heartbeat-interval", "100", "--election-timeout", "1000",
         "--auto-compaction-mode", "periodic", "--auto-compaction-retention", "1h", "--quota-backend-bytes",

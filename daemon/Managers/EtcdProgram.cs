@@ -19,22 +19,31 @@ internal static partial class EtcdProgram
     private static readonly TimeSpan VersionTimeout = TimeSpan.FromSeconds(10);
 
     /// <returns>Null also if etcd does not report a version: starting it then gives the better error.</returns>
-    public static async Task<EtcdProblem?> ProblemAsync()
+    public static async Task<EtcdProblem?> ProblemAsync() => ProblemOf(await VersionAsync());
+
+    private static EtcdProblem? ProblemOf(Version? version)
     {
         if (!Tool.Etcd.IsInstalled)
             return new(EtcdProblem.Missing, "etcd is not installed", Remedy(Distribution.OfThisHost()));
-        return await VersionAsync() is { } version && version < MinVersion
+        return version is not null && version < MinVersion
             ? new(EtcdProblem.TooOld, $"{Tool.Etcd.Locate()} is etcd {version}, but a manager needs etcd {MinVersion} or later",
                 Remedy(Distribution.OfThisHost()))
             : null;
     }
 
     /// <exception cref="RegistryStoreException">etcd is missing or too old.</exception>
-    public static async Task RequireAsync()
+    public static async Task<Version?> RequireAsync()
     {
-        if (await ProblemAsync() is { } problem)
-            throw new RegistryStoreException($"{problem.Reason}; {problem.Remedy}");
+        var version = await VersionAsync();
+        return ProblemOf(version) is { } problem ? throw new RegistryStoreException($"{problem.Reason}; {problem.Remedy}") : version;
     }
+
+    /// <summary>
+    /// etcd cannot choose the source address of its connections, yet by default refuses a peer whose source is not in its certificate. That
+    /// excludes a node address on lo, or a secondary one. With this flag a peer still needs a manager's certificate.
+    /// </summary>
+    public static string AnyPeerSourceFlag(Version? version) =>
+        $"--{(version >= new Version(3, 6) ? "" : "experimental-")}peer-skip-client-san-verification";
 
     internal static string Remedy(Distribution host)
     {
@@ -48,6 +57,8 @@ internal static partial class EtcdProgram
 
     private static async Task<Version?> VersionAsync()
     {
+        if (!Tool.Etcd.IsInstalled)
+            return null;
         try
         {
             var result = await Launcher.RunAsync(Tool.Etcd, ["--version"], VersionTimeout, variables: EtcdProcess.Variables);

@@ -2,6 +2,7 @@ using System.Net;
 using System.Security.Cryptography;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Configuration;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 using OverlayNet.Daemon.Security;
@@ -28,10 +29,11 @@ internal static class FirstRestore
         ExternalStore.RefuseRestore(options);
         var (backup, before) = ManagerPart.LoadBackup(request.File);
         var name = Names.Label("nodeName", request.NodeName ?? options.NodeName);
-        var address = request.Address ?? options.NodeAddress ?? before.Find(Kinds.Node, name).Value?.Address
+        var own = request.Address ?? options.NodeAddress ?? before.Find(Kinds.Node, name).Value?.HostAddress
             ?? throw Refuse.Invalid("invalid-address", "address", null, "cannot determine the address at which other nodes reach this host",
                 "give the address with --address");
         var known = before.Nodes.Values.FirstOrDefault(node => node.Name == name);
+        var (address, local) = NodeAddresses.Of(own, options.AdvertiseAddress ?? (own.Equals(known?.LocalAddress) ? known.Address : null));
         if (before.Nodes.Values.FirstOrDefault(node => node.Address.Equals(address) && node.Name != name) is { } other)
             throw Refuse.Conflict("address-taken", "address", address.ToString(), $"node '{other.Name}' in the backup has this address",
                 $"restore as that node (--name {other.Name}), or give another address");
@@ -45,6 +47,7 @@ internal static class FirstRestore
         {
             Role = NodeRole.Manager,
             Address = address,
+            LocalAddress = local,
             ApiPort = options.ApiPort,
         };
         NodeIdentityClaims.CheckReachable(address);
@@ -91,6 +94,7 @@ internal static class FirstRestore
             Role = NodeRole.Manager,
             Address = address,
             ApiPort = options.ApiPort,
+            LocalAddress = node.LocalAddress,
             Managers = [HostPort.Format(address, options.ApiPort)],
         }, certificate, key, await secrets.TrustPemAsync(cancel));
         return new Result(saved, restored,

@@ -64,7 +64,7 @@ internal sealed partial class ManagerStore
         await WithGateAsync(async () =>
         {
             // etcd cannot listen on an address that is gone. SQLite needs none, and lets the manager move.
-            if (Record is { } record && HostFacts.Has(Place.Address))
+            if (Record is { } record && HostFacts.Has(Place.OnHost().Address))
                 await ReplaceClusterAsync(record, identity, content, step, cancel);
             else
                 await ReplaceDatabaseAsync(identity, content, step, cancel);

@@ -60,7 +60,7 @@ internal sealed partial class ManagerStore : IAsyncDisposable
     }
 
     public EtcdPlace Place => new(_options.State, _identity.Current.Membership.NodeId, _identity.Current.Membership.Address,
-        _options.EtcdClientPort, _options.EtcdPeerPort, _options.StoreQuota);
+        _options.EtcdClientPort, _options.EtcdPeerPort, _options.StoreQuota, _identity.Current.Membership.LocalAddress);
 
     public EtcdProcess Process { get; }
 

@@ -236,7 +236,7 @@ public static class FloatingVipPlanner
                 PreemptDelay = TimeSpan.FromMilliseconds(vip.PreemptDelayMs),
                 UnicastPeers = unicast,
                 // Peers that have no report of this node's source address assume its node address.
-                PreferredSource = unicast.Count > 0 ? self.Address : null,
+                PreferredSource = unicast.Count > 0 ? self.HostAddress : null,
                 UsesVirtualMac = vip.Macvlan && allUpgraded,
                 AllowsEqualPriority = vip.EqualPriorities,
                 AnnouncesYield = announcesYield,
@@ -263,7 +263,7 @@ public static class FloatingVipPlanner
 
         IEnumerable<IPAddress> AddressesOf(Node node) => (usesSources ? node.VrrpSources ?? [] : [])
             .Where(source => source.Interface == vip.InterfaceOn(node) && source.Address.AddressFamily == family)
-            .Select(source => source.Address).DefaultIfEmpty(node.Address).Where(address => address.AddressFamily == family);
+            .Select(source => source.Address).DefaultIfEmpty(node.HostAddress).Where(address => address.AddressFamily == family);
     }
 
     private static IEnumerable<MacvlanPlan> Macvlans(FloatingVip vip) => vip.Addresses.Select(VirtualAddress.Parse)

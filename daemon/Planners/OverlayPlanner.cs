@@ -13,6 +13,9 @@ namespace OverlayNet.Daemon.Planners;
 public sealed record NodeFacts(string NodeId, IPAddress UnderlayAddress, int UnderlayMtu, int VxlanPort,
     IReadOnlyList<IPAddress> ResolverAddresses)
 {
+    /// <inheritdoc cref="Node.LocalAddress"/>
+    public IPAddress? LocalAddress { get; init; }
+
     /// <summary>Null: the node cannot encrypt.</summary>
     public TunnelFacts? Tunnel { get; init; }
 
@@ -86,7 +89,7 @@ public static class OverlayPlanner
         ClusterId = snapshot.ClusterId,
         NodeId = node.NodeId,
         NodeShortId = ObjectNames.ShortId(node.NodeId),
-        UnderlayAddress = node.UnderlayAddress,
+        UnderlayAddress = node.LocalAddress ?? node.UnderlayAddress,
         UnderlayMtu = node.UnderlayMtu,
         VxlanPort = node.VxlanPort,
         Tunnel = tunnel,

@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store;
 
@@ -25,9 +26,10 @@ public static class ClusterInit
             throw AlreadyInitialised(store);
         var domain = Domain(request.ClusterDomain ?? ClusterRecord.DefaultDomain);
         var dc = Names.Label("dc", request.Dc ?? ClusterRecord.DefaultDc);
-        var address = request.Address ?? throw Refuse.Invalid("missing-field", "address", null,
+        var own = request.Address ?? throw Refuse.Invalid("missing-field", "address", null,
             "this host has no default route from which to detect its address",
             "give the address at which other nodes reach this host: --address ADDRESS");
+        var (address, local) = NodeAddresses.Of(own, request.AdvertiseAddress);
         var first = (node ?? new Node { Id = "", Name = "", Dc = "", Address = address }) with
         {
             Id = RandomNumberGenerator.GetHexString(12, lowercase: true),
@@ -68,6 +70,7 @@ public static class ClusterInit
                 Dc = dc,
                 Role = NodeRole.Manager,
                 Address = first.Address,
+                LocalAddress = local,
                 ApiPort = first.ApiPort,
                 Managers = [HostPort.Format(first.Address, first.ApiPort)],
             },

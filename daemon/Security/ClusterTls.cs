@@ -1,4 +1,6 @@
+using System.Net;
 using System.Net.Security;
+using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
@@ -42,6 +44,7 @@ public static class ClusterTls
     {
         var handler = Handler(certificate => MemberOf(certificate, identity().Authorities) is { Role: NodeRole.Manager });
         handler.SslOptions.LocalCertificateSelectionCallback = (_, _, _, _, _) => identity().Certificate;
+        handler.ConnectCallback = (context, cancel) => ConnectAsync(context.DnsEndPoint, identity().Membership, cancel);
         return handler;
     }
 
@@ -50,6 +53,7 @@ public static class ClusterTls
     {
         var handler = Handler(certificate => MemberOf(certificate, identity.Current.Authorities) is not null);
         handler.SslOptions.LocalCertificateSelectionCallback = (_, _, _, _, _) => identity.Current.Certificate;
+        handler.ConnectCallback = (context, cancel) => ConnectAsync(context.DnsEndPoint, identity.Current.Membership, cancel);
         return handler;
     }
 
@@ -94,6 +98,23 @@ public static class ClusterTls
             return null;
         // The CA signs for one cluster only; compared all the same, so that a copied CA key is not enough to mix two.
         return TrustBundle.IsOfCluster(authority, subject.ClusterId) ? subject : null;
+    }
+
+    /// <summary>A node reaches its own API and etcd directly, because its NAT may not support hairpinning.</summary>
+    private static async ValueTask<Stream> ConnectAsync(DnsEndPoint target, Membership self, CancellationToken cancel)
+    {
+        var isSelf = IPAddress.TryParse(target.Host, out var address) && address.Equals(self.Address);
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        try
+        {
+            await socket.ConnectAsync(isSelf ? new IPEndPoint(self.HostAddress, target.Port) : target, cancel);
+            return new NetworkStream(socket, ownsSocket: true);
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
     }
 
     private static SocketsHttpHandler Handler(Func<X509Certificate2, bool> accept) => new()

@@ -5,6 +5,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Registry.Store.Etcd;
 using OverlayNet.Kernel;
@@ -18,6 +19,7 @@ public sealed record JoinDetails
 
     /// <summary>Null: the address this machine reaches the manager from.</summary>
     public IPAddress? Address { get; init; }
+    public IPAddress? AdvertiseAddress { get; init; }
     public int ApiPort { get; init; } = HostPort.DefaultPort;
     public int UnderlayMtu { get; init; } = 1500;
     public string? Dc { get; init; }
@@ -54,7 +56,8 @@ public static class JoinClient
             using var authority = await ShakeAsync(
                 () => FetchAuthorityAsync(manager, parsed, details, timeout.Token), timeout.Token);
             using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-            var address = details.Address ?? await AddressTowardsAsync(manager, timeout.Token);
+            details = details with { Address = details.Address ?? await AddressTowardsAsync(manager, timeout.Token) };
+            var (address, local) = NodeAddresses.Of(details.Address, details.AdvertiseAddress);
             var request = new JoinRequest
             {
                 Token = token,
@@ -86,6 +89,7 @@ public static class JoinClient
                     Dc = answer.Dc,
                     Role = answer.Role,
                     Address = address,
+                    LocalAddress = local,
                     ApiPort = details.ApiPort,
                     Managers = answer.Managers.Count > 0 ? answer.Managers : [manager.ToString()],
                 },
@@ -125,7 +129,7 @@ public static class JoinClient
         catch (RegistryException e) when (e.Error.Code == "no-etcd" && !request.HasEtcd)
         {
             timeout.CancelAfter(EtcdChecksTimeout);
-            await details.RequireEtcd(request.NodeName, request.Address, timeout.Token);
+            await details.RequireEtcd(request.NodeName, details.Address!, timeout.Token);
             return await RequestAsync(manager, authority, request with { HasEtcd = true }, details, timeout);
         }
     }

@@ -27,20 +27,32 @@ public sealed record Membership
     public required string Dc { get; init; }
     public NodeRole Role { get; init; }
     public required IPAddress Address { get; init; }
+
+    /// <inheritdoc cref="Node.LocalAddress"/>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public IPAddress? LocalAddress { get; init; }
+
+    /// <inheritdoc cref="Node.HostAddress"/>
+    [JsonIgnore]
+    public IPAddress HostAddress => LocalAddress ?? Address;
     public int ApiPort { get; set; } = 7373;
 
     /// <summary>Managers as host:port, as of the join.</summary>
     public IReadOnlyList<string> Managers { get; set; } = [];
 
     /// <exception cref="RegistryException">409: a command on this member gives another name or address.</exception>
-    internal void RefuseOther(string? name, IPAddress? address)
+    internal void RefuseOther(string? name, IPAddress? address, IPAddress? advertised = null)
     {
         if ((name ?? NodeName) != NodeName)
             throw Refuse.Conflict("already-member", "name", name, $"this host is already a member of a cluster, as node '{NodeName}'",
                 "leave --name out, or run 'overlaynet leave' first");
-        if (address?.Equals(Address) == false)
+        if (advertised?.Equals(Address) == false)
+            throw Refuse.Conflict("already-member", "advertiseAddress", advertised.ToString(),
+                $"this host is already a member of a cluster, and advertises {Address}",
+                "leave --advertise-address out, or set node.advertiseAddress and restart the daemon");
+        if (address?.Equals(HostAddress) == false)
             throw Refuse.Conflict("already-member", "address", address.ToString(),
-                $"this host is already a member of a cluster, at {Address}",
+                $"this host is already a member of a cluster, at {HostAddress}",
                 "leave --address out, or run 'overlaynet leave' first");
     }
 }

@@ -20,6 +20,7 @@ public sealed partial class Heartbeat(
     private Thread? _thread;
     private volatile bool _stopping;
     private volatile string? _trouble;
+    private readonly TaskCompletionSource _firstAnswer = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long _acknowledged;
 
     /// <summary>How late the thread woke up last, in milliseconds.</summary>
@@ -36,6 +37,12 @@ public sealed partial class Heartbeat(
 
     /// <summary>How far this node's clock is ahead of the manager's that answered last, in milliseconds; null: none has.</summary>
     public double? ClockSkewMs { get; private set; }
+
+    /// <inheritdoc cref="HeartbeatResponse.SeenAddress"/>
+    public System.Net.IPAddress? SeenAddress { get; private set; }
+
+    /// <summary>Completes when a manager has answered for the first time.</summary>
+    public Task FirstAnswer => _firstAnswer.Task;
 
     /// <summary>Why the last beat was not heard; null: it was.</summary>
     public string? Trouble => _trouble;
@@ -91,6 +98,8 @@ public sealed partial class Heartbeat(
             // A slow answer says too little about the clocks.
             if (time.GetUtcNow().ToUnixTimeMilliseconds() is var now && now - request.UnixMs < TimeSpan.MillisecondsPerSecond)
                 ClockSkewMs = answer.UnixMs > 0 ? (request.UnixMs + now) / 2.0 - answer.UnixMs : null;
+            SeenAddress = answer.SeenAddress;
+            _firstAnswer.TrySetResult();
             Supervisor.Raise(Name, Answered, answer);
             if (_trouble is not null)
                 Log.Restored(logger);

@@ -2,6 +2,7 @@ using System.Net;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Security;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
@@ -10,15 +11,19 @@ namespace OverlayNet.Daemon.Sync;
 
 /// <summary>What a node is to be called and where it is reached.</summary>
 /// <param name="Address">Null: this host has none that it could be reached at.</param>
-internal sealed record NodePlace(string Name, IPAddress? Address);
+/// <param name="LocalAddress">See <see cref="Node.LocalAddress"/>.</param>
+internal sealed record NodePlace(string Name, IPAddress? Address, IPAddress? LocalAddress = null);
 
-/// <summary>node.name and node.address as they were when the node took them (<c>identity/settings.json</c>).</summary>
+/// <summary>The name and address settings as they were when the node took them (<c>identity/settings.json</c>).</summary>
 internal sealed record TakenSettings
 {
     public string? Name { get; init; }
 
     /// <summary>Null: the configuration names none.</summary>
     public IPAddress? Address { get; init; }
+
+    /// <inheritdoc cref="Address"/>
+    public IPAddress? AdvertiseAddress { get; init; }
 }
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
@@ -44,27 +49,39 @@ internal sealed class OwnPlace
     private TakenSettings _taken;
     private long? _goneSince;
 
-    public OwnPlace(string stateDirectory, string name, IPAddress? address, TimeProvider time)
+    public OwnPlace(string stateDirectory, string name, IPAddress? address, TimeProvider time, IPAddress? advertised = null)
     {
         (_file, _time) = (Path.Combine(stateDirectory, "identity", "settings.json"), time);
-        _configured = new TakenSettings { Name = name, Address = address };
+        _configured = new TakenSettings { Name = name, Address = address, AdvertiseAddress = advertised };
         _taken = Load() ?? _configured;
     }
 
     /// <param name="links">The addresses that the host has.</param>
     /// <param name="towardsManagers">The one that it reaches managers from; asked only when it is needed.</param>
     /// <returns>The address is null while the host has none that the node could be reached at.</returns>
-    public (string Name, IPAddress? Address) Look(Membership membership, IReadOnlyList<LinkAddress> links, Func<IPAddress?> towardsManagers)
+    public NodePlace Look(Membership membership, IReadOnlyList<LinkAddress> links, Func<IPAddress?> towardsManagers)
+    {
+        var (name, own) = OnHost(membership, links, towardsManagers);
+        var advertised = IsAdvertisedChanged ? _configured.AdvertiseAddress : membership.LocalAddress is null ? null : membership.Address;
+        return own is null || advertised is null || advertised.Equals(own) ? new(name, own)
+            : NodeAddresses.CanStandFor(own, advertised) ? new(name, advertised, own)
+            : new(name, membership.Address, membership.LocalAddress);
+    }
+
+    private bool IsAdvertisedChanged => !Equals(_configured.AdvertiseAddress, _taken.AdvertiseAddress);
+
+    private (string Name, IPAddress? Address) OnHost(Membership membership, IReadOnlyList<LinkAddress> links,
+        Func<IPAddress?> towardsManagers)
     {
         var host = links.Select(link => link.Address).ToHashSet();
         var name = _configured.Name != _taken.Name ? _configured.Name! : membership.NodeName;
         if (_configured.Address is { } wanted && host.Contains(wanted)
-            && (!wanted.Equals(_taken.Address) || !host.Contains(membership.Address)))
+            && (!wanted.Equals(_taken.Address) || !host.Contains(membership.HostAddress)))
             return (name, wanted);
-        if (host.Contains(membership.Address))
+        if (host.Contains(membership.HostAddress))
         {
             _goneSince = null;
-            return (name, membership.Address);
+            return (name, membership.HostAddress);
         }
         _goneSince ??= _time.GetTimestamp();
         // One that the configuration names is waited for, and a manager's: the others know it by that alone.
@@ -72,15 +89,17 @@ internal sealed class OwnPlace
             || towardsManagers() is not { } other || other.AddressFamily != membership.Address.AddressFamily)
             return (name, null);
         var isNear = links.Any(
-            link => link.Address.Equals(other) && NetworkPrefix.Containing(other, link.PrefixLength).Contains(membership.Address));
+            link => link.Address.Equals(other) && NetworkPrefix.Containing(other, link.PrefixLength).Contains(membership.HostAddress));
         return (name, _time.GetElapsedTime(_goneSince.Value) >= (isNear ? Patience : PatienceWithOtherNetworks) ? other : null);
     }
 
     /// <summary>What the configuration says and the node has not; null: nothing.</summary>
     public string? Unmet(Membership membership) =>
         _configured.Name != _taken.Name && _configured.Name != membership.NodeName ? $"node.name is {_configured.Name}"
-        : _configured.Address is { } address && !address.Equals(_taken.Address) && !address.Equals(membership.Address)
+        : _configured.Address is { } address && !address.Equals(_taken.Address) && !address.Equals(membership.HostAddress)
             ? $"node.address is {address}"
+        : IsAdvertisedChanged && !membership.Address.Equals(_configured.AdvertiseAddress ?? membership.HostAddress)
+            ? $"node.advertiseAddress is {_configured.AdvertiseAddress?.ToString() ?? "not set"}"
         : null;
 
     /// <summary>Keeps in mind what the configuration says, once the node has it: only what is changed from then on counts.</summary>

@@ -33,7 +33,8 @@ internal static class VipAddressClaims
     public static void ClaimAddress(Draft draft, FloatingVip vip, IPAddress address)
     {
         var snapshot = draft.Snapshot;
-        if (snapshot.Nodes.Values.FirstOrDefault(node => node.Address.Equals(address)) is { } owner)
+        if (snapshot.Nodes.Values.FirstOrDefault(node => node.Address.Equals(address) || node.HostAddress.Equals(address))
+            is { } owner)
             throw Refuse.Conflict("address-taken", "addresses", address.ToString(), $"this is the address of node '{owner.Name}'",
                 "choose an unused address in the hosts' subnet");
         if (snapshot.Networks.Values.FirstOrDefault(

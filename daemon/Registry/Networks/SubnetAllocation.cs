@@ -87,8 +87,8 @@ internal static class SubnetAllocation
     }
 
     /// <summary>The most specific route to a node's own address is taken for its LAN, however wide it is.</summary>
-    private static bool IsLan(Node node, IPNetwork route) => route.Contains(node.Address)
-        && !node.HostRoutes.Any(other => other.PrefixLength > route.PrefixLength && other.Contains(node.Address));
+    private static bool IsLan(Node node, IPNetwork route) => route.Contains(node.HostAddress)
+        && !node.HostRoutes.Any(other => other.PrefixLength > route.PrefixLength && other.Contains(node.HostAddress));
 
     /// <param name="mayCover">Whether a route that is wider than the subnet is no obstacle.</param>
     private static (Node Node, IPNetwork Route)? FindHostRoute(Snapshot snapshot, IPNetwork subnet, Func<IPNetwork, bool> mayCover)

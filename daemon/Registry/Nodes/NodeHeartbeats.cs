@@ -208,7 +208,7 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
         node = ConflictUpkeep.WithoutEnded(node, heartbeat.EndedNamespaces);
         var isNews = node.State != NodeState.Ready
             || isNext
-            || (heartbeat.Features is not null && heartbeat.Tunnel != node.Tunnel)
+            || (heartbeat.Features is not null && (heartbeat.Tunnel != node.Tunnel || !Equals(heartbeat.LocalAddress, node.LocalAddress)))
             || (heartbeat.HostRoutes is not null && !heartbeat.HostRoutes.SequenceEqual(node.HostRoutes))
             || (heartbeat.HostNetworks is { } networks && node.HostNetworks?.SequenceEqual(networks) != true)
             || (heartbeat.VrrpSources is { } sources && !sources.SequenceEqual(node.VrrpSources ?? []))
@@ -227,6 +227,7 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
             VrrpSources = heartbeat.VrrpSources is [] ? null : heartbeat.VrrpSources ?? node.VrrpSources,
             NameServers = heartbeat.NameServers ?? node.NameServers,
             Features = heartbeat.Features ?? node.Features,
+            LocalAddress = heartbeat.Features is null ? node.LocalAddress : heartbeat.LocalAddress,
             Tunnel = heartbeat.Features is null ? node.Tunnel : heartbeat.Tunnel,
             UnderlayMtu = heartbeat.UnderlayMtu == 0 ? node.UnderlayMtu : heartbeat.UnderlayMtu,
             Version = heartbeat.Version.Length == 0 ? node.Version : heartbeat.Version,
@@ -240,7 +241,7 @@ public sealed partial class NodeHeartbeats(RegistryCore core, NodeLiveness liven
     /// <summary>A route that came after the network cannot be refused any more, only told of.</summary>
     private void WarnOfRoutes(Node now, Node before)
     {
-        foreach (var route in now.HostRoutes.Except(before.HostRoutes).Where(r => r.PrefixLength != 0))
+        foreach (var route in now.HostRoutes.Except(before.HostRoutes).Where(r => !Kernel.NetworkPrefix.IsSummary(r)))
         {
             foreach (var network in core.Current.Networks.Values)
             {

@@ -37,5 +37,6 @@ internal static class NodeAddressClashes
             $"give it another address with 'overlaynet vip update', or use 'overlaynet vip rm {vip.Name}'"));
 
     private static Node? In(Snapshot snapshot, IPNetwork? prefix) => prefix is null ? null : Cache.GetOrCreateValue(snapshot.Nodes)
-        .GetOrAdd(prefix.Value, (key, nodes) => nodes.Values.FirstOrDefault(node => key.Contains(node.Address)), snapshot.Nodes);
+        .GetOrAdd(prefix.Value, (key, nodes) => nodes.Values.FirstOrDefault(node => key.Contains(node.Address)
+            || key.Contains(node.HostAddress)), snapshot.Nodes);
 }

@@ -15,6 +15,7 @@ internal static class InitCommand
         var address = Inputs.Address("--address",
             "IP address that other nodes use to reach this node. Default: the node.address setting, or the source address of the default " +
                 "route.");
+        var advertised = AdvertiseOption();
         var name = Inputs.Text("--name",
             "Name of this node (a single DNS label). Default: the node.name setting, or the host name.", "NAME");
         var dc = Inputs.Text("--dc",
@@ -28,13 +29,14 @@ internal static class InitCommand
         var command = new CliCommand("init", "Create a new cluster with this node as its first manager.", "init --address 192.0.2.1",
             "init --address 192.0.2.1 --dc fra --domain corp.internal", "init --if-needed --wait")
         {
-            address, name, dc, domain, port, provisioning.IfNeeded, provisioning.Wait, provisioning.Timeout,
+            address, advertised, name, dc, domain, port, provisioning.IfNeeded, provisioning.Wait, provisioning.Timeout,
         };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
             var request = new InitRequest
             {
                 Address = parsed.GetValue(address) is { } given ? IPAddress.Parse(given) : null,
+                AdvertiseAddress = parsed.GetValue(advertised) is { } outer ? IPAddress.Parse(outer) : null,
                 NodeName = parsed.GetValue(name),
                 Dc = parsed.GetValue(dc),
                 ClusterDomain = parsed.GetValue(domain),
@@ -60,4 +62,8 @@ internal static class InitCommand
         });
         return command;
     }
+
+    public static Option<string?> AdvertiseOption() => Inputs.Address("--advertise-address",
+        "Public IP address that a 1:1 NAT translates to --address; other nodes use it instead. " +
+            "Default: the node.advertiseAddress setting.");
 }

@@ -26,6 +26,7 @@ internal static class JoinCommand
         var address = Inputs.Address("--address",
             "IP address that other nodes use to reach this node. Default: the node.address setting, or the local address used to reach " +
                 "the manager.");
+        var advertised = InitCommand.AdvertiseOption();
         var name = Inputs.Text("--name",
             "Name of this node (a single DNS label). Default: the node.name setting, or the host name.", "NAME");
         var witness = new Option<bool>("--witness")
@@ -40,7 +41,7 @@ internal static class JoinCommand
             "join --token ONTKN-… --address 192.0.2.2 '[2001:db8::1]:7373'", "join --witness --token ONTKN-… 192.0.2.1",
             "join --if-needed --wait --token-file /etc/overlaynet/join-token 192.0.2.1")
         {
-            token, tokenFile, address, name, witness, provisioning.IfNeeded, provisioning.Wait, provisioning.Timeout, host,
+            token, tokenFile, address, advertised, name, witness, provisioning.IfNeeded, provisioning.Wait, provisioning.Timeout, host,
         };
         shell.Action(command, async (parsed, api, cancellation) =>
         {
@@ -49,6 +50,7 @@ internal static class JoinCommand
                 Token = ReadToken(parsed.GetValue(token), parsed.GetValue(tokenFile)),
                 Host = parsed.GetValue(host),
                 Address = parsed.GetValue(address) is { } given ? IPAddress.Parse(given) : null,
+                AdvertiseAddress = parsed.GetValue(advertised) is { } outer ? IPAddress.Parse(outer) : null,
                 NodeName = parsed.GetValue(name),
                 Witness = parsed.GetValue(witness),
                 IfNeeded = parsed.GetValue(provisioning.IfNeeded),
@@ -67,6 +69,8 @@ internal static class JoinCommand
             else
                 output.WriteLine($"Node {status.NodeName} ({status.NodeId}) joined cluster {status.ClusterId} as " +
                     $"a {Text.Role(status.Role ?? NodeRole.Worker, status.Witness || parsed.GetValue(witness))}.");
+            if (status.Warning is { } warning)
+                parsed.InvocationConfiguration.Error.WriteLine($"overlaynet: warning: {warning.Message}\nremedy: {warning.Remedy}");
             if (parsed.GetValue(witness) && status.Changed != false)
                 WarnOfWitness(parsed.InvocationConfiguration.Error, status);
         });

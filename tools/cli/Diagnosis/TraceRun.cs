@@ -226,8 +226,8 @@ internal sealed class TraceRun(NodeView node, TraceProbing? probing, Func<string
             else if (node.Snapshot.Nodes.FirstOrDefault(known => known.Id == backend.Endpoint.NodeId) is { } other && node.Self is { } self)
                 hops.AddRange(
                     TraceWalk.Remote(backend.Endpoint, at, other, network, netns, outside, host,
-                        hostRoutes.Lookup(new FlowTuple(self.Address, other.Address, FilteredPacket.Udp, 0, 0)), rules, self.Address,
-                        node.Vteps));
+                        hostRoutes.Lookup(new FlowTuple(self.HostAddress, other.Address, FilteredPacket.Udp, 0, 0)), rules,
+                        self.HostAddress, node.Vteps));
         }
         return new TracePath
         {
@@ -258,7 +258,7 @@ internal sealed class TraceRun(NodeView node, TraceProbing? probing, Func<string
             points.AddRange((node.Self?.Tunnel?.Keys() ?? []).Select(key => new CapturePoint("underlay",
                 NamedNamespaces.PathOf(ObjectNames.TunnelNetns(node.Self!.Id)), ObjectNames.TunnelDevice(node.Self.Id, key.Generation),
                     "udp")));
-        else if (node.Self is { } self && host.Having(self.Address) is { } underlay)
+        else if (node.Self is { } self && host.Having(self.HostAddress) is { } underlay)
             points.Add(new CapturePoint("underlay", Descriptor.PathOf(node.Host.Fd), underlay.Name,
                 $"udp port {Text.Number(NamespacePort(path))}"));
         foreach (var backend in destination.Backends.Select(backend => backend.Endpoint)

@@ -43,7 +43,7 @@ internal sealed class ClusterView(RegistrySnapshot snapshot)
 
     public IEnumerable<IPAddress> AddressesOf(Node node) => (node.Tunnel?.Keys() ?? []).Select(key => key.Generation)
         .SelectMany(key => new[] { TunnelAddresses.Of(snapshot.ClusterId, node.Id, key), Vteps.InTunnel(node.Id, key) })
-        .Append(node.Address).Distinct();
+        .Union([node.Address, node.HostAddress]);
 
     public static IEnumerable<IPAddress> AddressesOf(Endpoint endpoint) => new Backend(endpoint).Addresses;
 

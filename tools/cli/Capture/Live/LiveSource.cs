@@ -123,8 +123,8 @@ internal sealed class LiveSource : ICaptureSource, IDisposable
         if (!_options.Waits && scope.Network is { } network && _taps.Open.All(tap => tap.Kind != TapKind.Network))
             throw new CommandFailure(ExitCodes.BadInput, $"network {network.Name} is not set up on this node",
                 "capture on a node that has endpoints in this network ('overlaynet endpoint ls' lists them), or add --wait");
-        if (_taps.Open.Any(tap => tap.Kind == TapKind.Host) && !_taps.LocalAddresses.Contains(self.Address))
-            throw new CommandFailure(ExitCodes.Failed, $"no interface of this host has the node's address {self.Address}",
+        if (_taps.Open.Any(tap => tap.Kind == TapKind.Host) && !_taps.LocalAddresses.Contains(self.HostAddress))
+            throw new CommandFailure(ExitCodes.Failed, $"no interface of this host has the node's address {self.HostAddress}",
                 "run the command on the node itself, in the same network namespace as overlaynetd");
     }
 

@@ -81,7 +81,7 @@ internal sealed class PointPlanner(CaptureScope scope, ClusterView view, string 
 
     // With the node's address on a loopback or dummy interface, its traffic may leave through any other.
     private bool IsUnderlay(Link link) => link.CarriesTraffic
-        && _addresses[link.Index].Any(address => address.Address.Equals(_self?.Address));
+        && _addresses[link.Index].Any(address => address.Address.Equals(_self?.HostAddress));
 
     private bool HasGlobalAddress(int link) => _addresses[link].Any(address => !address.Address.IsIPv6LinkLocal);
 

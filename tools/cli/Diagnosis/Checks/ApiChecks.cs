@@ -53,6 +53,6 @@ internal static class ApiChecks
     }
 
     private static Refusal? Predict(CheckupInput input, Node client, Node self) => RulesetWalk.Predict(input.HostRules,
-        new FilteredPacket(client.Address, self.Address, FilteredPacket.Tcp, FilteredPacket.AnyPort, self.ApiPort,
-            input.Host.Having(self.Address)?.Name), RulesetWalk.Incoming);
+        new FilteredPacket(client.Address, self.HostAddress, FilteredPacket.Tcp, FilteredPacket.AnyPort, self.ApiPort,
+            input.Host.Having(self.HostAddress)?.Name), RulesetWalk.Incoming);
 }

@@ -12,7 +12,7 @@ internal static class ConflictChecks
     {
         var host = input.Host;
         var floating = input.Node.Snapshot.Vips.SelectMany(VipProbes.Of).Select(probe => probe.Destination);
-        var links = floating.Prepend(input.Node.Self?.Address).OfType<IPAddress>().Distinct().GroupBy(host.Having)
+        var links = floating.Prepend(input.Node.Self?.HostAddress).OfType<IPAddress>().Distinct().GroupBy(host.Having)
             .Where(link => link.Key is not null).ToList();
         // A cloud's router may answer for every address.
         var routers = host.Neighbours.IntersectBy(host.Routes.Select(route => route.Gateway), entry => entry.Address)

@@ -16,8 +16,8 @@ internal static class LinkChecks
     {
         if (self is null)
             yield break;
-        if (host.Having(self.Address) is not { } link)
-            yield return Diagnosed.Error("host.underlay", self.Address.ToString(),
+        if (host.Having(self.HostAddress) is not { } link)
+            yield return Diagnosed.Error("host.underlay", self.HostAddress.ToString(),
                 "no interface of this host has the node's underlay address, so VXLAN traffic from other nodes cannot arrive", null,
                 "add the address to an interface again, or leave the cluster and join with the new address");
         else if (!link.IsUp)

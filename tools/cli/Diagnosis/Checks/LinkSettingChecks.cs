@@ -21,7 +21,7 @@ internal static class LinkSettingChecks
     public static IEnumerable<Diagnosed> Run(CheckupInput input)
     {
         string? Read(string name) => input.Node.Host.Run(() => Sysctl.Read(name));
-        bool Answers(Node node) => Attempt.IsAnswered(input.Node.Host, input.Node.Self!.Address, node.Address, node.ApiPort);
+        bool Answers(Node node) => Attempt.IsAnswered(input.Node.Host, input.Node.Self!.HostAddress, node.Address, node.ApiPort);
         var path = input.Node.Host.Path;
         void Write(string name, string value)
         {
@@ -68,7 +68,8 @@ internal static class LinkSettingChecks
     public static IEnumerable<Diagnosed> ReversePath(NamespaceReading host, Node self, IEnumerable<Node> nodes, Func<string, string?> read,
         Action<string, string> write, Func<Node, bool> answers)
     {
-        if (self.Address.AddressFamily != AddressFamily.InterNetwork || host.Having(self.Address) is not { CarriesTraffic: true } arrival)
+        if (self.Address.AddressFamily != AddressFamily.InterNetwork
+            || host.Having(self.HostAddress) is not { CarriesTraffic: true } arrival)
             yield break;
         var name = $"net/ipv4/conf/{arrival.Name}/rp_filter";
         var (all, own) = (read("net/ipv4/conf/all/rp_filter"), read(name));
@@ -97,7 +98,7 @@ internal static class LinkSettingChecks
     {
         var snapshot = input.Node.Snapshot;
         if ((snapshot.Vips.Count == 0 && !snapshot.Services.Any(service => service.Ports.Any(port => port.Published > 0)))
-            || input.Host.Having(self.Address) is not { CarriesTraffic: true } arrival || !IsStrict(arrival.Name, read))
+            || input.Host.Having(self.HostAddress) is not { CarriesTraffic: true } arrival || !IsStrict(arrival.Name, read))
             yield break;
         var routes = input.Host.Routes.Where(route => route.Interface != arrival.Index
             && route.Gateway is { AddressFamily: AddressFamily.InterNetwork } gateway && !ObjectNames.IsTransit(gateway)).Take(3).ToList();

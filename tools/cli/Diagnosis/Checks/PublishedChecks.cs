@@ -22,7 +22,7 @@ internal static class PublishedChecks
             return [];
         var ports = Ports(input.Node.Snapshot).OrderBy(port => port.Node.Id != self.Id).Take(ServiceChecks.MaxProbes).ToList();
         var tested = SideBySide.Run<(IEnumerable<Node> Senders, List<PortAttempt> Ports), List<Result>>(
-            [(input.Assistants, ports.FindAll(port => port.Node.Id == self.Id)), ([self], ports)],
+            [(input.Assistants, ports.FindAll(port => port.Node.Id == self.Id)), ([self], ports.ConvertAll(Directly))],
             batch => input.Probes.Remote.SendFrom(batch.Senders, batch.Ports.ConvertAll(port => port.Probe)) is var (sender, outcomes)
                 ? [.. batch.Ports.Zip(outcomes, (port, outcome) => new Result(port, sender, outcome))]
                 : []);
@@ -38,9 +38,13 @@ internal static class PublishedChecks
         // Other nodes connect only to the address that the registry has for this one.
         var untested = OtherFamily(input, self)
             .Select(address => (Address: address, Tested: failed.Select(result => result.Port.Port).ToHashSet()))
-            .Prepend((Address: self.Address, Tested: [.. tested[0].Select(result => result.Port.Port)]));
+            .Prepend((Address: self.HostAddress, Tested: [.. tested[0].Select(result => result.Port.Port)]));
         return [.. found,
             .. untested.SelectMany(one => Predict(input, one.Address, one.Tested)).DistinctBy(one => one.Item2.Finding.Object)];
+
+        // A host behind NAT may be unable to reach its own public address.
+        PortAttempt Directly(PortAttempt port) =>
+            port.Node.Id == self.Id ? port with { Node = self with { Address = self.HostAddress } } : port;
     }
 
     private static Diagnosed? Explain(CheckupInput input, List<Result> results)
@@ -69,7 +73,7 @@ internal static class PublishedChecks
 
     /// <summary>An address of the other IP version on the node's underlay interface, if it has one.</summary>
     private static IEnumerable<IPAddress> OtherFamily(CheckupInput input, Node self) => input.Host.Addresses
-        .Where(entry => entry.Interface == input.Host.Having(self.Address)?.Index).Select(entry => entry.Address)
+        .Where(entry => entry.Interface == input.Host.Having(self.HostAddress)?.Index).Select(entry => entry.Address)
         .Except(input.Node.Snapshot.Vips.SelectMany(VipProbes.Of).Select(probe => probe.Destination))
         .Where(address => address.AddressFamily != self.Address.AddressFamily && !address.IsIPv6LinkLocal && !IPAddress.IsLoopback(address))
         .Take(1);
@@ -85,7 +89,7 @@ internal static class PublishedChecks
             && snapshot.Nodes.Where(CheckupInput.IsServing).All(sender => service.Admits(sender.Address))
         let isEverywhere = port.Mode == PublishMode.Ingress && service.PublishPolicy == PublishPolicy.Cluster
         from node in snapshot.Nodes
-        where port.On?.Contains(node.Address) != false && CheckupInput.IsServing(node)
+        where port.On?.Contains(node.HostAddress) != false && CheckupInput.IsServing(node)
         where backends.Eligible.Any(backend => backend.IsPassing && backend.Serves(node.Address.AddressFamily)
             && (isEverywhere || backend.Node?.Id == node.Id))
         select new PortAttempt(service, port, node);

@@ -16,18 +16,19 @@ internal static class RouteChecks
 
     public static IEnumerable<Diagnosed> Run(CheckupInput input)
     {
-        if (input.Node.Self is not { } self || input.Host.Having(self.Address) is not { IsUp: true })
+        if (input.Node.Self is not { } self || input.Host.Having(self.HostAddress) is not { IsUp: true })
             return [];
         var routes = new RouteEvidence(ProbeNamespace.HostOf(input.Node), input.Node.Host, input.Host);
         // In a VRF, the address is local only in the VRF's table.
         if (!input.Host.Links.Any(link => link.Kind == "vrf")
-            && routes.Lookup(new FlowTuple(self.Address, self.Address, FilteredPacket.Udp, 0, PacketDecoder.IanaVxlanPort))
+            && routes.Lookup(new FlowTuple(self.HostAddress, self.HostAddress, FilteredPacket.Udp, 0, PacketDecoder.IanaVxlanPort))
                 is { Route.Type: RouteType.Unicast } own)
-            return [Diagnosed.Error("host.route", self.Name, $"this host does not route its own address {self.Address} to itself", own.Text,
+            return [Diagnosed.Error("host.route", self.Name, $"this host does not route its own address {self.HostAddress} to itself",
+                own.Text,
                 "check 'ip rule' for the rule 'from all lookup local', and 'ip route show table local' for the address")];
         return
             from node in input.OtherNodes
-            let failure = routes.Lookup(new FlowTuple(self.Address, node.Address, FilteredPacket.Udp, 0, PacketDecoder.IanaVxlanPort))
+            let failure = routes.Lookup(new FlowTuple(self.HostAddress, node.Address, FilteredPacket.Udp, 0, PacketDecoder.IanaVxlanPort))
                 .Failure
             where failure is not null
             select Diagnosed.Error("host.route", node.Name,

@@ -16,7 +16,7 @@ internal static class TunnelFirewall
     /// <summary>For nodes that share no network with this one yet, so that no probe can go to them.</summary>
     public static IEnumerable<Diagnosed> Predict(CheckupInput input, Ruleset rules, Node self)
     {
-        var (link, probed) = (input.Host.Having(self.Address)?.Name, OverlayPath.All(input).Select(path => path.Tunnel).ToHashSet());
+        var (link, probed) = (input.Host.Having(self.HostAddress)?.Name, OverlayPath.All(input).Select(path => path.Tunnel).ToHashSet());
         return
             from view in input.Networks.DistinctBy(view => view.Network.Encrypted)
             let encrypted = view.Network.Encrypted
@@ -25,8 +25,8 @@ internal static class TunnelFirewall
             from isInbound in new[] { true, false }
             let port = view.PortOf(isInbound ? self : peer)
             let rule = isInbound
-                ? VxlanFilter.StopsFrom(rules, peer.Address, self.Address, port, link, encrypted)
-                : VxlanFilter.StopsTo(rules, self.Address, peer.Address, port, link, encrypted)
+                ? VxlanFilter.StopsFrom(rules, peer.Address, self.HostAddress, port, link, encrypted)
+                : VxlanFilter.StopsTo(rules, self.HostAddress, peer.Address, port, link, encrypted)
             where rule is not null
             group peer by (encrypted, port, isInbound, Rule: rule) into same
             select Blocked(same.Key.encrypted, same.Key.port, same.Key.isInbound, same, same.Key.Rule.Prediction,

@@ -110,7 +110,7 @@ internal static class VipReachability
     private static IEnumerable<IPNetwork> SubnetsWith(FloatingVip vip, Node node) => vip.Addresses.Select(text => text.Split('/'))
         .Where(parts => parts.Length == 2)
         .Select(parts => Kernel.NetworkPrefix.Containing(IPAddress.Parse(parts[0]), int.Parse(parts[1], provider: null)))
-        .Where(subnet => subnet.Contains(node.Address));
+        .Where(subnet => subnet.Contains(node.HostAddress));
 
     /// <param name="Service">Null for a ping.</param>
     private sealed record Target(FloatingVip Vip, Node Holder, Node Sender, ProbePacket Probe, Service? Service);

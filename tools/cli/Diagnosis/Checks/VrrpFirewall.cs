@@ -50,6 +50,6 @@ internal static class VrrpFirewall
     private static IEnumerable<IPAddress> Sources(FloatingVip vip, Node node, AddressFamily family) => (node.VrrpSources ?? [])
         .Where(source => source.Interface == vip.InterfaceOn(node) && source.Address.AddressFamily == family)
         .Select(source => new IPAddress(source.Address.GetAddressBytes()))
-        .DefaultIfEmpty(family == AddressFamily.InterNetwork ? node.Address : IPAddress.Parse("fe80::1"))
+        .DefaultIfEmpty(family == AddressFamily.InterNetwork ? node.HostAddress : IPAddress.Parse("fe80::1"))
         .Where(address => address.AddressFamily == family).Take(1);
 }

@@ -35,7 +35,7 @@ internal sealed class ProbeObserver : IDisposable
             if (key is not null)
                 _forms.AddRange(watch.IsSender ? ProbePatterns.OfWireGuard(self, other) : ProbePatterns.OfWireGuard(other, self));
             _tunnel = (key is null ? Carrier.Vxlan : Carrier.WireGuard,
-                new FlowTuple(self.Address, other.Address, FilteredPacket.Udp, 0, (ushort)(key?.Port ?? port)));
+                new FlowTuple(self.HostAddress, other.Address, FilteredPacket.Udp, 0, (ushort)(key?.Port ?? port)));
         }
         var patterns = _forms.ConvertAll(form => form.Pattern);
         _drops = Try("drop reasons", () => new DropMonitor(patterns));
