@@ -107,7 +107,6 @@ internal static class ConsulChecks
 
     private static string Milliseconds(TimeSpan duration) => $"{Names.Text((long)duration.TotalMilliseconds)}ms";
 
-    // Our checks are lines for a shell, Consul's are a program and its arguments.
     private static string Port(string field, string target) =>
         target.LastIndexOf(':') is >= 0 and var colon ? target[(colon + 1)..]
             : throw Bad($"{field}: '{target}' must have the form HOST:PORT");

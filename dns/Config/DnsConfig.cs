@@ -207,5 +207,5 @@ public sealed record DnsForwardConfig
 public sealed record DnsDomainUpstreams(string Domain, IReadOnlyList<IPEndPoint> Upstreams)
 {
     /// <exception cref="FormatException">The text is not a domain name.</exception>
-    public static void CheckDomain(string domain) => Wire.DnsName.Encode(domain);
+    public static void CheckDomain(string domain) => DnsName.Encode(domain);
 }
