@@ -22,9 +22,11 @@ internal static class Program
         switch (arguments)
         {
             case ["keeper", var socket]:
-                return KeeperProcess.Run(socket);
+                // 'killall -HUP overlaynetd' reaches the keeper too.
+                using (PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal => signal.Cancel = true))
+                    return KeeperProcess.Run(socket);
             case ["clear", .. var settings]:
-                return await GuardAsync(() => ClearAsync(Load(settings)));
+                return await GuardAsync(() => ClearAsync(Load(settings).Options));
             case ["stop-children"]:
                 return await GuardAsync(StopChildrenAsync);
             case ["check", var file]:
@@ -40,11 +42,12 @@ internal static class Program
                     $"file.\nSettings (flag, then key in the configuration file):\n{ConfigurationLoader.Usage()}");
                 return 0;
         }
-        return await GuardAsync(() => RunAsync(Load(arguments)));
+        using var reloads = new ReloadTriggers();
+        return await GuardAsync(() => RunAsync(Load(arguments), reloads));
     }
 
-    private static DaemonOptions Load(IReadOnlyList<string> arguments) =>
-        ConfigurationLoader.Load(arguments, Environment.GetEnvironmentVariables()
+    private static RunningConfiguration Load(IReadOnlyList<string> arguments) =>
+        new(arguments, Environment.GetEnvironmentVariables()
             .Cast<DictionaryEntry>().ToDictionary(entry => (string)entry.Key, entry => (string?)entry.Value ?? ""));
 
     private static int Check(string file)
@@ -87,8 +90,11 @@ internal static class Program
         return 0;
     }
 
-    private static async Task<int> RunAsync(DaemonOptions options)
+    private static async Task<int> RunAsync(RunningConfiguration configuration, ReloadTriggers reloads)
     {
+        // Scripts inherit the environment, and may run as other users.
+        Environment.SetEnvironmentVariable("OVERLAYNET_JOIN_TOKEN", null);
+        var options = configuration.Options;
         using var loggers = DaemonLogging.Create(options);
         using var manager = new ServiceManager(Environment.GetEnvironmentVariable);
         using var stopped = new CancellationTokenSource();
@@ -102,16 +108,18 @@ internal static class Program
             Stop(signal, stop);
         });
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, signal => Stop(signal, stop));
-        var daemon = new NodeDaemon(options, TimeProvider.System, loggers);
+        var daemon = new NodeDaemon(options, TimeProvider.System, loggers) { Configuration = configuration };
         await using (daemon)
         {
             await daemon.StartAsync();
+            ReloadTriggers.LinkSocket(options.Socket);
             manager.Ready(daemon.Summary);
+            var reloading = reloads.RunAsync(daemon, TimeProvider.System, stopped.Token);
             var watching = manager.WatchAsync(() => daemon.Alive, TimeProvider.System, stopped.Token);
             await stop.Task;
             manager.Stopping();
             await stopped.CancelAsync();
-            await watching;
+            await Task.WhenAll(watching, reloading);
             if (restarts)
                 daemon.LeaveVips();
         }

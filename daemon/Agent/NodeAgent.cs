@@ -40,6 +40,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
     private readonly ILogger _logger;
     private readonly PromisePeers? _promises;
     private readonly CutOff _cutOff;
+    private readonly DnsPlanner _dnsPlanner;
     private readonly DnsRedirects _dnsRedirects;
     private readonly JournalCommitter _committer;
     private readonly EndpointWriter _writer;
@@ -105,7 +106,7 @@ internal sealed partial class NodeAgent : IAsyncDisposable
                 new AnsweringDevices(_kernelAnswers, _keeper, loggers.CreateLogger<AnsweringDevices>()),
                 new HostResolverAddresses(resolvers),
                 _dnsRedirects),
-            new DnsPlanner(membership.NodeId, Forwarding(options), resolvers, NamespaceKey.Of),
+            _dnsPlanner = new DnsPlanner(membership.NodeId, Forwarding(options), resolvers, NamespaceKey.Of),
             () => new NodeFacts(membership.NodeId, membership.Address, _host.Mtu, options.VxlanPort, resolvers)
             {
                 Tunnel = TunnelKeys?.Current is { } keys
@@ -213,6 +214,16 @@ internal sealed partial class NodeAgent : IAsyncDisposable
 
     /// <inheritdoc cref="TunnelKeys"/>
     public KeyRotation? KeyRotation { get; }
+
+    /// <summary>Acts on reloaded settings, and waits a few seconds at most until the DNS server uses them.</summary>
+    public async Task FollowSettingsAsync()
+    {
+        var forward = _dnsPlanner.Forward = Forwarding(_options);
+        Reconciler.Mend();
+        Heartbeat.Wake();
+        for (var polls = 0; polls < 100 && Follower.Synced && !ReferenceEquals(Dns.Config.Forward, forward); polls++)
+            await Task.Delay(TimeSpan.FromMilliseconds(50), _time);
+    }
 
     public void Start()
     {

@@ -26,6 +26,10 @@ internal interface INodeControl : ILocalNode
     /// <exception cref="RegistryException">409: it is none.</exception>
     ManagerPart RequireManager();
 
+    /// <summary>Reads the configuration file again, and applies what needs no restart.</summary>
+    /// <exception cref="RegistryException">400: the configuration is invalid, and nothing has changed.</exception>
+    Task<ReloadReport> ReloadAsync(CancellationToken cancellation);
+
     /// <summary>Makes this node the first of a new cluster.</summary>
     /// <returns>False: there was nothing to do.</returns>
     Task<bool> InitAsync(InitRequest request, CancellationToken cancellation);

@@ -50,6 +50,8 @@ internal static class NodeRoutes
                 call.Context.Response.StatusCode = StatusCodes.Status204NoContent;
         }, Success: StatusCodes.Status204NoContent, Query: [new("force", "true: leave even if this node has containers, is the only " +
             "manager or cannot reach a manager; a 200 response lists any remaining manual steps", IsFlag: true)]),
+        new(Post, "/v1/config/reload", Access.Local, "Reload this node's configuration file and list the settings that need a restart",
+            async call => await call.AnswerAsync(await daemon.ReloadAsync(call.Aborted), Default.ReloadReport), null, Default.ReloadReport),
         new(Post, "/v1/backup", Access.Local, "Back up the cluster state to a file on this host and verify the backup",
             async call => await call.AnswerAsync(await daemon.RequireManager().BackupAsync(call.Query("file"), call.Aborted),
                 ManagersJson.Default.StepsReport),

@@ -13,8 +13,15 @@ public static class ConfigurationLoader
     /// <param name="arguments">The command line without the program's name.</param>
     /// <param name="environment">By variable name.</param>
     /// <exception cref="ConfigurationException">An unknown key, a value that cannot be read, a file that is not there.</exception>
-    public static DaemonOptions Load(IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string> environment)
+    public static DaemonOptions Load(IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string> environment) =>
+        Read(arguments, environment).Options;
+
+    /// <inheritdoc cref="Load"/>
+    /// <returns>Also the text of each setting that is given, by key.</returns>
+    internal static (DaemonOptions Options, Dictionary<string, string> Given) Read(
+        IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string> environment)
     {
+        var given = new Dictionary<string, string>();
         var flags = ReadFlags(arguments);
         var options = new DaemonOptions();
         var named = flags.Remove("config", out var file);
@@ -27,7 +34,7 @@ public static class ConfigurationLoader
                 if (!lines.TryAdd(key, line))
                     throw new ConfigurationException(
                         $"{file}, line {line}: {key} is already set in line {lines[key]}; remove one of the two");
-                Set(options, key, value, $"{file}, line {line}: {key}");
+                Set(options, given, key, value, $"{file}, line {line}: {key}");
             }
         }
         else if (named)
@@ -44,17 +51,17 @@ public static class ConfigurationLoader
         {
             var variable = EnvironmentPrefix + Dashed(option.Key).Replace('-', '_').ToUpperInvariant();
             if (environment.TryGetValue(variable, out var value))
-                Set(options, option.Key, value, variable);
+                Set(options, given, option.Key, value, variable);
         }
         foreach (var (flag, value) in flags)
         {
             var option = OptionKeys.All.FirstOrDefault(o => Dashed(o.Key) == flag)
                 ?? throw Unknown($"--{flag}", "--" + flag, [.. OptionKeys.All.Select(o => "--" + Dashed(o.Key))]);
-            Set(options, option.Key, value, "--" + flag);
+            Set(options, given, option.Key, value, "--" + flag);
         }
         return options is { JoinToken: not null, JoinTokenFile: not null }
             ? throw new ConfigurationException("join.token and join.tokenFile are both set; remove one of the two")
-            : options;
+            : (options, given);
     }
 
     /// <summary>The documentation of all keys, for --help.</summary>
@@ -65,13 +72,14 @@ public static class ConfigurationLoader
     private static string Dashed(string key) => string.Concat(key.Select(c =>
         c == '.' ? "-" : char.IsUpper(c) ? "-" + char.ToLowerInvariant(c) : c.ToString()));
 
-    private static void Set(DaemonOptions options, string key, string value, string where)
+    private static void Set(DaemonOptions options, Dictionary<string, string> given, string key, string value, string where)
     {
         var option = OptionKeys.All.FirstOrDefault(o => o.Key == key)
             ?? throw Unknown(where, key, [.. OptionKeys.All.Select(o => o.Key)]);
         try
         {
             option.Set(options, value);
+            given[key] = value;
         }
         catch (FormatException e)
         {
@@ -113,6 +121,11 @@ public static class ConfigurationLoader
         catch (YamlDotNet.Core.YamlException e)
         {
             throw new ConfigurationException($"{file}, line {e.Start.Line}: {e.InnerException?.Message ?? e.Message}");
+        }
+        catch (InvalidOperationException)
+        {
+            // YamlDotNet throws this for some unclosed brackets.
+            throw new ConfigurationException($"{file}: the file is not valid YAML; check that every bracket is closed");
         }
         if (stream.Documents.Count > 1)
             throw new ConfigurationException($"{file}, line {stream.Documents[1].RootNode.Start.Line}: " +

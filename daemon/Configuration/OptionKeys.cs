@@ -212,6 +212,7 @@ public static class OptionKeys
             if (parts.Length != 2)
                 throw new FormatException($"'{entry}' must have the form DOMAIN=SERVER, such as corp.example=10.0.0.53");
             var domain = parts[0].Trim().TrimEnd('.').ToLowerInvariant();
+            DnsDomainUpstreams.CheckDomain(domain);
             if (!domains.TryGetValue(domain, out var servers))
                 domains[domain] = servers = [];
             servers.Add(EndPoint(parts[1].Trim()));

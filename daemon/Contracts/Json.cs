@@ -60,6 +60,7 @@ namespace OverlayNet.Contracts;
 [JsonSerializable(typeof(JoinResponse))]
 [JsonSerializable(typeof(InitRequest))]
 [JsonSerializable(typeof(JoinClusterRequest))]
+[JsonSerializable(typeof(ReloadReport))]
 [JsonSerializable(typeof(TokenBody))]
 [JsonSerializable(typeof(TokenCreateRequest))]
 [JsonSerializable(typeof(TokenRoleRequest))]

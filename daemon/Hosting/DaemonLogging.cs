@@ -13,14 +13,13 @@ internal static class DaemonLogging
 
     public static ILoggerFactory Create(DaemonOptions options) => LoggerFactory.Create(logging =>
     {
-        logging.SetMinimumLevel(options.LogLevel).AddFilter("Microsoft", LogLevel.Warning)
+        // Level and format are read for each entry, so they follow a reload.
+        logging.AddFilter(level => level >= options.LogLevel).AddFilter("Microsoft", LogLevel.Warning)
             // The daemon reports a listener that cannot start itself, with a remedy.
             .AddFilter("Microsoft.Extensions.Hosting", LogLevel.None)
             // Kestrel logs a failed TLS handshake at debug level, and nowhere else.
-            .AddFilter("Microsoft.AspNetCore.Server.Kestrel.Https", options.LogLevel);
-        var formatter = options.LogJson
-            ? JsonFormatter()
-            : new TextLogFormatter(TimeProvider.System, TimestampFormat, alwaysShowStack: options.LogLevel <= LogLevel.Debug);
+            .AddFilter("Microsoft.AspNetCore.Server.Kestrel.Https", level => level >= options.LogLevel);
+        ConsoleFormatter formatter = new ConfiguredFormatter(options);
         if (JournalStream.IsStandardOutput)
             formatter = new JournalFormatter(formatter);
         // The first formatter that is registered under a name is used.
@@ -47,6 +46,19 @@ internal static class DaemonLogging
         LogLevel.Information => "<6>",
         _ => "<7>",
     };
+
+    private sealed class ConfiguredFormatter(DaemonOptions options) : ConsoleFormatter("configured")
+    {
+        private readonly Lazy<ConsoleFormatter> _json = new(JsonFormatter);
+
+        public override void Write<TState>(in LogEntry<TState> logEntry, IExternalScopeProvider? scopeProvider, TextWriter textWriter)
+        {
+            var formatter = options.LogJson
+                ? _json.Value
+                : new TextLogFormatter(TimeProvider.System, TimestampFormat, alwaysShowStack: options.LogLevel <= LogLevel.Debug);
+            formatter.Write(logEntry, scopeProvider, textWriter);
+        }
+    }
 
     /// <summary>Puts the priority in front of a line; journald removes it. The built-in systemd formatter would change the text and
     /// cannot write JSON.</summary>

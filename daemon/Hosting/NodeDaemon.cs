@@ -1,10 +1,8 @@
-using System.Collections.Immutable;
 using System.Net.Sockets;
 using OverlayNet.Contracts;
 using OverlayNet.Daemon.Agent;
 using OverlayNet.Daemon.Api;
 using OverlayNet.Daemon.Configuration;
-using OverlayNet.Daemon.Consul;
 using OverlayNet.Daemon.Diagnosis;
 using OverlayNet.Daemon.Http;
 using OverlayNet.Daemon.Machine;
@@ -37,10 +35,8 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     private StateLock? _lock;
     private WebApplication? _local;
     private EventLog? _events;
-    private ImmutableList<ListenerFailure> _listenerFailures = [];
     private readonly MetricsPage _metrics = new(time);
     private IDisposable? _tracing;
-    private WebApplication? _readable, _consul;
     private Member? _member;
 
     public bool Alive => _member is not { } member || member.Agent.Reconciler.BusyFor < MaxApplyTime;
@@ -48,19 +44,10 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     /// <summary>What this node is, in a few words.</summary>
     public string Summary => _member is { } member ? $"node {member.Agent.Membership.NodeName}" : "not a member of a cluster yet";
 
-    /// <summary>Optional listeners that could not be opened, or that keep this manager's etcd from starting.</summary>
-    private IReadOnlyList<ListenerFailure> ListenerFailures =>
-    [
-        .. _listenerFailures,
-        .. new[] { _member?.Consul.DnsProblem }.OfType<string>()
-            .Select(problem => new ListenerFailure("consul.dnsListen", options.ConsulDnsListen!, problem)),
-        .. from open in new[] { (Key: "metrics.listen", Address: options.MetricsListen, App: _readable),
-               (Key: "consul.listen", Address: options.ConsulListen, App: _consul) }
-           where open.App is not null && _member?.Manager?.Store.Record is not null
-           where PortClashes.Takes(open.Address, options.EtcdClientPort, options)
-               || PortClashes.Takes(open.Address, options.EtcdPeerPort, options)
-           select new ListenerFailure(open.Key, open.Address!, "this manager's etcd needs the same port"),
-    ];
+    /// <summary>Where the options came from; null: they cannot be reloaded.</summary>
+    public RunningConfiguration? Configuration { get; init; }
+
+    private OptionalListeners Listeners => field ??= new OptionalListeners(options, this, () => _member, time, loggers);
 
     /// <summary>Starts what the state directory says this node is.</summary>
     /// <exception cref="StateLockedException">Another daemon works on the state.</exception>
@@ -69,7 +56,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         FileOps.CreateDirectory(options.State, FileOps.PrivateDirectory);
         _lock = StateLock.Acquire(options.State);
         Supervisor.Failed += SayFailure;
-        _tracing = TraceExport.Start(options.OtlpEndpoint, options.NodeName);
+        RestartTracing();
         ThrowIfSocketAnswers();
         foreach (var clash in PortClashes.Of(options))
             Log.PortClash(_logger, clash);
@@ -83,15 +70,33 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         _local = WebHost.Build(loggers, kestrel => kestrel.ListenLocal(options.Socket));
         LocalApi.Map(_local, this, () => _member, _logger);
         await ServeDockerAsync(_local.Lifetime);
+        // Before the socket answers, so that no reload opens them at the same time.
+        await Listeners.ApplyAsync(_ => options);
         await _local.StartAsync();
-        _readable = await ServeAsync(options.MetricsListen, "metrics.listen",
-            app => ReadableRoutes.Map(app, this, loggers.CreateLogger<NodeDaemon>()));
-        _consul = await ServeAsync(options.ConsulListen, "consul.listen",
-            new ConsulApi(() => _member is { Agent.Follower.Synced: true } member ? member.Consul : null,
-                options.ConsulTokenFile, time, loggers.CreateLogger<ConsulApi>()).Map);
         var watch = new PartWatch(Parts, failed => _member?.Agent.FailedParts = failed);
         _ = Supervisor.LoopAsync("part watch", stop => watch.RunAsync(time, stop), _local.Lifetime.ApplicationStopping, time);
         Log.Ready(_logger, options.Socket, Summary);
+    }
+
+    public async Task<ReloadReport> ReloadAsync(CancellationToken cancellation)
+    {
+        await _membershipGate.WaitAsync(cancellation);
+        try
+        {
+            return Configuration is null
+                ? new ReloadReport([], [], [])
+                : await new ConfigurationReload(Configuration, Listeners, _member, RestartTracing, _logger).RunAsync();
+        }
+        finally
+        {
+            _membershipGate.Release();
+        }
+    }
+
+    private void RestartTracing()
+    {
+        _tracing?.Dispose();
+        _tracing = TraceExport.Start(options.OtlpEndpoint, options.NodeName);
     }
 
     public string Metrics() => _metrics.Write(_member?.Agent, _member?.Identity, _member?.Manager);
@@ -111,11 +116,11 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
 
     public IReadOnlyList<PartStatus> Parts() => _member is { } member
         ? StatusBuilder.Parts(member.Agent, [member.Docker?.Status(_dockerPluginError), member.Podman?.Status(), member.Consul.Status],
-            ListenerFailures, member.Recovery)
+            Listeners.Failures, member.Recovery)
         : [];
 
     public DoctorReport Doctor() =>
-        new Doctor(RequireAgent(), options, time, _member?.Docker, _dockerPluginError, _member?.Podman, ListenerFailures,
+        new Doctor(RequireAgent(), options, time, _member?.Docker, _dockerPluginError, _member?.Podman, Listeners.Failures,
             _member!.Recovery).Examine();
 
     public FirewallReport Firewall() =>
@@ -257,8 +262,7 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
         await (_member?.Docker?.WaitForStoppingContainersAsync() ?? Task.CompletedTask);
         foreach (var plugin in _dockerPlugins)
             await EndAsync("Docker network plugin", plugin.DisposeAsync);
-        await EndAsync("metrics.listen", () => CloseAsync(_readable));
-        await EndAsync("consul.listen", () => CloseAsync(_consul));
+        await EndAsync("listeners", () => Listeners.CloseAsync());
         // Before the sockets close: on a manager the agent reaches the registry by the local one.
         _member?.Agent.ReleaseVips();
         if (_local is { } local)
@@ -287,41 +291,6 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     {
         if (!failure.Repeated)
             Log.LoopFailed(_logger, failure.Exception, failure.Loop, failure.Item.Length > 0 ? failure.Item : "main loop");
-    }
-
-    /// <summary>A listener that an operator asked for. If its address is taken the node works on, and log, status and
-    /// doctor report it.</summary>
-    /// <param name="address">Null: none.</param>
-    private async Task<WebApplication?> ServeAsync(System.Net.IPEndPoint? address, string key, Action<IEndpointRouteBuilder> map)
-    {
-        if (address is null)
-            return null;
-        var app = WebHost.Build(loggers, kestrel => kestrel.Listen(address));
-        try
-        {
-            // Before init or join the port is still free, and taking it would make those fail halfway.
-            if (_member is null && PortClashes.Takes(address, options.ApiPort, options))
-                throw new IOException("the API needs this port (listen.port)");
-            map(app);
-            await app.StartAsync();
-            Log.Serving(_logger, key, address);
-            return app;
-        }
-        catch (Exception e) when (e is IOException or SocketException)
-        {
-            Log.NotServed(_logger, key, address, e.Message);
-            _listenerFailures = _listenerFailures.Add(new ListenerFailure(key, address, e.GetBaseException().Message));
-            await app.DisposeAsync();
-            return null;
-        }
-    }
-
-    private static async ValueTask CloseAsync(WebApplication? app)
-    {
-        if (app is null)
-            return;
-        await app.StopAsync(TimeSpan.FromSeconds(1));
-        await app.DisposeAsync();
     }
 
     /// <summary>The daemon goes on without Docker when its socket cannot be served: status and doctor say so.</summary>
@@ -389,20 +358,13 @@ internal sealed partial class NodeDaemon(DaemonOptions options, TimeProvider tim
     internal static RegistryException NotMember() => Refuse.Conflict("not-a-member", "node", null, "this node is not a member of a " +
         "cluster yet", "create a cluster with 'overlaynet init', or join one with 'overlaynet join --token TOKEN HOST'");
 
-    private static partial class Log
+    internal static partial class Log
     {
         [LoggerMessage(1, LogLevel.Information, "ready on {Socket}: {What}")]
         public static partial void Ready(ILogger logger, string socket, string what);
 
         [LoggerMessage(3, LogLevel.Error, "docker: cannot listen on plugin socket {Path}: {Reason}")]
         public static partial void DockerNotServed(ILogger logger, string path, string reason);
-
-        [LoggerMessage(4, LogLevel.Information, "{Key}: serving on {Address}")]
-        public static partial void Serving(ILogger logger, string key, System.Net.IPEndPoint address);
-
-        [LoggerMessage(5, LogLevel.Error,
-            "{Key}: cannot listen on {Address}: {Reason}; free the address or configure another, then restart the daemon")]
-        public static partial void NotServed(ILogger logger, string key, System.Net.IPEndPoint address, string reason);
 
         [LoggerMessage(7, LogLevel.Warning, "port conflict: {Clash}")]
         public static partial void PortClash(ILogger logger, string clash);

@@ -128,7 +128,7 @@ internal static class CommandLine
             RecoveryCommands.Recover(shell),
             ClusterCommands.Create(shell),
             CompletionCommand.Create(),
-            ConfigCommand.Create(),
+            ConfigCommand.Create(shell),
             VersionCommand.Create(),
             ManualCommand.Create(),
         };

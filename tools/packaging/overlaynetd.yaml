@@ -1,7 +1,7 @@
 # Settings of overlaynetd. Every key is listed, commented out, with its default value unless the comment names another default.
 # Each setting can also be given as a flag (node.name: --node-name) or an environment variable (OVERLAYNET_NODE_NAME).
 # Flags override variables, and variables override this file.
-# After a change, run 'overlaynet config check' and 'systemctl restart overlaynetd'.
+# After a change, run 'overlaynet config reload'. It names the settings that need 'systemctl restart overlaynetd'.
 
 # Directory for the daemon's persistent state.
 #state: /var/lib/overlaynet

@@ -1,17 +1,19 @@
 using System.CommandLine;
+using OverlayNet.Contracts;
 using OverlayNet.Kernel;
+using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
 
 namespace OverlayNet.Tools.Commands;
 
 /// <summary><c>overlaynet config check</c>: whether the daemon would take a configuration file. The daemon's own program says so, and
-/// starts nothing.</summary>
+/// starts nothing. <c>config reload</c> makes the running daemon read its file again.</summary>
 internal static class ConfigCommand
 {
     private const string Daemon = "overlaynetd", DefaultFile = "/etc/overlaynet/overlaynetd.yaml";
 
-    public static Command Create()
+    public static Command Create(Shell shell)
     {
         var file = new Argument<string>("FILE")
         {
@@ -33,7 +35,36 @@ internal static class ConfigCommand
                     ? complaint[(Daemon.Length + 2)..]
                     : complaint, $"correct the file and check it again; '{Daemon} --help' lists the settings");
         });
-        return new CliCommand("config", "Check the daemon's configuration file.", "config check") { check };
+        return new CliCommand("config", "Check or reload the daemon's configuration file.", "config check", "config reload")
+        {
+            check, Reload(shell),
+        };
+    }
+
+    private static CliCommand Reload(Shell shell)
+    {
+        var command = new CliCommand("reload",
+            "Apply the configuration file to the running daemon, and list the settings that need a restart. An invalid file changes " +
+                "nothing.", "config reload");
+        shell.Action(command, async (parsed, api, cancellation) =>
+        {
+            byte[] body;
+            try
+            {
+                body = await api.PostAsync("/v1/config/reload", cancellation);
+            }
+            catch (CommandFailure failure) when (failure.IsUnknownRoute)
+            {
+                throw new CommandFailure(ExitCodes.Failed, "the daemon is too old to reload its configuration",
+                    "run 'systemctl restart overlaynetd'");
+            }
+            var output = parsed.InvocationConfiguration.Output;
+            if (shell.WantsJson(parsed))
+                Shell.WriteJson(output, body);
+            else
+                output.WriteLine(string.Join('\n', ApiClient.Parse(body, OverlayNetJson.Default.ReloadReport).Describe()));
+        });
+        return command;
     }
 
     /// <summary>Beside this program, as packages and builds have it, or in PATH.</summary>
