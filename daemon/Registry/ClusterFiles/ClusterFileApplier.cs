@@ -37,6 +37,8 @@ internal static class ClusterFileApplier
         var steps = new ObjectSteps(request, trial.Current, by, checkPorts);
         var (described, removals) = (steps.Make(), steps.Remove());
         var (plan, unchanged, problems) = await TryAsync(trial, [.. described, .. request.Prune ? removals : []], reviewed, by, cancel);
+        if (request.Prune && plan.Count > 0 && problems.Count == 0 && reviewed?.ConflictOfSet(request.Set!) is { } conflict)
+            problems.Add(new ApplyProblem { Error = conflict });
         var report = new ApplyReport
         {
             Revision = revision,

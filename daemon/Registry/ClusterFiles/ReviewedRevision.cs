@@ -21,6 +21,12 @@ internal sealed class ReviewedRevision
 
     public long Revision { get; }
 
+    /// <summary>An object that the dry run was to prune or rename has no step any more once it is gone.</summary>
+    /// <returns>Null: the set has lost no object since the revision.</returns>
+    public ErrorBody? ConflictOfSet(string set) => _state.Key(RemovedNames.SetKey(set)).Mod <= Revision ? null
+        : Refuse.Conflict("changed-meanwhile", "name", set,
+            $"an object of these files was removed or renamed after cluster state revision {Names.Text(Revision)}", Remedy).Error;
+
     /// <returns>Null: the object is as it was at the revision.</returns>
     public ErrorBody? Conflict(ObjectStep step, FoundObject? before, FoundObject? after)
     {

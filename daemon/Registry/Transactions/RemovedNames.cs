@@ -13,14 +13,20 @@ internal static class RemovedNames
     /// <summary>This many of the newest names are kept.</summary>
     public const int Kept = 2000;
 
+    // A longer label was set by hand, and is no file's name.
+    private const int MaxSetLength = 63;
+
     public static string Key(string kind, string name, string? network = null) =>
         network is null ? $"{Prefix}{kind}/{name}" : $"{Prefix}{kind}/{network}/{name}";
 
+    /// <summary>Written with the key of any object that the cluster files of this name own.</summary>
+    public static string SetKey(string set) => Key("set", Uri.EscapeDataString(set));
+
     public static void Record(Draft draft)
     {
-        Record(draft, Kinds.Network);
-        Record(draft, Kinds.Service);
-        Record(draft, Kinds.Vip);
+        Record(draft, Kinds.Network, network => network.Labels);
+        Record(draft, Kinds.Service, service => service.Labels);
+        Record(draft, Kinds.Vip, vip => vip.Labels);
     }
 
     /// <summary>Whether every removal after a revision is still recorded.</summary>
@@ -40,7 +46,7 @@ internal static class RemovedNames
         return oldest.Count;
     }
 
-    private static void Record<T>(Draft draft, ObjectKind<T> kind) where T : class
+    private static void Record<T>(Draft draft, ObjectKind<T> kind, Func<T, IReadOnlyDictionary<string, string>> labelsOf) where T : class
     {
         var renamed = from after in draft.Objects.OfType<T>()
                       let before = draft.Snapshot.All(kind).GetValueOrDefault(kind.IdOf(after))
@@ -50,6 +56,8 @@ internal static class RemovedNames
         {
             var network = gone is Service service ? draft.Snapshot.Networks.GetValueOrDefault(service.NetworkId) : null;
             draft.Mark(Key(kind, kind.NameOf!(gone), network?.Name), kind.IdOf(gone));
+            if (labelsOf(gone).GetValueOrDefault(ApplyRequest.SetLabel) is { Length: > 0 and <= MaxSetLength } set)
+                draft.Mark(SetKey(set), kind.IdOf(gone));
         }
     }
 }

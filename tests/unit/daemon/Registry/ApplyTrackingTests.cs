@@ -91,6 +91,17 @@ public sealed class ApplyTrackingTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_reviewed_rename_does_not_become_a_creation()
+    {
+        await ApplyAsync(Vips(Front));
+        var reviewed = Vips(Front with { Name = "edge" }) with { Revision = Registry.Current.Revision };
+        await Registry.Vips.RemoveAsync("front");
+
+        Assert.Equal("changed-meanwhile", Assert.Single((await ApplyAsync(reviewed)).Problems).Error.Code);
+        Assert.Empty(Registry.Current.Vips);
+    }
+
+    [Fact]
     public async Task Other_removals_do_not_matter_until_there_are_too_many_to_remember()
     {
         var reviewed = Shop with { Revision = Registry.Current.Revision, DryRun = true };
