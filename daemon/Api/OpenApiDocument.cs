@@ -14,7 +14,7 @@ internal static partial class OpenApiDocument
     private static readonly JsonSchemaExporterOptions SchemaOptions = new()
     {
         TreatNullObliviousAsNonNullable = true,
-        TransformSchemaNode = DescribeAddresses,
+        TransformSchemaNode = (context, schema) => DescribeAddresses(context, WithOptionalNulls(context, schema)),
     };
 
     private static readonly Lazy<string> Lazily = new(() => Build(ManagerRoutes.All).ToJsonString());
@@ -176,6 +176,14 @@ internal static partial class OpenApiDocument
             objectNode["$ref"] = root + objectNode["$ref"]!.GetValue<string>()[1..];
         foreach (var (_, child) in objectNode)
             Rebase(child, root);
+    }
+
+    // The exporter requires every constructor parameter, but a null is left out of responses.
+    private static JsonNode WithOptionalNulls(JsonSchemaExporterContext context, JsonNode schema)
+    {
+        if ((schema as JsonObject)?["required"] is JsonArray required)
+            required.RemoveAll(name => context.TypeInfo.Properties.Any(one => one.IsGetNullable && one.Name == (string?)name));
+        return schema;
     }
 
     private static JsonNode DescribeAddresses(JsonSchemaExporterContext context, JsonNode schema)

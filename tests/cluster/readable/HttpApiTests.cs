@@ -50,6 +50,8 @@ public sealed class HttpApiTests
         Assert.All(operations.SelectMany(operation => operation["parameters"]!.AsArray().Append(operation)),
             part => Assert.NotEmpty((string)part!["description"]!));
         Assert.DoesNotMatch("\"(items|schema)\":null", text);
+        var required = JsonNode.Parse(text)!["components"]!["schemas"]!["TunnelReport"]!["required"]!.AsArray().GetValues<string>();
+        Assert.Empty(required.Except(JsonNode.Parse(Curl(cluster.Nodes[0], "/v1/tunnel"))!.AsObject().Select(field => field.Key)));
     }
 
     private static string TagOf(string answer) => Assert.Single(Regex.Matches(answer, "ETag: (\".*\")")).Groups[1].Value;
