@@ -77,16 +77,19 @@ public sealed class ReloadTests
     [Fact]
     public void Host_networks_and_the_backup_schedule_follow_a_reload()
     {
-        using var cluster = Cluster.Start(1, 4, "host.networks: []", "backup.interval: 0");
+        using var cluster = Cluster.Start(2, 4, "host.networks: []", "backup.interval: 0");
         var node = cluster.Nodes[0];
         node.Cli("network", "create", "--subnet", "10.10.0.0/24", "app");
-        Assert.Empty(Commands.In(node.Netns, "ip", "route", "show", "10.10.0.0/24").Text);
+        node.Cli("service", "create", "--network", "app", "--vip", "10.10.0.200", "--port", "80", "web");
+        cluster.AddBackend("web1", cluster.Nodes[1], "app", "web");
+        bool Reaches() => Commands.In(node.Netns, "curl", "-sfm", "2", "http://10.10.0.200/").Code == 0;
+        Assert.False(Reaches());
 
         Edit(node, "[]", "[app]");
         Edit(node, "interval: 0", "interval: 1s");
         Assert.Equal("applied: host.networks, backup.interval", Reload(node));
 
-        Wait.Until("the host has a route", () => Commands.In(node.Netns, "ip", "route", "show", "10.10.0.0/24").Text.Length > 0);
+        Wait.Until("the host reaches the service VIP", Reaches);
         Wait.Until("backups are made", () => Commands.Run("ls", $"{node.State}/backups").Lines.Count > 1);
     }
 
