@@ -47,7 +47,7 @@ internal static class Pages
 
     private const string ThreeManagers = "until overlaynet node ls --managers | grep 'etcd): 3 of 3'; do sleep 1; done";
 
-    private const string Settings = "/etc/overlaynet/overlaynetd.yaml", Restart = "systemctl restart overlaynetd";
+    private const string Settings = "/etc/overlaynet/overlaynetd.yaml";
 
     public static PageNotes[] Hosts { get; } =
     [
@@ -86,6 +86,7 @@ internal static class Pages
         },
         new("docs/consul.md") { Files = [("listen: 127.0.0.1:8500", Settings, "true")] },
         new("docs/files.md") { Files = [("# shop.yaml", "/root/shop.yaml", "true")] },
+        new("docs/automation.md"),
         new("docs/api.md"),
         new("docs/monitoring.md"),
         new("docs/metrics.md")
@@ -101,7 +102,7 @@ internal static class Pages
             Untyped = [("otlp.endpoint:", "takes a collector: TraceTests")],
         },
         new("docs/cli.md"),
-        new("docs/configuration.md") { Files = [("node:", Settings, Restart)] },
+        new("docs/configuration.md") { Files = [("node:", Settings, "true")] },
         new("docs/encryption.md")
         {
             Untyped =
