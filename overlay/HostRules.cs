@@ -21,8 +21,8 @@ internal static class HostRules
     internal static List<RouteRequest> Difference(NetlinkSocket socket, bool isWanted)
     {
         var rules = new RouteRules(socket).Dump();
-        var ours = rules.FindAll(rule => rule.Table == Table
-            || (rule.Protocol == RouteTable.ByKernel && rule.Destination == TransitOf(rule.Family)));
+        var ours = rules.FindAll(rule => rule is { Table: Table, Priority: UsualPriority }
+            || (rule.Protocol == RouteTable.ByKernel && (rule.Table == Table || rule.Destination == TransitOf(rule.Family))));
         var broad = rules.FindAll(rule => rule is { IsForAllTraffic: true, Priority: > 1 and <= UsualPriority });
         var routes = isWanted && broad.Count > 0 ? new RouteRoutes(socket).Defaults(broad.Select(rule => rule.Table).ToHashSet()) : [];
         var summaries = routes.Where(route => route.Type != RouteType.Throw && NetworkPrefix.IsSummary(route.Destination))

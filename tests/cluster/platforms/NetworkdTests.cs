@@ -7,11 +7,10 @@ namespace OverlayNet.ClusterTests.Platforms;
 public sealed class NetworkdTests
 {
     [Fact]
-    public void Its_start_removes_nothing_that_containers_need_even_while_the_daemon_is_stopped()
+    public void A_restart_removes_nothing_that_containers_need_even_while_the_daemon_is_stopped()
     {
-        using var cluster = Cluster.StartOn(2, HostProfile.PublicNic);
+        using var cluster = StartCluster(HostProfile.PublicNic);
         var node = cluster.Nodes[1];
-        Sh(node.Netns, "ip route add default via 192.0.2.254 metric 200");
         using var job = new HostJob(cluster);
         const string ours = "ip rule; ip -6 rule; ip route show table all | grep 'table [0-9]'";
         var before = Sh(node.Netns, ours);
@@ -27,11 +26,11 @@ public sealed class NetworkdTests
     [Fact]
     public void A_floating_VIP_keeps_its_holder_connections_routes_and_rules()
     {
-        using var cluster = Cluster.Start(2);
+        using var cluster = StartCluster();
         var node = cluster.Nodes[1];
         using var job = new HostJob(cluster);
-        cluster.Nodes[0].Cli("vip", "create", "--address", "192.0.2.100/24", "--vrid", "52", "--interface", "eth0", "--node", "node2",
-            "--route", "198.18.0.0/24,via=192.0.2.254", "--rule", "from:192.0.2.100/32,table=7", "front");
+        cluster.Nodes[0].Cli("vip", "create", "--address", "192.0.2.100/24", "--vrid", "52", "--interface", "eth0",
+            "--priority", "node2=100", "--route", "198.18.0.0/24,via=192.0.2.254", "--rule", "from:192.0.2.100/32,table=7", "front");
         using var connection = EchoConnection.Open(cluster.Outside, "192.0.2.100", 8081);
 
         using var networkd = StartNetworkd(node);
@@ -41,6 +40,15 @@ public sealed class NetworkdTests
             () => Sh(node.Netns, "ip route; ip rule") is var all && all.Contains("198.18.0.0/24") && all.Contains("lookup 7"));
         job.AssertIPv4Works();
         job.AssertHealthy();
+    }
+
+    private static Cluster StartCluster(params HostProfile[] profiles)
+    {
+        var cluster = Cluster.Lay(2, 4, profiles);
+        Sh(cluster.Nodes[1].Netns, "ip address flush dev eth0 scope global");
+        StartNetworkd(cluster.Nodes[1]).Dispose();
+        HostJob.Form(cluster);
+        return cluster;
     }
 
     /// <summary>Without systemd, its bus and udev, which it does not expect while /sys is read-only.</summary>
