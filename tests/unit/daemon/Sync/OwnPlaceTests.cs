@@ -53,11 +53,11 @@ public sealed class OwnPlaceTests : IDisposable
         _time.Advance(TimeSpan.FromSeconds(2));
         Assert.Equal(("node2", New), Look(place, New));
         // Of another family it would be another underlay; of another network it may be there first after a start.
-        Assert.Equal(("node2", null), place.Look(Member(), Links(IPAddress.Parse("2001:db8::2")), () => IPAddress.Parse("2001:db8::2")));
-        Assert.Equal(("node2", null), place.Look(Member(), Links(Far), () => Far));
+        Assert.Equal(new("node2", null), place.Look(Member(), Links(IPAddress.Parse("2001:db8::2")), () => IPAddress.Parse("2001:db8::2")));
+        Assert.Equal(new("node2", null), place.Look(Member(), Links(Far), () => Far));
         _time.Advance(TimeSpan.FromSeconds(28));
-        Assert.Equal(("node2", Far), place.Look(Member(), Links(Far), () => Far));
-        Assert.Equal(("node2", null), place.Look(Member() with { Role = NodeRole.Manager }, Links(New), () => New));
+        Assert.Equal(new("node2", Far), place.Look(Member(), Links(Far), () => Far));
+        Assert.Equal(new("node2", null), place.Look(Member() with { Role = NodeRole.Manager }, Links(New), () => New));
     }
 
     private static Membership Member() => new()
@@ -75,7 +75,11 @@ public sealed class OwnPlaceTests : IDisposable
 
     private void Settled(string name, IPAddress? address) => Place(name, address).Settle(Member());
 
-    private static (string, IPAddress?) Look(OwnPlace place, params IPAddress[] host) => place.Look(Member(), Links(host), () => New);
+    private static (string, IPAddress?) Look(OwnPlace place, params IPAddress[] host)
+    {
+        var seen = place.Look(Member(), Links(host), () => New);
+        return (seen.Name, seen.Address);
+    }
 
     private static LinkAddress[] Links(params IPAddress[] addresses) =>
         [.. addresses.Select(address => new LinkAddress { Interface = 2, Address = address, PrefixLength = 24 })];
