@@ -53,6 +53,10 @@ public sealed class EtcdLog(string path)
                 ?? lines.TakeLast(MaxShutdownLines).LastOrDefault(line => line.Contains("permanently removed", StringComparison.Ordinal)
                     || line.StartsWith("flag provided but not defined", StringComparison.Ordinal)
                     || line.Contains("\"level\":\"fatal\"", StringComparison.Ordinal)) ?? lines.LastOrDefault() ?? "";
+            // When etcd panics on purpose, only its last log entry has the cause.
+            if (reason.Split("panic: ", 2) is ["", var message] && lines.LastOrDefault(line => line.StartsWith('{')) is { } entry
+                && entry.Contains($"\"msg\":\"{message}\",\"error\"", StringComparison.Ordinal))
+                reason = entry;
             reason = reason.Split("\"msg\":", 2)[^1].Split(",\"stacktrace\"")[0];
             return reason[..Math.Min(reason.Length, MaxReasonLength)];
         }

@@ -33,7 +33,7 @@ internal sealed class EtcdPreflight(DaemonOptions options, TimeProvider time)
         var problem = await EtcdProgram.ProblemAsync() ?? PortProblem(address) ?? await StartProblemAsync(cancel);
         // Another promotion may have started this host's member meanwhile, which then holds the ports.
         if (problem is not null && !HasMember())
-            throw Refuse.Conflict(problem.Code, "node", node, $"cannot add a manager, because on this node {problem.Reason}",
+            throw Refuse.Conflict(problem.Code, "node", node, $"cannot add a manager, because on {node} {problem.Reason}",
                 $"on {node}, {problem.Remedy}");
     }
 

@@ -185,7 +185,11 @@ public sealed class ProductionConditionsTests
         Assert.Contains("the API needs this port", first.TryCli("doctor").Output, StringComparison.Ordinal);
         Assert.DoesNotContain("metrics.listen", second.CliJson("status")["parts"]!.ToJsonString(), StringComparison.Ordinal);
 
-        first.TryCli("node", "promote", second.Name);
+        Assert.Contains("etcd cannot listen: tcp port 7379 is held by overlaynetd", first.TryCli("node", "promote", second.Name).Error);
+        // A node that is down cannot be checked.
+        second.Stop();
+        first.Cli("node", "promote", second.Name);
+        second.Start();
 
         Wait.Until("status names etcd's port", () => second.TryCli("status").Output.Contains("etcd needs the same port"),
             seen: () => second.TryCli("status").ToString());
