@@ -6,7 +6,7 @@ ARG BASE=debian:bookworm-slim
 FROM ${BASE} AS unpacked
 COPY out/overlaynet_*.deb /tmp/
 # A container needs neither the systemd units nor the maintainer scripts.
-RUN set -e; package=$(ls -t /tmp/overlaynet_*.deb | head -n 1); mkdir /tree; dpkg-deb -x "$package" /tree; rm -rf /tree/lib /tree/etc /tree/usr/share/doc
+RUN set -e; package=$(ls -t /tmp/overlaynet_*_"$(dpkg --print-architecture)".deb | head -n 1); mkdir /tree; dpkg-deb -x "$package" /tree; rm -rf /tree/lib /tree/etc /tree/usr/share/doc
 
 FROM ${BASE}
 # etcd is for several managers, and WireGuard for encryption. The others are for legacy firewalls, 'doctor' and packet capture.

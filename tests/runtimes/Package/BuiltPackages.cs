@@ -7,13 +7,13 @@ namespace OverlayNet.RuntimeTests.Package;
 public sealed class BuiltPackages : IDisposable
 {
     public const string NewerVersion = "99.0.0";
-    private readonly string _directory = Directory.CreateTempSubdirectory("overlaynet-test-packages-").FullName;
+    private readonly PackageBuilder _builder = new();
 
     public BuiltPackages(bool buildNewer)
     {
-        Older = Build("--programs", Tree.Out);
+        Older = _builder.Deb(PackageBuilder.HostArchitecture);
         OlderVersion = Path.GetFileName(Older).Split('_')[1];
-        Newer = buildNewer ? Build("--version", NewerVersion) : Repack();
+        Newer = buildNewer ? _builder.Build("build-deb", ["--version", NewerVersion]) : Repack();
     }
 
     public string Older { get; }
@@ -22,18 +22,14 @@ public sealed class BuiltPackages : IDisposable
 
     public string Newer { get; }
 
-    public void Dispose() => Directory.Delete(_directory, recursive: true);
+    public void Dispose() => _builder.Dispose();
 
     private string Repack()
     {
-        var (tree, package) = (Path.Combine(_directory, "tree"), Path.Combine(_directory, $"overlaynet_{NewerVersion}.deb"));
+        var (tree, package) = (Path.Combine(_builder.Output, "tree"), Path.Combine(_builder.Output, $"overlaynet_{NewerVersion}.deb"));
         Commands.Run("dpkg-deb", "--raw-extract", Older, tree).Succeeded();
         Commands.Run("sed", "-i", $"s/^Version: .*/Version: {NewerVersion}/", Path.Combine(tree, "DEBIAN", "control")).Succeeded();
         Commands.Run("dpkg-deb", "--root-owner-group", "-Znone", "--build", tree, package).Succeeded();
         return package;
     }
-
-    private string Build(params string[] more) =>
-        Path.GetFullPath(Commands.Run(TimeSpan.FromMinutes(15), Path.Combine(Tree.Root, "tools", "build-deb"),
-            ["--output", _directory, .. more]).Succeeded().Lines[^1]);
 }

@@ -35,9 +35,7 @@ public sealed class PackageTests
 
         Lay(machine);
         var links = Links(machine);
-        var client = new SteadyClient(
-            machine.Start("ip", "netns", "exec", "client", "python3", machine.Bring(Tree.Library("steady_client.py")), "http://web/")
-                .Says("running"));
+        var client = StartClient(machine);
 
         var pid = MainPid(machine);
         machine.Run("kill", "-KILL", pid).Succeeded();
@@ -71,7 +69,7 @@ public sealed class PackageTests
     }
 
     /// <summary>A cluster of this host alone, a service with two backends, a client.</summary>
-    private static void Lay(SystemdMachine machine)
+    internal static void Lay(SystemdMachine machine)
     {
         machine.Run("overlaynet", "init", "--address", SystemdMachine.Address).Succeeded();
         machine.Run("overlaynet", "network", "create", "--subnet", "10.10.0.0/24", "--subnet6", "fd00:10::/64", "app").Succeeded();
@@ -95,6 +93,10 @@ public sealed class PackageTests
         }
     }
 
+    internal static SteadyClient StartClient(SystemdMachine machine) => new(
+        machine.Start("ip", "netns", "exec", "client", "python3", machine.Bring(Tree.Library("steady_client.py")), "http://web/")
+            .Says("running"));
+
     private static string Links(SystemdMachine machine) =>
         string.Join('\n', new[] { "web1", "web2", "client" }.Select(
             name => machine.Run("ip", "-n", name, "-o", "link", "show", "eth0").Succeeded().Text));
@@ -113,19 +115,5 @@ public sealed class PackageTests
         machine.Run("sh", "-c", "pid=$(systemctl show --value --property=MainPID overlaynetd); [ \"$(readlink /proc/1/ns/mnt)\" = " +
             "\"$(readlink /proc/$pid/ns/mnt)\" ] || echo /proc/$pid/ns/mnt").Text;
 
-    /// <summary>What a purge must leave as it was: files, units, links, namespaces, tables, mounts, processes.</summary>
-    private static string Everything(SystemdMachine machine) => machine.Run(
-        "sh", "-c",
-        """
-        find / -xdev \( -path /proc -o -path /sys -o -path /dev -o -path /root -o -path /tmp -o -path /var/log -o -path /var/cache -o -path /var/lib/dpkg -o -path /run -o -path /etc/machine-id \) -prune -o \( -name '*overlaynet*' -o -path '*overlaynet*' \) -print
-        find /run -name '*overlaynet*' -not -path '/run/systemd/*' 2>/dev/null
-        ls /run/netns 2>/dev/null
-        ip -o link show | awk '{print $2}'
-        ip -4 addr show | awk '/inet /{print $2}'
-        nft list tables
-        grep -c overlaynet /proc/mounts
-        ps -eo comm | grep overlaynet
-        systemctl list-units --all --plain --no-legend 'overlaynet*'
-        true
-        """).Succeeded().Output;
+    private static string Everything(SystemdMachine machine) => machine.Run("sh", "-c", HostFootprint.Script).Succeeded().Output;
 }

@@ -24,7 +24,7 @@ public sealed class HostRuleTests
     {
         // Debian's essential packages and what they depend on are always installed, and are not listed (Policy 3.5).
         string[] essential = ["dash", "coreutils", "libc-bin"];
-        var declared = File.ReadLines(Path.Combine(FilePromises.Root, "tools/build-deb"))
+        var declared = File.ReadAllText(Path.Combine(FilePromises.Root, "tools/build-deb")).Replace(",\n", ",").Split('\n')
             .Where(line => Regex.IsMatch(line, "^(Depends|Recommends|Suggests): "))
             .SelectMany(line => line.Split(": ")[1].Split(", ")).Select(package => package.Split(' ')[0]);
         var tools = typeof(Tool).GetProperties().Where(property => property.PropertyType == typeof(Tool))
