@@ -6,7 +6,6 @@ using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Commands;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
-using OverlayNet.Tools.Remote;
 
 namespace OverlayNet.Tools;
 

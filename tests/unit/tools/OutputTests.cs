@@ -144,7 +144,7 @@ public sealed class OutputTests
     [InlineData("events --since yesterday", "--since 'yesterday'", "10m")]
     [InlineData("token show chief", "role 'chief'", "worker or manager")]
     [InlineData("token show --quiet", "--quiet", "worker")]
-    [InlineData("join 192.0.2.1", "--token", "join --help")]
+    [InlineData("join --token a --token-file b 192.0.2.1", "--token-file", "give one of the two")]
     [InlineData("netwrk ls", "'netwrk'", "overlaynet --help")]
     [InlineData("network", "command", "network --help")]
     [InlineData("run --network a", "CMD", "run --help")]

@@ -1,5 +1,5 @@
+using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
-using OverlayNet.Tools.Remote;
 
 namespace OverlayNet.UnitTests.Tools;
 

@@ -6,7 +6,6 @@ using System.Text.Json.Serialization.Metadata;
 using OverlayNet.Contracts;
 using OverlayNet.Kernel;
 using OverlayNet.Tools.Output;
-using OverlayNet.Tools.Remote;
 
 namespace OverlayNet.Tools.Api;
 

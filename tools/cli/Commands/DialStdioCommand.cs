@@ -4,21 +4,13 @@ using System.Text;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
 using OverlayNet.Tools.Parsing;
-using OverlayNet.Tools.Remote;
+using static OverlayNet.Tools.Api.DialStdio;
 
 namespace OverlayNet.Tools.Commands;
 
-/// <summary>
-/// The node's end of <c>--host ssh://</c>: joins its standard streams to the daemon's socket. Clients of other releases rely on its
-/// name, greeting and exit codes.
-/// </summary>
+/// <summary>The node's end of <c>--host ssh://</c>: joins its standard streams to the daemon's socket.</summary>
 internal static class DialStdioCommand
 {
-    public const string Name = "dial-stdio", Greeting = "overlaynet dial-stdio 1\n";
-
-    /// <summary>EX_UNAVAILABLE and EX_NOPERM of sysexits.h.</summary>
-    public const int DaemonDown = 69, Denied = 77;
-
     public static Command Create(Shell shell)
     {
         var command = new CliCommand(Name, "Connect standard input and output to the daemon's socket, for --host.", Name) { Hidden = true };

@@ -3,7 +3,6 @@ using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
-using OverlayNet.Tools.Remote;
 
 namespace OverlayNet.Tools.Parsing;
 

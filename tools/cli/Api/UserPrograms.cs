@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using OverlayNet.Kernel;
 
-namespace OverlayNet.Tools.Remote;
+namespace OverlayNet.Tools.Api;
 
 /// <summary>Starts the user's own ssh or sudo, with the user's environment.</summary>
 internal static class UserPrograms

@@ -1,10 +1,9 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
-using OverlayNet.Tools.Commands;
+using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
-using OverlayNet.Tools.Parsing;
 
-namespace OverlayNet.Tools.Remote;
+namespace OverlayNet.Tools.Parsing;
 
 /// <summary><c>--host</c> and its variable. Flags override variables, so <c>--socket</c> alone always means this host.</summary>
 internal sealed class HostOption : Option<string?>
@@ -33,7 +32,7 @@ internal sealed class HostOption : Option<string?>
     {
         var (flag, socket) = (Given(parsed.GetResult(this)), Given(parsed.GetResult(_socket)));
         // sshd and podman start these, with whatever environment they have.
-        var isPlumbing = ParseComplaint.PathOf(parsed.CommandResult.Command).Split(' ') is [_, DialStdioCommand.Name or "netavark", ..];
+        var isPlumbing = ParseComplaint.PathOf(parsed.CommandResult.Command).Split(' ') is [_, DialStdio.Name or "netavark", ..];
         if ((flag ?? (socket is null && !isPlumbing ? Inherited : null)) is not { } url)
             return null;
         var host = UnixPath(url) is null ? SshHost.Parse(flag is null ? Variable : Name, url) : null;

@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 using OverlayNet.Contracts;
 using OverlayNet.Tools.Output;
 
-namespace OverlayNet.Tools.Remote;
+namespace OverlayNet.Tools.Api;
 
 /// <summary>A node that is reached with ssh. What the URL leaves out is up to ssh's configuration, and to the node.</summary>
 /// <param name="Host">A name, an alias of ssh_config, or an address without brackets.</param>

@@ -1,11 +1,9 @@
 using System.Diagnostics;
 using System.Text;
 using OverlayNet.Contracts;
-using OverlayNet.Tools.Api;
-using OverlayNet.Tools.Commands;
 using OverlayNet.Tools.Output;
 
-namespace OverlayNet.Tools.Remote;
+namespace OverlayNet.Tools.Api;
 
 /// <summary>A connection to a node's daemon: the standard streams of <c>ssh NODE overlaynet dial-stdio</c>.</summary>
 internal sealed class SshConnection : Stream
@@ -40,7 +38,7 @@ internal sealed class SshConnection : Stream
     /// <exception cref="DaemonUnreachable">The node's daemon is not running.</exception>
     public static async ValueTask<Stream> OpenAsync(SshHost host, CancellationToken cancellation)
     {
-        var command = $"overlaynet {DialStdioCommand.Name}{(host.Socket is null ? "" : $" --socket {PosixShell.Quote(host.Socket)}")}";
+        var command = $"overlaynet {DialStdio.Name}{(host.Socket is null ? "" : $" --socket {PosixShell.Quote(host.Socket)}")}";
         var ssh = UserPrograms.Start(["ssh", .. Options, .. host.Destination, command], pipes: true);
         var connection = new SshConnection(ssh);
         try
@@ -92,7 +90,7 @@ internal sealed class SshConnection : Stream
     /// <returns>False: the output ended before the node had connected to its daemon.</returns>
     private async Task<bool> SkipGreetingAsync(CancellationToken cancellation)
     {
-        var greeting = Encoding.ASCII.GetBytes(DialStdioCommand.Greeting);
+        var greeting = Encoding.ASCII.GetBytes(DialStdio.Greeting);
         var window = new byte[greeting.Length];
         while (!window.AsSpan().SequenceEqual(greeting))
         {
@@ -105,15 +103,15 @@ internal sealed class SshConnection : Stream
 
     private static Exception Failure(SshHost host, int exitCode, string error) => exitCode switch
     {
-        DialStdioCommand.DaemonDown => new DaemonUnreachable(host.Url, error.Split('\n')[^1]) { IsRemote = true },
+        DialStdio.DaemonDown => new DaemonUnreachable(host.Url, error.Split('\n')[^1]) { IsRemote = true },
         ExitCodes.BadInput when error.Contains("there is no command", StringComparison.Ordinal) => new CommandFailure(ExitCodes.Failed,
             $"{host.Url} runs a release of OverlayNet that does not support --host", "upgrade that node"),
         _ => new CommandFailure(ExitCodes.Failed, $"cannot connect to {host.Url}: {(error.Length > 0 ? error : $"exit code {exitCode}")}",
             exitCode switch
             {
                 NotFound => "install OpenSSH's client on this host, and OverlayNet on the node",
-                DialStdioCommand.Denied =>
-                    $"log in as root, or let the user run 'sudo overlaynet {DialStdioCommand.Name}' without a password",
+                DialStdio.Denied =>
+                    $"log in as root, or let the user run 'sudo overlaynet {DialStdio.Name}' without a password",
                 _ => $"check that this command works: ssh {string.Join(' ', host.Destination)} overlaynet version",
             }),
     };

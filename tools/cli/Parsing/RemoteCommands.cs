@@ -1,9 +1,9 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
+using OverlayNet.Tools.Api;
 using OverlayNet.Tools.Output;
-using OverlayNet.Tools.Parsing;
 
-namespace OverlayNet.Tools.Remote;
+namespace OverlayNet.Tools.Parsing;
 
 /// <summary>Refuses, for a remote node, the commands that would use this host's kernel or files in place of the node's.</summary>
 internal static class RemoteCommands
