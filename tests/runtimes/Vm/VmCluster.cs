@@ -126,7 +126,8 @@ internal sealed class VmCluster : IDisposable
     private void AssertFloatingVip()
     {
         Vm.Until("the floating VIP answers", () => FromOutside(FloatingVip));
-        var vip = JsonSerializer.Deserialize(Vm.Run("overlaynet vip explain --json front"), OverlayNetJson.Default.VipExplanation)!;
+        var explained = Vm.Run("overlaynet vip explain --json front");
+        var vip = Assert.Single(JsonSerializer.Deserialize(explained, OverlayNetJson.Default.ListVipExplanation)!);
         // The remarks are about having a single manager.
         Assert.True(vip.Alarms.All(alarm => vip.Remarks.Contains(alarm) && !alarm.Contains("BPF")), string.Join('\n', vip.Alarms));
     }
