@@ -231,9 +231,11 @@ internal sealed class EndpointReconciler(Reconciliation account, OverlayConfig c
         var families = Families(endpoint);
         if (endpoint.Address6 is not null)
         {
+            // Without it on lo, the container cannot reach its own address.
+            (string, string)[] ownLoopback = peer.IsUp ? [] : [("net/ipv6/conf/lo/disable_ipv6", "0")];
             // Runtimes switch IPv6 off in containers of their own IPv4-only networks.
             foreach (var (name, value) in container.Run(
-                () => NamespaceSysctls.Different([($"net/ipv6/conf/{peer.Name}/disable_ipv6", "0")])))
+                () => NamespaceSysctls.Different([($"net/ipv6/conf/{peer.Name}/disable_ipv6", "0"), .. ownLoopback])))
                 account.Mend(network.Name, $"set {name} = {value} in {endpoint.Netns}", () => container.SetSysctl(name, value));
         }
         List<RouteRequest> requests = [.. LinkDifference.Requests(peer, new LinkChange { Mac = endpoint.Mac, Mtu = mtu, Up = true })];

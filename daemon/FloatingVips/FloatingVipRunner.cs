@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Net;
 using OverlayNet.Contracts;
+using OverlayNet.Daemon.Machine;
 using OverlayNet.Daemon.Planners;
 using OverlayNet.Daemon.Registry;
 using OverlayNet.Daemon.Sync;
@@ -388,6 +389,9 @@ internal sealed partial class FloatingVipRunner : IDisposable
     {
         try
         {
+            if (!plan.Gate.Addresses.All(HostIPv6.IsUsable))
+                throw new IOException("IPv6 is disabled in this host's kernel, so it cannot hold a floating VIP with an IPv6 address; " +
+                    "name only the other nodes with --priority, or use one floating VIP for each IP version");
             if ((!plan.Fenced || plan.Macvlans.Count > 0) && VipFootprint.ForeignMacvlan(plan, host) is { } link)
                 throw new AddressConflictException($"vrid: interface {link} has this virtual router's MAC address; " +
                     "choose another VRID. If it belongs to keepalived, this node takes part once keepalived has stopped");

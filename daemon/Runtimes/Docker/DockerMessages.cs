@@ -31,6 +31,7 @@ internal sealed record DockerNetwork
     public string Driver { get; set; } = "";
     public string Scope { get; set; } = "";
     public bool Attachable { get; init; }
+    public bool EnableIPv6 { get; init; }
     public DockerIpam? IPAM { get; init; }
     public Dictionary<string, string>? Options { get; init; }
     public Dictionary<string, string>? Labels { get; init; }

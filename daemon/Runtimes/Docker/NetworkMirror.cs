@@ -188,7 +188,7 @@ internal sealed partial class NetworkMirror(
         // Docker cannot change a network, so an outdated one is replaced when no running container uses it.
         var isOutdated = network.Labels?.ContainsKey(ManagedLabel) == true
             && !NetworkLabels.IsOwnedBy(known, network.Id, agent.Membership.NodeId)
-            && ((network.Attachable && swarm.IsAtRisk)
+            && ((network.Attachable && swarm.IsAtRisk) || network.EnableIPv6 != HostIPv6.Usable(known).Subnet6.HasValue
                 || NetworkLabels.OfCompose(known.Labels).Except(network.Labels).Any());
         return isOutdated && !containers.Exists(entry => entry.IsRunning && entry.Endpoint.NetworkID == network.Id)
             && await RemoveAsync(network, "it has to be created again with other settings", cancellation);

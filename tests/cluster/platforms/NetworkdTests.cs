@@ -61,8 +61,8 @@ public sealed class NetworkdTests
             mkdir -p /run/systemd/network
             cd /run/systemd/network
             printf '[Match]\nName=eth0\n[Network]\nAddress={node.Address}/24\nAddress={node.Address6}/64\nIPv6AcceptRA=no\n' >00-a.network
-            printf '[Route]\nGateway=192.0.2.254\nMetric=200\n' >>00-a.network
-            printf '[Match]\nName=lo\n[Network]\nAddress=198.18.8.8/32\n' >00-b.network
+            printf 'KeepConfiguration=no\n[Route]\nGateway=192.0.2.254\nMetric=200\n' >>00-a.network
+            printf '[Match]\nName=lo\n[Network]\nAddress=198.18.8.8/32\nKeepConfiguration=no\n' >00-b.network
             exec /lib/systemd/systemd-networkd
             """);
         Wait.Until("networkd has removed what it does not know",

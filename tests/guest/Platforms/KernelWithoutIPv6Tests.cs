@@ -35,6 +35,11 @@ public sealed class KernelWithoutIPv6Tests
         job.AssertHealthy();
         manager.Cli("trace", "web1", "web:80");
 
+        manager.Cli("vip", "create", "--address", "192.0.2.101/24", "--address", "2001:db8:2::101/64", "--vrid", "53", "--interface",
+            "eth0", "both");
+        Wait.Until("the floating VIP names the cause", () => manager.Cli("vip", "explain", "both").Output.Contains("IPv6 is disabled"),
+            seen: () => manager.Cli("vip", "explain", "both").Output + manager.Cli("status").Output);
+
         var refused = manager.TryCli("attach", "--network", "six", "--netns", job.Backends[0].NetnsPath);
         Assert.Equal(2, refused.Code);
         Assert.Contains("IPv6 is disabled in the kernel", refused.Error);
