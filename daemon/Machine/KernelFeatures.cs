@@ -59,6 +59,7 @@ public static class KernelFeatures
         features.Add(new KernelFeature(NewCapabilities.AllAddressesFeature, false, true, "C libraries get one address of a dnsrr service"));
         features.Add(new KernelFeature(NetworkMtu.Feature, false, true, "each node derives a network's MTU from its own host"));
         features.Add(new KernelFeature(Vteps.Feature, false, true, "encrypted networks need IPv6 in every node's kernel"));
+        features.Add(new KernelFeature(NewCapabilities.IfMatchFeature, false, true, "the API ignores If-Match"));
         if (!HostIPv6.IsInKernel)
             features.Add(new KernelFeature(IPv4Only.Feature, false, true, ""));
         features.Add(new KernelFeature("netns-cookie", true, Tries(ReadCookie), "use Linux 5.14 or newer"));

@@ -84,6 +84,7 @@ stage_programs() {
     install -m 0755 tools/packaging/netavark-plugin "$root/usr/lib/netavark/overlaynet"
     install -m 0755 tools/docker-plugin "$root/usr/bin/overlaynet-docker-plugin"
     install -D -m 0644 -t "$root/lib/systemd/system" tools/packaging/*.service
+    install -D -m 0644 -t "$root/lib/systemd/network" tools/packaging/*.network
     for kind in zones policies services; do
         install -D -m 0644 -t "$root/usr/lib/firewalld/$kind" "tools/packaging/firewalld/$kind"/*.xml
     done

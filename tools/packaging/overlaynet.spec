@@ -51,6 +51,7 @@ set -- remove
 /usr/lib/cni
 /usr/lib/netavark
 /usr/lib/firewalld/*/*.xml
+/usr/lib/systemd/network/*
 /usr/lib/systemd/system/*
 /usr/share/bash-completion/completions/*
 /usr/share/fish/vendor_completions.d/*

@@ -36,8 +36,8 @@ internal static class NewCapabilities
     /// <summary>Among <see cref="Node.Features"/>: the node's daemon knows <see cref="NewServiceSettings"/>.</summary>
     public const string PublishingFeature = "publishing";
 
-    /// <summary>Among <see cref="Node.Features"/>: the node's daemon honours If-Match, which came in the same release.</summary>
-    public const string IfMatchFeature = PublishingFeature;
+    /// <summary>Among <see cref="Node.Features"/>: the node's daemon honours If-Match.</summary>
+    public const string IfMatchFeature = "if-match";
 
     /// <summary>Each with its field in requests, and the option that ends its use.</summary>
     private static readonly (string Name, string Field, string Remedy, Func<Service, bool> Uses, string[] Stores)[] NewServiceSettings =
@@ -63,6 +63,17 @@ internal static class NewCapabilities
         {
             UsedBy = snapshot => snapshot.Vips.Values.Where(HasNewPorts).Select(vip => $"vip {vip.Name}").Order(StringComparer.Ordinal),
             Stores = ["FloatingVipPort.further", "FloatingVipPort.serviceId"],
+        },
+        new("Advertised addresses (1:1 NAT)", "run 'overlaynet leave' on the node, and remove its setting node.advertiseAddress")
+        {
+            UsedBy = snapshot => snapshot.Nodes.Values.Where(node => node.LocalAddress is not null).Select(node => $"node {node.Name}")
+                .Order(StringComparer.Ordinal),
+            Stores = ["Node.localAddress"],
+        },
+        new("Kernels without IPv6", "boot the node without ipv6.disable=1")
+        {
+            UsedBy = snapshot => snapshot.DataNodes.Where(node => node.LacksIPv6()).Select(node => $"node {node.Name}")
+                .Order(StringComparer.Ordinal),
         },
         new("Several services for one container", "detach the container, and attach it with one --service")
         {

@@ -51,18 +51,20 @@ public sealed class NetworkdTests
         return cluster;
     }
 
-    /// <summary>Without systemd, its bus and udev, which it does not expect while /sys is read-only.</summary>
+    /// <summary>Without systemd and its bus. It needs udev's records, or it configures links before it has read their state.</summary>
     private static BackgroundProcess StartNetworkd(ClusterNode node)
     {
         Sh(node.Netns, "ip rule add from 198.18.9.9 table 9; ip route add 198.18.9.9 dev eth0");
         var networkd = BackgroundProcess.In(node.Netns, "unshare", "--mount", "--propagation", "private", "sh", "-ec", $"""
-            mount -o remount,bind,ro /sys
             mount -t tmpfs none /run
-            mkdir -p /run/systemd/network
+            mkdir -p /run/systemd/network /run/udev/data
+            for index in $(cat /sys/class/net/*/ifindex); do printf 'I:1\nE:ID_NET_DRIVER=veth\n' >/run/udev/data/n$index; done
             cd /run/systemd/network
             printf '[Match]\nName=eth0\n[Network]\nAddress={node.Address}/24\nAddress={node.Address6}/64\nIPv6AcceptRA=no\n' >00-a.network
             printf 'KeepConfiguration=no\n[Route]\nGateway=192.0.2.254\nMetric=200\n' >>00-a.network
             printf '[Match]\nName=lo\n[Network]\nAddress=198.18.8.8/32\nKeepConfiguration=no\n' >00-b.network
+            cp {Tree.Root}/tools/packaging/*.network .
+            printf '[Match]\nName=!eth1\n[Network]\nKeepConfiguration=no\n' >50-all.network
             exec /lib/systemd/systemd-networkd
             """);
         Wait.Until("networkd has removed what it does not know",
