@@ -1,3 +1,4 @@
+using System.Net;
 using System.Text.RegularExpressions;
 using OverlayNet.Kernel;
 using OverlayNet.Kernel.Netlink;
@@ -53,7 +54,8 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
         var dockerBridges = ReadIptables(nft).Tables.Concat(legacy).SelectMany(filter => filter.Table.DockerBridges());
         // Several daemons on one host share the routes, which the last one removes.
         var hasTransits = egress.Count > 0 || links.Owners.Any(owner => owner != own);
-        account.Send(Scope, route, HostRules.Difference(route, hasTransits));
+        account.Send(Scope, route, HostRules.Difference(route, hasTransits, egress.Where(network => network.HostAccess)
+            .SelectMany(network => new[] { network.Subnet4, network.Subnet6 }).OfType<IPNetwork>()));
         var replies = new ReplyRoutes(route, hasTransits);
         Write(account, replies.Sysctls());
         if (!account.DryRun)

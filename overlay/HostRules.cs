@@ -18,19 +18,26 @@ internal static class HostRules
 
     /// <summary>What to send so that the host has exactly the rules that it needs.</summary>
     /// <param name="isWanted">A daemon on this host has links to networks.</param>
-    internal static List<RouteRequest> Difference(NetlinkSocket socket, bool isWanted)
+    /// <param name="subnets">Of the networks that the host is to reach. Those of other daemons are read from the table.</param>
+    internal static List<RouteRequest> Difference(NetlinkSocket socket, bool isWanted, IEnumerable<IPNetwork> subnets)
     {
         var rules = new RouteRules(socket).Dump();
         var ours = rules.FindAll(rule => rule is { Table: Table, Priority: UsualPriority }
             || (rule.Protocol == RouteTable.ByKernel && (rule.Table == Table || rule.Destination == TransitOf(rule.Family))));
         var broad = rules.FindAll(rule => rule is { IsForAllTraffic: true, Priority: > 1 and <= UsualPriority });
-        var routes = isWanted && broad.Count > 0 ? new RouteRoutes(socket).Defaults(broad.Select(rule => rule.Table).ToHashSet()) : [];
-        var summaries = routes.Where(route => route.Type != RouteType.Throw && NetworkPrefix.IsSummary(route.Destination))
+        var routes = isWanted && broad.Count > 0
+            ? new RouteRoutes(socket).Defaults(broad.Select(rule => rule.Table).Append(Table).ToHashSet())
+            : [];
+        var reached = routes.Where(route => route.Table == Table).Select(route => route.Destination).Union(subnets).ToList();
+        var summaries = routes.Where(route => route.Type != RouteType.Throw && IsWider(route.Destination))
             .Select(route => (route.Destination.BaseAddress.AddressFamily, route.Table)).ToHashSet();
         var wanted = RouteRules.Families.Where(_ => isWanted)
             .SelectMany(family => Wanted(family, broad.Find(rule => rule.Family == family && summaries.Contains((family, rule.Table)))))
             .ToList();
         return [.. wanted.Except(ours).Select(RouteRules.Adding), .. ours.Except(wanted).Select(RouteRules.Deleting)];
+
+        bool IsWider(IPNetwork route) => NetworkPrefix.IsSummary(route)
+            || reached.Exists(subnet => route.PrefixLength < subnet.PrefixLength && route.Contains(subnet.BaseAddress));
     }
 
     private static IEnumerable<RoutingRule> Wanted(AddressFamily family, RoutingRule? vpn)

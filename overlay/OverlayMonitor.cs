@@ -62,7 +62,7 @@ public sealed class OverlayMonitor : IDisposable
         FileOps.CreateDirectory(NamedNamespaces.Directory, FileOps.PublicDirectory);
         using (var netns = hostPath is null ? NetworkNamespace.OpenHost() : NetworkNamespace.Open(hostPath))
         {
-            _host = new NetlinkMonitor(netns, RouteGroups.Links | RouteGroups.Addresses | RouteGroups.Forwarding | RouteGroups.Rules,
+            _host = new NetlinkMonitor(netns, (RouteGroups.All & ~RouteGroups.Neighbours) | RouteGroups.Forwarding | RouteGroups.Rules,
                 OnHost, () => Raise(new OverlayChanged(null)));
             _ruleset = netns.Run(() => ChangeListener.OfNfTables(() => Raise(new HostChanged())));
         }
@@ -184,6 +184,8 @@ public sealed class OverlayMonitor : IDisposable
             // Every new link is announced with its forwarding setting. On a router that is 1, and nothing follows from it.
             case LinkForwarding { Interface: LinkForwarding.All } or LinkForwarding { Family: AddressFamily.InterNetwork, Value: not 1 }:
             case Link { Kind: "bridge" } or RoutingRule:
+            // Reply routes go with an uplink's address, and are due again when its default route is back.
+            case Route { Destination.PrefixLength: 0 }:
             // A network manager that configures the loopback interface removes addresses that it does not know.
             case LinkAddress gone when notification.Removed && _config?.ResolverAddresses.Contains(gone.Address) == true:
                 Raise(new HostChanged());

@@ -26,6 +26,11 @@ public static class OverlayMtu
     /// <summary>Bytes that fit a frame's payload, if the tunnel carries packets of this size.</summary>
     public static int InTunnel(int tunnelMtu) => tunnelMtu - Overhead6;
 
+    /// <summary>
+    /// The same where senders have a wider underlay than the receiver. WireGuard pads to a multiple of 16 bytes, up to the sender's MTU.
+    /// </summary>
+    public static int InPaddedTunnel(int tunnelMtu) => InTunnel(tunnelMtu / 16 * 16);
+
     /// <summary>The size of the packet in the tunnel that carries this payload.</summary>
     internal static int TunnelFor(int networkMtu) => networkMtu + Overhead6;
 

@@ -177,15 +177,13 @@ public sealed class NetworkRegistry(RegistryCore core)
     {
         foreach (var node in snapshot.DataNodes)
         {
-            var most = OverlayMtu.Of(node.Address, node.UnderlayMtu, network.Encrypted);
+            var most = NetworkMtu.MaxAt(snapshot, network, node);
             if (network.Subnet6 is not null && most < OverlayMtu.MinIPv6)
             {
-                // Linux fragments VXLAN over IPv4, but not over IPv6.
-                if (Prefixes.Bits(node.Address) == 128)
+                if (FragmentationRemedy(snapshot, node) is { } remedy)
                     throw Refuse.Invalid("mtu-too-small", "subnet6", network.Subnet6.ToString(),
                         $"the MTU {node.UnderlayMtu} of node '{node.Name}' leaves {most} bytes inside VXLAN, but IPv6 needs 1280",
-                        $"leave --subnet6 out, raise that node's MTU to {node.UnderlayMtu + OverlayMtu.MinIPv6 - most}, " +
-                            "or give the nodes IPv4 addresses");
+                        $"leave --subnet6 out, raise that node's MTU to {node.UnderlayMtu + OverlayMtu.MinIPv6 - most}, or {remedy}");
                 most = OverlayMtu.MinIPv6;
             }
             if (network.Mtu > most)
@@ -195,6 +193,15 @@ public sealed class NetworkRegistry(RegistryCore core)
                     $"use {most} or less, or 0 to derive the MTU from the underlay");
         }
     }
+
+    /// <summary>Linux does not fragment VXLAN over IPv6, and on one LAN no router fragments what a wider neighbour sends.</summary>
+    /// <returns>Null: packets that exceed the node's MTU reach it in fragments.</returns>
+    private static string? FragmentationRemedy(Snapshot snapshot, Node node) =>
+        Prefixes.Bits(node.Address) == 128 ? "give the nodes IPv4 addresses"
+        : snapshot.DataNodes.FirstOrDefault(other => other.UnderlayMtu > node.UnderlayMtu
+            && other.HostRoutes.Any(route => route.Contains(node.Address) && SubnetAllocation.IsLan(other, route))) is { } wider
+            ? $"give its neighbour '{wider.Name}' the same MTU"
+            : null;
 
     private static void CheckEncryption(Draft draft, Network network)
     {

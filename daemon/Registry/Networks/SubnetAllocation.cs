@@ -87,7 +87,7 @@ internal static class SubnetAllocation
     }
 
     /// <summary>The most specific route to a node's own address is taken for its LAN, however wide it is.</summary>
-    private static bool IsLan(Node node, IPNetwork route) => route.Contains(node.HostAddress)
+    public static bool IsLan(Node node, IPNetwork route) => route.Contains(node.HostAddress)
         && !node.HostRoutes.Any(other => other.PrefixLength > route.PrefixLength && other.Contains(node.HostAddress));
 
     /// <param name="mayCover">Whether a route that is wider than the subnet is no obstacle.</param>

@@ -72,6 +72,32 @@ public sealed class MtuTests
         job.AssertHealthy();
     }
 
+    [Fact]
+    public void An_encrypted_network_leaves_room_for_a_wider_senders_padding()
+    {
+        using var cluster = Cluster.Lay(2);
+        Sh(cluster.Nodes[1].Netns, "ip link set eth0 mtu 1460");
+        foreach (var node in cluster.Nodes)
+            node.Configure("tunnel.userspace: true");
+        Form(cluster);
+        using var job = new HostJob(cluster, "--encrypted");
+
+        Assert.Equal([1322, 1322], job.Backends.Select(MtuOf));
+        job.AssertIPv4Works();
+        job.AssertHealthy();
+    }
+
+    [Fact]
+    public void An_IPv6_subnet_is_refused_where_a_neighbour_would_not_fragment()
+    {
+        using var cluster = Cluster.Lay(2);
+        Sh(cluster.Nodes[1].Netns, "ip link set eth0 mtu 1280");
+        Form(cluster);
+
+        Assert.Contains("give its neighbour 'node1' the same MTU",
+            cluster.Nodes[0].TryCli("network", "create", "--subnet6", "fd00:10::/64", "app").Error);
+    }
+
     private static Cluster Narrow(int underlayFamily)
     {
         var cluster = Cluster.Lay(2, underlayFamily);

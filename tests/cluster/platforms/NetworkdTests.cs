@@ -60,8 +60,10 @@ public sealed class NetworkdTests
             mkdir -p /run/systemd/network /run/udev/data
             for index in $(cat /sys/class/net/*/ifindex); do printf 'I:1\nE:ID_NET_DRIVER=veth\n' >/run/udev/data/n$index; done
             cd /run/systemd/network
-            printf '[Match]\nName=eth0\n[Network]\nAddress={node.Address}/24\nAddress={node.Address6}/64\nIPv6AcceptRA=no\n' >00-a.network
+            printf '[Match]\nName=eth0\n[Network]\nAddress={node.Address6}/64\nIPv6AcceptRA=no\n' >00-a.network
             printf 'KeepConfiguration=no\n[Route]\nGateway=192.0.2.254\nMetric=200\n' >>00-a.network
+            # Without Broadcast=, systemd 252 takes its own address for a foreign one, and the kernel drops all routes with it.
+            printf '[Address]\nAddress={node.Address}/24\nBroadcast=192.0.2.255\n' >>00-a.network
             printf '[Match]\nName=lo\n[Network]\nAddress=198.18.8.8/32\nKeepConfiguration=no\n' >00-b.network
             cp {Tree.Root}/tools/packaging/*.network .
             printf '[Match]\nName=!eth1\n[Network]\nKeepConfiguration=no\n' >50-all.network

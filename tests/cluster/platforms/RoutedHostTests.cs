@@ -55,16 +55,17 @@ public sealed class RoutedHostTests
     }
 
     [Theory]
-    [InlineData("priority 5270 table 52")]
-    [InlineData("not fwmark 51820 table 52")]
-    public void A_VPN_that_takes_all_traffic_does_not_take_that_of_containers(string rule)
+    [InlineData("priority 5270 table 52", "default")]
+    [InlineData("priority 5270 table 52", "10.10.0.0/16")]
+    [InlineData("not fwmark 51820 table 52", "default")]
+    public void A_VPN_that_takes_all_traffic_does_not_take_that_of_containers(string rule, string route)
     {
         using var cluster = Cluster.Start(2);
         using var job = new HostJob(cluster);
         var host = cluster.Nodes[1].Netns;
         var before = Sh(host, "ip rule");
 
-        Sh(host, $"{AddVpn}; ip route add default dev vpn0 table 52; ip route add throw 192.0.2.0/24 table 52; " +
+        Sh(host, $"{AddVpn}; ip route add {route} dev vpn0 table 52; ip route add throw 192.0.2.0/24 table 52; " +
             $"ip route add throw {Cluster.OutsideAddress} table 52; ip rule add {rule}");
 
         Wait.Until("our rules come first", () => Sh(host, "ip rule").Contains("169.254.64.0/18"));
