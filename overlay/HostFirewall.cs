@@ -54,9 +54,10 @@ internal sealed partial class HostFirewall(HostSysctls sysctls) : IDisposable
         var dockerBridges = ReadIptables(nft).Tables.Concat(legacy).SelectMany(filter => filter.Table.DockerBridges());
         // Several daemons on one host share the routes, which the last one removes.
         var hasTransits = egress.Count > 0 || links.Owners.Any(owner => owner != own);
-        account.Send(Scope, route, HostRules.Difference(route, hasTransits, egress.Where(network => network.HostAccess)
-            .SelectMany(network => new[] { network.Subnet4, network.Subnet6 }).OfType<IPNetwork>()));
-        var replies = new ReplyRoutes(route, hasTransits);
+        var rules = new HostRules(route, hasTransits, egress.Where(network => network.HostAccess)
+            .SelectMany(network => new[] { network.Subnet4, network.Subnet6 }).OfType<IPNetwork>());
+        account.Send(Scope, route, rules.Difference());
+        var replies = new ReplyRoutes(route, hasTransits, rules);
         Write(account, replies.Sysctls());
         if (!account.DryRun)
             account.Send(Scope, route, replies.Difference());

@@ -14,20 +14,22 @@ namespace OverlayNet.Overlay;
 internal sealed class ReplyRoutes
 {
     // A mark is also the number of its table: this base plus the index of the uplink.
-    private const uint Base = 0x6f000000, Mask = 0xff000000, SourcePriority = 89, SpecificPriority = 90, DefaultPriority = 91;
+    private const uint Base = 0x6f000000, Mask = 0xff000000, MinPriority = 2, UsualPriority = 91;
     private const string ByAddress = "uplink_by_address";
     private readonly List<Route> _routes;
     private readonly List<RoutingRule> _rules;
     private readonly List<Uplink> _uplinks;
+    private readonly HostRules _hostRules;
 
     /// <param name="isWanted">The node has links to networks.</param>
-    internal ReplyRoutes(NetlinkSocket socket, bool isWanted)
+    internal ReplyRoutes(NetlinkSocket socket, bool isWanted, HostRules hostRules)
     {
+        _hostRules = hostRules;
         var rules = new RouteRules(socket).Dump();
         var sourceRules = Uplinks.SourceRules(rules);
         var routes = new RouteRoutes(socket).Defaults(sourceRules.Select(rule => rule.Table).ToHashSet());
         _routes = routes.FindAll(route => IsOurs(route.Table));
-        _rules = rules.FindAll(rule => rule is { Priority: >= SourcePriority and <= DefaultPriority, Mark: { } mark } && IsOurs(mark));
+        _rules = rules.FindAll(rule => rule is { Priority: <= UsualPriority, Mark: { } mark } && IsOurs(mark));
         _uplinks = isWanted ? Uplinks.Read(socket, routes.Except(_routes), sourceRules) : [];
     }
 
@@ -93,18 +95,19 @@ internal sealed class ReplyRoutes
     }
 
     /// <summary>As for a server on the host: the operator's table first, then the main table's specific routes, then the default.</summary>
-    private static IEnumerable<RoutingRule> RulesOf(Uplink uplink)
+    private IEnumerable<RoutingRule> RulesOf(Uplink uplink)
     {
         var rule = new RoutingRule
         {
             Family = uplink.Family,
-            Priority = DefaultPriority,
+            // wg-quick puts its rules ahead of all others.
+            Priority = Math.Clamp(_hostRules.PriorityOf(uplink.Family), MinPriority, UsualPriority),
             Mark = MarkOf(uplink),
             Protocol = RouteTable.ByKernel,
         };
         if (uplink.SourceTable is { } table)
-            yield return rule with { Priority = SourcePriority, Source = TransitOf(uplink), Table = table };
-        yield return rule with { Priority = SpecificPriority, Mark = Base, MarkMask = Mask, SuppressPrefixLength = 0 };
+            yield return rule with { Priority = rule.Priority - 2, Source = TransitOf(uplink), Table = table };
+        yield return rule with { Priority = rule.Priority - 1, Mark = Base, MarkMask = Mask, SuppressPrefixLength = 0 };
         if (uplink.Default is not null)
             yield return rule with { Table = MarkOf(uplink) };
     }
@@ -116,8 +119,7 @@ internal sealed class ReplyRoutes
 
     private static NfExpressions SetMark(NfExpressions e, Uplink uplink) => e.Immediate(0, MarkOctets(uplink)).MetaSet(NfMeta.Mark, 0);
 
-    private static IPNetwork TransitOf(Uplink uplink) =>
-        uplink.Family == AddressFamily.InterNetwork ? TransitAddresses.Range4 : TransitAddresses.Range6;
+    private static IPNetwork TransitOf(Uplink uplink) => TransitAddresses.RangeOf(uplink.Family);
 
     private static uint MarkOf(Uplink uplink) => Base + (uint)uplink.Index;
 

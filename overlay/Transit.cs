@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using System.Numerics;
 
 namespace OverlayNet.Overlay;
@@ -22,6 +23,8 @@ internal static class TransitAddresses
 
     /// <summary>All IPv6 pairs.</summary>
     internal static readonly IPNetwork Range6 = IPNetwork.Parse("fd6f:7665:726c:6179::/64");
+
+    internal static IPNetwork RangeOf(AddressFamily family) => family == AddressFamily.InterNetwork ? Range4 : Range6;
 
     /// <summary>The IPv4 pair of a place, a /31 (RFC 3021).</summary>
     internal static (IPAddress Inside, IPAddress Outside) Pair4(int place) => Pair(Range4, place);

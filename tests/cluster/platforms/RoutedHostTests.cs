@@ -74,4 +74,19 @@ public sealed class RoutedHostTests
         Sh(host, $"ip rule delete {rule}; ip link delete vpn0");
         Wait.Until("our rules are as before", () => Sh(host, "ip rule") == before, seen: () => Sh(host, "ip rule"));
     }
+
+    [Fact]
+    public void The_rules_of_wg_quick_ahead_of_all_others_take_neither_host_clients_nor_replies()
+    {
+        using var cluster = Cluster.Start(2);
+        using var job = new HostJob(cluster);
+        var node = cluster.Nodes[1];
+
+        Sh(node.Netns, $"{AddVpn}; ip route add 10.0.0.0/8 via 192.0.2.254; ip route add default dev vpn0 table 51820; " +
+            "ip rule add priority 89 not fwmark 51820 table 51820; ip rule add priority 88 table main suppress_prefixlength 0");
+
+        Wait.Until("our rules come first", () => Sh(node.Netns, "ip rule list priority 86").Contains("fwmark"));
+        Sh(node.Netns, $"ping -c 1 -W 5 {job.Backends[0].Address}");
+        Assert.StartsWith("web", Sh(cluster.Outside, $"curl -sm 5 --interface {Cluster.OutsideAddress} {node.Address}:8080"));
+    }
 }
