@@ -87,8 +87,13 @@ internal sealed class VirtualMachine : IDisposable
     {
         Console.WriteLine($"{DateTime.Now:T} until {what}");
         CommandResult? last = null;
-        Wait.Until(what, () => (last = command()).Code == 0, ConvergenceTimeout, () => $"{last}\n{Diagnostics()}");
-        Console.Write(last!.Output);
+        Wait.Until(what, () =>
+        {
+            last = command();
+            if (last.Code != 0)
+                Console.WriteLine($"not yet: {last}");
+            return last.Code == 0;
+        }, ConvergenceTimeout, () => $"{last}\n{Diagnostics()}");
     }
 
     public void Dispose()
