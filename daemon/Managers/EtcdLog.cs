@@ -33,8 +33,8 @@ public sealed class EtcdLog(string path)
     /// <summary>Why etcd exited: its last fatal error, or else its last line.</summary>
     public string ExitReason()
     {
-        if (new FileInfo(path) is not { Exists: true, Length: var length, LastWriteTimeUtc: var writtenAt })
-            return "";
+        if (new FileInfo(path) is not { Exists: true, Length: > 0 and var length, LastWriteTimeUtc: var writtenAt })
+            return "it logged nothing; check that 'etcd --version' works on this host";
         return (_last is { } last && (last.Length, last.WrittenAt) == (length, writtenAt) ? last
             : _last = new Reading(length, writtenAt, ReadExitReason())).Reason;
     }

@@ -283,7 +283,7 @@ internal sealed partial class ManagerPart : IAsyncDisposable
                 $"a second manager moves the cluster state into etcd, and an object is too large for etcd: {problem}",
                 "make that object smaller, or remove it");
         var self = _identity.Current.Membership;
-        await new EtcdPreflight(_options, _time).RequireAsync(self.NodeName, self.Address, cancel);
+        await new EtcdPreflight(_options, _time).RequireAsync(self.NodeName, self.HostAddress, cancel);
     }
 
     private static string Summary(int voters, int reachable, int quorum, bool writable)

@@ -46,6 +46,20 @@ public sealed class EtcdPreflightTests : IDisposable
         ManagersCluster.UntilVoters(Manager, 2);
     }
 
+    [Fact]
+    public void No_node_is_promoted_if_a_later_one_is_refused()
+    {
+        JoinAsWorker();
+        var good = _cluster.AddNode();
+        good.Start();
+        good.Cli("join", "--token", Manager.Cli("token", "show", "--quiet", "worker").Text, Manager.Address);
+        ReplaceEtcd(Other, TooOld);
+
+        Assert.Contains(VersionError, Manager.TryCli("node", "promote", good.Name, Other.Name).Error);
+
+        Assert.Single(Manager.CliJson("node", "ls").AsArray(), node => (string?)node!["role"] == "manager");
+    }
+
     [Theory]
     [InlineData("--witness=false")]
     [InlineData("--witness")]

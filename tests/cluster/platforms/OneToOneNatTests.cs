@@ -24,6 +24,8 @@ public sealed class OneToOneNatTests
         Assert.Equal(2, first.TryCli("init", "--advertise-address", "2001:db8::1").Code);
         first.Cli("init", "--advertise-address", first.Address);
         string[] join = ["join", "--if-needed", "--token", first.Cli("token", "show", "--quiet", "manager").Text, first.Address];
+        using (BackgroundProcess.In(first.Netns, "socat", "-d", "-d", "TCP4-LISTEN:7380,bind=172.31.0.2", "/dev/null").Says("listening"))
+            Assert.Contains("7380", second.TryCli([.. join, "--advertise-address", second.Address]).Error);
         Assert.DoesNotContain("NAT", second.Cli([.. join, "--advertise-address", second.Address]).Error);
         using var job = new HostJob(cluster, encryption);
 

@@ -125,10 +125,25 @@ internal static class NodeCommands
     {
         var references = Objects.References("NODE", "node", "/v1/nodes", shell);
         var command = new CliCommand(verb, description, $"node {verb} node2") { references };
-        shell.Action(command,
-            (parsed, api, cancellation) => Objects.EachAsync(parsed, parsed.GetValue(references)!, Look(api, cancellation), reference =>
-                api.PostAsync($"/v1/nodes/{Text.Escape(reference)}/{verb}", cancellation)));
+        shell.Action(command, (parsed, api, cancellation) => Objects.EachAsync(parsed, parsed.GetValue(references)!,
+            verb == "promote" && parsed.GetValue(references) is [_, _, ..]
+                ? reference => CheckPromotionAsync(api, reference, cancellation)
+                : Look(api, cancellation),
+            reference => api.PostAsync($"/v1/nodes/{Text.Escape(reference)}/{verb}", cancellation)));
         return command;
+    }
+
+    /// <summary>Promoting only the first of two would leave a cluster that needs both of its managers.</summary>
+    private static async Task<byte[]> CheckPromotionAsync(ApiClient api, string reference, CancellationToken cancellation)
+    {
+        try
+        {
+            return await api.PostAsync($"/v1/nodes/{Text.Escape(reference)}/promote/check", cancellation);
+        }
+        catch (CommandFailure failure) when (failure.IsUnknownRoute)
+        {
+            return await Look(api, cancellation)(reference);
+        }
     }
 
     private static CliCommand Availability(Shell shell, string verb, NodeAvailability availability, string description)
