@@ -43,6 +43,9 @@ public sealed record ApplyRequest
 /// <summary>What was done, or would be, in this order.</summary>
 public sealed record ApplyReport
 {
+    /// <summary>True: a dry run on a manager without quorum, whose state may be outdated.</summary>
+    public bool? Stale { get; init; }
+
     /// <summary>Of the registry that the request was compared with.</summary>
     public long Revision { get; init; }
     public List<ObjectChange> Changes { get; set; } = [];

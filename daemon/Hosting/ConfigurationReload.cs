@@ -41,7 +41,12 @@ internal sealed partial class ConfigurationReload(
         var (configured, changes) = configuration.Compare();
         var keys = changes.Select(change => change.Key).ToLookup(key => ReloadRules.Of(key, running, configured, member is not null));
         var applied = keys[ReloadEffect.Applied].ToList();
-        // Listeners come first, because only they can fail.
+        foreach (var (key, file) in new[] { ("dns.resolvConf", configured.ResolvConf), ("consul.tokenFile", configured.ConsulTokenFile) })
+        {
+            if (applied.Contains(key) && file is not null && !File.Exists(file))
+                throw new ConfigurationException($"{key}: the file {file} does not exist");
+        }
+        // Listeners come next, because only they can still fail.
         await listeners.ApplyAsync(key => applied.Contains(key) ? configured : running);
         if (listeners.Failures.FirstOrDefault(failure => applied.Contains(failure.Key)) is { } failed)
         {

@@ -25,8 +25,9 @@ internal static class ClusterFileApplier
             throw Refuse.Invalid("invalid-field", "adopt", "true", "only a file with a name and without 'merge: true' can adopt objects",
                 "add a name at the top of the file, such as 'name: shop', or leave out --adopt");
         // Another manager may have acknowledged changes that this one has not received yet.
-        if (!await registry.Replica.ConfirmAsync(cancel) && request is { Revision: not null, DryRun: false })
-            throw Refuse.Unavailable("the managers have no quorum, so the revision cannot be checked");
+        var isStale = !await registry.Replica.ConfirmAsync(cancel);
+        if (isStale && !request.DryRun)
+            throw Refuse.Unavailable("this manager has no quorum, so it cannot tell whether the cluster matches the files");
         var trial = registry.Copy();
         var reviewed = request.Revision is { } asOf ? new ReviewedRevision(trial.Replica.State.Copy(), asOf) : null;
         var revision = trial.Current.Revision;
@@ -42,6 +43,7 @@ internal static class ClusterFileApplier
         var report = new ApplyReport
         {
             Revision = revision,
+            Stale = isStale ? true : null,
             Unchanged = unchanged,
             Changes = [.. plan.Select(planned => planned.Change)],
             Left = request.Prune ? [] : [.. removals.Select(step => $"{step.Kind} {step.Name}")],

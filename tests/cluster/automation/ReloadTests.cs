@@ -56,6 +56,7 @@ public sealed class ReloadTests
         {
             ("192.0.2.99:7376", "cannot listen"), ("nowhere", "metrics.listen"), ("[unclosed", "config.yaml"),
             ("off\nlog.levle: info", "did you mean"), ("off\ndns.domains: [a..b=198.51.100.1]", "dns.domains"),
+            ("off\ndns.resolvConf: /no/such/file", "does not exist"),
         })
         {
             Edit(node, "127.0.0.1:7376", wrong);

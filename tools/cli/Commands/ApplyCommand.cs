@@ -81,6 +81,8 @@ internal static class ApplyCommand
             if (shell.WantsJson(parsed))
                 Shell.WriteJson(parsed.InvocationConfiguration.Output, body);
             Refuse(parsed, problems);
+            if (report.Stale == true)
+                parsed.InvocationConfiguration.Error.WriteLine("warning: the manager has no quorum, so this plan may be stale");
             var changes = report.Changes.Where(change => change.Done || request.DryRun);
             foreach (var warning in changes.Select(ServiceWarnings.Of).OfType<string>())
                 parsed.InvocationConfiguration.Error.WriteLine($"warning: {warning}");
@@ -104,6 +106,10 @@ internal static class ApplyCommand
         try
         {
             return await api.Patiently().PostAsync(Path, request, OverlayNetJson.Default.ApplyRequest, cancellation);
+        }
+        catch (OperationCanceledException) when (cancellation.IsCancellationRequested && !request.DryRun)
+        {
+            throw new CommandFailure(ExitCodes.Failed, "interrupted; the files may be partly applied", "run the same command again");
         }
         catch (CommandFailure failure) when (failure.IsUnknownRoute)
         {

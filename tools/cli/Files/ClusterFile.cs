@@ -22,6 +22,9 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
     /// <summary>The name under which all of it belongs together; null: none is given.</summary>
     public string? Set { get; private set; }
 
+    /// <summary>Every name that was read; more than one is a problem.</summary>
+    public HashSet<string> Names { get; } = [];
+
     public List<DescribedObject> Objects { get; } = [];
 
     /// <summary>The positions in <see cref="Objects"/> of those from documents with <c>merge: true</c>.</summary>
@@ -93,6 +96,8 @@ internal sealed class ClusterFile(IReadOnlyList<FileSection> sections)
 
     private void Name(MapEntry entry)
     {
+        if (entry.Value is TextNode { IsNothing: false } given)
+            Names.Add(given.Text);
         if (entry.Value is not TextNode { IsNothing: false, Text: var name })
             Problems.Add(new Problem(entry.Value.Place, "'name' must be a single non-empty value", "write 'name: shop'"));
         else if (Set is not null && Set != name)

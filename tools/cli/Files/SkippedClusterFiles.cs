@@ -13,6 +13,9 @@ internal sealed class SkippedClusterFiles
     private sealed record Skipped(string Path, string? Text, ClusterFile Content);
 
     private static readonly Regex SectionKey = new("""\b(?<kind>network|service|vip)s["']?\s*:"""), Word = new(@"[\w.-]+");
+
+    // What a template leaves when its loop has no items.
+    private static readonly Regex NoContent = new(@"^(\s|---|null|(networks|services|vips):)*$", RegexOptions.NonBacktracking);
     private readonly List<Skipped> _files = [];
     private readonly string[] _endings;
 
@@ -30,10 +33,10 @@ internal sealed class SkippedClusterFiles
             var content = new ClusterFile(sections);
             content.Read(path, text ?? "");
             // A README that quotes a cluster file is none.
-            if (text is null || content.Objects.Count > 0 || unread.MentionsEnding(path))
+            if (text is null || content.Objects.Count > 0 || !IsProse(path))
                 _files.Add(new Skipped(path, text, content));
         }
-        _files.AddRange(inputs.Where(input => string.IsNullOrWhiteSpace(input.Text))
+        _files.AddRange(inputs.Where(input => NoContent.IsMatch(input.Text))
             .Select(input => new Skipped(input.File, "", new ClusterFile(sections))));
     }
 
@@ -67,9 +70,14 @@ internal sealed class SkippedClusterFiles
         }
     }
 
+    private static bool IsProse(string file) => Path.GetExtension(file).ToLowerInvariant() is ".md" or ".rst" or ".adoc" or ".html"
+        || Path.GetFileName(file).StartsWith("README", StringComparison.OrdinalIgnoreCase);
+
     private bool HasUsualName(string file) => !InputFiles.IsHidden(file) && InputFiles.HasEnding(file, _endings);
 
-    private static bool MayBelongTo(Skipped file, string? set) => file.Content.Set is null || file.Content.Set == set;
+    private static bool MayBelongTo(Skipped file, string? set) =>
+        // A template's name, such as ${APP}, may become any.
+        file.Content.Names.Count == 0 || file.Content.Names.Any(name => name == set || Word.Match(name).Value != name);
 
     /// <summary>An object with a mistake is missing from what was parsed, so a file with mistakes is searched for the name.</summary>
     private static bool MayDescribe(Skipped file, ObjectChange removal) => file.Text is null or ""

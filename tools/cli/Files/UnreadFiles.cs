@@ -32,7 +32,9 @@ internal sealed class UnreadFiles(IReadOnlyList<string> read, string[] endings, 
                 }
                 if (!IsCandidate(path))
                     continue;
-                text = InputFiles.ReadOne(path);
+                text = MentionsEnding(path) && Path.GetExtension(path) is ".gz" or ".xz" or ".zst" or ".bz2" or ".zip" or ".gpg" or ".age"
+                    ? null
+                    : InputFiles.ReadOne(path);
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException or CommandFailure)
             {
@@ -45,14 +47,16 @@ internal sealed class UnreadFiles(IReadOnlyList<string> read, string[] endings, 
     }
 
     /// <summary>True for web.yaml and for web.yaml.off.</summary>
-    public bool MentionsEnding(string file) =>
+    private bool MentionsEnding(string file) =>
         endings.Any(ending => Path.GetFileName(file).Contains(ending, StringComparison.OrdinalIgnoreCase));
 
-    /// <summary>Without the folders in which version control and Kubernetes (..data) keep earlier versions.</summary>
+    /// <summary>The folders in which version control and Kubernetes (..data, ..2026_01_01…) keep earlier versions.</summary>
+    private static bool IsHistory(string name) => name is ".git" or ".hg" or ".svn" or "..data" or ['.', '.', '2', _, _, _, '_', ..];
+
     private List<string> Entries(string folder) =>
     [
         .. Directory.EnumerateFileSystemEntries(folder)
-            .Where(path => all ? Path.GetFileName(path) is not (".git" or ".hg" or ".svn" or ['.', '.', ..]) : !InputFiles.IsHidden(path))
+            .Where(path => all ? !IsHistory(Path.GetFileName(path)) : !InputFiles.IsHidden(path))
             .Order(StringComparer.Ordinal),
     ];
 

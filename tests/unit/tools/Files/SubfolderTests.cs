@@ -73,6 +73,11 @@ public sealed class SubfolderTests : IAsyncLifetime
     [InlineData("web.yaml.bak", Web, "does not end in")]
     [InlineData("web.ymal", Web, "does not end in")]
     [InlineData("web", Web, "does not end in")]
+    [InlineData("web.j2", "name: ${APP}\n{% if on %}\n" + Web, "does not end in")]
+    [InlineData("web.yaml.gz", "compressed", "cannot be read")]
+    [InlineData("..old/web.yaml", Web, "is in a subfolder")]
+    [InlineData("edge/two.yaml", "name: other\n---\nname: shop\n" + Web, "is in a subfolder")]
+    [InlineData("web.yaml", "---\nservices:\n", "is empty")]
     [InlineData("web.yaml", "", "is empty")]
     [InlineData("web.yaml", " \n", "is empty")]
     public async Task Prune_is_refused_whatever_the_reason_for_skipping_a_file(string name, string text, string reason)
